@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use cachewright_diagnostic::output::ci::{CiFormat, Suite};
 use cachewright_diagnostic::output::json::CheckReport;
 use cachewright_diagnostic::output::{PrintOptions, ci, human, repeats};
-use cachewright_diagnostic::{Level, builtin, pluralize};
+use cachewright_diagnostic::{Level, Tag, pluralize};
 use cachewright_lint::Compiled;
 use cachewright_lint::fix::{FixOutcome, FixedDiagnostics};
 use cachewright_model::sizing::{estimate, report};
@@ -124,7 +124,7 @@ fn print_report(args: &CheckArgs, run: &CheckRun, fixed: &[FixedDiagnostics], ou
             .zip(&reports)
             .map(|((path, _), report)| Suite::from_report(&path.to_string_lossy(), report));
         ci::render(format, "check", None, suites, |rule, level| {
-            rule == builtin::PARTLY_CHECKED || is_failing_level(level, args.deny.is_some())
+            rule.has_tag(Tag::Unchecked) || is_failing_level(level, args.deny.is_some())
         })
     };
     let is_spec = |path: &PathBuf| {
@@ -204,7 +204,7 @@ fn exit_code(compiled: &Compiled, deny_warnings: bool) -> Exit {
     if compiled.unreadable {
         return Exit::Usage;
     }
-    if compiled.diagnostics.iter().any(|diagnostic| diagnostic.rule == builtin::PARTLY_CHECKED) {
+    if compiled.diagnostics.iter().any(|diagnostic| diagnostic.rule.has_tag(Tag::Unchecked)) {
         return Exit::Unchecked;
     }
     let failed =

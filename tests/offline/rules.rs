@@ -54,7 +54,7 @@ fn production_code() -> Vec<(String, String)> {
     files
 }
 
-/// Where a rule applies follows from its `needs`, and how commands treat it from its group and tag. The rules in
+/// Where a rule applies follows from its `needs`, and how commands treat it from its group and tags. The rules in
 /// `builtin` have no file of their own: any stage may report them.
 #[test]
 fn only_its_own_file_names_a_rule() {
@@ -88,13 +88,53 @@ fn only_its_own_file_names_a_rule() {
     assert_eq!(others, [""; 0]);
 }
 
+/// Whether a line compares a rule with one of these statics, has one in a list, or looks into a rule's name.
+fn tells_rules_apart(line: &str, statics: &BTreeSet<String>) -> bool {
+    let is_path = |c: char| c.is_alphanumeric() || "_:".contains(c);
+    let is_rule = |path: Option<&str>| {
+        path.and_then(|path| path.rsplit(':').next()).is_some_and(|name| statics.contains(name))
+    };
+    let after =
+        |operator| line.split(operator).skip(1).any(|rest| is_rule(rest.split(|c| !is_path(c)).next()));
+    let before =
+        |operator| line.rsplit(operator).skip(1).any(|rest| is_rule(rest.rsplit(|c| !is_path(c)).next()));
+    let name_tests = [" == \"", " != \"", " {", ".starts_with(", ".ends_with(", ".contains("];
+    ["== ", "!= ", "[", "contains(&"].into_iter().any(after)
+        || [" ==", " !=", "]"].into_iter().any(before)
+        || name_tests.iter().any(|test| line.contains(&format!("rule.name{test}")))
+}
+
+/// Any stage may report a rule of `builtin`, but none asks whether a finding is of that rule.
+#[test]
+fn no_decision_depends_on_which_rule_it_is() {
+    let statics = Rule::all().map(|rule| rule.name.to_uppercase().replace('-', "_")).collect();
+    for planted in [
+        "diagnostic.rule == builtin::SYNTAX",
+        "NOT_CHECKED != message.rule",
+        "let fatal = [builtin::MISSING_KEY, other];",
+        "if rule.name.starts_with(prefix) {",
+        "match finding.rule.name {",
+    ] {
+        assert!(tells_rules_apart(planted, &statics), "{planted}");
+    }
+    let mut found = Vec::new();
+    for (path, code) in production_code() {
+        let lines = code.lines().filter(|line| tells_rules_apart(line, &statics));
+        found.extend(lines.map(|line| format!("{path}: {}", line.trim())));
+    }
+    assert_eq!(found, [""; 0]);
+}
+
 #[test]
 fn no_rule_asks_whether_there_is_a_spec() {
     let mut files = production_code();
     files.retain(|(path, _)| path.starts_with("crates/lint/src/rules/"));
     assert!(!files.is_empty());
     files.retain(|(_, code)| {
-        ["Fact::Spec", "Syntax::Spec", "Audience"].iter().any(|word| code.contains(word))
+        // A rule with one function for each kind of input would have to get its links from somewhere else.
+        ["Fact::Spec", "Syntax::Spec", "Audience", "peers.links(", "peers.clusters("]
+            .iter()
+            .any(|word| code.contains(word))
     });
     assert_eq!(files.iter().map(|(path, _)| path.as_str()).collect::<Vec<_>>(), [""; 0]);
 }

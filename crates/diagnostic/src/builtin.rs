@@ -13,7 +13,8 @@ declare_rule! {
 }
 declare_rule! {
     CONTRADICTORY_SETTINGS,
-    "contradictory-settings", group: Settings, level: Error, enabled: Always, needs: Lines | Settings
+    "contradictory-settings", group: Settings, level: Error, enabled: Always, needs: Lines | Settings,
+    tag: Combination
 }
 declare_rule! {
     CYCLIC_EXTENDS,
@@ -37,7 +38,7 @@ declare_rule! {
 }
 declare_rule! {
     INVALID_COMMAND,
-    "invalid-command", group: Settings, level: Error, enabled: Always, needs: Runtime
+    "invalid-command", group: Settings, level: Error, enabled: Always, needs: Runtime, tag: Missing
 }
 declare_rule! {
     INVALID_ACL,
@@ -57,7 +58,8 @@ declare_rule! {
 }
 declare_rule! {
     INVALID_VALUE,
-    "invalid-value", group: Settings, level: Error, enabled: Always, needs: Lines | Settings
+    "invalid-value", group: Settings, level: Error, enabled: Always, needs: Lines | Settings,
+    tag: SettingValue & Typo
 }
 declare_rule! {
     LITERAL_SECRET,
@@ -69,7 +71,7 @@ declare_rule! {
 }
 declare_rule! {
     MISSING_CONFIG_FILE,
-    "missing-config-file", group: Settings, level: Error, enabled: Always, needs: Runtime
+    "missing-config-file", group: Settings, level: Error, enabled: Always, needs: Runtime, tag: Missing
 }
 declare_rule! {
     MISSING_VARIABLE,
@@ -77,15 +79,16 @@ declare_rule! {
 }
 declare_rule! {
     MISSING_KEY,
-    "missing-key", group: Language, level: Error, enabled: Always, needs: Spec
+    "missing-key", group: Language, level: Error, enabled: Always, needs: Spec, tag: Missing
 }
 declare_rule! {
     NOT_CHECKED,
-    "not-checked", group: Health, level: Error, enabled: Always, needs: Measurements
+    "not-checked", group: Health, level: Error, enabled: Always, needs: Measurements, tag: Unchecked
 }
 declare_rule! {
     PARTLY_CHECKED,
-    "partly-checked", group: Language, level: Warning, enabled: ByDefault, needs: Lines | Settings
+    "partly-checked", group: Language, level: Warning, enabled: ByDefault, needs: Lines | Settings,
+    tag: Unchecked
 }
 declare_rule! {
     PORT_CLASH,
@@ -93,7 +96,8 @@ declare_rule! {
 }
 declare_rule! {
     REINTERPRETED_VALUE,
-    "reinterpreted-value", group: Settings, level: Warning, enabled: ByDefault, needs: Lines | Settings
+    "reinterpreted-value", group: Settings, level: Warning, enabled: ByDefault, needs: Lines | Settings,
+    tag: SettingValue
 }
 declare_rule! {
     RENAMED_DIRECTIVE,
@@ -105,11 +109,12 @@ declare_rule! {
 }
 declare_rule! {
     SYNTAX,
-    "syntax", group: Language, level: Error, enabled: Always, needs: Lines | Spec
+    "syntax", group: Language, level: Error, enabled: Always, needs: Lines | Spec, tag: Unparsed
 }
 declare_rule! {
     UNAVAILABLE_DIRECTIVE,
-    "unavailable-directive", group: Settings, level: Error, enabled: Always, needs: Lines | Version
+    "unavailable-directive", group: Settings, level: Error, enabled: Always, needs: Lines | Version,
+    tag: SettingName
 }
 declare_rule! {
     UNDEFINED_DEPLOYMENT,
@@ -117,7 +122,7 @@ declare_rule! {
 }
 declare_rule! {
     UNDEFINED_HOST,
-    "undefined-host", group: Topology, level: Error, enabled: Always, needs: Spec
+    "undefined-host", group: Topology, level: Error, enabled: Always, needs: Spec, tag: Missing
 }
 declare_rule! {
     UNDEFINED_KEYSPACE,
@@ -125,15 +130,15 @@ declare_rule! {
 }
 declare_rule! {
     UNDEFINED_NODE,
-    "undefined-node", group: Topology, level: Error, enabled: Always, needs: Spec
+    "undefined-node", group: Topology, level: Error, enabled: Always, needs: Spec, tag: Missing
 }
 declare_rule! {
     UNDEFINED_PROFILE,
-    "undefined-profile", group: Language, level: Error, enabled: Always, needs: Spec
+    "undefined-profile", group: Language, level: Error, enabled: Always, needs: Spec, tag: Missing
 }
 declare_rule! {
     UNDEFINED_SENTINELS,
-    "undefined-sentinels", group: Topology, level: Error, enabled: Always, needs: Spec
+    "undefined-sentinels", group: Topology, level: Error, enabled: Always, needs: Spec, tag: Missing
 }
 declare_rule! {
     UNDEFINED_TEMPLATE,
@@ -145,7 +150,8 @@ declare_rule! {
 }
 declare_rule! {
     UNKNOWN_DIRECTIVE,
-    "unknown-directive", group: Settings, level: Error, enabled: Always, needs: Lines | Settings
+    "unknown-directive", group: Settings, level: Error, enabled: Always, needs: Lines | Settings,
+    tag: SettingName & Typo
 }
 declare_rule! {
     UNKNOWN_KEY,
@@ -173,11 +179,11 @@ declare_rule! {
 }
 declare_rule! {
     UNSUPPORTED_FORMAT,
-    "unsupported-format", group: Language, level: Error, enabled: Always, needs: Spec
+    "unsupported-format", group: Language, level: Error, enabled: Always, needs: Spec, tag: Missing
 }
 declare_rule! {
     UNSUPPORTED_ON_PLATFORM,
-    "unsupported-on-platform", group: Topology, level: Error, enabled: Always, needs: Settings
+    "unsupported-on-platform", group: Topology, level: Error, enabled: Always, needs: Settings, tag: Platform
 }
 declare_rule! {
     UNSUPPORTED_VERSION,
@@ -209,7 +215,7 @@ declare_rule! {
 }
 declare_rule! {
     UNVERIFIED_VERSION,
-    "unverified-version", group: Language, level: Warning, enabled: ByDefault, needs: Spec
+    "unverified-version", group: Language, level: Warning, enabled: ByDefault, needs: Spec, tag: SettingName
 }
 declare_rule! {
     WRONG_TYPE,

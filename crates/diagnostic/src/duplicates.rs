@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::{Diagnostic, Diagnostics, Location, Owner, Rule, builtin, quoted_list};
+use crate::{Diagnostic, Diagnostics, Location, Owner, Rule, Tag, quoted_list};
 
 /// Sorts diagnostics by location. An error in a profile is found in every deployment that uses it; these become one diagnostic
 /// that names them.
 pub fn merge_duplicates(diagnostics: Diagnostics) -> Diagnostics {
     // Several keys can be missing at one span. Any other repetition has the same cause.
-    merge_duplicates_unless(diagnostics, |_, other| other.rule == builtin::MISSING_KEY)
+    merge_duplicates_unless(diagnostics, |_, other| other.rule.has_tag(Tag::Missing))
 }
 
 /// Like [`merge_duplicates`]. Of two findings with the same rule and span but different titles, it also keeps the second

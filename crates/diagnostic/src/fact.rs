@@ -40,10 +40,11 @@ pub enum Fact {
     Replicas,
     /// Which nodes of a cluster form each shard. Files do not show that: shards are assigned at run time.
     Shards,
-    /// The address and the login that each server uses for another, and the users of that one.
+    /// Which servers connect to which, the login that each uses, and the users of the other.
     Links,
-    /// All nodes of a deployment have the same users, and their peers have one login for all of them.
-    SharedLogins,
+    /// The address that each replica and sentinel is given for its primary. A topology derives them, so they cannot be
+    /// wrong there.
+    Addresses,
     /// The machine of every node: its address, and what is declared of its memory, CPUs and kernel.
     Hosts,
 

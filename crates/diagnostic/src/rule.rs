@@ -28,11 +28,12 @@ inventory::collect!(&'static Rule);
 /// Declares a `static` for a rule and adds it to [`Rule::all`]. Does not compile without the rule's page.
 ///
 /// `needs` joins [`Fact`]s with `&`, and alternatives with `|`: `needs: Settings & SelfManaged | Runtime`.
+/// Several [`Tag`]s are joined with `&`.
 #[macro_export]
 macro_rules! declare_rule {
     (
         $static:ident, $name:literal, group: $group:ident, level: $level:ident, enabled: $enabled:ident,
-        needs: $($($fact:ident)&+)|+ $(, tag: $tag:ident)?
+        needs: $($($fact:ident)&+)|+ $(, tag: $($tag:ident)&+)?
     ) => {
         #[allow(unreachable_pub)]
         pub static $static: &$crate::Rule = &$crate::Rule {
@@ -41,7 +42,7 @@ macro_rules! declare_rule {
             level: $crate::Level::$level,
             enabled: $crate::Enabled::$enabled,
             needs: &[$($crate::Facts::of(&[$($crate::Fact::$fact),+])),+],
-            tags: &[$($crate::Tag::$tag)?],
+            tags: &[$($($crate::Tag::$tag),+)?],
             page: include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/rules/", $name, ".md")),
         };
         inventory::submit!($static);
@@ -80,6 +81,7 @@ impl Rule {
         let is_implied = match tag {
             Tag::Production => matches!(self.group, Durability | Memory | Operations),
             Tag::Review => matches!(self.group, Security | Acl),
+            _ => false,
         };
         is_implied || self.tags.contains(&tag)
     }
@@ -137,13 +139,31 @@ pub enum Enabled {
     OptIn,
 }
 
-/// How commands treat the warnings of a rule.
+/// What other code may know about the findings of a rule. It asks for a tag, and never which rule it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tag {
     /// They only matter in production, so `check` leaves them out for files that are meant for development.
     Production,
     /// A person has to decide about them, so `import` never allows them.
     Review,
+    /// They name something that could not be checked, and not a mistake.
+    Unchecked,
+    /// The text could not be parsed, so it may mean anything.
+    Unparsed,
+    /// The catalog does not have a name for this version. The value of the setting does not matter.
+    SettingName,
+    /// The server rejects or misreads the value of a setting.
+    SettingValue,
+    /// Several settings are only wrong together.
+    Combination,
+    /// Their fixes correct a misspelled word, which is right for every release.
+    Typo,
+    /// Something that the input needs is not there: a key, a definition, a file or a program.
+    Missing,
+    /// The same server would work on another platform.
+    Platform,
+    /// They interrupt clients, so they fail a CI job although they are no errors.
+    Disruptive,
 }
 
 /// Groups of rules, in the order of the documentation. A group's name in `[lints]` sets the level of all its lints.

@@ -42,11 +42,6 @@ pub(super) fn has_invalid_auth_settings(deployment: &Deployment) -> bool {
     has_invalid_users(deployment) || deployment.has_invalid(&["bind", "protected-mode"])
 }
 
-/// Whether a password that replicas or sentinels log in with could not be read.
-pub(super) fn has_invalid_peer_password(deployment: &Deployment) -> bool {
-    deployment.has_invalid(&["masterauth", "primaryauth", "auth-pass"])
-}
-
 /// The default user, if users are declared or derived.
 pub(super) fn default_user(deployment: &Deployment) -> Option<&User> {
     deployment.users.iter().find(|user| user.name.value == DEFAULT_USER)

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Spanned, builtin, merge_duplicates};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Spanned, Tag, merge_duplicates};
 use cachewright_model::spec::{Date, FileReader, Layers, Spec};
-use cachewright_model::{Checked, Model, Unknown, lower_layers, spec};
-use cachewright_platforms::{built_in_templates, render_all};
-use cachewright_render::{RenderError, RenderOptions, check_templates};
+use cachewright_model::{Checked, CustomTemplates, Deployment, Model, Unknown, lower_layers, spec};
+use cachewright_platforms::{built_in_templates, render_errors};
+use cachewright_render::{RenderError, check_templates};
 use cachewright_servers::catalog::Release;
 
 use crate::{Gap, apply_lints, silence};
@@ -59,29 +59,46 @@ impl Compiled {
     /// Whether the file looks like a layer for other specs to extend: it has no deployments, lacks required keys, or
     /// uses undefined names.
     pub fn looks_like_layer(&self) -> bool {
-        let missing = [
-            builtin::MISSING_KEY,
-            builtin::UNSUPPORTED_FORMAT,
-            builtin::UNDEFINED_HOST,
-            builtin::UNDEFINED_PROFILE,
-            builtin::UNDEFINED_SENTINELS,
-            builtin::UNDEFINED_NODE,
-        ];
         let Some(model) = &self.model else { return !self.unreadable };
         model.deployments.is_empty()
-            || self.diagnostics.iter().any(|diagnostic| missing.contains(&diagnostic.rule))
+            || self.diagnostics.iter().any(|diagnostic| diagnostic.rule.has_tag(Tag::Missing))
     }
 
-    /// Renders all files in memory, without secrets, and adds the errors to the diagnostics. So what passes `check`
-    /// also renders.
+    /// Renders the files in memory, without secrets, and adds the errors to the diagnostics. So what passes `check` also
+    /// renders. Of a spec with errors, it renders what they leave intact.
     pub fn check_rendering(&mut self) {
-        let Some(checked) = self.checked_model() else { return };
-        let Err(errors) = render_all(&checked, &RenderOptions::default()) else {
-            return;
-        };
+        let Some(model) = self.checked_model().or_else(|| self.intact_part()) else { return };
         let mut diagnostics = std::mem::take(&mut self.diagnostics);
-        diagnostics.extend(errors.iter().map(|error| error.to_diagnostic(&checked)));
+        let mut found: Vec<Diagnostic> =
+            render_errors(&model).iter().map(|error| error.to_diagnostic(&model)).collect();
+        // A name or a value that is already an error often cannot be written either.
+        for error in diagnostics.iter().filter(|error| !error.rule.is_lint()) {
+            found.retain(|new| new.rule != error.rule && new.location != error.location);
+        }
+        diagnostics.extend(found);
         self.diagnostics = merge_duplicates(diagnostics);
+    }
+
+    /// The deployments that have all of their nodes. Invalid settings are not in the model. Clients and the spec's own
+    /// templates are left out, because they may need anything that is missing.
+    fn intact_part(&self) -> Option<Checked<Model>> {
+        let mut model = self.model.clone()?;
+        let is_unsupported = |deployment: &Deployment| {
+            let mut errors = self.diagnostics.iter().filter(|error| error.rule.has_tag(Tag::Platform));
+            errors
+                .any(|error| error.owner.as_ref().is_none_or(|owner| owner.as_deref() == deployment.owner()))
+        };
+        model.deployments.retain(|deployment| {
+            deployment.all_nodes_resolved
+                && !deployment.nodes.is_empty()
+                && !deployment.spec_partially_parsed
+                && !is_unsupported(deployment)
+        });
+        if model.deployments.is_empty() {
+            return None;
+        }
+        let part = Model { keyspaces: Vec::new(), templates: CustomTemplates::default(), mcp: None, ..model };
+        Checked::new(part, &Diagnostics::default())
     }
 }
 
@@ -144,7 +161,7 @@ pub fn compile_layers(
 
 /// A file that does not parse may be anything, such as a list of credentials.
 fn mark_unparsed_templates(errors: &Diagnostics, sources: &mut Sources) {
-    for span in errors.iter().filter(|error| error.rule == builtin::SYNTAX).filter_map(Diagnostic::span) {
+    for span in errors.iter().filter(|error| error.rule.has_tag(Tag::Unparsed)).filter_map(Diagnostic::span) {
         let whole_file = Sources::span(span.source, 0..sources.get(span.source).text.len());
         sources.mark_secrets([whole_file]);
     }
@@ -152,6 +169,7 @@ fn mark_unparsed_templates(errors: &Diagnostics, sources: &mut Sources) {
 
 #[cfg(test)]
 mod tests {
+    use cachewright_diagnostic::builtin;
     use cachewright_diagnostic::output::PrintOptions;
     use cachewright_platforms::render_all;
     use cachewright_render::RenderOptions;
@@ -192,6 +210,23 @@ mod tests {
             rule_names("host = \"a\"\n"),
             ["unknown-key", "wrong-type", "unavailable-directive", "invalid-value"]
         );
+    }
+
+    #[test]
+    fn other_errors_do_not_hide_what_cannot_be_rendered() {
+        let quote = "config.logfile = \"/var/log/o'clock/redis.log\"";
+        assert_eq!(check_standalone("redis", "7.2", quote), ["unrepresentable"]);
+        for (mistake, rule) in [
+            ("config.hz = \"many\"", "invalid-value"),
+            ("colour = 1", "unknown-key"),
+            (
+                "[redis.t]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"nowhere\"]",
+                "undefined-host",
+            ),
+        ] {
+            let found = check_standalone("redis", "7.2", &format!("{quote}\n{mistake}"));
+            assert_eq!(found, ["unrepresentable", rule]);
+        }
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::edits::is_json;
 use cachewright_diagnostic::{
-    Applicability, Diagnostic, Diagnostics, Edit, Level, Rule, SourceId, Sources, builtin, edits,
+    Applicability, Diagnostic, Diagnostics, Edit, Level, Rule, SourceId, Sources, Tag, edits,
 };
 use cachewright_model::spec::{Date, FileReader};
 
@@ -124,10 +124,9 @@ pub fn edit_and_fix(
     let new = fixer.fix_all(fixer.apply(&old, &patches), old.diagnostics().map(diagnostic_key).collect());
 
     // A spec with these errors cannot be diffed, so the caller also gets a copy without the settings.
-    let unsupported = [builtin::UNAVAILABLE_DIRECTIVE, builtin::UNKNOWN_DIRECTIVE];
     let removals: Vec<Patch> = new
         .diagnostics()
-        .filter(|diagnostic| unsupported.contains(&diagnostic.rule))
+        .filter(|diagnostic| diagnostic.rule.has_tag(Tag::SettingName) && !diagnostic.rule.is_lint())
         .filter_map(|diagnostic| {
             fixer.patch_for(&Edit::Remove { span: diagnostic.span()? }, &new.compiled[0])
         })
@@ -353,7 +352,7 @@ fn has_no_side_effects(before: &FixOutcome, after: &FixOutcome, fixes: &[Pending
 /// each other forever.
 fn problem_counts(outcome: &FixOutcome) -> (usize, usize, usize) {
     (
-        outcome.diagnostics().filter(|diagnostic| diagnostic.rule == builtin::SYNTAX).count(),
+        outcome.diagnostics().filter(|diagnostic| diagnostic.rule.has_tag(Tag::Unparsed)).count(),
         outcome.diagnostics().filter(|diagnostic| diagnostic.level == Level::Error).count(),
         outcome.diagnostics().count(),
     )

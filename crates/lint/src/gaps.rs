@@ -31,7 +31,7 @@ pub fn gaps(knowledge: Knowledge, deployment: &Deployment) -> BTreeSet<Gap> {
     let has_errors = [
         (Fact::Settings, has_no_settings),
         (Fact::Users, has_invalid_user || deployment.has_invalid(&["users"])),
-        (Fact::SharedLogins, deployment.has_invalid(&["replication", "observer", "auth"])),
+        (Fact::Links, deployment.has_invalid(&["replication", "observer", "auth"])),
         (Fact::Replicas, !deployment.all_nodes_resolved || deployment.has_invalid(&["replicas"])),
         (Fact::Intent, deployment.has_invalid(&["survives"])),
     ];

@@ -63,6 +63,7 @@
 //! - Read settings through [`EffectiveConfig`](cachewright_model::EffectiveConfig): the spec's value, else the version's
 //!   default. Settings that are invalid or unknown are in `invalid_settings`. Skip whatever depends on them.
 //! - A rule that compares one setting with a fixed value fills in a `Threshold`.
+//! - A rule about what servers need from each other reads [`Model::links`], which every input has in the same form.
 //! - A rule about containers or units uses `HostedServer`. A new fact for it goes into `cachewright_model::runtime`, and
 //!   the observed symptom into `tests/servers/containers/symptoms.toml`.
 //! - What a platform cannot do belongs in its directory of `cachewright-platforms`.
@@ -98,42 +99,21 @@ pub use self::rules::check_running_release;
 /// A rule with the function that checks it.
 struct Check {
     rule: &'static Rule,
-    /// What this function needs, if the rule has several.
-    needs: Option<Facts>,
     run: fn(&Model, &mut Diagnostics),
-}
-
-impl Check {
-    fn applies(&self, known: Facts) -> bool {
-        self.needs.map_or_else(|| self.rule.applies(known), |needs| known.includes(needs))
-    }
 }
 
 inventory::collect!(Check);
 
 /// Declares the `RULE` of a file in `rules/`, and registers the file's `check` function. The first form is for a rule
-/// that an earlier stage also reports. The second has a function for each set of facts from which the rule can tell.
+/// that an earlier stage also reports.
 macro_rules! rule {
     ($declared:path) => {
         use $declared as RULE;
-        inventory::submit!($crate::Check { rule: RULE, needs: None, run: check });
-    };
-    (
-        $name:literal, group: $group:ident, level: $level:ident, enabled: $enabled:ident,
-        checks: [$($run:path => $($fact:ident)&+),+]
-    ) => {
-        cachewright_diagnostic::declare_rule!(
-            RULE, $name, group: $group, level: $level, enabled: $enabled, needs: $($($fact)&+)|+
-        );
-        $(inventory::submit!($crate::Check {
-            rule: RULE,
-            needs: Some(cachewright_diagnostic::Facts::of(&[$(cachewright_diagnostic::Fact::$fact),+])),
-            run: $run,
-        });)+
+        inventory::submit!($crate::Check { rule: RULE, run: check });
     };
     ($($declaration:tt)*) => {
         cachewright_diagnostic::declare_rule!(RULE, $($declaration)*);
-        inventory::submit!($crate::Check { rule: RULE, needs: None, run: check });
+        inventory::submit!($crate::Check { rule: RULE, run: check });
     };
 }
 use rule;
@@ -143,12 +123,12 @@ pub fn check(model: &Model) -> Diagnostics {
     let known = model.knowledge.known;
     let audience = if known.has(Fact::Spec) { Audience::Spec } else { Audience::Files };
     let mut diagnostics = Diagnostics::default();
-    for check in inventory::iter::<Check>().filter(|check| check.applies(known)) {
+    for check in inventory::iter::<Check>().filter(|check| check.rule.applies(known)) {
         let mut found = Diagnostics::default();
         (check.run)(model, &mut found);
         found.retain_mut(|diagnostic| {
             diagnostic.help.retain(|help| help.audience.is_none_or(|only| only == audience));
-            check.applies(facts_about_owner(model, diagnostic))
+            check.rule.applies(facts_about_owner(model, diagnostic))
         });
         diagnostics.append(found);
     }

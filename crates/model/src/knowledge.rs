@@ -35,7 +35,7 @@ impl Knowledge {
             Fact::Roles,
             Fact::Replicas,
             Fact::Shards,
-            Fact::SharedLogins,
+            Fact::Links,
             Fact::Hosts,
             Fact::Intent,
             Fact::Keyspaces,
@@ -63,7 +63,7 @@ impl Knowledge {
                 Fact::HostNetwork,
                 Fact::Release,
                 Fact::Roles,
-                Fact::SharedLogins,
+                Fact::Links,
                 Fact::Hosts,
             ])
         } else if platform.has_containers() {

@@ -16,6 +16,15 @@ pub fn render_all(
     Ok(files)
 }
 
+/// What keeps [`render_all`] from rendering a model without secrets. It skips the manifest, which hashes every file and
+/// cannot fail.
+pub fn render_errors(model: &Checked<Model>) -> Vec<RenderError> {
+    match render_selected(model, &RenderOptions::default(), |_| true) {
+        Ok(_) => Vec::new(),
+        Err(errors) => errors,
+    }
+}
+
 /// Renders the file with this path, if there is one. Other deployments are skipped, so their secrets are not needed.
 pub fn render_file(
     model: &Checked<Model>,

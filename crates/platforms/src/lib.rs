@@ -68,4 +68,4 @@ pub use self::backend::{Backend, Cost, ManualChange, backend, built_in_templates
 pub use self::check::check;
 pub use self::commands::commands;
 pub use self::containers::image;
-pub use self::files::{render_all, render_file};
+pub use self::files::{render_all, render_errors, render_file};

@@ -25,7 +25,7 @@ use super::inputs::{Input, corpus_files, existing_files};
 use super::{Exception, assert_law};
 
 /// What both files and specs can show. Only files have a container's mounts and probes, and only specs have hosts.
-const SHARED_FACTS: [Fact; 8] = [
+const SHARED_FACTS: [Fact; 9] = [
     Fact::Lines,
     Fact::Settings,
     Fact::Users,
@@ -33,6 +33,7 @@ const SHARED_FACTS: [Fact; 8] = [
     Fact::ProtectedMode,
     Fact::SelfManaged,
     Fact::Roles,
+    Fact::Links,
     Fact::Version,
 ];
 
@@ -138,11 +139,7 @@ fn the_laws_hold_for_examples_and_cases() {
 fn the_laws_hold_for_the_corpus(corpus: &Corpus) {
     let inputs = corpus_files(corpus, &["redis", "sentinel", "memcached"]).into_iter().enumerate();
     let sample = inputs.filter(|(number, _)| is_sampled(*number, 8, 0)).map(|(_, input)| input);
-    let exceptions = [Exception {
-        input: "corpus/redis/cluster.conf",
-        why: "a file without `bind` is taken to be for local clients, but its spec has a host at the announced address",
-    }];
-    assert_law(&sample.collect::<Vec<_>>(), &exceptions, violations_of);
+    assert_law(&sample.collect::<Vec<_>>(), &[], violations_of);
 }
 
 corpus_tests!(

@@ -10,4 +10,4 @@ declare_rule!(BASELINE_STALE, "baseline-stale", group: Drift, level: Warning, en
 declare_rule!(BASELINE_UNKNOWN_NODE, "baseline-unknown-node", group: Drift, level: Warning, enabled: Always, needs: Measurements);
 declare_rule!(PLANNED_CHANGE, "planned-change", group: Diff, level: Info, enabled: Always, needs: Measurements);
 declare_rule!(RISKY_CHANGE, "risky-change", group: Diff, level: Warning, enabled: Always, needs: Measurements);
-declare_rule!(NEEDS_RESTART, "needs-restart", group: Diff, level: Warning, enabled: Always, needs: Measurements);
+declare_rule!(NEEDS_RESTART, "needs-restart", group: Diff, level: Warning, enabled: Always, needs: Measurements, tag: Disruptive);

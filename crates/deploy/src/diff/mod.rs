@@ -13,7 +13,7 @@ pub mod sides;
 mod summary;
 mod upgrade;
 
-use cachewright_diagnostic::{Diagnostics, Sources, builtin};
+use cachewright_diagnostic::{Diagnostics, Sources, Tag};
 use cachewright_model::{
     AnyNode, Checked, ConfigValue, Model, NoSecrets, ServerConfig, compare, is_reported,
 };
@@ -71,7 +71,7 @@ impl Diff<'_> {
     /// Whether a server or file could not be read in full, and may change in other ways.
     pub fn is_partial(&self) -> bool {
         let mut diagnostics = self.diagnostics.iter().flat_map(|batch| batch.diagnostics.iter());
-        diagnostics.any(|diagnostic| diagnostic.rule == builtin::PARTLY_CHECKED)
+        diagnostics.any(|diagnostic| diagnostic.rule.has_tag(Tag::Unchecked))
     }
 }
 

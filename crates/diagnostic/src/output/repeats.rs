@@ -7,7 +7,7 @@ use super::PrintOptions;
 use super::human::DiagnosticPrinter;
 use super::json::CheckReport;
 use crate::escape::escape_controls_inline;
-use crate::{Diagnostic, Level, builtin};
+use crate::{Diagnostic, Level, Tag};
 
 /// A rule's warnings in further files get one line each, as does the same warning about another server in a file.
 const MAX_FILES_IN_FULL: usize = 3;
@@ -26,7 +26,7 @@ pub fn render_findings(reports: &[CheckReport<'_>], color: bool) -> String {
                 let (rule, location) = (diagnostic.rule.name, report.sources.locate(span));
                 // Each chart and kustomization has its own command to run.
                 let help =
-                    if diagnostic.rule == builtin::PARTLY_CHECKED { diagnostic.help.first() } else { None };
+                    if diagnostic.rule.has_tag(Tag::Unchecked) { diagnostic.help.first() } else { None };
                 let files = files_in_full.entry((rule, help.map(|help| &help.text))).or_default();
                 let is_repeat = in_full.iter().any(|(file, first)| {
                     (*file, first.rule, &first.help) == (location.file, diagnostic.rule, &diagnostic.help)

@@ -1,8 +1,10 @@
 //! Detects servers that listen on the network while protected mode rejects every remote client.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::runtime::Runtime;
-use cachewright_model::{Deployment, Model, Node, Origin, Topology};
+use cachewright_model::{Deployment, EffectiveConfig, Model, Node, Origin, Topology, is_loopback};
 
 use super::ignored_variable::{may_be_lost, password_help};
 use super::peers_locked_out;
@@ -18,9 +20,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     if model.runtime.as_ref().is_some_and(Runtime::is_container) {
         return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
     }
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        // If peers are refused too, `peers-locked-out` reports the same cause.
-        if peers_locked_out::first_protected_node(model, deployment).is_none() {
+    // If peers are refused too, `peers-locked-out` reports the same cause.
+    let refused = model.links().into_iter().filter(|link| peers_locked_out::is_refused(model, link));
+    let reported: BTreeSet<Span> = refused.map(|link| link.server.declaration().span).collect();
+    for deployment in model.servers() {
+        if !has_invalid_auth_settings(deployment) && !reported.contains(&deployment.name.span) {
             diagnostics.extend(check_deployment(model, deployment));
         }
     }
@@ -34,7 +38,8 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         // A spec says the same with the server's default on a host that only has a loopback address.
         let is_local = |bind| model.host(node.host).is_loopback() && deployment.is_default(bind);
         let is_meant_for_others = deployment.setting(node, "bind").is_some_and(|bind| !is_local(bind))
-            || deployment.platform().has_containers();
+            || deployment.platform().has_containers()
+            || announces_remote_address(deployment.config_for(node));
         listens && is_meant_for_others && refuses_other_hosts(deployment, node)
     };
     let node = deployment.nodes.iter().find(refuses)?;
@@ -71,6 +76,13 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
             .note("official container images have protected mode off and let everyone in")
             .owned_by(name),
     )
+}
+
+/// Whether it tells clients, peers or sentinels to connect to it from elsewhere.
+fn announces_remote_address(server: EffectiveConfig<'_>) -> bool {
+    let mut addresses =
+        ["cluster-announce-ip", "replica-announce-ip"].into_iter().filter_map(|name| server.text(name));
+    addresses.any(|address| !is_loopback(address))
 }
 
 fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {

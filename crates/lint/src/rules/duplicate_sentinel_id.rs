@@ -6,10 +6,11 @@ use cachewright_model::peers::{Link, LinkKind};
 
 use crate::rule;
 
-rule!("duplicate-sentinel-id", group: Topology, level: Error, enabled: ByDefault, needs: Links);
+rule!("duplicate-sentinel-id", group: Topology, level: Error, enabled: ByDefault, needs: Addresses);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for Link { client, server, kind, .. } in model.peers.links() {
+    for Link { client, server, kind, .. } in model.links() {
+        let (Some(client), Some(server)) = (client.peer(), server.peer()) else { continue };
         let (LinkKind::Voting { .. }, Some(id), Some(earlier)) =
             (kind, &client.sentinel_id, &server.sentinel_id)
         else {

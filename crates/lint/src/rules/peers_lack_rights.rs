@@ -1,21 +1,22 @@
 //! Detects replicas and sentinels that log in as a user who is missing, disabled or lacks the permissions they need.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Location, Span, Spanned};
-use cachewright_model::peers::{Link, LinkKind};
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned};
+use cachewright_model::peers::{Link, LinkKind, PeerCredentials};
 use cachewright_model::users::{DEFAULT_USER, Permissions};
-use cachewright_model::{Deployment, Model, SettingValue, Topology, User};
+use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::text::acl::AclRule;
-use cachewright_servers::value::Value;
 
 use super::undone_rule;
 use crate::access::{
-    Authentication, abbreviated_quoted_list, authentication, format_acl_rule, has_invalid_peer_password,
-    has_invalid_users, has_unmanaged_users,
+    Authentication, abbreviated_quoted_list, authentication, format_acl_rule, has_invalid_users,
+    has_unmanaged_users,
 };
 use crate::rule;
 
-rule!("peers-lack-rights", group: Security, level: Error, enabled: ByDefault, checks: [check_links => Links, check_deployments => SharedLogins]);
+rule!("peers-lack-rights", group: Security, level: Error, enabled: ByDefault, needs: Links);
 
 /// A command that a peer needs, with its subcommand.
 type RequiredCommand = (&'static str, Option<&'static str>);
@@ -38,186 +39,186 @@ const SENTINEL_COMMANDS: [RequiredCommand; 8] = [
 /// The channel on which the sentinels of a primary find each other (sentinel.c).
 const HELLO_CHANNEL: &str = "__sentinel__:hello";
 
-/// Replicas or sentinels that log in to the servers of a deployment.
-struct PeerLogin<'m> {
-    /// The start of a message, such as "the replicas of `s` log". Callers continue it with "in as" and the user name.
-    message_prefix: String,
-    /// The user they log in as, and where it is set.
+/// The client of a link, logged in to its server.
+pub(super) struct PeerLogin<'m> {
+    link: Link<'m>,
+    /// The user that it logs in as, and where that is set.
     user: Spanned<&'m str>,
     required_commands: &'static [RequiredCommand],
-    needs_hello_channel: bool,
-    /// Help text that explains how to have cachewright generate the user's ACL rules. `None` if it does not generate them.
-    help: Option<String>,
+    /// Whether it follows from `replication` or `auth`.
+    is_derived: bool,
 }
 
-fn check_links(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(peer_logins(model).iter().filter_map(check_login));
 }
 
-fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model
-        .servers()
-        .filter(|deployment| !has_invalid_users(deployment) && !has_invalid_peer_password(deployment))
-    {
-        diagnostics
-            .extend(logins_of_peers(model, deployment).filter_map(|peer| check_login(deployment, &peer)));
-    }
+/// The logins whose users are known. Links that log in to the same users in the same way count once.
+pub(super) fn peer_logins(model: &Model) -> Vec<PeerLogin<'_>> {
+    let mut seen = BTreeSet::new();
+    let mut logins: Vec<PeerLogin<'_>> = model.links().into_iter().filter_map(PeerLogin::new).collect();
+    logins.retain(|login| {
+        seen.insert((std::ptr::from_ref(login.server()), login.user.span, login.required_commands))
+    });
+    logins
 }
 
-/// The peers that log in to the servers of a deployment, as far as their users are known.
-fn logins_of_peers<'m>(model: &'m Model, deployment: &'m Deployment) -> impl Iterator<Item = PeerLogin<'m>> {
-    let unmanaged_users = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
-    let has_known_peers = !deployment.is_standalone() && !unmanaged_users;
-    let mut logins = Vec::new();
-    if has_known_peers {
-        logins.extend(login_of_replicas(deployment));
-        logins.extend(login_of_sentinels(model, deployment));
-    }
-    logins.into_iter()
-}
-
-/// Whether the ACL rule `rule` grants a command that replicas or sentinels need, and a later ACL rule revokes it.
-/// `peers-lack-rights` reports that case, so `undone-rule` skips it.
-pub(super) fn is_revoked_peer_command(
-    model: &Model,
-    deployment: &Deployment,
-    user: &User,
-    rule: &AclRule,
-) -> bool {
-    let AclRule::Command { allow: true, name, sub } = rule else { return false };
-    let permissions = deployment.permissions(user);
-    let is_revoked = |(needed, needed_sub): &RequiredCommand| {
-        name == needed
-            && (sub.is_none() || sub.as_deref() == *needed_sub)
-            && !permissions.allows(needed, *needed_sub)
-    };
-    let mut logins = logins_of_peers(model, deployment).filter(|peer| peer.user.value == user.name.value);
-    permissions.enabled && logins.any(|peer| peer.required_commands.iter().any(is_revoked))
-}
-
-fn login_of_replicas(deployment: &Deployment) -> Option<PeerLogin<'_>> {
-    if deployment.nodes.len() < 2 || deployment.invalid_settings.iter().any(|name| name.ends_with("user")) {
-        return None;
-    }
-    let name = &deployment.name.value;
-    let lookup = |name: &str| deployment.nodes.iter().find_map(|node| deployment.setting(node, name));
-    let password = lookup("masterauth").or_else(|| lookup("primaryauth"))?;
-    let user = lookup("masteruser").or_else(|| lookup("primaryuser"));
-    let user = match user.map(|setting| (&setting.value, setting.origin.span())) {
-        Some((SettingValue::Value(Value::Text(text)), Some(span))) if !text.is_empty() => {
-            Spanned::new(std::str::from_utf8(text).ok()?, span)
-        }
-        Some((SettingValue::Value(Value::Text(text)), _)) if !text.is_empty() => return None,
-        _ => Spanned::new(DEFAULT_USER, password.origin.span()?),
-    };
-    Some(PeerLogin {
-        message_prefix: format!("the replicas of `{name}` log"),
-        user,
-        required_commands: &REPLICA_COMMANDS,
-        needs_hello_channel: false,
-        help: Some("name it in `replication = { user = …, password = … }` and leave out its `rules`: cachewright adds them"
-            .to_owned()),
-    })
-}
-
-fn login_of_sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<PeerLogin<'m>> {
-    let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
-    let sentinel_set = model.sentinel_set(&monitor.sentinel_set)?;
-    if sentinel_set.invalid_settings.iter().any(|name| name.starts_with("auth")) {
-        return None;
-    }
-    let lookup = |option: &str| monitor.settings.get(option);
-    let explicit = lookup("auth-user")
-        .and_then(|setting| Some(Spanned::new(setting.first_arg()?, setting.origin.span()?)));
-    let from_auth = || {
-        let auth = sentinel_set.auth.as_ref()?;
-        let default_login = Spanned::new(DEFAULT_USER, auth.password.span);
-        Some(auth.user.as_ref().map_or(default_login, |user| Spanned::new(user.value.as_str(), user.span)))
-    };
-    let password = || Some(Spanned::new(DEFAULT_USER, lookup("auth-pass")?.origin.span()?));
-    Some(PeerLogin {
-        message_prefix: format!("the sentinels `{}` log", sentinel_set.name.value),
-        user: explicit.or_else(from_auth).or_else(password)?,
-        required_commands: &SENTINEL_COMMANDS,
-        needs_hello_channel: true,
-        help: Some(format!(
-            "name it in `auth = {{ user = …, password = … }}` of `[sentinels.{}]` and leave out its `rules`: cachewright adds them",
-            sentinel_set.name.value
-        )),
-    })
-}
-
-fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnostic> {
-    let PeerLogin {
-        message_prefix: subject,
-        user: Spanned { value: name, span },
-        required_commands,
-        needs_hello_channel,
-        help,
-    } = peer;
-    let diagnostic = |title: String, related: Span, label: &str| {
-        let diagnostic = Diagnostic::new(RULE, *span, title).owned_by(&deployment.name);
-        if related == *span { diagnostic } else { diagnostic.related(related, label) }
-    };
-    let Some(user) = deployment.users.iter().find(|user| user.name.value == **name) else {
-        // The built-in default user has all permissions.
-        if *name == DEFAULT_USER {
+impl<'m> PeerLogin<'m> {
+    fn new(link: Link<'m>) -> Option<Self> {
+        let PeerCredentials { user, password } = link.credentials()?;
+        let (server, node) = (link.server.config.deployment, link.server.config.node);
+        if has_invalid_users(server)
+            || has_unmanaged_users(server, node)
+            || link.server.is_unknown("acl-pubsub-default")
+        {
             return None;
         }
-        let title = format!("{subject} in as `{name}`, which does not exist");
+        let is_open = authentication(server, node) == Authentication::NotRequired;
+        let user = match password {
+            Some(password) => user.unwrap_or(Spanned::new(DEFAULT_USER, password.origin)),
+            None if is_open => Spanned::new(DEFAULT_USER, link.span),
+            // `peers-locked-out` reports the missing password.
+            None => return None,
+        };
+        let required_commands: &[RequiredCommand] = match link.kind {
+            kind if kind.is_replication() => &REPLICA_COMMANDS,
+            // After a failed login, a sentinel goes on as the default user.
+            _ if is_open && server.user(user.value).is_none() => return None,
+            LinkKind::Monitoring(_) => &SENTINEL_COMMANDS,
+            _ => &[],
+        };
+        let is_derived = password.is_some_and(|password| password.is_derived);
+        Some(PeerLogin { link, user, required_commands, is_derived })
+    }
+
+    fn server(&self) -> &'m Deployment {
+        self.link.server.config.deployment
+    }
+
+    /// Whether it needs a command that `rule` grants to its user, and that a later ACL rule revokes. `peers-lack-rights`
+    /// reports that case, so `undone-rule` skips it.
+    pub(super) fn needs_revoked(&self, deployment: &Deployment, user: &User, rule: &AclRule) -> bool {
+        let AclRule::Command { allow: true, name, sub } = rule else { return false };
+        let permissions = deployment.permissions(user);
+        let is_revoked = |(needed, needed_sub): &RequiredCommand| {
+            name == needed
+                && (sub.is_none() || sub.as_deref() == *needed_sub)
+                && !permissions.allows(needed, *needed_sub)
+        };
+        std::ptr::eq(self.server(), deployment)
+            && self.user.value == user.name.value
+            && permissions.enabled
+            && self.required_commands.iter().any(is_revoked)
+    }
+
+    /// `problem` completes "logs in as `NAME`, which …".
+    fn diagnostic(&self, span: Span, problem: &str) -> Diagnostic {
+        let Link { client, server, kind, .. } = self.link;
+        let title = format!("on {server}, {client} logs in as `{}`, which {problem}", self.user.value);
+        let mut diagnostic = Diagnostic { owner: server.owner(), ..Diagnostic::new(RULE, span, title) };
+        if span != self.user.span {
+            diagnostic = diagnostic.related(self.user.span, "the login");
+        }
+        if matches!(kind, LinkKind::LikelyReplication) {
+            diagnostic.level = Level::Warning;
+        }
+        diagnostic
+    }
+
+    /// How to have cachewright create the user.
+    fn spec_help(&self) -> String {
+        let sentinels = &self.link.client.declaration().value;
+        let place = match self.link.kind {
+            LinkKind::Voting { .. } => return "remove `sentinel-user`".to_owned(),
+            LinkKind::Monitoring(_) => {
+                format!("`auth = {{ user = …, password = … }}` of `[sentinels.{sentinels}]`")
+            }
+            _ => "`replication = { user = …, password = … }`".to_owned(),
+        };
+        format!("name a user in {place} and leave out its `rules`: cachewright adds them")
+    }
+}
+
+fn check_login(login: &PeerLogin<'_>) -> Option<Diagnostic> {
+    let (deployment, name) = (login.server(), login.user.value);
+    let Some(user) = deployment.user(name) else {
+        // The built-in default user has all permissions.
+        if name == DEFAULT_USER {
+            return None;
+        }
         return Some(
-            diagnostic(title, *span, "")
-                .help(help.as_deref().unwrap_or("declare the user on every server"))
+            login
+                .diagnostic(login.user.span, "does not exist")
+                .help_for_files("declare the user on every server")
+                .help_for_spec(login.spec_help())
                 .note("the login fails: \"WRONGPASS …\""),
         );
     };
-    // Another rule reports a default user that is off because others are declared.
-    if !user.rules_valid || (user.derived_from.is_some() && user.name.value == DEFAULT_USER) {
+    if !user.rules_valid {
         return None;
     }
     let permissions = deployment.permissions(user);
     if !permissions.enabled {
-        let title = format!("{subject} in as `{name}`, which is disabled");
-        let enable = if help.is_some() { "remove `enabled = false` of" } else { "add `on` to the rules of" };
-        let declared = user.rules.first().filter(|rule| rule.value == AclRule::Off).map(|rule| rule.span);
-        return Some(
-            diagnostic(title, declared.unwrap_or(user.name.span), "it is disabled here")
-                .help(format!("{enable} `{name}`, or let them log in as another user"))
-                .note("the login fails: \"WRONGPASS invalid username-password pair or user is disabled.\""),
-        );
+        return check_disabled(login, user);
     }
 
-    let mut missing: Vec<String> = required_commands
+    let is_sentinel = matches!(login.link.kind, LinkKind::Monitoring(_));
+    let mut missing: Vec<String> = login
+        .required_commands
         .iter()
         .filter(|(name, sub)| !permissions.allows(name, *sub))
         .map(|(name, sub)| sub.map_or_else(|| format!("+{name}"), |sub| format!("+{name}|{sub}")))
         .collect();
-    if *needs_hello_channel && supports_channel_acls(deployment) && !allows_hello_channel(permissions) {
+    if is_sentinel && supports_channel_acls(deployment) && !allows_hello_channel(permissions) {
         missing.push(format!("&{HELLO_CHANNEL}"));
     }
     if missing.is_empty() {
         return None;
     }
-    let title = format!("{subject} in as `{name}`, which lacks {}", abbreviated_quoted_list(&missing));
-    let note = if *needs_hello_channel {
+    let problem = format!("lacks {}", abbreviated_quoted_list(&missing));
+    let (diagnostic, position) = match revoking_rule(deployment, user, login.required_commands) {
+        Some(revoking) => {
+            let label = format!("`{}` revokes them", format_acl_rule(&revoking.value));
+            (login.diagnostic(revoking.span, &problem).label(label), "after that")
+        }
+        None => (login.diagnostic(rules_span(deployment, user), &problem), "to its rules"),
+    };
+    let note = if is_sentinel {
         "servers start anyway, but there is no failover when you need it"
     } else {
         "servers start anyway, but without `psync` replicas stay empty, and without `replconf` no sentinel finds them"
     };
-    let revoked_by = revoking_rule(deployment, user, required_commands);
-    let diagnostic = match revoked_by {
-        Some(revoking) => {
-            diagnostic(title, revoking.span, &format!("`{}` revokes them", format_acl_rule(&revoking.value)))
+    Some(
+        diagnostic
+            .help(format!("add `{}` {position}", missing.join(" ")))
+            .help_for_spec(format!("or {}", login.spec_help()))
+            .note(note),
+    )
+}
+
+fn check_disabled(login: &PeerLogin<'_>, user: &User) -> Option<Diagnostic> {
+    let name = &user.name.value;
+    let diagnostic = if name == DEFAULT_USER && user.derived_from.is_some() {
+        // Lowering has reported that a derived login contradicts the declared users.
+        if login.is_derived {
+            return None;
         }
-        None => diagnostic(title, rules_span(deployment, user), "these are its rights"),
+        login
+            .diagnostic(login.user.span, "is disabled")
+            .related(user.name.span, "with users declared, the default user is off")
+            .help(login.spec_help())
+    } else {
+        let declared = user.rules.first().filter(|rule| rule.value == AclRule::Off).map(|rule| rule.span);
+        login
+            .diagnostic(declared.unwrap_or(user.name.span), "is disabled")
+            .help_for_files(format!("add `on` to the rules of `{name}`, or let them log in as another user"))
+            .help_for_spec(format!(
+                "remove `enabled = false` of `{name}`, or let them log in as another user"
+            ))
     };
-    let position = if revoked_by.is_some() { "after that" } else { "to its rules" };
-    let add = format!("add `{}` {position}", missing.join(" "));
-    let diagnostic = match help {
-        Some(help) => diagnostic.help(help).help(format!("or {add}")),
-        None => diagnostic.help(add),
-    };
-    Some(diagnostic.note(note))
+    Some(
+        diagnostic.note("the login fails: \"WRONGPASS invalid username-password pair or user is disabled.\""),
+    )
 }
 
 /// The rule that revokes a needed command which another rule allows.
@@ -260,42 +261,6 @@ fn allows_hello_channel(permissions: &Permissions) -> bool {
         }
     };
     permissions.all_selectors().any(|selector| selector.all_channels || selector.channels.iter().any(matches))
-}
-
-/// The same for a connection between two existing servers.
-fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
-    let (server, credentials) = (&link.server.deployment, link.credentials()?);
-    let is_open = authentication(server, link.server.node()) == Authentication::NotRequired;
-    let user = match credentials.password {
-        Some(password) => credentials.user.unwrap_or(Spanned::new(DEFAULT_USER, password.origin.span()?)),
-        None if is_open => Spanned::new(DEFAULT_USER, link.span),
-        // `peers-locked-out` reports the missing password.
-        None => return None,
-    };
-    let required_commands: &[RequiredCommand] = match link.kind {
-        LinkKind::Replication | LinkKind::FutureReplication => &REPLICA_COMMANDS,
-        // After a failed login, a sentinel goes on as the default user.
-        _ if is_open && server.user(user.value).is_none() => return None,
-        LinkKind::Monitoring(_) => &SENTINEL_COMMANDS,
-        LinkKind::Voting { .. } => &[],
-    };
-    if has_invalid_users(server) || link.server.is_unknown("acl-pubsub-default") {
-        return None;
-    }
-    let login = PeerLogin {
-        message_prefix: format!("on `{}`, `{}` logs", link.server.name.value, link.client.name.value),
-        user,
-        required_commands,
-        needs_hello_channel: matches!(link.kind, LinkKind::Monitoring(_)),
-        help: None,
-    };
-    let mut diagnostic = Diagnostic { owner: None, ..check_login(server, &login)? };
-    // The line to change is the user's.
-    if let Some(rules) = diagnostic.related.pop() {
-        diagnostic.location = Location::Span(rules.span);
-        diagnostic = diagnostic.related(user.span, "the login");
-    }
-    Some(diagnostic)
 }
 
 #[cfg(test)]
@@ -347,14 +312,11 @@ mod tests {
         let check = |rules: &str| diagnose(&spec(AUTH, &format!("{explicit}{}", user("hand", rules)), ""));
         let found = check("+psync +replconf +ping -@dangerous");
         assert_eq!(found.len(), 1, "{found:?}");
-        assert_eq!(
-            found[0].title,
-            "the replicas of `s` log in as `hand`, which lacks `+psync` and `+replconf`"
-        );
-        assert_eq!(found[0].related[0].label, "`-@dangerous` revokes them");
+        assert_eq!(found[0].title, "on `s/a`, `s/b` logs in as `hand`, which lacks `+psync` and `+replconf`");
+        assert_eq!(found[0].label.as_deref(), Some("`-@dangerous` revokes them"));
         // `undone-rule` still reports what no peer needs.
         let names: Vec<_> = check("+psync +replconf +info -@dangerous").iter().map(|f| f.rule.name).collect();
-        assert_eq!(names, ["peers-lack-rights", "undone-rule"]);
+        assert_eq!(names, ["undone-rule", "peers-lack-rights"]);
     }
 
     #[test]
@@ -368,7 +330,10 @@ mod tests {
         assert_eq!(check("~* &* +@all -@dangerous"), LACKS);
         let found = diagnose(&spec("", &format!("{LOGIN}{}", user("hand", "~* +@all")), table));
         assert_eq!(found.len(), 1);
-        assert_eq!(found[0].title, "the sentinels `m` log in as `hand`, which lacks `&__sentinel__:hello`");
+        assert_eq!(
+            found[0].title,
+            "on `s/a`, `sentinels-m/a` logs in as `hand`, which lacks `&__sentinel__:hello`"
+        );
     }
 
     #[test]
@@ -377,6 +342,8 @@ mod tests {
         let default_login = "replication = { password = { env = \"D\" } }\n\
                        users.default = { passwords = { env = \"D\" }, rules = \"~* +@read\" }\n";
         assert_eq!(rule_names(&spec(AUTH, default_login, "")), LACKS);
+        let by_hand = format!("config.masterauth = {{ env = \"D\" }}\n{}", user("app", "~* +get"));
+        assert_eq!(rule_names(&spec(AUTH, &by_hand, "")), LACKS, "declared users turn the default user off");
     }
 
     #[test]

@@ -1,82 +1,70 @@
-//! Detects deployments that use TLS for clients, but plain text for replication or the cluster bus.
+//! Detects servers that use TLS for clients, but plain text for replication or the cluster bus.
+
+use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::peers::{Link, LinkKind, Network};
-use cachewright_model::{Deployment, Model};
+use cachewright_model::Model;
+use cachewright_model::peers::{Link, LinkKind, Route};
 
-use crate::access::{Reachability, address_reachability};
 use crate::rule;
 
-rule!("plain-links", group: Security, level: Warning, enabled: ByDefault, checks: [check_links => Links, check_deployments => Hosts]);
+rule!("plain-links", group: Security, level: Warning, enabled: ByDefault, needs: Links);
 
-fn check_links(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
-}
-
-fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        diagnostics.append(check_deployment(model, deployment));
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let mut reported = BTreeSet::new();
+    for diagnostic in model.links().iter().filter_map(check_link) {
+        if reported.insert((diagnostic.owner.clone(), diagnostic.span())) {
+            diagnostics.push(diagnostic);
+        }
     }
 }
 
 fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
-    let server = link.server.config();
-    let tls_port = server.number("tls-port").filter(|port| *port != 0)?;
-    let is_plain = server.number("port")? == i128::from(link.address.as_ref()?.port)
-        && link.client.config().bool_equals("tls-replication", false);
-    // The private network of a Compose project does not leave its machine.
-    let leaves_machine = link.is_remote() && !matches!(link.client.network(), Network::Container(_));
-    (matches!(link.kind, LinkKind::Replication) && is_plain && leaves_machine).then(|| {
-        let title = format!(
-            "`{}` has TLS, but `{}` replicates from it in plain text",
-            link.server.name.value, link.client.name.value
-        );
-        Diagnostic::new(RULE, link.span, title)
-            .related(server.setting_or_node_span("tls-port"), "the TLS port")
-            .help(format!(
-                "give the replica a certificate, turn on `tls-replication`, and use port {tls_port}"
-            ))
-    })
-}
+    let Link { client, server, .. } = link;
+    let is_bus = match link.kind {
+        LinkKind::Replication | LinkKind::LikelyReplication => false,
+        LinkKind::Cluster => true,
+        LinkKind::FutureReplication | LinkKind::Monitoring(_) | LinkKind::Voting { .. } => return None,
+    };
+    let switch = if is_bus { "tls-cluster" } else { "tls-replication" };
+    let tls_port = server.config.number("tls-port").filter(|port| *port != 0)?;
+    // Without a plain-text port, the servers cannot connect to each other at all, which other rules report.
+    let plain_port = server.config.number("port").filter(|port| *port != 0)?;
+    let is_plain = link.written_port.is_none_or(|port| i128::from(port) == plain_port)
+        && client.config.bool_equals(switch, false);
+    if !is_plain || link.route != Route::BetweenMachines {
+        return None;
+    }
 
-fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {
-    let mut diagnostics = Diagnostics::default();
-    let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return diagnostics };
-    let mut machines = deployment.nodes.iter().map(|node| model.machine_address(node.host));
-    let first = machines.next();
-    let spans_machines =
-        machines.any(|machine| Some(machine) != first && address_reachability(machine) > Reachability::Host);
-    // Without a plain-text port the servers could not connect to each other at all, which `incomplete-tls` reports.
-    if !tls.has_plain_port || !spans_machines {
-        return diagnostics;
-    }
-    let in_cluster = deployment.in_cluster();
-    let replicates = !deployment.is_standalone();
-    let flags = [
-        (
-            spec.replication.filter(|flag| !flag.value && replicates),
-            "replication",
-            "replicas send their password and receive all data in plain text",
-        ),
-        (
-            spec.cluster_bus.filter(|flag| !flag.value && in_cluster),
-            "cluster-bus",
-            "nodes trust anyone on their bus: only TLS authenticates the other side",
-        ),
-    ];
-    for (flag, key, note) in flags {
-        let Some(flag) = flag else { continue };
-        let title =
-            format!("`{}` uses TLS for clients, but plain text between its servers", deployment.name.value);
-        diagnostics.push(
-            Diagnostic::new(RULE, flag.span, title)
-                .help(format!("remove `{key} = false`: the default is `true`"))
-                .note(note)
-                .unsafe_fix(flag.span, "true")
-                .owned_by(&deployment.name),
-        );
-    }
-    diagnostics
+    let table = client.config.deployment.spec.tls.as_ref();
+    let (action, key, flag, note) = if is_bus {
+        let note = "nodes trust anyone on their bus: only TLS authenticates the other side";
+        ("connects to its cluster bus", "cluster-bus", table.and_then(|tls| tls.cluster_bus), note)
+    } else {
+        let note = "replicas send their password and receive all data in plain text";
+        ("replicates from it", "replication", table.and_then(|tls| tls.replication), note)
+    };
+    let title = match link.kind {
+        LinkKind::LikelyReplication => format!("{server} has TLS, but as a replica it syncs in plain text"),
+        _ => format!("{server} has TLS, but {client} {action} in plain text"),
+    };
+    let diagnostic = match flag.filter(|flag| !flag.value) {
+        Some(flag) => Diagnostic::new(RULE, flag.span, title)
+            .help(format!("remove `{key} = false`: the default is `true`"))
+            .unsafe_fix(flag.span, "true"),
+        None => {
+            let help = match link.written_port {
+                Some(_) => {
+                    format!("give the replica a certificate, turn on `{switch}`, and use port {tls_port}")
+                }
+                None => format!("turn on `{switch}` on all nodes"),
+            };
+            Diagnostic::new(RULE, client.config.span(switch).unwrap_or(link.span), title)
+                .related(server.config.setting_or_node_span("tls-port"), "the TLS port")
+                .help(help)
+        }
+    };
+    Some(Diagnostic { owner: client.owner(), ..diagnostic.note(note) })
 }
 
 #[cfg(test)]

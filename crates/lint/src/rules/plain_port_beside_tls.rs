@@ -1,35 +1,29 @@
 //! Detects a plain-text port that stays open next to the TLS port.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
+use cachewright_model::{EffectiveConfig, Model};
 
+use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
-rule!("plain-port-beside-tls", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("plain-port-beside-tls", group: Opinion, level: Warning, enabled: OptIn, needs: Settings & SelfManaged);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let has_both = |server: &EffectiveConfig<'_>| {
+        let is_open = |name| server.number(name).is_some_and(|port| port != 0);
+        if is_open("tls-port") && is_open("port") { server.span("tls-port") } else { None }
+    };
     for deployment in model.servers() {
-        let Some(port) = deployment.spec.tls.as_ref().and_then(|tls| tls.port) else { continue };
-        if deployment.tls.is_none_or(|tls| !tls.has_plain_port) {
-            continue;
+        for (span, nodes) in group_by_span(deployment, has_both) {
+            let title = format!("{} has a plain-text port next to its TLS port", describe_nodes(&nodes));
+            diagnostics.push(
+                Diagnostic::new(RULE, span, title)
+                    .help_for_spec(
+                        "once all clients use TLS, remove `port` from the table: the only port then uses TLS",
+                    )
+                    .help_for_files("once all clients use TLS, set `port` to 0")
+                    .owned_by(&deployment.name),
+            );
         }
-        let title = format!("`{}` has a plain-text port next to its TLS port", deployment.name.value);
-        diagnostics.push(
-            Diagnostic::new(RULE, port.span, title)
-                .help("once all clients use TLS, remove `port` from the table: the only port then uses TLS")
-                .owned_by(&deployment.name),
-        );
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::example::Example;
-    use crate::testing::rule_names;
-
-    #[test]
-    fn it_is_off_by_default() {
-        let spec = &Example::failing(super::RULE).spec;
-        assert_eq!(rule_names(&spec.replace("plain-port-beside-tls = \"warn\"", "")), [""; 0]);
     }
 }

@@ -1,15 +1,15 @@
 //! Detects a `rename-command` that hides a command from replicas, sentinels or the rendered scripts.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, quoted_list};
-use cachewright_model::peers::{Link, LinkKind};
-use cachewright_model::{Deployment, EffectiveConfig, Model, Monitor, Setting, SettingValue, Topology};
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Span, quoted_list};
+use cachewright_model::peers::{Link, LinkEnd, LinkKind};
+use cachewright_model::{EffectiveConfig, Model, Monitor, Setting, SettingValue};
 use cachewright_servers::value::Value;
 
-use crate::access::is_non_empty;
-use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
-rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, checks: [check_links => Links, check_deployments => Rendered & Roles]);
+rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, needs: Links);
 
 /// Sentinel's per-primary directive has the same name.
 const SETTING: &str = "rename-command";
@@ -26,24 +26,150 @@ const CLUSTER_COMMAND: &str = "CLUSTER";
 /// A command and its new name, which is empty if the command is disabled.
 type CommandRename = (String, String);
 
-fn check_links(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
+/// The renamed commands of one server that others need.
+struct HiddenCommands<'m> {
+    server: LinkEnd<'m>,
+    from_replicas: BTreeSet<CommandRename>,
+    /// Whether its input does not show that it has replicas.
+    are_replicas_assumed: bool,
+    from_sentinels: BTreeSet<CommandRename>,
+    /// The sentinels' name for its primary.
+    master_name: &'m str,
+    from_scripts: BTreeSet<CommandRename>,
 }
 
-fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {
-    let has_peers = |deployment: &&Deployment| deployment.has_replicas() || deployment.in_cluster();
-    for deployment in model.servers().filter(has_peers) {
-        let renames = |server: &EffectiveConfig<'_>| {
-            let hidden = hidden_commands(deployment, &renamed(server));
-            if hidden.affects_any_peer() { server.span(SETTING) } else { None }
-        };
-        if deployment.invalid_settings.contains(SETTING) {
-            continue;
-        }
-        for (span, nodes) in group_by_span(deployment, renames) {
-            diagnostics.extend(diagnostic(deployment, span, &nodes));
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let has_scripts = model.knowledge.known.has(Fact::Rendered);
+    // The nodes of a deployment mostly share one setting, which gets one finding.
+    let mut by_setting: BTreeMap<(Span, Span), HiddenCommands<'_>> = BTreeMap::new();
+    for link in &model.links() {
+        for (end, is_server) in [(link.server, true), (link.client, false)] {
+            let Some(span) = end.config.span(SETTING) else { continue };
+            if end.is_sentinel() || end.is_unknown(SETTING) {
+                continue;
+            }
+            let hidden =
+                by_setting.entry((end.declaration().span, span)).or_insert_with(|| HiddenCommands::new(end));
+            for rename in renamed(&end.config) {
+                if is_server {
+                    hidden.add_for_client(link, &rename);
+                }
+                // The scripts ask every node, whatever its role.
+                let is_cluster_command = rename.0 == CLUSTER_COMMAND && end.config.deployment.in_cluster();
+                if has_scripts && (SCRIPT_COMMANDS.contains(&rename.0.as_str()) || is_cluster_command) {
+                    hidden.from_scripts.insert(rename);
+                }
+            }
         }
     }
+    diagnostics.extend(by_setting.values().filter_map(HiddenCommands::diagnostic));
+}
+
+impl<'m> HiddenCommands<'m> {
+    fn new(server: LinkEnd<'m>) -> Self {
+        HiddenCommands {
+            server,
+            from_replicas: BTreeSet::new(),
+            are_replicas_assumed: false,
+            from_sentinels: BTreeSet::new(),
+            master_name: "",
+            from_scripts: BTreeSet::new(),
+        }
+    }
+
+    /// Adds a rename if the client of a link to this server needs the command.
+    fn add_for_client(&mut self, link: &Link<'m>, rename: &CommandRename) {
+        let command = rename.0.as_str();
+        if link.kind.is_replication() {
+            let logs_in = || link.credentials().is_some_and(|login| login.password.is_some());
+            if REPLICA_COMMANDS.contains(&command) || (command == AUTH_COMMAND && logs_in()) {
+                self.from_replicas.insert(rename.clone());
+                self.are_replicas_assumed = matches!(link.kind, LinkKind::LikelyReplication);
+            }
+        } else if let LinkKind::Monitoring(monitor) = link.kind
+            && SENTINEL_COMMANDS.contains(&command)
+            && !knows_new_name(monitor, rename)
+            && !link.client.is_unknown(SETTING)
+        {
+            self.from_sentinels.insert(rename.clone());
+            self.master_name = &monitor.master_name;
+        }
+    }
+
+    /// The commands that matter most, who needs them, and what happens without them.
+    fn worst(&self) -> (&BTreeSet<CommandRename>, &'static str, String) {
+        let has = |renames: &BTreeSet<CommandRename>, name: &str| renames.iter().any(|(old, _)| old == name);
+        if !self.from_replicas.is_empty() {
+            let consequence = if has(&self.from_replicas, "PING") || has(&self.from_replicas, AUTH_COMMAND) {
+                "replicas cannot connect"
+            } else if has(&self.from_replicas, "REPLCONF") {
+                "their connection breaks every second"
+            } else {
+                "every reconnect needs a full sync"
+            };
+            let note = if self.from_sentinels.is_empty() {
+                consequence.to_owned()
+            } else {
+                format!("{consequence}; sentinels need {} for a failover", commands(&self.from_sentinels))
+            };
+            return (&self.from_replicas, "its replicas", note);
+        }
+        if !self.from_sentinels.is_empty() {
+            let note = "if the primary fails, they keep retrying the failover without success";
+            return (&self.from_sentinels, "its sentinels", note.to_owned());
+        }
+        let (script, note) = if has(&self.from_scripts, CLUSTER_COMMAND) {
+            (
+                "bootstrap.sh and from clients",
+                "the script cannot form the cluster, and clients cannot find out which node has which slots",
+            )
+        } else if self.server.config.deployment.in_cluster() {
+            ("bootstrap.sh", "the script cannot find out the role of any node, and stops")
+        } else {
+            (
+                "start.sh",
+                "the script cannot find out whether the replicas have keys, and refuses to start a primary without data",
+            )
+        };
+        (&self.from_scripts, script, note.to_owned())
+    }
+
+    fn diagnostic(&self) -> Option<Diagnostic> {
+        let (renames, clients, note) = self.worst();
+        let (first, _) = renames.first()?;
+        let (config, name) = (&self.server.config, &self.server.declaration().value);
+        let span = rename_span(config, first).or(config.span(SETTING))?;
+        let title = format!("`{SETTING}` hides {} of `{name}` from {clients}", commands(renames));
+        let mut diagnostic = Diagnostic::new(RULE, span, title)
+            .help_for_files("deny the command to applications with ACL rules instead")
+            .help_for_spec(
+                "instead of renaming commands, use `users` and give each only the commands it needs",
+            );
+        // Only sentinels can learn a new name, so that is no fix if replicas or our scripts need the command too.
+        let is_learnable =
+            |rename: &&CommandRename| !rename.1.is_empty() && !self.from_scripts.contains(*rename);
+        if self.from_replicas.is_empty()
+            && let Some((old, new)) = self.from_sentinels.iter().find(is_learnable)
+        {
+            diagnostic = diagnostic
+                // In a server's own file, the new name is often meant to be secret.
+                .help_for_files(format!(
+                    "or give every sentinel the new name: `sentinel {SETTING} {} {old} NEW-NAME`",
+                    self.master_name
+                ))
+                .help_for_spec(format!(
+                    "or give the sentinels the new name: `{SETTING} = [\"{old} {new}\"]` in the `sentinel` table"
+                ));
+        }
+        if self.are_replicas_assumed {
+            diagnostic.level = Level::Warning;
+        }
+        Some(Diagnostic { owner: self.server.owner(), ..diagnostic.note(note) })
+    }
+}
+
+fn commands(renames: &BTreeSet<CommandRename>) -> String {
+    quoted_list(&renames.iter().map(|(old, _)| old.as_str()).collect::<Vec<_>>())
 }
 
 /// A node's renames, with the original names in upper case.
@@ -63,152 +189,12 @@ fn renamed(server: &EffectiveConfig<'_>) -> Vec<CommandRename> {
     values.iter().filter_map(pair).filter(|(old, new)| !old.eq_ignore_ascii_case(new)).collect()
 }
 
-/// The renamed commands that each kind of peer needs; `None` if there are none.
-struct HiddenCommands {
-    replicas: Option<Vec<CommandRename>>,
-    sentinels: Option<Vec<CommandRename>>,
-    scripts: Option<Vec<CommandRename>>,
-}
-
-impl HiddenCommands {
-    fn affects_any_peer(&self) -> bool {
-        self.replicas.is_some() || self.sentinels.is_some() || self.scripts.is_some()
-    }
-}
-
-fn hidden_commands(deployment: &Deployment, renamed: &[CommandRename]) -> HiddenCommands {
-    let select = |needed: &dyn Fn(&CommandRename) -> bool| {
-        let hidden: Vec<CommandRename> = renamed.iter().filter(|rename| needed(rename)).cloned().collect();
-        (!hidden.is_empty()).then_some(hidden)
-    };
-    let logs_in = deployment.configs().any(|server| server.setting("masterauth").is_some_and(is_non_empty));
-    let has_replicas = deployment.has_replicas();
-    let needed_by_replicas = |(old, _): &CommandRename| has_replicas && is_needed_by_replicas(old, logs_in);
-    let cluster = deployment.in_cluster();
-    let needed_by_script = |(old, _): &CommandRename| {
-        SCRIPT_COMMANDS.contains(&old.as_str()) || (cluster && old == CLUSTER_COMMAND)
-    };
-    let monitor = match &deployment.topology {
-        Topology::Sentinel { monitor, .. } => Some(monitor),
-        _ => None,
-    };
-    let needed_by_sentinels = |rename: &CommandRename| {
-        monitor.is_some_and(|monitor| {
-            SENTINEL_COMMANDS.contains(&rename.0.as_str()) && !knows_new_name(monitor, rename)
-        })
-    };
-    HiddenCommands {
-        replicas: select(&needed_by_replicas),
-        sentinels: select(&needed_by_sentinels),
-        scripts: select(&needed_by_script),
-    }
-}
-
-fn is_needed_by_replicas(command: &str, logs_in: bool) -> bool {
-    REPLICA_COMMANDS.contains(&command) || (logs_in && command == AUTH_COMMAND)
-}
-
 /// Whether the sentinels know the new name of a command.
 fn knows_new_name(monitor: &Monitor, (old, new): &CommandRename) -> bool {
     let lines = monitor.settings.get(SETTING).into_iter().flat_map(Setting::lines);
     let mut pairs = lines.filter_map(|line| Some((line.first()?, line.get(1)?)));
     !new.is_empty()
         && pairs.any(|(command, name)| command.eq_ignore_ascii_case(old) && name.eq_ignore_ascii_case(new))
-}
-
-fn diagnostic(deployment: &Deployment, span: Span, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
-    let hidden = hidden_commands(deployment, &renamed(nodes.first()?));
-    let commands = |renamed: &[CommandRename]| {
-        quoted_list(&renamed.iter().map(|(old, _)| old.as_str()).collect::<Vec<_>>())
-    };
-    let consequence = |renamed: &[CommandRename]| {
-        let has = |name: &str| renamed.iter().any(|(old, _)| old == name);
-        if has("PING") || has(AUTH_COMMAND) {
-            "replicas cannot connect"
-        } else if has("REPLCONF") {
-            "their connection breaks every second"
-        } else {
-            "every reconnect needs a full sync"
-        }
-    };
-    let subject = describe_nodes(nodes);
-    let (title, note) = match (&hidden.replicas, &hidden.sentinels, &hidden.scripts) {
-        (Some(replicas), sentinels, _) => {
-            let title = format!("`{SETTING}` hides {} of {subject} from its replicas", commands(replicas));
-            let also =
-                sentinels.as_ref().map(|list| format!("; sentinels need {} for a failover", commands(list)));
-            (title, format!("{}{}", consequence(replicas), also.unwrap_or_default()))
-        }
-        (None, Some(sentinels), _) => (
-            format!("`{SETTING}` hides {} of {subject} from its sentinels", commands(sentinels)),
-            "if the primary fails, they keep retrying the failover without success".to_owned(),
-        ),
-        (None, None, Some(script)) if script.iter().any(|(old, _)| old == CLUSTER_COMMAND) => (
-            format!("`{SETTING}` hides {} of {subject} from bootstrap.sh and from clients", commands(script)),
-            "the script cannot form the cluster, and clients cannot find out which node has which slots"
-                .to_owned(),
-        ),
-        (None, None, Some(script)) if deployment.in_cluster() => (
-            format!("`{SETTING}` hides {} of {subject} from bootstrap.sh", commands(script)),
-            "the script cannot find out the role of any node, and stops".to_owned(),
-        ),
-        (None, None, Some(script)) => (
-            format!("`{SETTING}` hides {} of {subject} from start.sh", commands(script)),
-            "the script cannot find out whether the replicas have keys, and refuses to start a primary without data"
-                .to_owned(),
-        ),
-        (None, None, None) => return None,
-    };
-    let mut diagnostic = Diagnostic::new(RULE, span, title)
-        .help("instead of renaming commands, use `users` and give each only the commands it needs");
-    let needed_by_sentinels = hidden
-        .sentinels
-        .iter()
-        .flatten()
-        .find(|(old, new)| !new.is_empty() && !SCRIPT_COMMANDS.contains(&old.as_str()));
-    // Only sentinels can learn a new name, so that is no fix if replicas or our scripts need the command too.
-    if hidden.replicas.is_none()
-        && let Some((old, new)) = needed_by_sentinels
-    {
-        diagnostic = diagnostic.help(format!(
-            "or give the sentinels the new name: `{SETTING} = [\"{old} {new}\"]` in the `sentinel` table"
-        ));
-    }
-    Some(diagnostic.note(note).owned_by(&deployment.name))
-}
-
-/// The same for a connection between two existing servers.
-fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
-    let is_hidden = |rename: &CommandRename| match link.kind {
-        LinkKind::Replication | LinkKind::FutureReplication => {
-            is_needed_by_replicas(&rename.0, link.credentials().is_some_and(|login| login.password.is_some()))
-        }
-        LinkKind::Monitoring(monitor) => {
-            SENTINEL_COMMANDS.contains(&rename.0.as_str())
-                && !knows_new_name(monitor, rename)
-                && !link.client.is_unknown(SETTING)
-        }
-        LinkKind::Voting { .. } => false,
-    };
-    let (command, new_name) = renamed(&link.server.config()).into_iter().find(is_hidden)?;
-    let span = rename_span(&link.server.config(), &command).or(link.server.config().span(SETTING))?;
-    let title = format!(
-        "`{SETTING}` hides `{command}` of `{}` from `{}`",
-        link.server.name.value, link.client.name.value
-    );
-    let mut diagnostic =
-        Diagnostic::new(RULE, span, title).help("deny the command to applications with ACL rules instead");
-    let LinkKind::Monitoring(monitor) = link.kind else {
-        return Some(diagnostic.note("replicas need it to sync"));
-    };
-    if !new_name.is_empty() {
-        // The new name is often meant to be secret.
-        diagnostic = diagnostic.help(format!(
-            "or give every sentinel the new name: `sentinel {SETTING} {} {command} NEW-NAME`",
-            monitor.master_name
-        ));
-    }
-    Some(diagnostic.note("if the primary fails, sentinels keep retrying the failover without success"))
 }
 
 /// The line that renames a command, if there are several `rename-command` lines.

@@ -6,17 +6,18 @@ use cachewright_model::peers::{Address, Link, LinkKind, Peer, Peers};
 
 use crate::rule;
 
-rule!("sentinels-disagree", group: Topology, level: Warning, enabled: ByDefault, needs: Links);
+rule!("sentinels-disagree", group: Topology, level: Warning, enabled: ByDefault, needs: Addresses);
 
 const HELP: &str = "give all sentinels the same `sentinel monitor` line";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let links: Vec<Link<'_>> =
-        model.peers.links().filter(|link| matches!(link.kind, LinkKind::Voting { .. })).collect();
+        model.links().into_iter().filter(|link| matches!(link.kind, LinkKind::Voting { .. })).collect();
     for to_others in links.chunk_by(|a, b| a.span == b.span) {
         // Report the sentinel that differs from most others. Of two, report the second.
         let mut differences: Vec<Diagnostic> = to_others.iter().filter_map(compare).collect();
-        let is_first_of_two = matches!(to_others, [link] if link.client.name.span < link.server.name.span);
+        let is_first_of_two =
+            matches!(to_others, [link] if link.client.declaration().span < link.server.declaration().span);
         if differences.len() * 2 > to_others.len() && !is_first_of_two {
             diagnostics.push(differences.swap_remove(0));
         }
@@ -40,9 +41,8 @@ fn compare(link: &Link<'_>) -> Option<Diagnostic> {
     } else {
         return None;
     };
-    let title =
-        format!("`{}` and `{}` have different {subject}", link.client.name.value, link.server.name.value);
-    let related = link.server.endpoint.monitored.get(&other.master_name)?.span;
+    let title = format!("{} and {} have different {subject}", link.client, link.server);
+    let related = link.server.peer()?.endpoint.monitored.get(&other.master_name)?.span;
     Some(Diagnostic::new(RULE, link.span, title).related(related, "the other sentinel").help(HELP).note(note))
 }
 

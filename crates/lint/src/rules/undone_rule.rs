@@ -7,16 +7,17 @@ use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::catalog::acl;
 use cachewright_servers::text::acl::AclRule;
 
-use super::peers_lack_rights::is_revoked_peer_command;
+use super::peers_lack_rights::{PeerLogin, peer_logins};
 use crate::access::{abbreviated_quoted_list, format_acl_rule, has_invalid_users};
 use crate::rule;
 
 rule!("undone-rule", group: Acl, level: Warning, enabled: ByDefault, needs: Users);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let logins = peer_logins(model);
     for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
         for user in deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid) {
-            diagnostics.append(check_order(model, deployment, user));
+            diagnostics.append(check_order(&logins, deployment, user));
             diagnostics.extend(check_nopass(deployment, user));
             diagnostics.extend(check_enabled_conflict(deployment, user));
         }
@@ -24,7 +25,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// Reports one finding for each ACL rule that cancels earlier ACL rules of the user.
-fn check_order(model: &Model, deployment: &Deployment, user: &User) -> Diagnostics {
+fn check_order(logins: &[PeerLogin<'_>], deployment: &Deployment, user: &User) -> Diagnostics {
     let mut cancelled_by: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     // What keyspaces need is left to `uncovered-keyspace`.
     let keyspaces =
@@ -33,7 +34,7 @@ fn check_order(model: &Model, deployment: &Deployment, user: &User) -> Diagnosti
         (0..user.rules.len()).filter(|index| keyspaces().all(|name| name.span != user.rules[*index].span))
     {
         let Some(cancelling) = cancelling_rule(deployment, user, index) else { continue };
-        if !is_revoked_peer_command(model, deployment, user, &user.rules[index].value) {
+        if !logins.iter().any(|login| login.needs_revoked(deployment, user, &user.rules[index].value)) {
             cancelled_by.entry(cancelling).or_default().push(index);
         }
     }

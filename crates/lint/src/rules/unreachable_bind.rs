@@ -2,121 +2,31 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
-use cachewright_model::peers::{Link, LinkKind, Network, Peer};
-use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Node, Origin, SettingValue};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
+use cachewright_model::peers::{Link, LinkEnd, LinkKind, Route};
+use cachewright_model::{Model, Origin};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::value::Value;
 
-use crate::failover::monitored_deployments;
 use crate::rule;
 use crate::runtime::HostedServer;
 
-rule!("unreachable-bind", group: Topology, level: Error, enabled: ByDefault, checks: [check_runtime => Runtime, check_links => Links, check_hosts => Hosts]);
+rule!("unreachable-bind", group: Topology, level: Error, enabled: ByDefault, needs: Runtime | Links);
 
 /// Since this version, `bind` no longer sets the source address of connections (`bind-source-addr` does).
 const BIND_SOURCE_ADDR_SINCE: Version = Version::new(7, 0, 0);
 
-fn check_runtime(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
-}
-
-fn check_links(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(model.peers.clusters().flat_map(|nodes| check_existing_cluster(&nodes)));
-    diagnostics
-        .extend(model.peers.links().filter_map(|link| check_link(&link).or_else(|| check_announced(&link))));
-}
-
-fn check_hosts(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(model.clusters().filter_map(|cluster| check_cluster(model, cluster)));
     let mut reported = BTreeSet::new();
-    for servers in model.servers_and_sentinels() {
-        let explicit = |node: &&Node| {
-            let setting = servers.config_for(node).setting("bind");
-            setting.is_some_and(|setting| !matches!(setting.origin, Origin::Derived(..)))
-        };
-        // Looking up the peers is slow and almost never needed.
-        let mut explicit = servers.nodes.iter().filter(explicit).peekable();
-        let local = servers.nodes.iter().map(|node| node.host).find(|host| model.host(*host).is_loopback());
-        if explicit.peek().is_none() && local.is_none() {
-            continue;
-        }
-        let peers = peer_host_ids(model, servers);
-        diagnostics.extend(explicit.find_map(|node| check_bind(model, servers, node, &peers)));
-        let remote = peers.iter().find(|peer| !model.host(**peer).is_loopback());
-        if let (Some(local), Some(remote)) = (local, remote)
-            && reported.insert(local)
-        {
-            diagnostics.push(loopback_host_diagnostic(model, servers, local, *remote));
+    for link in &model.links() {
+        let found = [check_host(link), check_bind(link), check_source(link), check_announced(link)];
+        for diagnostic in found.into_iter().flatten() {
+            if reported.insert((diagnostic.owner.clone(), diagnostic.span())) {
+                diagnostics.push(diagnostic);
+            }
         }
     }
-}
-
-/// The hosts of all peers that the servers and their sentinels connect to.
-fn peer_host_ids(model: &Model, servers: &Deployment) -> Vec<HostId> {
-    let mut hosts: Vec<HostId> = servers.nodes.iter().map(|node| node.host).collect();
-    for (deployment, _, sentinel_set) in monitored_deployments(model) {
-        if servers.is_server() && servers.name.value == deployment.name.value {
-            hosts.extend(sentinel_set.nodes.iter().map(|node| node.host));
-        }
-        if servers.is_sentinel() && sentinel_set.name.value == servers.name.value {
-            hosts.extend(deployment.nodes.iter().map(|node| node.host));
-        }
-    }
-    // Standalone servers do not connect to each other.
-    if servers.is_server() && servers.is_standalone() { Vec::new() } else { hosts }
-}
-
-fn check_bind(model: &Model, servers: &Deployment, node: &Node, peers: &[HostId]) -> Option<Diagnostic> {
-    let setting = node.overrides.get("bind").or_else(|| servers.shared_settings.get("bind"))?;
-    let SettingValue::Value(Value::Addresses(addresses)) = &setting.value else { return None };
-    let (machine, host) = (model.machine_address(node.host), model.host(node.host));
-    let peer = peers.iter().find(|peer| model.machine_address(**peer) != machine)?;
-    let first = addresses.first().filter(|first| is_loopback(first))?;
-    let loopback_only = addresses.iter().all(|address| is_loopback(address));
-    // Old sentinels connect from the first address in `bind`, and loopback cannot reach another host.
-    let connects_from_first = servers.is_sentinel() && servers.target.versions.first < BIND_SOURCE_ADDR_SINCE;
-    if host.is_loopback() || !(loopback_only || connects_from_first) {
-        return None;
-    }
-    let first = String::from_utf8_lossy(first);
-    let (peer_name, address) = (&model.host(*peer).name.value, &host.address.value);
-    let title = if loopback_only {
-        format!(
-            "`{peer_name}` cannot reach {servers} on `{}`: `bind` only has loopback addresses",
-            host.name.value
-        )
-    } else {
-        format!(
-            "{servers} cannot reach `{peer_name}`: they connect from {first}, the first address in `bind`"
-        )
-    };
-    let span = setting.origin.span().unwrap_or(node.span);
-    let diagnostic = Diagnostic::new(RULE, span, title)
-        .related(host.address.span, format!("other hosts reach `{}` at this address", host.name.value));
-    let diagnostic = if loopback_only {
-        diagnostic.help("remove the line: cachewright sets `bind` to the host's address")
-    } else {
-        diagnostic.help(format!("write {address} first, or remove the line"))
-    };
-    Some(diagnostic.owned_by(servers.owner()))
-}
-
-/// Builds the diagnostic for a host that has a loopback address although other hosts need to reach it.
-fn loopback_host_diagnostic(
-    model: &Model,
-    servers: &Deployment,
-    local: HostId,
-    remote: HostId,
-) -> Diagnostic {
-    let (local, remote) = (model.host(local), model.host(remote));
-    let (host_name, peer_name, address) = (&local.name.value, &remote.name.value, &local.address.value);
-    let title =
-        format!("`{peer_name}` cannot reach {servers} on `{host_name}`: {address} is a loopback address");
-    Diagnostic::new(RULE, local.address.span, title)
-        .related(remote.address.span, format!("`{peer_name}` is another machine"))
-        .help(format!("write the address that other hosts use to reach `{host_name}`"))
-        .owned_by(servers.owner())
 }
 
 /// Whether an address is a loopback one, with or without the dash that makes it optional.
@@ -124,75 +34,91 @@ fn is_loopback(address: &[u8]) -> bool {
     cachewright_model::is_loopback(String::from_utf8_lossy(address).trim_start_matches('-'))
 }
 
-/// The same for a connection between two existing servers.
-fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
-    let server = link.server.config();
-    let (Value::Addresses(addresses), span) = (server.value("bind")?, server.span("bind")?) else {
-        return None;
-    };
-    if !link.is_remote() || !addresses.iter().all(|address| is_loopback(address)) {
+/// The addresses in `bind`, and its line. A derived one always has the host's address first.
+fn written_bind(end: LinkEnd<'_>) -> Option<(&[Vec<u8>], Span)> {
+    let origin = end.config.setting("bind")?.origin;
+    if matches!(origin, Origin::Derived(..)) {
         return None;
     }
-    let title = format!(
-        "`{}` cannot reach `{}`: `bind` only has loopback addresses",
-        link.client.name.value, link.server.name.value
-    );
-    Some(
-        Diagnostic::new(RULE, span, title)
-            .help("make sure that it has a password, then add an address that its peers can reach"),
-    )
+    let Value::Addresses(addresses) = end.config.value("bind")? else { return None };
+    Some((addresses.as_slice(), origin.span()?))
 }
 
-/// Sentinels connect to a replica at the address that it announces.
-fn check_announced(link: &Link<'_>) -> Option<Diagnostic> {
-    let server = link.server.config();
-    let (address, span) = (server.text("replica-announce-ip")?, server.span("replica-announce-ip")?);
-    let is_discovered = matches!(link.kind, LinkKind::Monitoring(_)) && link.address.is_none();
-    if !is_discovered || !link.client.has_own_network() || !is_loopback(address.as_bytes()) {
+/// Each end gives its host's address to the other one, so loopback only works if both use it.
+fn check_host(link: &Link<'_>) -> Option<Diagnostic> {
+    let (local, remote) = match (link.client.host()?.is_loopback(), link.server.host()?.is_loopback()) {
+        (true, false) => (link.client, link.server),
+        (false, true) => (link.server, link.client),
+        _ => return None,
+    };
+    let (host, other) = (local.host()?, remote.host()?);
+    let title = format!("{remote} cannot reach {local}: {} is a loopback address", host.address.value);
+    let diagnostic = Diagnostic::new(RULE, host.address.span, title)
+        .related(other.address.span, format!("`{}` is another machine", other.name.value))
+        .help(format!("write the address that other hosts use to reach `{}`", host.name.value));
+    Some(Diagnostic { owner: local.owner(), ..diagnostic })
+}
+
+fn check_bind(link: &Link<'_>) -> Option<Diagnostic> {
+    let Link { client, server, .. } = *link;
+    // A cluster's other links show the same, and are certain.
+    if link.route == Route::MayBeLoopback || matches!(link.kind, LinkKind::LikelyReplication) {
         return None;
     }
-    let title = format!(
-        "sentinels cannot reach or promote `{}`: it announces a loopback address",
-        link.server.name.value
-    );
-    let diagnostic = Diagnostic::new(RULE, span, title)
-        .help("announce an address that both sentinels and clients can reach");
-    Some(Diagnostic { level: Level::Warning, ..diagnostic })
-}
-
-/// Cluster nodes connect to each other at the addresses that they announce.
-fn check_cluster(model: &Model, cluster: &Deployment) -> Option<Diagnostic> {
-    let is_remote = |node: &&Node| {
-        let machine = model.machine_address(node.host);
-        !model.host(node.host).is_loopback()
-            && cluster.nodes.iter().any(|other| model.machine_address(other.host) != machine)
-    };
-    let mut remote = cluster.nodes.iter().filter(is_remote);
-    let diagnostic = remote.find_map(|node| announces_loopback(cluster.config_for(node), &node.id.0))?;
-    Some(diagnostic.owned_by(&cluster.name))
-}
-
-fn check_existing_cluster(nodes: &[&Peer]) -> Vec<Diagnostic> {
-    let has_remote_peer = |node: &Peer| {
-        let has_remote_copy = node.endpoint.copies > 1 && node.network() != Network::DockerHost;
-        has_remote_copy || nodes.iter().any(|other| other.endpoint.is_remote_from(&node.endpoint))
-    };
-    let remote = nodes.iter().filter(|node| has_remote_peer(node));
-    remote.filter_map(|node| announces_loopback(node.config(), &node.name.value)).collect()
-}
-
-fn announces_loopback(config: EffectiveConfig<'_>, name: &str) -> Option<Diagnostic> {
-    let (address, span) = (config.text("cluster-announce-ip")?, config.span("cluster-announce-ip")?);
-    if !is_loopback(address.as_bytes()) {
+    let (addresses, span) = written_bind(server)?;
+    if addresses.is_empty() || !addresses.iter().all(|address| is_loopback(address)) {
         return None;
     }
+    let title = format!("{client} cannot reach {server}: `bind` only has loopback addresses");
+    let mut diagnostic = Diagnostic::new(RULE, span, title)
+        .help_for_files("make sure that it has a password, then add an address that its peers can reach")
+        .help_for_spec("remove the line: cachewright sets `bind` to the host's address");
+    if let Some(host) = server.host() {
+        let label = format!("other hosts reach `{}` at this address", host.name.value);
+        diagnostic = diagnostic.related(host.address.span, label);
+    }
+    Some(Diagnostic { owner: server.owner(), ..diagnostic })
+}
+
+/// Old sentinels connect from the first address in `bind`, and loopback cannot reach another host.
+fn check_source(link: &Link<'_>) -> Option<Diagnostic> {
+    let Link { client, server, .. } = *link;
+    let is_old = client.config.deployment.target.versions.first < BIND_SOURCE_ADDR_SINCE;
+    if !client.is_sentinel() || !is_old || link.route <= Route::SameMachine {
+        return None;
+    }
+    let (addresses, span) = written_bind(client)?;
+    let first = String::from_utf8_lossy(addresses.first().filter(|first| is_loopback(first))?);
     let title =
-        format!("the other nodes of its cluster cannot reach `{name}`: it announces a loopback address");
-    Some(
+        format!("{client} cannot reach {server}: it connects from {first}, the first address in `bind`");
+    let diagnostic = Diagnostic::new(RULE, span, title).help("write the address of its host first");
+    Some(Diagnostic { owner: client.owner(), ..diagnostic })
+}
+
+/// Sentinels connect to a replica, and cluster nodes to each other, at the address that the server announces.
+fn check_announced(link: &Link<'_>) -> Option<Diagnostic> {
+    let server = link.server;
+    let directive = match link.kind {
+        LinkKind::Cluster => "cluster-announce-ip",
+        LinkKind::Monitoring(_) if link.written_port.is_none() => "replica-announce-ip",
+        _ => return None,
+    };
+    if link.route <= Route::SameMachine || !is_loopback(server.config.text(directive)?.as_bytes()) {
+        return None;
+    }
+    let span = server.config.span(directive)?;
+    let diagnostic = if matches!(link.kind, LinkKind::Cluster) {
+        let title =
+            format!("the other nodes of its cluster cannot reach {server}: it announces a loopback address");
         Diagnostic::new(RULE, span, title)
             .help("announce an address that both the other nodes and the clients can reach")
-            .note("for each node, loopback is its own container or host, so the cluster never forms"),
-    )
+            .note("for each node, loopback is its own container or host, so the cluster never forms")
+    } else {
+        let title = format!("sentinels cannot reach or promote {server}: it announces a loopback address");
+        Diagnostic { level: Level::Warning, ..Diagnostic::new(RULE, span, title) }
+            .help("announce an address that both sentinels and clients can reach")
+    };
+    Some(Diagnostic { owner: server.owner(), ..diagnostic })
 }
 
 fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
@@ -236,8 +162,9 @@ mod tests {
         assert_eq!(bind("[\"127.0.0.1\", \"-::1\"]"), FOUND);
         assert_eq!(bind("[\"127.0.0.1\", \"10.9.9.9\"]"), NONE);
         assert_eq!(bind("[\"*\"]"), NONE);
+        // A replica on the same machine also connects to the host's address.
         let local = Example::failing(super::RULE).spec.replace("10.0.2.11", "10.0.1.11");
-        assert_eq!(rule_names(&local), ["port-clash", "replica-placement"]);
+        assert_eq!(rule_names(&local), ["port-clash", "replica-placement", "unreachable-bind"]);
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! Detects a node without persistence that can become the primary of nodes that persist, or that is a primary and is
 //! restarted automatically. If it restarts empty, its replicas lose their data.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::peers::{Link, LinkKind};
 use cachewright_model::spec::Purpose;
 use cachewright_model::{Deployment, EffectiveConfig, Model, Topology};
@@ -11,15 +11,16 @@ use cachewright_model::{Deployment, EffectiveConfig, Model, Topology};
 use crate::nodes::{describe_nodes, group_by_span, replica_sets};
 use crate::rule;
 
-rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, checks: [check_sets => Roles, check_restarts => Links]);
+rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, needs: Roles);
 
-fn check_sets(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
         let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
         if !cache && deployment.has_replicas() {
             diagnostics.extend(check_deployment(deployment));
         }
     }
+    check_restarts(model, diagnostics);
 }
 
 fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
@@ -63,22 +64,25 @@ fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
 
 /// Reports the primary of a set in which nothing is saved. The rendered start script refuses such a start by itself.
 fn check_restarts(model: &Model, diagnostics: &mut Diagnostics) {
-    let links: Vec<Link<'_>> =
-        model.peers.links().filter(|link| matches!(link.kind, LinkKind::Replication)).collect();
-    for primary in model.peers.iter().filter(|peer| peer.replicaof().is_none()) {
-        let Some(restart) = primary.runtime.as_ref().and_then(|runtime| runtime.auto_restart) else {
-            continue;
-        };
-        let config = primary.config();
-        let replicas: Vec<_> = links.iter().filter(|link| link.server.name == primary.name).collect();
-        // `check_sets` reports it if a replica saves.
-        let has_saving_replica = replicas.iter().any(|link| link.client.config().persists() == Some(true));
+    let mut by_primary: BTreeMap<Span, Vec<Link<'_>>> = BTreeMap::new();
+    for link in model.links() {
+        if matches!(link.kind, LinkKind::Replication) && link.server.runtime().is_some() {
+            by_primary.entry(link.server.declaration().span).or_default().push(link);
+        }
+    }
+    for links in by_primary.values() {
+        let primary = links[0].server;
+        let Some(restart) = primary.runtime().and_then(|runtime| runtime.auto_restart) else { continue };
+        let config = primary.config;
+        let is_replica = primary.peer().is_some_and(|peer| peer.replicaof().is_some());
+        // `check_deployment` reports it if a replica saves.
+        let has_saving_replica = links.iter().any(|link| link.client.config.persists() == Some(true));
         // A server that may evict any key is a cache, which may start empty.
-        let is_cache = primary.deployment.find_eviction_policy("allkeys").is_some();
-        if config.persists() != Some(false) || replicas.is_empty() || has_saving_replica || is_cache {
+        let is_cache = config.deployment.find_eviction_policy("allkeys").is_some();
+        if config.persists() != Some(false) || is_replica || has_saving_replica || is_cache {
             continue;
         }
-        let title = format!("`{}` saves nothing, so a restart empties its replicas too", primary.name.value);
+        let title = format!("{primary} saves nothing, so a restart empties its replicas too");
         diagnostics.push(
             Diagnostic::new(RULE, config.setting_or_node_span("save"), title)
                 .related(restart, "this starts it again after a crash")

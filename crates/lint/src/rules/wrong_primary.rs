@@ -6,7 +6,7 @@ use cachewright_model::peers::{Address, Network, Peer, Peers};
 
 use crate::rule;
 
-rule!("wrong-primary", group: Topology, level: Error, enabled: ByDefault, needs: Links);
+rule!("wrong-primary", group: Topology, level: Error, enabled: ByDefault, needs: Addresses);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let peers = &model.peers;

@@ -196,9 +196,8 @@ pub(super) fn merge_config(
         if let Some(other) = seen.insert(resolved.name().to_owned(), entry) {
             // Two names of one directive are set. Advice to rename the old one would lead to a duplicate key.
             let both = [Some(entry.name.span), Some(other.name.span)];
-            diagnostics.retain_mut(|diagnostic| {
-                diagnostic.rule != builtin::RENAMED_DIRECTIVE || !both.contains(&diagnostic.span())
-            });
+            diagnostics
+                .retain_mut(|diagnostic| !diagnostic.rule.is_lint() || !both.contains(&diagnostic.span()));
             diagnostics.push(alias_conflict(entry, other, context));
             merged.invalid_settings.insert(resolved.name().to_owned());
             continue;

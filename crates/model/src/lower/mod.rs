@@ -26,7 +26,7 @@ mod setting;
 mod target;
 mod user_line;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin, closest_match};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, Tag, builtin, closest_match};
 
 use self::derived::DerivedCache;
 pub use self::existing::{ReferencePassword, ServerInput, WrittenOption, lower_server};
@@ -101,9 +101,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
     lowering.report_undefined_and_unused_names();
     if lowering.facts.incomplete {
         // Skip findings that are only caused by the missing facts.
-        let follow_up_rules =
-            [builtin::UNVERIFIED_VERSION, builtin::UNKNOWN_DIRECTIVE, builtin::UNAVAILABLE_DIRECTIVE];
-        lowering.diagnostics.retain_mut(|diagnostic| !follow_up_rules.contains(&diagnostic.rule));
+        lowering.diagnostics.retain_mut(|diagnostic| !diagnostic.rule.has_tag(Tag::SettingName));
     }
     let integrations = spec.integrations.as_ref();
     Model {

@@ -324,7 +324,7 @@ impl<'a> RawSetting<'a> {
                     diagnostic = suggest(diagnostic, &similar);
                 }
             }
-            ValueError::UnknownEvent { known, .. } => {
+            ValueError::UnknownEvent { known } => {
                 diagnostic = diagnostic.help(format!("use some of the letters `{known}`"));
             }
             _ => {}

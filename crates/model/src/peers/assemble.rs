@@ -12,6 +12,13 @@ use crate::{Deployment, Host, HostId, Knowledge, Model, Monitor, Node, NodeId, T
 /// No rule distinguishes larger numbers of identical nodes.
 const MAX_COPIES: usize = 100;
 
+/// How to count a server or sentinel whose primary could not be read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Unread {
+    MayBelong,
+    Ignore,
+}
+
 impl Peers {
     /// `base` is the model of any single server.
     pub fn into_model(self, base: &Model) -> Model {
@@ -26,7 +33,7 @@ impl Peers {
         sentinels.sort_by(|a, b| a.name.value.cmp(&b.name.value));
         deployments.extend(sentinels);
         // What concerns a single server is judged on its own model, which has its users and its runtime.
-        let knowledge = Knowledge::of(&[Fact::Roles, Fact::Replicas, Fact::Links]);
+        let knowledge = Knowledge::of(&[Fact::Roles, Fact::Replicas, Fact::Links, Fact::Addresses]);
         Model { knowledge, runtime: None, hosts, deployments, peers: self, ..base.clone() }
     }
 
@@ -56,6 +63,48 @@ impl Peers {
                 peer.name.value.clone()
             }
         })
+    }
+
+    /// The servers whose replicas, and the sentinels whose number, would be known if the primary of some other server
+    /// could be read.
+    pub fn uncounted(&self) -> impl Iterator<Item = (&Peer, Fact)> {
+        let mut found = Vec::new();
+        for set in &self.sets {
+            if self.has_all_servers(set, Unread::Ignore) && !self.has_all_servers(set, Unread::MayBelong) {
+                found.extend(set.servers().map(|index| (&self.all[index], Fact::Replicas)));
+            }
+            if self.has_all_sentinels(set, Unread::Ignore) && !self.has_all_sentinels(set, Unread::MayBelong)
+            {
+                found.extend(set.sentinels.iter().map(|(index, _)| (&self.all[*index], Fact::Roles)));
+            }
+        }
+        found.into_iter()
+    }
+
+    fn has_all_servers(&self, set: &ReplicaSet, unread: Unread) -> bool {
+        let members: Vec<usize> = set.servers().collect();
+        let may_be_replica = |peer: &Peer| {
+            peer.sentinel.is_none()
+                && ((unread == Unread::MayBelong && peer.is_unknown("replicaof"))
+                    || peer.replicaof().is_some_and(|address| {
+                        self.resolve(peer, &address).is_none_or(|(index, _)| members.contains(&index))
+                    }))
+        };
+        match members[..] {
+            [only] => self.is_alone(set, only, may_be_replica),
+            _ => set.known_primary().is_some() && self.is_complete(set, &members, may_be_replica),
+        }
+    }
+
+    fn has_all_sentinels(&self, set: &ReplicaSet, unread: Unread) -> bool {
+        let Some((_, master_name)) = set.sentinels.first() else { return false };
+        let may_belong = |peer: &Peer| {
+            let monitored = &peer.endpoint.monitored;
+            peer.sentinel.is_some()
+                && ((unread == Unread::MayBelong && monitored.is_empty())
+                    || monitored.contains_key(master_name))
+        };
+        self.is_complete(set, &sentinel_indexes(set), may_belong)
     }
 
     /// Whether a server without replicas is meant to have none. A container's project or manifests list what runs
@@ -94,6 +143,13 @@ impl Peers {
     }
 }
 
+/// A sentinel may know one primary by two names.
+fn sentinel_indexes(set: &ReplicaSet) -> Vec<usize> {
+    let mut indexes: Vec<usize> = set.sentinels.iter().map(|(index, _)| *index).collect();
+    indexes.dedup();
+    indexes
+}
+
 impl Model {
     /// Whether the input shows the machine and file system of a node. Such a host of a file is named after its address.
     pub fn is_host_known(&self, node: &Node) -> bool {
@@ -114,21 +170,11 @@ impl Assembler<'_> {
         let (peers, members) = (self.peers, set.servers().collect::<Vec<_>>());
         // Sentinels can be counted even if their primary is not among the inputs.
         let first = &peers.all[set.known_primary().or_else(|| Some(set.sentinels.first()?.0))?];
-        let may_be_replica = |peer: &Peer| {
-            peer.sentinel.is_none()
-                && (peer.is_unknown("replicaof")
-                    || peer.replicaof().is_some_and(|address| {
-                        peers.resolve(peer, &address).is_none_or(|(index, _)| members.contains(&index))
-                    }))
-        };
         let mut deployment = Deployment {
             name: first.name.clone(),
             shared_settings: Arc::default(),
             nodes: self.nodes(set, &members),
-            all_nodes_resolved: match members[..] {
-                [only] => peers.is_alone(set, only, may_be_replica),
-                _ => set.known_primary().is_some() && peers.is_complete(set, &members, may_be_replica),
-            },
+            all_nodes_resolved: peers.has_all_servers(set, Unread::MayBelong),
             invalid_settings: self.invalid_settings(&members),
             ..first.deployment.clone()
         };
@@ -136,7 +182,7 @@ impl Assembler<'_> {
         if first.config().bool_equals("cluster-enabled", true) {
             deployment.topology = Topology::Cluster { shards: Vec::new() };
         } else if let Some(monitor) = monitor {
-            let sentinel_set = self.add_sentinels(set, &monitor.master_name)?;
+            let sentinel_set = self.add_sentinels(set)?;
             deployment.topology =
                 Topology::Sentinel { primary: 0, monitor: Monitor { sentinel_set, ..monitor.clone() } };
             deployment.name.value.clone_from(&monitor.master_name);
@@ -147,9 +193,8 @@ impl Assembler<'_> {
     }
 
     /// Returns the name of the new sentinel set.
-    fn add_sentinels(&mut self, set: &ReplicaSet, master_name: &str) -> Option<Spanned<String>> {
-        let mut members: Vec<usize> = set.sentinels.iter().map(|(index, _)| *index).collect();
-        members.dedup();
+    fn add_sentinels(&mut self, set: &ReplicaSet) -> Option<Spanned<String>> {
+        let members = sentinel_indexes(set);
         let first = &self.peers.all[members[0]];
         let mut name = first.name.clone();
         if self.sentinels.iter().any(|other| other.name.value == name.value) {
@@ -162,12 +207,8 @@ impl Assembler<'_> {
             invalid_settings: self.invalid_settings(&members),
             ..first.sentinel.as_ref()?.sentinel_sets().next()?.clone()
         };
-        let may_belong = |peer: &Peer| {
-            peer.sentinel.is_some()
-                && (peer.endpoint.monitored.is_empty() || peer.endpoint.monitored.contains_key(master_name))
-        };
         // Rules only count the sentinels of a complete set.
-        sentinels.all_nodes_resolved = self.peers.is_complete(set, &members, may_belong);
+        sentinels.all_nodes_resolved = self.peers.has_all_sentinels(set, Unread::MayBelong);
         self.sentinels.push(sentinels);
         Some(name)
     }

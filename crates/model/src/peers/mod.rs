@@ -17,7 +17,7 @@ mod tests;
 pub use self::address::{Address, is_host, same_host};
 pub use self::endpoint::{ClusterKey, Endpoint, Network};
 pub use self::known::KnownAddresses;
-pub use self::link::{Link, LinkKind, PeerCredentials};
+pub use self::link::{Link, LinkEnd, LinkKind, PeerCredentials, PeerPassword, Route};
 pub use self::peer::Peer;
 pub use self::resolver::{Cluster, Primary, ReplicaSet, Resolver};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, builtin};
+use cachewright_diagnostic::{Diagnostic, Tag};
 use cachewright_lint::Compiled;
 use cachewright_model::{Unknown, UnknownScope};
 
@@ -35,7 +35,7 @@ pub(super) fn check_loose_files(mut stack: Stack, check: impl Fn(&Stack) -> Comp
     };
     checked
         .diagnostics
-        .retain_mut(|diagnostic| diagnostic.rule != builtin::PARTLY_CHECKED || !is_at_fragment(diagnostic));
+        .retain_mut(|diagnostic| !diagnostic.rule.has_tag(Tag::Unchecked) || !is_at_fragment(diagnostic));
     checked.servers.retain(|server| !fragments.contains(&server.name.span));
     checked
 }

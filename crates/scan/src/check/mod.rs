@@ -8,7 +8,7 @@ pub mod report;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use cachewright_diagnostic::{Diagnostic, Level, Rule, Tag, builtin};
+use cachewright_diagnostic::{Diagnostic, Level, Rule, Tag};
 use cachewright_lint::fix::{FixOutcome, apply_fixes, apply_fixes_with};
 use cachewright_lint::{Compiled, compile, silence};
 use cachewright_model::spec::Date;
@@ -67,7 +67,7 @@ pub fn check_inputs(reader: &ConfinedReader, paths: &[PathBuf], options: &CheckO
         if group.format() == InputFormat::HelmValues
             && found.unread.iter().any(|file| file.is_chart_of(group.name()))
         {
-            checked.diagnostics.retain_mut(|diagnostic| diagnostic.rule != builtin::PARTLY_CHECKED);
+            checked.diagnostics.retain_mut(|diagnostic| !diagnostic.rule.has_tag(Tag::Unchecked));
             checked.servers.clear();
         }
         // Advice for production does not apply to files for development, unless the user asked for that very file.

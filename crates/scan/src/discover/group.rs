@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use cachewright_diagnostic::{Span, builtin};
+use cachewright_diagnostic::{Span, Tag};
 use cachewright_lint::fix::CanonicalReader;
 
 use super::{InputText, parent};
@@ -70,7 +70,7 @@ impl Group {
                 |line: &str| (line.contains("image") || line.starts_with("FROM ")) && mentions_server(line);
             let has_server = |span: Span| stack.sources.get(span.source).text.lines().any(names_image);
             stack.diagnostics.retain_mut(|diagnostic| {
-                is_relevant && diagnostic.rule == builtin::PARTLY_CHECKED
+                is_relevant && diagnostic.rule.has_tag(Tag::Unchecked)
                     || diagnostic.span().is_some_and(has_server)
             });
         }

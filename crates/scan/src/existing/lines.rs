@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Sources, Span, builtin, closest_match};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Sources, Span, Tag, builtin, closest_match};
 use cachewright_lint::conf::{LineError, ServerMode, validate_conf};
 use cachewright_model::Model;
 use cachewright_model::users::DEFAULT_USER;
@@ -32,9 +32,10 @@ impl ServerCheck<'_> {
     /// A line that the server cannot even split into its arguments is not in the model. Its setting is unknown, and not
     /// at its default.
     pub(super) fn mark_rejected_settings(&self, model: &mut Model, diagnostics: &Diagnostics) {
-        let errors = diagnostics
-            .iter()
-            .filter(|error| [builtin::SYNTAX, builtin::INVALID_VALUE].contains(&error.rule));
+        let errors = diagnostics.iter().filter(|error| {
+            !error.rule.is_lint()
+                && (error.rule.has_tag(Tag::Unparsed) || error.rule.has_tag(Tag::SettingValue))
+        });
         for line in errors.filter_map(|error| self.line_of(error)) {
             let mut words = self.sources.slice(line).split_whitespace();
             let written = words.next().unwrap_or_default().to_ascii_lowercase();
@@ -119,7 +120,9 @@ fn diagnose(problem: &LineError, span: Span, line: Option<&ConfDirective>) -> Di
         LineError::UserSyntax(_) | LineError::InvalidAclRule(_) => builtin::INVALID_ACL,
         _ => builtin::INVALID_VALUE,
     };
-    if rule == builtin::UNKNOWN_DIRECTIVE && line.is_some_and(|line| line.name.value.contains(&b'=')) {
+    if matches!(problem, LineError::UnknownDirective(_))
+        && line.is_some_and(|line| line.name.value.contains(&b'='))
+    {
         return Diagnostic::new(rule, span, "the server does not accept `=` between a name and its value")
             .help("write them as two words");
     }

@@ -14,7 +14,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Diagnostic, Fact, builtin};
+use cachewright_diagnostic::{Diagnostic, Tag};
 use cachewright_lint::{CheckedServer, Compiled, Gap};
 use cachewright_model::spec::Date;
 use cachewright_model::{Unknown, UnknownScope};
@@ -50,11 +50,10 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
     for Copies { indexes, result } in &checked {
         all.diagnostics.extend(result.diagnostics.iter().cloned().map(of_server(indexes[0])));
     }
-    let are_roles_known = peers::check_together(stack, &checked, today, &mut all.diagnostics);
-    let is_fatal =
-        |error: &&Diagnostic| [builtin::MISSING_CONFIG_FILE, builtin::INVALID_COMMAND].contains(&error.rule);
+    let gaps = peers::check_together(stack, &checked, today, &mut all.diagnostics);
+    let is_missing = |error: &&Diagnostic| error.rule.has_tag(Tag::Missing);
     let missing_files: Vec<_> =
-        stack.diagnostics.iter().filter(is_fatal).filter_map(Diagnostic::span).collect();
+        stack.diagnostics.iter().filter(is_missing).filter_map(Diagnostic::span).collect();
     for (index, mut row) in rows(stack, &checked) {
         // A file or program that is known to be missing has its own error.
         let mut unreported = row.clone();
@@ -65,11 +64,9 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
         let limit = stack
             .diagnostics
             .iter()
-            .find(|other| other.rule == builtin::PARTLY_CHECKED && other.span() == Some(span));
+            .find(|other| other.rule.has_tag(Tag::Unchecked) && other.span() == Some(span));
         row.unknowns.extend(limit.map(|limit| Unknown::new(UnknownScope::AnySetting, span, &limit.title)));
-        if !are_roles_known {
-            row.gaps.insert(Gap::Fact(Fact::Roles));
-        }
+        row.gaps.extend(gaps.iter().filter(|(server, _)| *server == span).map(|(_, fact)| Gap::Fact(*fact)));
         all.servers.push(row);
     }
     managed::check(stack, today, &mut all);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cachewright_diagnostic::{Diagnostic, Help, Provenance, Span, builtin};
+use cachewright_diagnostic::{Diagnostic, Help, Provenance, Span, Tag, builtin};
 use cachewright_lint::CheckedServer;
 use cachewright_model::{Model, Settings, Topology, Unknown, UnknownScope};
 use cachewright_servers::catalog;
@@ -75,7 +75,7 @@ impl ServerCheck<'_> {
                 );
             } else if target.is_newer_than_catalog()
                 && !diagnostic.rule.is_lint()
-                && diagnostic.rule != builtin::SYNTAX
+                && !diagnostic.rule.has_tag(Tag::Unparsed)
             {
                 let reason =
                     format!("no known version accepts this, but {} is newer than those", choice.release);
@@ -93,16 +93,16 @@ impl ServerCheck<'_> {
             word.contains('_') && word.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_')
         };
         self.server.runtime.is_none()
-            && [builtin::INVALID_VALUE, builtin::REINTERPRETED_VALUE].contains(&diagnostic.rule)
+            && diagnostic.rule.has_tag(Tag::SettingValue)
             && diagnostic.fix.is_none()
             && self.sources.slice(span).split_whitespace().any(is_placeholder)
     }
 
     fn depends_on_unknown(&self, diagnostic: &Diagnostic, span: Span) -> bool {
         let has_placeholder = |span| self.sources.mapped(span).has(Provenance::Unknown);
-        if [builtin::UNKNOWN_DIRECTIVE, builtin::UNAVAILABLE_DIRECTIVE].contains(&diagnostic.rule) {
+        if diagnostic.rule.has_tag(Tag::SettingName) {
             has_placeholder(span)
-        } else if diagnostic.rule == builtin::CONTRADICTORY_SETTINGS {
+        } else if diagnostic.rule.has_tag(Tag::Combination) {
             self.server.kind == ConfigKind::Memcached && self.is_everything_unknown()
         } else {
             has_placeholder(span) || self.has_unknown(&UnknownScope::Setting(self.setting_at(span)))
@@ -111,7 +111,7 @@ impl ServerCheck<'_> {
 
     /// Whether a word is close to a valid one, and does not look like a placeholder that a script replaces.
     fn is_typo(&self, diagnostic: &Diagnostic, span: Span) -> bool {
-        [builtin::UNKNOWN_DIRECTIVE, builtin::INVALID_VALUE].contains(&diagnostic.rule)
+        diagnostic.rule.has_tag(Tag::Typo)
             && diagnostic.fix.is_some()
             && self.sources.slice(span).bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
     }

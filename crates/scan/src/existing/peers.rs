@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, RuleGroup, Sources, Span, Spanned, builtin};
+use cachewright_diagnostic::{
+    Diagnostic, Diagnostics, Fact, Level, RuleGroup, Sources, Span, Spanned, builtin,
+};
 
 use cachewright_lint::{apply_lints, check};
 use cachewright_model::Model;
@@ -16,23 +18,27 @@ use crate::Stack;
 /// Rules compare servers in pairs. Identical pods count once.
 const MAX_PEERS: usize = 250;
 
-/// Adds the findings of the topology rules to those of the single servers. Returns false if there are too many.
+/// Adds the findings of the topology rules to those of the single servers. Returns the facts that those rules could
+/// not get, each with the declaration of the server that they would be about.
 pub(super) fn check_together(
     stack: &Stack,
     checked: &[Copies],
     today: Date,
     diagnostics: &mut Diagnostics,
-) -> bool {
+) -> Vec<(Span, Fact)> {
     if let Some(excess) = checked.get(MAX_PEERS) {
         let title =
             format!("the servers were not checked together: the limit is {MAX_PEERS} different servers");
         let span = stack.servers[excess.indexes[0]].declaration.span;
         diagnostics
             .push(Diagnostic::new(builtin::PARTLY_CHECKED, span, title).help("check fewer files at once"));
-        return false;
+        return stack.servers.iter().map(|server| (server.declaration.span, Fact::Roles)).collect();
     }
-    let Some(base) = checked.iter().find_map(|copies| copies.result.model.as_ref()) else { return true };
+    let Some(base) = checked.iter().find_map(|copies| copies.result.model.as_ref()) else {
+        return Vec::new();
+    };
     let peers = Peers::new(checked.iter().filter_map(|copies| peer(stack, copies)).collect());
+    let gaps = peers.uncounted().map(|(peer, fact)| (peer.name.span, fact)).collect();
     let likely = peers.with_assumptions();
     let model = peers.into_model(base);
     let mut found = check(&model);
@@ -43,7 +49,7 @@ pub(super) fn check_together(
     found.sort();
     drop_overlaps(&stack.sources, &mut found, diagnostics);
     diagnostics.extend(merge_copied_lines(&stack.sources, found));
-    true
+    gaps
 }
 
 /// Adds what only follows from links that are assumed, as they are by `import`. It is never an error.

@@ -1,7 +1,10 @@
 use cachewright_diagnostic::{Diagnostic, Level, Rule};
-use cachewright_lint::example::Example;
+use cachewright_lint::Gap;
+use cachewright_lint::example::{EXAMPLE_DAY, Example, compile_example};
 
+use crate::Stack;
 use crate::example::check_example;
+use crate::import::import;
 
 /// Each finding as `RULE FILE:LINE`, separated by commas.
 fn findings(files: &[(&str, &str)]) -> String {
@@ -309,5 +312,46 @@ fn a_name_can_reach_another_network_through_a_proxy_or_a_second_key() {
         let found = check_example(&[("compose.yaml", &compose)]).diagnostics;
         let rules: Vec<_> = found.iter().map(|diagnostic| diagnostic.rule.name).collect();
         assert_eq!(rules.join(" "), expected, "{compose}");
+    }
+}
+
+/// The findings of files and those of their import, each as `LEVEL RULE`.
+fn verdicts(files: &[(&str, &str)]) -> [String; 2] {
+    let imported = import("x", &Stack::from_memory(files), None, EXAMPLE_DAY).unwrap();
+    [check_example(files), compile_example(&imported.text, &[])].map(|checked| {
+        let describe = |found: &Diagnostic| format!("{} {}", found.level.name(), found.rule.name);
+        checked.diagnostics.iter().map(describe).collect::<Vec<_>>().join(", ")
+    })
+}
+
+#[test]
+fn what_import_has_to_guess_does_not_change_the_verdict() {
+    let nodes: Vec<_> = (1..=6)
+        .map(|n| (format!("n{n}.conf"), format!("bind 10.0.0.{n}\nrequirepass a\ncluster-enabled yes\n")))
+        .collect();
+    let cluster: Vec<_> = nodes.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();
+    assert_eq!(verdicts(&cluster), ["warning peers-locked-out"; 2]);
+    assert_eq!(verdicts(&cluster[..3]), [""; 2]);
+
+    let replica = ("b.conf", "requirepass a\nreplicaof 10.0.0.1 6379\n");
+    assert_eq!(verdicts(&[("a.conf", "requirepass a\n"), replica]), ["warning peers-locked-out"; 2]);
+    let primary = ("a.conf", "requirepass a\nbind 10.0.0.1\n");
+    assert_eq!(verdicts(&[primary, replica]), ["error peers-locked-out"; 2]);
+    // Without sentinels, nothing connects to a replica.
+    let local = ("b.conf", "bind 127.0.0.1\nmasterauth a\nreplicaof 10.0.0.1 6379\n");
+    assert_eq!(verdicts(&[primary, local]), [""; 2]);
+
+    assert_eq!(verdicts(&[("a.conf", "bind 127.0.0.1\nmin-replicas-to-write 1\n")]), [""; 2]);
+}
+
+#[test]
+fn a_server_is_not_fully_checked_if_a_neighbor_may_be_its_replica() {
+    for (primary, gaps) in [("main", &[][..]), ("${PRIMARY:?}", &["replicas"])] {
+        let compose = format!(
+            "services:\n  main: {{image: redis:8.2}}\n  copy: {{image: redis:8.2, command: '--replicaof {primary} 6379'}}\n"
+        );
+        let checked = check_example(&[("compose.yaml", &compose)]);
+        let main = checked.servers.iter().find(|server| server.name.value == "main").unwrap();
+        assert_eq!(main.gaps.iter().map(Gap::name).collect::<Vec<_>>(), gaps);
     }
 }

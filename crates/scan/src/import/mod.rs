@@ -91,11 +91,18 @@ pub fn import(
 ) -> Result<ImportedSpec, ImportError> {
     // Only a finished spec shows what its platforms cannot do. Each round moves more servers to hosts.
     let mut obstacles = Obstacles::new();
+    let input = check_stack(stack, release, today);
     loop {
-        let mut imported =
-            generate(name, stack, ImportedSecrets::default(), Some(&obstacles), release, today)?;
+        let mut imported = generate(
+            name,
+            stack,
+            &input.diagnostics,
+            ImportedSecrets::default(),
+            Some(&obstacles),
+            release,
+            today,
+        )?;
         if !platform::add_unsupported(&imported, &mut obstacles) {
-            let input = check_stack(stack, release, today);
             let repaired = notes::only_in_input(&input, &imported);
             imported.notes.extend(repaired);
             return Ok(imported.with_notes_on_top());
@@ -113,13 +120,15 @@ pub fn import_with_secrets(
     release: Option<Release>,
     today: Date,
 ) -> Result<ImportedSpec, ImportError> {
-    generate(name, stack, secrets, None, release, today).map(ImportedSpec::with_notes_on_top)
+    generate(name, stack, &Diagnostics::default(), secrets, None, release, today)
+        .map(ImportedSpec::with_notes_on_top)
 }
 
 /// `obstacles` has indexes in the stack. Without it, all servers are on hosts. The text has no notes yet.
 fn generate(
     name: &str,
     stack: &Stack,
+    findings: &Diagnostics,
     secrets: ImportedSecrets,
     obstacles: Option<&Obstacles>,
     release: Option<Release>,
@@ -193,7 +202,7 @@ fn generate(
     }
     notes.extend(platform::notes(&instances, &draft, sources));
     notes.extend(draft.assumptions.iter().map(Note::warning));
-    let allowed: Vec<&str> = repair::repair(&mut draft, sources, today).into_iter().collect();
+    let allowed: Vec<&str> = repair::repair(&mut draft, findings, sources, today).into_iter().collect();
     if !allowed.is_empty() {
         notes.push(Note::warning(format!("the spec allows these warnings: {}", allowed.join(", "))));
     }

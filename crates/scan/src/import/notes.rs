@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use cachewright_diagnostic::{Level, Sources, Span, Tag, builtin};
+use cachewright_diagnostic::{Level, Sources, Span, Tag};
 use cachewright_lint::Compiled;
 use cachewright_model::peers::Resolver;
 use cachewright_model::spec::SecretRef;
@@ -85,7 +85,7 @@ pub(super) fn from_readers(stack: &Stack) -> Vec<Note> {
         notes.push(Note::at(Severity::Unknown, sources, unknown.span, &message));
     }
     for diagnostic in stack.diagnostics.iter() {
-        let is_unknown = diagnostic.rule == builtin::PARTLY_CHECKED;
+        let is_unknown = diagnostic.rule.has_tag(Tag::Unchecked);
         let severity = if is_unknown { Severity::Unknown } else { severity(diagnostic.level) };
         let message = diagnostic.title.clone();
         notes.push(match diagnostic.span() {

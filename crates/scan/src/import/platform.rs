@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use cachewright_diagnostic::{Sources, builtin};
+use cachewright_diagnostic::{Sources, Tag};
 use cachewright_model::peers::{Endpoint, Resolver};
 use cachewright_model::runtime::{NetworkMode, PortScope};
 use cachewright_model::spec::Platform;
@@ -45,9 +45,7 @@ pub(super) type Obstacles = BTreeMap<usize, String>;
 pub(super) fn add_unsupported(imported: &ImportedSpec, obstacles: &mut Obstacles) -> bool {
     let Some(model) = &imported.compiled.model else { return false };
     let before = obstacles.len();
-    for error in
-        imported.compiled.diagnostics.iter().filter(|found| found.rule == builtin::UNSUPPORTED_ON_PLATFORM)
-    {
+    for error in imported.compiled.diagnostics.iter().filter(|found| found.rule.has_tag(Tag::Platform)) {
         for node in AnyNode::all(model)
             .filter(|node| error.owner.as_ref().is_some_and(|owner| owner.as_deref() == node.owner()))
         {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Level, Owner, Rule, Sources, Span, Tag, builtin};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Owner, Rule, Sources, Span, Tag};
 use cachewright_model::spec::Date;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 
@@ -13,22 +13,30 @@ use crate::{SpecDraft, set_path};
 /// adds one more round, because a diagnostic that several deployments share is reported for one at a time.
 const BASE_ROUNDS: usize = 8;
 
-/// Returns the names of the rules that it allowed. What it removes shows up in the comparison with the input.
-pub(super) fn repair(draft: &mut SpecDraft, sources: &Sources, today: Date) -> BTreeSet<&'static str> {
+/// `input` has the findings of the imported servers. Returns the names of the rules that it allowed.
+/// What it removes shows up in the comparison with the input.
+pub(super) fn repair(
+    draft: &mut SpecDraft,
+    input: &Diagnostics,
+    sources: &Sources,
+    today: Date,
+) -> BTreeSet<&'static str> {
     let mut allowed = BTreeSet::new();
     for _ in 0..BASE_ROUNDS + draft.nodes.len() {
         let (before, diagnostics) =
             (draft.root.clone(), compile_table(&draft.root, sources, today).diagnostics);
         // A server that its platform cannot run keeps its settings, and moves to a host.
-        let errors = diagnostics.iter().filter(|diagnostic| {
-            !diagnostic.rule.is_lint() && diagnostic.rule != builtin::UNSUPPORTED_ON_PLATFORM
-        });
+        let errors = diagnostics
+            .iter()
+            .filter(|diagnostic| !diagnostic.rule.is_lint() && !diagnostic.rule.has_tag(Tag::Platform));
         for span in errors.filter_map(Diagnostic::span).filter(|span| span.start < span.end) {
             remove_entries(&mut draft.root, span);
         }
         if draft.root == before {
-            for error in diagnostics.iter().filter(|found| found.level == Level::Error) {
-                soften_guessed(draft, error);
+            for error in
+                diagnostics.iter().filter(|found| found.level == Level::Error && found.rule.is_lint())
+            {
+                soften_guessed(draft, error, input);
             }
         }
         if draft.root == before {
@@ -38,7 +46,7 @@ pub(super) fn repair(draft: &mut SpecDraft, sources: &Sources, today: Date) -> B
             for diagnostic in
                 diagnostics.iter().filter(|found| may_allow(found.rule) && !has_error(found.rule))
             {
-                allow(draft, diagnostic);
+                set_level(draft, diagnostic, "allow", "imported");
                 allowed.insert(diagnostic.rule.name);
             }
         }
@@ -49,27 +57,35 @@ pub(super) fn repair(draft: &mut SpecDraft, sources: &Sources, today: Date) -> B
     allowed
 }
 
-/// An error that rests on a guess about servers that are not in the input stays, as a warning. To fix it instead would
-/// take a dangerous guess, such as that an unseen primary is open to its peers.
-fn soften_guessed(draft: &mut SpecDraft, error: &Diagnostic) {
-    let Some(Owner::Deployment(owner)) = &error.owner else { return };
-    let Some(((section, name), fact)) = draft.guessed.iter().find(|((_, name), _)| name == owner) else {
+/// A spec states what its input only suggests: who is primary, how many replicas there are, that a default applies. A
+/// lint that is only an error because of that gets the level that it has for the input. To fix it instead would take a
+/// dangerous guess, such as that an unseen primary is open to its peers.
+fn soften_guessed(draft: &mut SpecDraft, error: &Diagnostic, input: &Diagnostics) {
+    const UNCERTAIN: &str = "the input does not show that it applies";
+    let needs = |fact| error.rule.needs.iter().any(|facts| facts.has(fact));
+    let Some(owner) = &error.owner else { return };
+    if !needs(Fact::Links) && !needs(Fact::Replicas) {
         return;
+    }
+    let in_input = input.iter().filter(|found| found.rule == error.rule).map(|found| found.level).min();
+    let (level, reason) = match in_input {
+        Some(Level::Error) => return,
+        Some(_) => ("warn", UNCERTAIN),
+        // A person has to decide whether peers can connect, so this is never silenced.
+        None if needs(Fact::Links) => ("warn", UNCERTAIN),
+        None if draft.may_have_more_replicas.contains(owner.name()) => {
+            ("allow", "its replicas were not imported")
+        }
+        None => return,
     };
-    if !error.rule.is_lint() || !error.rule.needs.iter().any(|facts| facts.has(*fact)) {
-        return;
-    }
-    for (key, value) in [("level", "warn"), ("reason", "its peers were not imported")] {
-        let value = RawValue::Text(value.to_owned());
-        set_path(&mut draft.root, &[section, name, "lints", error.rule.name, key], value);
-    }
+    set_level(draft, error, level, reason);
 }
 
 fn may_allow(rule: &'static Rule) -> bool {
     rule.is_lint() && rule.level != Level::Error && !rule.has_tag(Tag::Review)
 }
 
-fn allow(draft: &mut SpecDraft, diagnostic: &Diagnostic) {
+fn set_level(draft: &mut SpecDraft, diagnostic: &Diagnostic, level: &str, reason: &str) {
     let record = diagnostic.owner.as_ref().and_then(|owner| {
         let is_sentinels = matches!(owner, Owner::Sentinels(_));
         draft
@@ -78,7 +94,7 @@ fn allow(draft: &mut SpecDraft, diagnostic: &Diagnostic) {
             .find(|(section, name, _)| name == owner.name() && (*section == "sentinels") == is_sentinels)
     });
     let record = record.map(|(section, name, _)| vec![*section, name]).unwrap_or_default();
-    for (key, value) in [("level", "allow"), ("reason", "imported")] {
+    for (key, value) in [("level", level), ("reason", reason)] {
         let path = [&record[..], &["lints", diagnostic.rule.name, key]].concat();
         set_path(&mut draft.root, &path, RawValue::Text(value.to_owned()));
     }

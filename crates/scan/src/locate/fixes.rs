@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use cachewright_diagnostic::{Applicability, Diagnostic, Edit, Provenance, Sources, Span, Syntax, builtin};
+use cachewright_diagnostic::{Applicability, Diagnostic, Edit, Provenance, Sources, Span, Syntax, Tag};
 
 use crate::conceal::has_stand_in;
 use crate::{ExistingServer, Stack};
@@ -25,7 +25,7 @@ pub(super) fn translate(diagnostic: &mut Diagnostic, stack: &Stack, is_release_a
     let Some(edits) = edits.collect() else { return };
     fix.edits = edits;
     // What one release ignores or spells differently, another release or another reader of the file may need.
-    let is_typo = [builtin::UNKNOWN_DIRECTIVE, builtin::INVALID_VALUE].contains(&diagnostic.rule);
+    let is_typo = diagnostic.rule.has_tag(Tag::Typo);
     if !is_typo && (is_release_assumed || fix.edits.iter().any(|edit| is_shared(edit.span(), stack))) {
         fix.applicability = Applicability::Unsafe;
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{Fact, Span};
+use cachewright_diagnostic::Span;
 use cachewright_live::{Instance, Monitored};
 use cachewright_model::peers::{Resolver, same_host};
 use cachewright_model::sentinels_dir;
@@ -35,8 +35,8 @@ pub(crate) struct SpecDraft {
     pub root: RawTable,
     /// Maps (root table, deployment, node) to the index of the instance. The root table is `redis`, `sentinels`, etc.
     pub nodes: BTreeMap<(&'static str, String, String), usize>,
-    /// What the input does not show about a deployment, by its root table and name.
-    pub guessed: BTreeMap<(&'static str, String), Fact>,
+    /// The deployments that may have more replicas than the input shows, by name.
+    pub may_have_more_replicas: BTreeSet<String>,
     /// The indexes of the instances whose port the spec publishes.
     pub published: BTreeSet<usize>,
     /// What the input leaves open, and the user should confirm.
@@ -252,13 +252,11 @@ impl<'i> SkeletonBuilder<'i, '_> {
         let platform = group.platform(self.instances);
         self.add_record(record, (platform, target), port, 6379);
         self.add_memory_limit(record, &group.members);
-        if group.unimported_primary.is_some() {
-            self.draft.guessed.insert((record.0, group.name.clone()), Fact::SharedLogins);
-        } else if group.members.len() == 1
-            && first.is_some_and(|first| first.server.live.is_none() && !first.server.is_named_container())
-        {
-            // A file or a unit is one machine of any number.
-            self.draft.guessed.insert((record.0, group.name.clone()), Fact::Replicas);
+        // A file or a unit is one machine of any number.
+        let is_lone_file = group.members.len() == 1
+            && first.is_some_and(|first| first.server.live.is_none() && !first.server.is_named_container());
+        if is_lone_file || group.unimported_primary.is_some() {
+            self.draft.may_have_more_replicas.insert(group.name.clone());
         }
         self.set(record, &["topology"], text(group.topology.name()));
         let hosts = match group.topology {

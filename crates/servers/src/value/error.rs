@@ -91,9 +91,9 @@ pub enum ValueError {
     UnknownClientClass,
     #[error("each class needs two sizes and a number of seconds")]
     BadOutputBufferLimit,
-    #[error("`{}` is not a class of events in this version", .letter.escape_ascii())]
+    /// It does not name the letter, which may be part of a secret, or of the text that stands in for one.
+    #[error("one of its letters is not a class of events in this version")]
     UnknownEvent {
-        letter: u8,
         /// All valid characters.
         known: String,
     },

@@ -75,7 +75,7 @@ pub(super) fn read_events(
         match letter {
             b'A' => events.0 |= KeyspaceEvents::from_letters(all.as_bytes()).0,
             _ if known => events.0 |= bit(letter),
-            _ => return Err(ValueError::UnknownEvent { letter, known: format!("A{all}{others}") }),
+            _ => return Err(ValueError::UnknownEvent { known: format!("A{all}{others}") }),
         }
     }
     Ok(ParseOutcome::new(Value::Events(events), misread))

@@ -46,7 +46,7 @@ impl ValueError {
             ValueError::UnknownEvent { .. } if is_before_7 => {
                 "Invalid event class character. Use 'g$lshzxeA'."
             }
-            ValueError::UnknownEvent { known, .. } if known.contains('V') => {
+            ValueError::UnknownEvent { known } if known.contains('V') => {
                 "Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'."
             }
             ValueError::UnknownEvent { .. } => "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.",

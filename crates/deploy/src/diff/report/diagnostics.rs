@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::output::ci;
 use cachewright_diagnostic::output::ci::{CiFormat, Suite};
-use cachewright_diagnostic::{Diagnostic, Level};
+use cachewright_diagnostic::{Diagnostic, Level, Tag};
 
 use super::{DeploymentSection, DiffReport, sections};
 use crate::change::rules::{NEEDS_RESTART, PLANNED_CHANGE, RISKY_CHANGE};
@@ -15,7 +15,7 @@ pub(super) fn render(report: &DiffReport<'_>, format: CiFormat) -> String {
         suites.push(Suite::new(&report.model.name, [], report.sources));
     }
     ci::render(format, "diff", Some(&report.model.name), suites, |rule, level| {
-        level == Level::Error || rule == NEEDS_RESTART
+        level == Level::Error || rule.has_tag(Tag::Disruptive)
     })
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
+use cachewright_diagnostic::{Diagnostic, Spanned, Tag};
 use cachewright_lint::fix::{EditedFile, diagnostic_key};
 use cachewright_lint::{Compiled, is_model_rule};
 use cachewright_model::spec::Date;
@@ -128,7 +128,7 @@ fn assumed_release(checked: &Compiled) -> Option<Release> {
 fn keep_new_and_unknown([old, new]: &mut [Compiled; 2]) {
     let keys = |checked: &Compiled| checked.diagnostics.iter().map(diagnostic_key).collect::<BTreeSet<_>>();
     let (old_keys, new_keys) = (keys(old), keys(new));
-    let is_unknown = |diagnostic: &Diagnostic| diagnostic.rule == builtin::PARTLY_CHECKED;
+    let is_unknown = |diagnostic: &Diagnostic| diagnostic.rule.has_tag(Tag::Unchecked);
     let reported: Vec<_> = new
         .diagnostics
         .iter()

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::Suite;
-use crate::builtin::NOT_CHECKED;
 use crate::output::messages::Message;
-use crate::{Level, Rule};
+use crate::{Level, Rule, Tag};
 
 pub(super) fn render(
     command: &str,
@@ -57,7 +56,10 @@ fn group_by_case(suite: &Suite) -> BTreeMap<String, Vec<&Message>> {
 
 /// As with exit codes, "could not be checked" outweighs a failure.
 fn status(failed: &[&Message], passed: &[&Message]) -> TestCaseStatus {
-    let (kind, message) = match (failed.iter().find(|message| message.rule == NOT_CHECKED), failed.first()) {
+    // A file that is only partly checked is a lint.
+    let unchecked =
+        failed.iter().find(|message| message.rule.has_tag(Tag::Unchecked) && !message.rule.is_lint());
+    let (kind, message) = match (unchecked, failed.first()) {
         (Some(message), _) => (NonSuccessKind::Error, message),
         (None, Some(message)) => (NonSuccessKind::Failure, message),
         (None, None) => return TestCaseStatus::success(),

@@ -1,0 +1,327 @@
+//! Detects servers and sentinels that cannot connect to each other: they lack a password or TLS, or protected mode
+//! blocks them.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Span};
+use cachewright_model::peers::{Link, LinkEnd, LinkKind, PeerCredentials, Route};
+use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{Model, Origin, Topology};
+
+use crate::access::{
+    Authentication, authentication, default_user, has_invalid_auth_settings, is_passwordless,
+    refuses_other_hosts,
+};
+use crate::rule;
+
+rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, needs: Links);
+
+const SHARED_PASSWORD: &str = "`replication = { password = { env = \"SESSIONS_PASSWORD\" } }`";
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let mut reported = BTreeSet::new();
+    for link in &model.links() {
+        if has_invalid_auth_settings(link.server.config.deployment) {
+            continue;
+        }
+        let Some(diagnostic) =
+            check_tls(link).or_else(|| check_protected_mode(model, link)).or_else(|| check_password(link))
+        else {
+            continue;
+        };
+        // A client that fails on several links is reported for the one that it opens first.
+        if reported.insert((diagnostic.owner.clone(), diagnostic.span())) {
+            diagnostics.push(diagnostic);
+        }
+    }
+}
+
+fn diagnostic(link: &Link<'_>, span: Span, reason: &str) -> Diagnostic {
+    let Link { client, server, .. } = link;
+    let (problem, note) = match link.kind {
+        LinkKind::Replication => {
+            (format!("{client} cannot replicate from {server}"), "it starts, but never gets any data")
+        }
+        LinkKind::FutureReplication => (
+            format!("after a failover, {client} cannot replicate from {server}"),
+            "every other server then becomes a replica of the new primary",
+        ),
+        LinkKind::LikelyReplication => (
+            format!("as a replica, {client} cannot sync"),
+            "this only matters if the cluster has replicas, which its files do not show",
+        ),
+        LinkKind::Cluster => (
+            format!("{client} cannot connect to {server}"),
+            "clients, and nodes that move keys, get \"DENIED …\"",
+        ),
+        LinkKind::Monitoring(_) => (
+            format!("{client} cannot monitor {server}"),
+            "it considers the server down, and cannot complete a failover",
+        ),
+        LinkKind::Voting { .. } => (
+            format!("{client} cannot ask {server} for its vote"),
+            "a failover needs the votes of a majority of the sentinels",
+        ),
+    };
+    let level = if matches!(link.kind, LinkKind::LikelyReplication) { Level::Warning } else { RULE.level };
+    Diagnostic { level, owner: server.owner(), ..Diagnostic::new(RULE, span, format!("{problem}: {reason}")) }
+        .note(note)
+}
+
+fn check_tls(link: &Link<'_>) -> Option<Diagnostic> {
+    let server = link.server.config;
+    let is_tls_port = i128::from(link.written_port?) == server.number("tls-port")?;
+    if !is_tls_port || !link.client.config.bool_equals("tls-replication", false) {
+        return None;
+    }
+    Some(
+        diagnostic(link, link.span, "it connects to a TLS port without TLS")
+            .related(server.setting_or_node_span("tls-port"), "the TLS port")
+            .suggest("give it a certificate, and connect with TLS", "tls-replication", true),
+    )
+}
+
+/// Whether the server's protected mode refuses the client.
+pub(super) fn is_refused(model: &Model, link: &Link<'_>) -> bool {
+    let server = link.server.config;
+    // The default depends on the build. Where that is unknown, only an explicit line counts.
+    let is_known =
+        || model.knowledge.known.has(Fact::ProtectedMode) || server.span("protected-mode").is_some();
+    link.route > Route::MayBeLoopback
+        && !link.server.is_sentinel()
+        && refuses_other_hosts(server.deployment, server.node)
+        && is_known()
+}
+
+fn check_protected_mode(model: &Model, link: &Link<'_>) -> Option<Diagnostic> {
+    if !is_refused(model, link) {
+        return None;
+    }
+    let deployment = link.server.config.deployment;
+    let span = match link.server.config.setting("protected-mode").map(|setting| setting.origin) {
+        None | Some(Origin::Derived(..)) => deployment.spec.topology.map(|topology| topology.span),
+        Some(origin) => origin.span(),
+    };
+    let for_sentinels = match deployment.topology {
+        Topology::Sentinel { .. } => ", and the same in `auth` of the sentinels",
+        _ => "",
+    };
+    Some(
+        diagnostic(link, span.unwrap_or(link.span), "protected mode is on, and no password is set")
+            .help_for_files(
+                "set `requirepass` and `masterauth` on all servers, and give the password to sentinels and clients",
+            )
+            .help_for_spec(format!(
+                "declare `users` and `replication`, or set one password for everyone: {SHARED_PASSWORD}{for_sentinels}"
+            ))
+            .help_for_spec("or, if only trusted hosts can reach them, write `protected-mode = false` under `config`"),
+    )
+}
+
+fn check_password(link: &Link<'_>) -> Option<Diagnostic> {
+    let PeerCredentials { user, password } = link.credentials()?;
+    let server = link.server;
+    let required = authentication(server.config.deployment, server.config.node);
+    let Some(password) = password else {
+        let Authentication::Required(span) = required else { return None };
+        return Some(missing_password(link, span));
+    };
+    if required == Authentication::NotRequired {
+        // A sentinel ignores a failed login. A replica gives up (`syncWithMaster` in replication.c).
+        if user.is_some() || !link.kind.is_replication() {
+            return None;
+        }
+        return Some(
+            diagnostic(link, password.origin, "it sends a password to a server that has none")
+                .help_for_files("give all servers the same `requirepass` and `masterauth`")
+                .help_for_spec(format!("set one password for everyone, and no other: {SHARED_PASSWORD}")),
+        );
+    }
+    let sent = link.client.password_hash(password.value?)?;
+    let accepted = accepted_passwords(server, user.map_or(DEFAULT_USER, |user| user.value))?;
+    // A password whose value is unknown might match, so each one must be known to differ.
+    if !accepted.iter().all(|span| server.password_hash(*span).is_some_and(|hash| hash != sent)) {
+        return None;
+    }
+    Some(
+        diagnostic(link, password.origin, "the passwords differ")
+            .related(*accepted.first()?, "it expects this one")
+            .help(format!("set `{}` to the password of {server}", password_directive(link))),
+    )
+}
+
+/// `cause` is what makes the server require a login.
+fn missing_password(link: &Link<'_>, cause: Span) -> Diagnostic {
+    let (server, directive) = (link.server, password_directive(link));
+    let deployment = server.config.deployment;
+    let is_default_off = deployment.declares_users()
+        && default_user(deployment).is_some_and(|user| user.derived_from.is_some());
+    let (cause, label) = if is_default_off {
+        (cause, "with users declared, the default user is off")
+    } else {
+        (server.config.span("requirepass").unwrap_or(cause), "this requires a login")
+    };
+    let sentinels = &link.client.declaration().value;
+    let spec_help = match link.kind {
+        LinkKind::Voting { .. } => format!("give all sentinels of `{sentinels}` the same `requirepass`"),
+        LinkKind::Monitoring(_) => format!(
+            "add `auth = {{ user = \"sentinel\", password = {{ env = \"SENTINEL_PASSWORD\" }} }}` to `[sentinels.{sentinels}]`: cachewright creates the user with the rights it needs"
+        ),
+        _ => "add `replication = { user = \"replica\", password = { env = \"REPLICA_PASSWORD\" } }`: cachewright creates the user with the rights it needs".to_owned(),
+    };
+    diagnostic(link, link.span, &format!("it has no `{directive}`"))
+        .related(cause, label)
+        .help_for_files(format!("set `{directive}` to the password of {server}"))
+        .help_for_spec(spec_help)
+}
+
+/// The directive or variable with the password that the client sends.
+fn password_directive(link: &Link<'_>) -> String {
+    let variable = link.client.runtime().and_then(|runtime| runtime.primary_password_variable);
+    match (link.kind, variable) {
+        (LinkKind::Voting { .. }, _) => "sentinel sentinel-pass".to_owned(),
+        (LinkKind::Replication | LinkKind::Monitoring(_), Some(variable)) => variable.to_owned(),
+        (LinkKind::Monitoring(monitor), None) => format!("sentinel auth-pass {}", monitor.master_name),
+        _ => "masterauth".to_owned(),
+    }
+}
+
+/// The spans of a user's passwords. `None` if it needs none, or does not exist, which `peers-lack-rights` reports.
+fn accepted_passwords(server: LinkEnd<'_>, name: &str) -> Option<Vec<Span>> {
+    let deployment = server.config.deployment;
+    match deployment.user(name) {
+        Some(user) if is_passwordless(deployment, user) => None,
+        Some(user) => Some(user.passwords.iter().map(|password| password.span).collect()),
+        None if name == DEFAULT_USER => Some(vec![server.config.value_span("requirepass")?]),
+        None => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_diagnostic::Level;
+
+    use crate::example::Example;
+    use crate::testing::{diagnose, rule_names};
+
+    const NONE: [&str; 0] = [];
+    const LOCKED: [&str; 1] = ["peers-locked-out"];
+    const USERS: &str = "users.app = { passwords = [{ env = \"P\" }], rules = \"~* +@read\" }\n";
+    const REPLICATION: &str = "replication = { user = \"replica\", password = { env = \"R\" } }\n";
+
+    /// The finding for servers without authentication.
+    const OPEN: [&str; 1] = ["open-server"];
+
+    fn check_replicated(version: &str, address: &str, rest: &str) -> Vec<&'static str> {
+        let first = if address.starts_with("10.") { "10.0.0.1" } else { "127.0.0.9" };
+        rule_names(&format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{first}\" }}\nb = {{ address = \"{address}\" }}\n\
+             [redis.s]\nversion = \"{version}\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\n\
+             replicas = [\"b\"]\n{rest}"
+        ))
+    }
+
+    fn watched(sentinel_set: &str, rest: &str, table: &str) -> Vec<&'static str> {
+        rule_names(&format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\nb = {{ address = \"10.0.0.2\" }}\n\
+             c = {{ address = \"10.0.0.3\" }}\n[sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\", \"c\"]\n{sentinel_set}\
+             [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\n\
+             sentinel = {{ set = \"m\", quorum = 2{table} }}\n{rest}"
+        ))
+    }
+
+    #[test]
+    fn it_is_an_error_that_can_be_silenced() {
+        let spec = &Example::failing(super::RULE).spec;
+        assert_eq!(diagnose(spec)[0].level, Level::Error);
+        let lints = "[lints]\npeers-locked-out = { level = \"allow\", reason = \"set by hand\" }\n";
+        assert_eq!(rule_names(&format!("{spec}{lints}")), NONE);
+    }
+
+    #[test]
+    fn replicas_need_credentials_if_the_primary_requires_them() {
+        let password = "config.requirepass = { env = \"P\" }\n";
+        for version in ["6.2", "7.2"] {
+            assert_eq!(check_replicated(version, "10.0.0.2", USERS), LOCKED);
+            assert_eq!(check_replicated(version, "10.0.0.2", &format!("{USERS}{REPLICATION}")), NONE);
+            assert_eq!(check_replicated(version, "127.0.0.2", password), LOCKED);
+            assert_eq!(
+                check_replicated(
+                    version,
+                    "10.0.0.2",
+                    &format!("{password}config.masterauth = {{ env = \"P\" }}\n")
+                ),
+                NONE
+            );
+            let open = format!(
+                "{USERS}users.default = {{ rules = \"nopass ~* +@all\" }}\nconfig.protected-mode = false\n"
+            );
+            assert_eq!(check_replicated(version, "10.0.0.2", &open), OPEN, "{open}");
+        }
+    }
+
+    #[test]
+    fn protected_mode_refuses_other_hosts_from_7_0_on() {
+        for (version, found) in
+            [("6.0", OPEN), ("6.2", OPEN), ("7.0", LOCKED), ("7.2", LOCKED), ("8.0", LOCKED)]
+        {
+            assert_eq!(check_replicated(version, "10.0.0.2", ""), found, "{version}");
+            assert_eq!(check_replicated(version, "127.0.0.2", ""), NONE);
+            assert_eq!(check_replicated(version, "localhost", ""), NONE);
+            assert_eq!(check_replicated(version, "10.0.0.2", "config.protected-mode = false\n"), OPEN);
+        }
+        // There is a user for replication, but the default user still needs no password.
+        assert_eq!(check_replicated("7.2", "10.0.0.2", REPLICATION), LOCKED);
+        assert_eq!(
+            check_replicated("7.2", "10.0.0.2", "replication = { password = { env = \"R\" } }\n"),
+            NONE
+        );
+    }
+
+    #[test]
+    fn sentinels_need_credentials_too() {
+        let auth = "auth = { user = \"sentinel\", password = { env = \"S\" } }\n";
+        let users = format!("{USERS}{REPLICATION}");
+        assert_eq!(watched("", &users, ""), LOCKED);
+        assert_eq!(watched(auth, &users, ""), NONE);
+        assert_eq!(watched("", USERS, ""), [LOCKED, LOCKED].concat(), "one for each cause");
+        let explicit = ", auth-user = \"app\", auth-pass = { env = \"P\" }";
+        assert_eq!(watched("", &users, explicit), ["peers-lack-rights"], "it can log in, but lacks rights");
+        let password = "replication = { password = { env = \"R\" } }\n";
+        assert_eq!(watched("", password, ""), LOCKED);
+        assert_eq!(watched("auth = { password = { env = \"R\" } }\n", password, ""), NONE);
+    }
+
+    #[test]
+    fn a_replica_must_not_send_a_password_that_its_primary_lacks() {
+        assert_eq!(check_replicated("7.2", "127.0.0.2", "config.masterauth = { env = \"P\" }\n"), LOCKED);
+    }
+
+    #[test]
+    fn sentinels_must_let_each_other_in() {
+        let one_password = "nodes.a.config.requirepass = { env = \"S\" }\n";
+        let set = format!("auth = {{ password = {{ env = \"R\" }} }}\n{one_password}");
+        assert_eq!(watched(&set, "replication = { password = { env = \"R\" } }\n", ""), LOCKED);
+    }
+
+    #[test]
+    fn unreadable_values_are_reported_once() {
+        for broken in [
+            "replication = 3\n",
+            "config = 3\n",
+            "users = 3\n",
+            "users.app = 3\n",
+            "config.requirepass = \"pw\"\n",
+        ] {
+            assert_eq!(check_replicated("7.2", "10.0.0.2", broken).len(), 1, "{broken}");
+        }
+        assert_eq!(check_replicated("7.2", "10.0.0.2", &format!("{USERS}replication = 3\n")).len(), 1);
+        assert_eq!(watched("auth = 3\n", &format!("{USERS}{REPLICATION}"), ""), ["wrong-type"]);
+    }
+
+    #[test]
+    fn unmanaged_users_are_not_reported() {
+        assert_eq!(check_replicated("7.2", "10.0.0.2", "config.user = \"metrics off -@all +ping\"\n"), NONE);
+        assert_eq!(check_replicated("7.2", "10.0.0.2", "config.aclfile = \"/etc/users.acl\"\n"), NONE);
+    }
+}

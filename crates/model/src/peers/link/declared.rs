@@ -1,0 +1,106 @@
+//! The links that follow from the topology of a deployment.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::Span;
+
+use super::{Link, LinkEnd, LinkKind, MAX_PARTNERS, Place, Route, partners};
+use crate::failover::replication_groups;
+use crate::{Deployment, Model, Monitor, Topology};
+
+pub(super) fn links(model: &Model) -> Vec<Link<'_>> {
+    let mut builder = Builder { model, links: Vec::new() };
+    let mut voting_sets = BTreeSet::new();
+    // A managed service connects its nodes itself.
+    let has_links =
+        |deployment: &&Deployment| !deployment.is_standalone() && !deployment.platform().is_managed();
+    for deployment in model.servers().filter(has_links) {
+        let servers = ends(model, deployment);
+        let span = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
+        builder.add_replication(deployment, &servers, span);
+        if deployment.in_cluster() {
+            builder.add_mesh(&servers, LinkKind::Cluster, span);
+        }
+        if let Topology::Sentinel { monitor, .. } = &deployment.topology
+            && let Some(set) = model.sentinel_set(&monitor.sentinel_set)
+        {
+            let sentinels = ends(model, set);
+            builder.add_monitoring(&sentinels, &servers, monitor);
+            if voting_sets.insert(&set.name.value) {
+                builder.add_mesh(
+                    &sentinels,
+                    LinkKind::Voting { own: monitor, other: monitor },
+                    set.name.span,
+                );
+            }
+        }
+    }
+    builder.links
+}
+
+fn ends<'m>(model: &'m Model, deployment: &'m Deployment) -> Vec<LinkEnd<'m>> {
+    deployment
+        .configs()
+        .map(|config| LinkEnd { config, place: Place::Declared(model.host(config.node.host)) })
+        .collect()
+}
+
+struct Builder<'m> {
+    model: &'m Model,
+    links: Vec<Link<'m>>,
+}
+
+impl<'m> Builder<'m> {
+    fn add_replication(&mut self, deployment: &Deployment, servers: &[LinkEnd<'m>], span: Span) {
+        let fails_over = !matches!(deployment.topology, Topology::Replicated { .. });
+        for (primary, replicas) in replication_groups(deployment) {
+            // With an error in the spec, some nodes may be missing.
+            let members = std::iter::once(primary).chain(replicas).filter_map(|index| servers.get(index));
+            let members: Vec<LinkEnd<'m>> = members.copied().collect();
+            for replica in members.iter().skip(1) {
+                self.add(*replica, members[0], LinkKind::Replication, span);
+            }
+            if !fails_over {
+                continue;
+            }
+            for (index, client) in members.iter().enumerate() {
+                for server in partners(&members, index) {
+                    let is_primary = std::ptr::eq(server.config.node, members[0].config.node);
+                    if !is_primary && (deployment.in_cluster() || server.can_be_promoted()) {
+                        self.add(*client, server, LinkKind::FutureReplication, span);
+                    }
+                }
+            }
+        }
+    }
+
+    fn add_monitoring(&mut self, sentinels: &[LinkEnd<'m>], servers: &[LinkEnd<'m>], monitor: &'m Monitor) {
+        for sentinel in sentinels.iter().take(MAX_PARTNERS) {
+            for server in servers {
+                self.add(*sentinel, *server, LinkKind::Monitoring(monitor), monitor.sentinel_set.span);
+            }
+        }
+    }
+
+    fn add_mesh(&mut self, members: &[LinkEnd<'m>], kind: LinkKind<'m>, span: Span) {
+        for (index, client) in members.iter().enumerate() {
+            for server in partners(members, index) {
+                self.add(*client, server, kind, span);
+            }
+        }
+    }
+
+    fn add(&mut self, client: LinkEnd<'m>, server: LinkEnd<'m>, kind: LinkKind<'m>, span: Span) {
+        let (from, to) = (client.config.node.host, server.config.node.host);
+        let route = if self.model.host(to).is_loopback() {
+            Route::MayBeLoopback
+        } else if self.model.machine_address(from) == self.model.machine_address(to) {
+            Route::SameMachine
+        } else if self.model.host(to).platform.is_one_machine() {
+            Route::BetweenContainers
+        } else {
+            Route::BetweenMachines
+        };
+        self.links.push(Link { client, server, kind, span, written_port: None, route });
+    }
+}

@@ -1,0 +1,134 @@
+//! The links between existing servers, which follow from the addresses in their configurations.
+
+use cachewright_diagnostic::Span;
+
+use super::{Link, LinkEnd, LinkKind, Place, Route, partners};
+use crate::peers::{Address, Network, Peer, Peers, ReplicaSet};
+
+/// A cluster of this size normally has replicas: three shards with one each.
+const CLUSTER_WITH_REPLICAS: usize = 6;
+
+impl Peers {
+    pub(super) fn links(&self) -> Vec<Link<'_>> {
+        let mut links = Vec::new();
+        for set in &self.sets {
+            links.extend(self.replication_links(set));
+            links.extend(self.sentinel_links(set));
+        }
+        for nodes in self.clusters() {
+            // Nodes with and without a password are variants, of which only one kind is in use.
+            let (protected, open): (Vec<_>, Vec<_>) =
+                nodes.into_iter().partition(|peer| peer.config().setting("requirepass").is_some());
+            links.extend(cluster_links(&protected));
+            links.extend(cluster_links(&open));
+        }
+        links.retain(|link| {
+            ![link.client, link.server].iter().filter_map(LinkEnd::peer).any(Peer::is_managed)
+        });
+        links
+    }
+
+    fn replication_links(&self, set: &ReplicaSet) -> Vec<Link<'_>> {
+        let mut links = Vec::new();
+        for index in set.servers() {
+            let client = &self.all[index];
+            let upstream = client.replicaof();
+            let primary =
+                upstream.as_ref().and_then(|address| self.resolve(client, address)).map(|(index, _)| index);
+            let span = upstream.as_ref().map_or(client.name.span, |address| address.span);
+            for other in set.servers().filter(|other| *other != index) {
+                let server = &self.all[other];
+                if Some(other) == primary {
+                    let address = upstream.as_ref().map(|address| &address.value);
+                    links.push(link(client, server, LinkKind::Replication, span, address));
+                } else if !set.sentinels.is_empty() && end(server).can_be_promoted() {
+                    links.push(link(client, server, LinkKind::FutureReplication, span, None));
+                }
+            }
+        }
+        links
+    }
+
+    fn sentinel_links(&self, set: &ReplicaSet) -> Vec<Link<'_>> {
+        let sentinels = set.sentinels.iter().filter_map(|(index, name)| {
+            let peer = &self.all[*index];
+            Some((peer, peer.monitor(name)?, peer.endpoint.monitored.get(name)?))
+        });
+        let mut sentinels: Vec<_> = sentinels.collect();
+        sentinels.dedup_by(|a, b| std::ptr::eq(a.0, b.0));
+        let mut links = Vec::new();
+        for &(client, own, address) in &sentinels {
+            let primary = self.resolve(client, address).map(|(index, _)| index);
+            for index in set.servers() {
+                let named = (Some(index) == primary).then_some(&address.value);
+                links.push(link(client, &self.all[index], LinkKind::Monitoring(own), address.span, named));
+            }
+            for &(server, other, _) in &sentinels {
+                // A peer with several copies stands for several sentinels, which also connect to each other.
+                if client.endpoint.copies > 1 || !std::ptr::eq(client, server) {
+                    links.push(link(client, server, LinkKind::Voting { own, other }, address.span, None));
+                }
+            }
+        }
+        links
+    }
+}
+
+fn cluster_links<'m>(nodes: &[&'m Peer]) -> Vec<Link<'m>> {
+    let size: usize = nodes.iter().map(|node| node.endpoint.copies).sum();
+    let mut links = Vec::new();
+    for (index, &node) in nodes.iter().enumerate() {
+        let span = node.config().setting_or_node_span("cluster-enabled");
+        let mut others: Vec<&Peer> = partners(nodes, index).collect();
+        if node.endpoint.copies > 1 {
+            others.push(node);
+        }
+        let mut farthest = Route::MayBeLoopback;
+        for other in others {
+            let link = link(node, other, LinkKind::Cluster, span, None);
+            farthest = farthest.max(link.route);
+            links.push(link);
+        }
+        if size >= CLUSTER_WITH_REPLICAS {
+            links.push(Link { route: farthest, ..link(node, node, LinkKind::LikelyReplication, span, None) });
+        }
+    }
+    links
+}
+
+fn end(peer: &Peer) -> LinkEnd<'_> {
+    LinkEnd { config: peer.config(), place: Place::Existing(peer) }
+}
+
+/// `address` is set if the client's configuration names the server.
+fn link<'m>(
+    client: &'m Peer,
+    server: &'m Peer,
+    kind: LinkKind<'m>,
+    span: Span,
+    address: Option<&Address>,
+) -> Link<'m> {
+    let route = match (is_remote(client, server, address), client.network()) {
+        (false, _) => Route::MayBeLoopback,
+        (true, Network::Container(_)) => Route::BetweenContainers,
+        (true, _) => Route::BetweenMachines,
+    };
+    let written_port = address.map(|address| address.port);
+    Link { client: end(client), server: end(server), kind, span, written_port, route }
+}
+
+/// Whether a connection is known not to use loopback.
+fn is_remote(client: &Peer, server: &Peer, address: Option<&Address>) -> bool {
+    match (client.network(), server.network(), address) {
+        (Network::Unknown, _, Some(address)) | (_, Network::Unknown, Some(address)) => {
+            !address.is_loopback() && address.ip().is_some()
+        }
+        // Each copy has a container or a pod of its own.
+        (Network::Container(_) | Network::Pod(_), _, None) if std::ptr::eq(client, server) => {
+            client.endpoint.copies > 1
+        }
+        // A file may be for a container that we do not see.
+        (own, theirs, None) if (own == Network::Unknown) != (theirs == Network::Unknown) => false,
+        _ => client.endpoint.is_remote_from(&server.endpoint),
+    }
+}

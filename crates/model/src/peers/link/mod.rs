@@ -1,0 +1,253 @@
+//! The connections that servers open to each other. The rules about peers read them, and need not know whether a spec
+//! declares the servers or their own files do.
+
+mod declared;
+mod existing;
+
+use std::fmt;
+
+use cachewright_diagnostic::{Fact, Owner, Span, Spanned};
+
+use super::Peer;
+use crate::runtime::Runtime;
+use crate::{EffectiveConfig, Host, Model, Monitor, Origin, Setting};
+
+/// In a larger group, each member is only linked to this many others. Members are mostly alike, so all pairs would take
+/// quadratic time and show nothing new.
+const MAX_PARTNERS: usize = 8;
+
+#[derive(Clone, Copy)]
+pub struct Link<'m> {
+    pub client: LinkEnd<'m>,
+    pub server: LinkEnd<'m>,
+    pub kind: LinkKind<'m>,
+    /// The line that makes the client connect, or else its declaration.
+    pub span: Span,
+    /// Set if the client's input names the server's address. Otherwise, it is derived, or learned at run time.
+    pub written_port: Option<u16>,
+    pub route: Route,
+}
+
+#[derive(Clone, Copy)]
+pub enum LinkKind<'m> {
+    Replication,
+    /// Replication once roles change.
+    FutureReplication,
+    /// Replication in a cluster that is large enough for replicas, but whose input does not show any roles. The node
+    /// stands in for its own primary.
+    LikelyReplication,
+    /// Between two nodes of a cluster: the bus, and the client port when keys move.
+    Cluster,
+    Monitoring(&'m Monitor),
+    /// Between two sentinels of one primary.
+    Voting {
+        own: &'m Monitor,
+        other: &'m Monitor,
+    },
+}
+
+impl LinkKind<'_> {
+    pub fn is_replication(self) -> bool {
+        matches!(self, LinkKind::Replication | LinkKind::FutureReplication | LinkKind::LikelyReplication)
+    }
+}
+
+/// How far a connection is known to go, from near to far.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Route {
+    /// It uses loopback, or the input does not show that it does not.
+    MayBeLoopback,
+    /// To another address of the same machine.
+    SameMachine,
+    /// Over the private network of one machine's containers.
+    BetweenContainers,
+    BetweenMachines,
+}
+
+/// A server or sentinel at one end of a link.
+#[derive(Clone, Copy)]
+pub struct LinkEnd<'m> {
+    /// Its settings and users.
+    pub config: EffectiveConfig<'m>,
+    place: Place<'m>,
+}
+
+#[derive(Clone, Copy)]
+enum Place<'m> {
+    Declared(&'m Host),
+    Existing(&'m Peer),
+}
+
+/// Its name in messages, with backticks.
+impl fmt::Display for LinkEnd<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.place {
+            Place::Declared(_) => {
+                write!(f, "`{}/{}`", self.config.deployment.dir_name(), self.config.node.id)
+            }
+            Place::Existing(peer) => write!(f, "`{}`", peer.name.value),
+        }
+    }
+}
+
+impl<'m> LinkEnd<'m> {
+    /// The name of its deployment, service, workload, unit or file.
+    pub fn declaration(&self) -> &'m Spanned<String> {
+        match self.place {
+            Place::Declared(_) => &self.config.deployment.name,
+            Place::Existing(peer) => &peer.name,
+        }
+    }
+
+    /// Whose `[lints]` apply to it.
+    pub fn owner(&self) -> Option<Owner<String>> {
+        self.host().map(|_| self.config.deployment.owner().map(str::to_owned))
+    }
+
+    /// `None` unless its input declares its host.
+    pub fn host(&self) -> Option<&'m Host> {
+        match self.place {
+            Place::Declared(host) => Some(host),
+            Place::Existing(_) => None,
+        }
+    }
+
+    /// `None` unless it has files of its own.
+    pub fn peer(&self) -> Option<&'m Peer> {
+        match self.place {
+            Place::Declared(_) => None,
+            Place::Existing(peer) => Some(peer),
+        }
+    }
+
+    pub fn runtime(&self) -> Option<&'m Runtime> {
+        self.peer()?.runtime.as_ref()
+    }
+
+    pub fn is_sentinel(&self) -> bool {
+        self.config.deployment.is_sentinel() || self.peer().is_some_and(|peer| peer.sentinel.is_some())
+    }
+
+    /// Whether a setting is invalid or could not be read.
+    pub fn is_unknown(&self, name: &str) -> bool {
+        let deployment = self.config.deployment;
+        !deployment.invalid_settings.is_empty()
+            && deployment
+                .has_invalid(&[deployment.lookup_directive(name).map_or(name, |(_, canonical)| canonical)])
+    }
+
+    /// The SHA-256 of the password at a span, if its value is known.
+    pub fn password_hash(&self, span: Span) -> Option<&'m String> {
+        self.peer()?.password_hashes.get(&span)
+    }
+
+    /// A `sentinel` directive that is not about one primary.
+    fn sentinel_directive(&self, name: &str) -> Option<&'m Setting> {
+        let set = match self.place {
+            Place::Declared(_) => self.config.deployment,
+            Place::Existing(peer) => peer.sentinel.as_ref()?.sentinel_sets().next()?,
+        };
+        let own = set.global_overrides.get(&self.config.node.id).and_then(|overrides| overrides.get(name));
+        own.or_else(|| set.global_directives.get(name))
+    }
+
+    /// Sentinels can promote any server whose priority is not 0.
+    fn can_be_promoted(&self) -> bool {
+        self.config.number("replica-priority") != Some(0)
+    }
+}
+
+/// What the client of a link logs in with.
+pub struct PeerCredentials<'m> {
+    /// `None` for the default user.
+    pub user: Option<Spanned<&'m str>>,
+    pub password: Option<PeerPassword>,
+}
+
+/// Where a password is set.
+#[derive(Clone, Copy)]
+pub struct PeerPassword {
+    pub origin: Span,
+    /// `None` if it is derived.
+    pub value: Option<Span>,
+    /// Whether it follows from `replication` or `auth`, which also create its user.
+    pub is_derived: bool,
+}
+
+impl PeerPassword {
+    fn from_setting(setting: &Setting) -> Option<Self> {
+        setting.secret()?;
+        let is_derived = matches!(setting.origin, Origin::Derived(..));
+        Some(PeerPassword { origin: setting.origin.span()?, value: setting.value_span, is_derived })
+    }
+}
+
+impl<'m> Link<'m> {
+    /// `None` if they are unknown, or if the link has no login.
+    pub fn credentials(&self) -> Option<PeerCredentials<'m>> {
+        let (client, config) = (self.client, self.client.config);
+        let first_arg =
+            |setting: &'m Setting| Some(Spanned::new(setting.first_arg()?, setting.origin.span()?));
+        let (names, user, password): (&[&str], _, _) = match self.kind {
+            LinkKind::Cluster => return None,
+            LinkKind::Replication | LinkKind::FutureReplication | LinkKind::LikelyReplication => {
+                let user = config.text("masteruser").zip(config.span("masteruser"));
+                (
+                    &["masteruser", "masterauth", "replication"],
+                    user.map(|(name, span)| Spanned::new(name, span)),
+                    config.setting("masterauth").and_then(PeerPassword::from_setting),
+                )
+            }
+            LinkKind::Monitoring(Monitor { settings, .. }) => {
+                // A spec has these two with the monitored deployment.
+                if self.server.host().is_some()
+                    && self.server.config.deployment.has_invalid(&["auth-user", "auth-pass"])
+                {
+                    return None;
+                }
+                let auth = config.deployment.auth.as_ref();
+                let derived_user = auth.and_then(|auth| auth.user.as_ref());
+                let derived_user = derived_user.map(|user| Spanned::new(user.value.as_str(), user.span));
+                let derived_password = auth.map(|auth| PeerPassword {
+                    origin: auth.password.span,
+                    value: None,
+                    is_derived: true,
+                });
+                (
+                    &["auth-user", "auth-pass", "auth"],
+                    settings.get("auth-user").and_then(first_arg).or(derived_user),
+                    settings.get("auth-pass").and_then(PeerPassword::from_setting).or(derived_password),
+                )
+            }
+            LinkKind::Voting { .. } => {
+                // Without `sentinel-pass`, a sentinel sends its own password (`sentinelSendAuthIfNeeded`).
+                let password = client.sentinel_directive("sentinel-pass");
+                (
+                    &["sentinel-user", "sentinel-pass", "requirepass"],
+                    password.and(client.sentinel_directive("sentinel-user")).and_then(first_arg),
+                    password.or_else(|| config.setting("requirepass")).and_then(PeerPassword::from_setting),
+                )
+            }
+        };
+        (!names.iter().any(|name| client.is_unknown(name))).then_some(PeerCredentials { user, password })
+    }
+}
+
+impl Model {
+    /// Every connection that the servers need now or after a failover. Those that are open from the start come first.
+    pub fn links(&self) -> Vec<Link<'_>> {
+        // Where each node has a host, the topology says who connects to whom. Otherwise, the servers' addresses do.
+        let mut links =
+            if self.knowledge.known.has(Fact::Hosts) { declared::links(self) } else { self.peers.links() };
+        links.sort_by_key(|link| {
+            let is_later = matches!(link.kind, LinkKind::FutureReplication | LinkKind::LikelyReplication);
+            (link.written_port.is_none(), is_later)
+        });
+        links
+    }
+}
+
+/// The others that the member at `index` of a group connects to.
+fn partners<T: Copy>(members: &[T], index: usize) -> impl Iterator<Item = T> {
+    members[index + 1..].iter().chain(&members[..index]).take(MAX_PARTNERS).copied()
+}
