@@ -69,9 +69,16 @@ fn diagnostic(link: &Link<'_>, span: Span, reason: &str) -> Diagnostic {
 }
 
 fn check_tls(link: &Link<'_>) -> Option<Diagnostic> {
-    let server = link.server.config;
-    let is_tls_port = i128::from(link.written_port?) == server.number("tls-port")?;
-    if !is_tls_port || !link.client.config.bool_equals("tls-replication", false) {
+    let (server, port) = (link.server.config, Some(i128::from(link.written_port?)));
+    let uses_tls = link.client.config.boolean("tls-replication")?;
+    if uses_tls && port == server.number("port") {
+        return Some(
+            diagnostic(link, link.span, "it connects to a plain-text port with TLS")
+                .related(link.client.config.setting_or_node_span("tls-replication"), "this turns on TLS")
+                .help(format!("give {} a `tls-port`, and connect to that", link.server)),
+        );
+    }
+    if uses_tls || port != server.number("tls-port") {
         return None;
     }
     Some(

@@ -63,6 +63,12 @@ fn one_mistake_in_a_replica_set_gives_one_finding() {
             "tls-port 1\ntls-cert-file /a\ntls-key-file /b\ntls-ca-cert-file /c",
             "plain-links n2/redis.conf:5",
         ),
+        (
+            "n2",
+            "hz 10",
+            "tls-replication yes\ntls-cert-file /a\ntls-key-file /b\ntls-ca-cert-file /c",
+            "peers-locked-out n2/redis.conf:8",
+        ),
         ("", "hz 10", "dir /srv\npidfile /run/a", ""),
         ("n2", "hz 10", "maxmemory 1gb", "unequal-maxmemory n2/redis.conf:4"),
     ] {

@@ -12,7 +12,7 @@ use super::Peer;
 use crate::runtime::Runtime;
 use crate::{EffectiveConfig, Host, Model, Monitor, Origin, Setting};
 
-/// In a larger group, each member is only linked to this many others. Members are mostly alike, so all pairs would take
+/// In a larger group, each member is only linked to this many others. Members are mostly the same, so all pairs would take
 /// quadratic time and show nothing new.
 const MAX_PARTNERS: usize = 8;
 
@@ -236,7 +236,7 @@ impl<'m> Link<'m> {
 impl Model {
     /// Every connection that the servers need now or after a failover. Those that are open from the start come first.
     pub fn links(&self) -> Vec<Link<'_>> {
-        // Where each node has a host, the topology says who connects to whom. Otherwise, the servers' addresses do.
+        // Where each node has a host, the topology defines the links. Otherwise, the servers' addresses do.
         let mut links =
             if self.knowledge.known.has(Fact::Hosts) { declared::links(self) } else { self.peers.links() };
         links.sort_by_key(|link| {
