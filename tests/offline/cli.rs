@@ -636,21 +636,7 @@ fn secret_files_need_an_absolute_path() {
     assert_eq!(check_with_secret_file("/run/secrets/pw").code, Some(0));
 }
 
-/// Parses the file that `place -o` wrote. Returns the owner of each hash slot, and the list of nodes.
-fn read_pins(pins: &Path) -> (Vec<String>, Vec<String>) {
-    let mut owners = vec![String::new(); 16_384];
-    let mut nodes = Vec::new();
-    for line in std::fs::read_to_string(pins).unwrap().lines().filter(|line| line.contains(" = { ")) {
-        let (node, slots) = line.split_once(", slots = ").unwrap_or((line, ""));
-        nodes.push(node.trim_end_matches(" }").to_owned());
-        for range in slots.trim_matches([' ', '"', '}']).split(',').filter(|range| !range.is_empty()) {
-            let (first, last) = range.split_once('-').unwrap_or((range, range));
-            owners[first.parse().unwrap()..=last.parse().unwrap()].fill(node.to_owned());
-        }
-    }
-    (owners, nodes)
-}
-
+/// `place` does not know which slots a running cluster has where, so it must not pin any.
 #[test]
 fn place_moves_as_few_slots_as_possible() {
     let spec = "format = 1\nname = \"t\"\nhosts.a.address = \"10.0.0.1\"\nhosts.b.address = \"10.0.0.2\"\n\
@@ -658,24 +644,37 @@ fn place_moves_as_few_slots_as_possible() {
                 topology = \"cluster\"\nhosts = [HOSTS]\nshards = SHARDS\nreplicas = 1\n\
                 replication = { password = { env = \"P\" } }\n";
     let (temp, path) = spec_dir("");
-    let pins = temp.path().join("pins.toml");
-    let place = |hosts: &str, shards: &str| {
+    let (pins, old) = (temp.path().join("pins.toml"), temp.path().join("old.toml"));
+    let read = |path: &Path| std::fs::read_to_string(path).unwrap();
+    // Returns the new pins, after comparing them with those of the last call.
+    let place = |hosts: &str, shards: &str, moved: Option<&str>| {
         let text = spec.replace("HOSTS", hosts).replace("SHARDS", shards);
         std::fs::write(&path, text.replace("name =", "extends = [\"pins.toml\"]\nname =")).unwrap();
         let run = capture(cachewright().arg("place").arg(&path).arg("-o").arg(&pins));
         assert_eq!(run.code, Some(0), "{}", run.err);
-        assert_eq!(capture(cachewright().arg("check").arg(&path)).code, Some(0));
-        read_pins(&pins)
+        if let Some(moved) = moved {
+            let run = capture(cachewright().arg("diff").arg(&old).arg(&path));
+            assert!(run.out.contains(moved), "{run:?}");
+        }
+        std::fs::write(&old, text + &read(&pins)).unwrap();
+        read(&pins)
     };
-    std::fs::write(&path, spec.replace("HOSTS", "\"a\", \"b\", \"c\"").replace("SHARDS", "3")).unwrap();
+    let three_hosts = "\"a\", \"b\", \"c\"";
+    std::fs::write(&path, spec.replace("HOSTS", three_hosts).replace("SHARDS", "3")).unwrap();
     assert_eq!(capture(cachewright().arg("place").arg(&path).arg("-o").arg(&pins)).code, Some(0));
-    let three = read_pins(&pins);
-    let four = place("\"a\", \"b\", \"c\", \"d\"", "4");
-    let again = place("\"a\", \"b\", \"c\"", "3");
-    let moved = |from: &[String], to: &[String]| from.iter().zip(to).filter(|(from, to)| from != to).count();
-    assert_eq!((moved(&three.0, &four.0), moved(&four.0, &again.0)), (4096, 4096));
-    assert!(three.1.iter().all(|node| four.1.contains(node)), "{three:?} {four:?}");
-    assert_eq!(again.1.len(), 6);
+    let unpinned = read(&pins);
+    assert!(!unpinned.contains("slots"), "{unpinned}");
+
+    // Slots that were pinned by hand stay, as long as they fit.
+    let mut pinned = unpinned.clone();
+    for slots in ["0-5460", "5461-10922", "10923-16383"] {
+        pinned = pinned.replacen("\"primary\" }", &format!("\"primary\", slots = \"{slots}\" }}"), 1);
+    }
+    std::fs::write(&pins, &pinned).unwrap();
+    assert_eq!(place(three_hosts, "3", None), pinned);
+    let four = place("\"a\", \"b\", \"c\", \"d\"", "4", Some("4096 slots"));
+    assert!(unpinned.lines().all(|line| four.contains(line)), "{unpinned} {four}");
+    assert_eq!(place(three_hosts, "3", Some("4096 slots")), unpinned);
 
     std::fs::write(&path, "shards = 1").unwrap();
     let run = capture(cachewright().arg("place").arg(&path).arg("-o").arg(&pins));

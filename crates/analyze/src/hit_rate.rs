@@ -165,7 +165,7 @@ impl<'s> LruCache<'s> {
     /// The cache of a node, or why the method does not apply to it.
     fn new(node: &'s MeasuredNode<'_>) -> Result<Self, PredictionError> {
         let require = |condition: bool, reason| if condition { Ok(()) } else { Err(reason) };
-        let metrics = Metrics::new(node, &super::MeasuredSet::new(&[]));
+        let metrics = Metrics::new(node, &super::MeasuredSet::new(&[], &[]));
         let (evicted, expired) =
             (metrics.evictions_per_second.unwrap_or(0.0), metrics.expirations_per_second.unwrap_or(0.0));
         require(evicted > 0.0, PredictionError::NoEvictions)?;

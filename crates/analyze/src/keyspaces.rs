@@ -7,8 +7,9 @@ use std::time::Duration;
 use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_lint::example::compile_example;
 use cachewright_live::{ConnectOptions, Error, KeyType, Timeouts};
+use cachewright_model::peers::{self, Address};
 use cachewright_model::spec::KeyTemplate;
-use cachewright_model::{Deployment, Model, identifier};
+use cachewright_model::{AnyNode, Deployment, Model, NodeKind, identifier};
 use cachewright_servers::value::format_bytes;
 
 use super::measure::{DEFAULT_KEYS_PER_SECOND, Endpoint, MeasureOptions, measure, scan_all};
@@ -107,11 +108,11 @@ fn tables(model: &Model, nodes: &[MeasuredNode<'_>]) -> String {
 }
 
 fn contains(model: &Model, deployment: &Deployment, measured: &MeasuredNode<'_>) -> bool {
-    let address = &measured.connection.address;
-    deployment
-        .nodes
-        .iter()
-        .any(|node| model.machine_address(node.host) == address.host && node.port == address.port)
+    let address = Address::new(&measured.connection.address.host, measured.connection.address.port);
+    // The URL is seen from this machine.
+    let here = peers::Endpoint::at(NodeKind::Server, "localhost", Vec::new());
+    let mut nodes = deployment.nodes.iter().map(|node| AnyNode::new(deployment, node));
+    nodes.any(|node| peers::Endpoint::from_node(model, &node).is_at(&here, &address))
 }
 
 /// `user:{*}:*` becomes `user:{{id}}:{id2}`, and `{mail}` becomes `{'mail'}`.

@@ -145,7 +145,7 @@ pub fn analyze<'a>(
     let keyspaces = sizings.iter().flatten().flat_map(|sizing| &sizing.keyspaces);
     let declared: Vec<_> = keyspaces.map(|size| (size.keyspace.name.as_str(), size.total())).collect();
     let analysis = |group: &'a [MeasuredNode<'a>]| {
-        let set = MeasuredSet::new(group);
+        let set = MeasuredSet::new(group, nodes);
         let mut nodes: Vec<_> =
             group.iter().map(|node| NodeAnalysis::new(node, &set, model, today)).collect();
         if let Some(model) = model {

@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 use cachewright_diagnostic::{Diagnostic, Level};
 use cachewright_live::{
     ConnectOptions, ConnectionDetails, Error, FleetAccess, LoginSource, NodeState, PasswordSource, Reading,
-    SampledKey, ServerState, Timeouts, detect_and_observe, run_concurrently, start_hot_key_tracking,
+    SampledKey, ServerState, Timeouts, detect_and_observe, run_concurrently, running_endpoint,
+    start_hot_key_tracking,
 };
-use cachewright_model::peers::KnownAddresses;
 use cachewright_model::spec::Date;
-use cachewright_model::{AnyNode, Keyspace, Model};
+use cachewright_model::{AnyNode, Keyspace, Model, peers};
 use cachewright_scan::existing::check_stack;
 use cachewright_scan::{Stack, server_from_state};
 
@@ -29,7 +29,8 @@ pub struct Endpoint<'m> {
     pub spec_node: Option<AnyNode<'m>>,
     pub keyspaces: Vec<&'m Keyspace>,
     pub connection_details: ConnectionDetails,
-    pub addresses: KnownAddresses,
+    /// Where its peers reach it, according to the spec.
+    pub declared: Option<peers::Endpoint>,
     pub connect_options: Result<ConnectOptions, Error>,
 }
 
@@ -47,10 +48,7 @@ impl Endpoint<'_> {
                 login: Some(LoginSource { user, password: PasswordSource::Override }),
                 tls_cli_args: Vec::new(),
             },
-            addresses: KnownAddresses {
-                hosts: vec![server.address.host.clone()],
-                ports: vec![server.address.port],
-            },
+            declared: None,
             connect_options: Ok(server),
         }
     }
@@ -69,7 +67,7 @@ pub fn endpoints<'m>(model: &'m Model, nodes: &[AnyNode<'m>], access: &FleetAcce
                     Vec::new()
                 },
                 connection_details: ConnectionDetails::new(model, node, access),
-                addresses: KnownAddresses::from_spec(model, node),
+                declared: Some(peers::Endpoint::from_node(model, node)),
                 connect_options: server,
             }
         });
@@ -101,7 +99,10 @@ pub fn measure<'m>(
             name: endpoint.name.clone(),
             spec_node: endpoint.spec_node,
             connection: endpoint.connection_details.clone(),
-            addresses: endpoint.addresses.clone(),
+            endpoint: endpoint
+                .declared
+                .clone()
+                .unwrap_or_else(|| running_endpoint(&endpoint.connection_details.address, &first.state)),
             last_reading: first.clone(),
             first_reading: first,
             now: time::OffsetDateTime::now_utc(),

@@ -5,7 +5,7 @@ use cachewright_live::{
     ConnectionDetails, Error, KeySample, ListedReplica, Monitored, NodeState, Observed, Reading,
     RequestError, SampledKey, ServerState,
 };
-use cachewright_model::peers::KnownAddresses;
+use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Deployment, Keyspace, ServerConfig};
 use time::OffsetDateTime;
 
@@ -27,7 +27,8 @@ pub struct MeasuredNode<'m> {
     /// The keyspaces of its deployment.
     pub keyspaces: Vec<&'m Keyspace>,
     pub connection: ConnectionDetails,
-    pub addresses: KnownAddresses,
+    /// Where its peers reach it.
+    pub endpoint: Endpoint,
     pub first_reading: Reading,
     pub last_reading: Reading,
     /// The date and time of the readings.

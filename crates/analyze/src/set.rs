@@ -1,6 +1,7 @@
 //! The measured nodes of one deployment, and their roles.
 
 use cachewright_live::{Link, ObservedSet, Role, SetMember};
+use cachewright_model::{Topology, sentinels_dir};
 
 use crate::MeasuredNode;
 
@@ -10,28 +11,36 @@ pub(crate) struct MeasuredSet<'a> {
 }
 
 impl<'a> MeasuredSet<'a> {
-    pub(crate) fn new(nodes: &'a [MeasuredNode<'a>]) -> Self {
-        let member = |node: &'a MeasuredNode<'a>| {
-            let mut addresses = node.addresses.clone();
-            // Without a spec, its URL may lead through a tunnel, and only the server knows its own ports.
-            if node.spec_node.is_none() {
-                let listens = node.observed().and_then(|observed| observed.counters.integer("tcp_port"));
-                addresses.ports.extend(listens.and_then(|port| u16::try_from(port).ok()));
-                let ports =
-                    ["tls-port", "replica-announce-port"].map(|name| node.config()?.number::<u16>(name));
-                addresses.ports.extend(ports.into_iter().flatten().filter(|port| *port != 0));
+    /// `all` includes the sentinels that monitor `nodes`, if they were measured.
+    pub(crate) fn new(nodes: &'a [MeasuredNode<'a>], all: &[MeasuredNode<'_>]) -> Self {
+        let topology =
+            nodes.first().and_then(MeasuredNode::deployment).map(|deployment| &deployment.topology);
+        let members = nodes.iter().map(|node| SetMember {
+            name: node.name.clone(),
+            endpoint: node.endpoint.clone(),
+            observed: node.observed(),
+            is_initial_primary: node
+                .spec_node
+                .is_some_and(|node| node.deployment.is_initial_primary(node.node)),
+        });
+        let mut observed = ObservedSet::new(members.collect());
+        if let Some(Topology::Sentinel { monitor, .. }) = topology {
+            let group = sentinels_dir(&monitor.sentinel_set);
+            for sentinel in all.iter().filter(|node| node.group_name == group) {
+                if let Some(monitored) =
+                    sentinel.observed().and_then(|state| state.monitor(&monitor.master_name))
+                {
+                    observed.add_vote(&sentinel.endpoint, &monitored.primary);
+                }
             }
-            SetMember {
-                name: node.name.clone(),
-                addresses,
-                observed: node.observed(),
-                is_initial_primary: false,
-            }
-        };
-        MeasuredSet {
-            nodes,
-            observed: ObservedSet { members: nodes.iter().map(member).collect(), votes: Vec::new() },
         }
+        MeasuredSet { nodes, observed }
+    }
+
+    /// Whether all nodes of a deployment in the spec were selected.
+    pub(crate) fn is_complete(&self) -> bool {
+        let deployment = self.nodes.first().and_then(MeasuredNode::deployment);
+        deployment.is_some_and(|deployment| deployment.nodes.len() == self.nodes.len())
     }
 
     /// `None` unless it is a replica that answered.
@@ -55,7 +64,7 @@ pub(crate) fn synced_replicas(nodes: &[MeasuredNode<'_>]) -> Vec<Option<usize>> 
     let mut replicas = vec![None; nodes.len()];
     let mut start = 0;
     for group in nodes.chunk_by(|a, b| a.group_name == b.group_name) {
-        let set = MeasuredSet::new(group);
+        let set = MeasuredSet::new(group, nodes);
         for (index, replica) in group.iter().enumerate() {
             if let Some(Role::Replica { primary: Some(name), link: Link::Up }) =
                 set.observed.role(&replica.name)

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cachewright_diagnostic::io_error_message;
+use cachewright_model::NodeKind;
+use cachewright_model::peers::{self, Endpoint};
 use tokio::time::timeout;
 
 use super::blocking::{BlockingConnection, runtime};
@@ -55,6 +57,8 @@ pub fn discover_sentinels(server: &ConnectOptions) -> Vec<Address> {
     // Sentinels announce themselves every two seconds (`SENTINEL_PUBLISH_PERIOD` in sentinel.c).
     const LISTEN_TIMEOUT: Duration = Duration::from_secs(4);
     let mut found: Vec<Address> = Vec::new();
+    // A sentinel announces the address of its connection to the server, which may be the server's loopback.
+    let reporter = Endpoint::at(NodeKind::Server, &server.address.host, vec![server.address.port]);
     let Ok(mut connection) = BlockingConnection::open(server) else { return found };
     // On an error, keep the sentinels found so far.
     let _ = connection.block_on(async |connection| {
@@ -70,9 +74,12 @@ pub fn discover_sentinels(server: &ConnectOptions) -> Vec<Address> {
                 // A hello message has eight fields, and starts with the address of its sentinel.
                 if let [host, port, _, _, _, _, _, _] = line.split(',').collect::<Vec<_>>()[..]
                     && let Ok(port) = port.parse()
-                    && !found.iter().any(|known| known.host == host && known.port == port)
                 {
-                    found.push(Address { protocol: Protocol::Redis, host: host.to_owned(), port });
+                    let host = reporter.seen_from_outside(peers::Address::new(host, port)).host;
+                    let sentinel = Address { protocol: Protocol::Redis, host, port };
+                    if !found.contains(&sentinel) {
+                        found.push(sentinel);
+                    }
                 }
             }
             Ok(())
@@ -83,15 +90,40 @@ pub fn discover_sentinels(server: &ConnectOptions) -> Vec<Address> {
     found
 }
 
-/// The peers that a server reports. The flag is true for peers of its own kind (server or sentinel), which share its
-/// login.
-pub fn reported_peers(state: &NodeState) -> Vec<(Address, bool)> {
+/// Where a server without a spec can be reached: at the address that we read it at, and at those that it reports.
+pub fn running_endpoint(address: &Address, state: &NodeState) -> Endpoint {
+    let kind = match state {
+        NodeState::Server(_) | NodeState::Unknown(_) => NodeKind::Server,
+        NodeState::Sentinel(_) => NodeKind::Sentinel,
+        NodeState::Memcached(_) => NodeKind::Memcached,
+    };
+    let mut endpoint = Endpoint::at(kind, &address.host, vec![address.port]);
+    if let NodeState::Server(server) = state {
+        endpoint.add_announced(|name| {
+            server
+                .config
+                .text(name)
+                .or_else(|| server.config.number::<u16>(name).map(|port| port.to_string()))
+        });
+        // Our address may lead through a tunnel, and only the server knows its own ports.
+        let plain = server.observed.counters.integer("tcp_port").and_then(|port| u16::try_from(port).ok());
+        let own = [plain, server.config.number("tls-port")];
+        endpoint.announced_ports.extend(own.into_iter().flatten().filter(|port| *port != 0));
+    }
+    endpoint
+}
+
+/// The peers that the server at `address` reports. The flag is true for peers of its own kind (server or sentinel),
+/// which share its login.
+pub fn reported_peers(address: &Address, state: &NodeState) -> Vec<(Address, bool)> {
     let Some(observed) = state.observed() else { return Vec::new() };
     let mut found = Vec::new();
     let mut seen = BTreeSet::new();
+    let reporter = running_endpoint(address, state);
     let mut add = |host: &str, port: u16, shares_login: bool| {
-        if port != 0 && !host.is_empty() && seen.insert((host.to_owned(), port)) {
-            found.push((Address { protocol: Protocol::Redis, host: host.to_owned(), port }, shares_login));
+        let peer = reporter.seen_from_outside(peers::Address::new(host, port));
+        if port != 0 && !host.is_empty() && seen.insert(peer.clone()) {
+            found.push((Address { protocol: Protocol::Redis, host: peer.host, port }, shares_login));
         }
     };
     if let Some(upstream) = observed.upstream() {

@@ -76,7 +76,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 pub use self::connection::Timeouts;
-pub use self::discover::{detect_and_observe, discover_sentinels, reported_peers};
+pub use self::discover::{detect_and_observe, discover_sentinels, reported_peers, running_endpoint};
 pub use self::error::{Error, ErrorKind, ServiceError};
 pub use self::fleet::{
     FleetAccess, LoginOverride, NodeState, connect_options, declared_address, observe, observe_node,
@@ -88,8 +88,8 @@ pub use self::login::{LoginSource, PasswordSource};
 pub use self::memcached::MemcachedState;
 pub(crate) use self::memcached::observe_memcached;
 pub use self::observed::{
-    ClusterNode, ClusterNodes, ClusterView, Counters, Instance, Link, ListedReplica, Monitored,
-    MonitoredPeers, Observed, ObservedSet, PrimaryClaim, Replication, Role, SetMember, Upstream,
+    ClusterNode, ClusterNodes, ClusterView, Contender, Counters, Instance, Link, ListedReplica, Monitored,
+    MonitoredPeers, Observed, ObservedSet, Replication, Role, SetMember, Upstream, choose_primary,
 };
 pub use self::query::{ConnectOptions, Credentials, RequestError};
 pub use self::reading::{Reading, read};

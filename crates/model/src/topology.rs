@@ -439,6 +439,16 @@ impl Deployment {
         members
     }
 
+    /// Whether a node is the initial primary of a deployment that has exactly one.
+    pub fn is_initial_primary(&self, node: &Node) -> bool {
+        match self.topology {
+            Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
+                self.nodes.get(primary).is_some_and(|primary| primary.id == node.id)
+            }
+            Topology::Standalone | Topology::Cluster { .. } => false,
+        }
+    }
+
     pub fn has_replicas(&self) -> bool {
         match &self.topology {
             Topology::Standalone => false,

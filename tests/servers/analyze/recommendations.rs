@@ -102,7 +102,7 @@ fn memory_is_unused_after_a_week() {
         group_name: String::new(),
         name: String::new(),
         spec_node: None,
-        addresses: cachewright_model::peers::KnownAddresses::default(),
+        endpoint: cachewright_live::running_endpoint(&server.address, &last.state),
         connection: ConnectionDetails {
             address: server.address,
             address_override: None,

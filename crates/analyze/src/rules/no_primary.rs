@@ -1,7 +1,7 @@
-//! Detects a deployment in which every node is either down or a disconnected replica.
+//! Detects a deployment in which every node is either down or a replica that gets no writes.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_live::Link;
+use cachewright_live::Role;
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
@@ -9,16 +9,24 @@ use crate::{MeasuredNode, MeasuredSet};
 rule!("no-primary", group: Health, level: Error, category: "availability", check: check_with_peers);
 
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
-    let all_nodes_measured = node.deployment().is_some_and(|deployment| {
-        deployment.primary_count() == 1 && deployment.nodes.len() == set.nodes.len()
-    });
-    let is_disconnected =
-        |peer: &MeasuredNode<'_>| matches!(set.link(peer), Some(Link::Down | Link::Syncing));
+    let has_one_primary = set.is_complete() && node.deployment()?.primary_count() == 1;
+    let is_cut_off = |peer: &MeasuredNode<'_>| match set.observed.role(&peer.name) {
+        None => peer.is_down(),
+        Some(Role::Primary) => false,
+        // A link to a server that we cannot ask may lead to a primary. One to another replica does not.
+        Some(role) => role.is_disconnected() || set.primary_of(peer).is_some_and(MeasuredNode::is_replica),
+    };
     let upstream = node.observed()?.upstream()?;
+    if !has_one_primary || !set.nodes.iter().all(is_cut_off) {
+        return None;
+    }
+    let is_replica = |name: &str| set.observed.role(name).is_some();
+    if set.observed.role(&node.name)?.primary().is_some_and(is_replica) {
+        let title = "it replicates from another replica, and no node is the primary: all writes fail";
+        return Some(node.diagnostic(RULE, title).help("`cachewright plan` shows how to get one"));
+    }
     let primary = format!("{}:{}", upstream.host, upstream.port);
-    (all_nodes_measured && set.nodes.iter().all(|peer| is_disconnected(peer) || peer.is_down())).then(|| {
-        let title = format!("the primary {primary} is gone, and no replica has taken over: all writes fail");
-        let help = "start it through its `start.sh`, which protects the data of the replicas";
-        node.diagnostic(RULE, title).help(help)
-    })
+    let title = format!("the primary {primary} is gone, and no replica has taken over: all writes fail");
+    let help = "start it through its `start.sh`, which protects the data of the replicas";
+    Some(node.diagnostic(RULE, title).help(help))
 }

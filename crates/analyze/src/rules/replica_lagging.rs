@@ -1,6 +1,7 @@
 //! Detects a primary whose slowest replica is several seconds behind.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_live::ListedReplica;
 
 use super::rule;
 use crate::MeasuredNode;
@@ -11,9 +12,8 @@ rule!("replica-lagging", group: Health, level: Warning, category: "replication")
 const MIN_LAG_SECONDS: f64 = 5.0;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let lags =
-        node.online_replicas().filter_map(|replica| Some((replica.address(), node.lag_seconds(replica)?)));
-    let ((host, port), lag) = lags.max_by(|a, b| a.1.total_cmp(&b.1))?;
+    let lags = node.online_replicas().filter_map(|replica| Some((replica, node.lag_seconds(replica)?)));
+    let (ListedReplica { host, port, .. }, lag) = lags.max_by(|a, b| a.1.total_cmp(&b.1))?;
     (lag >= MIN_LAG_SECONDS).then(|| {
         let title = format!("its replica {host}:{port} is {lag}s behind: a failover would lose these writes");
         let help = "check the replica's CPU, disk and network, and whether it runs slow commands";

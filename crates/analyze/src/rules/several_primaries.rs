@@ -8,12 +8,19 @@ use crate::{MeasuredNode, MeasuredSet};
 rule!("several-primaries", group: Health, level: Error, category: "availability", check: check_with_peers);
 
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
-    let primaries = set.nodes.iter().filter(|peer| peer.is_primary()).count();
-    (node.is_primary() && primaries > 1 && node.deployment()?.primary_count() == 1).then(|| {
-        let title =
-            format!("{primaries} nodes act as the primary: the writes to all but one of them will be lost");
-        let help =
-            "send clients to the one that the sentinels name or the replicas follow; back up the others";
-        node.diagnostic(RULE, title).help(help)
-    })
+    let primaries = set.observed.acting_primaries().count();
+    if !node.is_primary() || primaries < 2 || node.deployment()?.primary_count() != 1 {
+        return None;
+    }
+    let title =
+        format!("{primaries} nodes act as the primary: the writes to all but one of them will be lost");
+    // A node that was not selected may have the better claim.
+    let help = match set.observed.primary() {
+        Some(primary) if set.is_complete() => {
+            format!("{} counts as the primary: compare their data, and back up the others", primary.name)
+        }
+        _ => "send clients to the one that the sentinels name or the replicas follow; back up the others"
+            .to_owned(),
+    };
+    Some(node.diagnostic(RULE, title).help(help))
 }

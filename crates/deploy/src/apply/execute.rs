@@ -6,6 +6,7 @@ use std::time::Duration;
 use cachewright_live::memcached::MemcachedClient;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, Timeouts};
+use cachewright_model::peers::Address;
 use cachewright_model::{AnyNode, Deployment, NodeKind, Topology};
 use cachewright_render::{meet_address, sha256_hex};
 use cachewright_servers::text::conf::write_directive;
@@ -219,12 +220,9 @@ impl<'a> Fleet<'a> {
             |(server, deployment)| {
                 let port = match server.node {
                     Some(node) => deployment.replication_port(node.node),
-                    None if deployment.tls.is_some_and(|tls| tls.replication) => {
-                        *server.addresses.ports.last()?
-                    }
-                    None => *server.addresses.ports.first()?,
+                    None => server.port(deployment.tls.is_some_and(|tls| tls.replication))?,
                 };
-                Some((server.addresses.hosts.first()?.clone(), port.to_string()))
+                Some((server.host().to_owned(), port.to_string()))
             },
         );
         address.ok_or_else(|| StepError::NotConnected(name.to_owned()))
@@ -255,7 +253,7 @@ impl<'a> Fleet<'a> {
             }
             // A cluster node has its role in `nodes.conf`, and refuses to start with `replicaof`.
             if !group.is_cluster()
-                && let Some((host, port)) = server.upstream()
+                && let Some(Address { host, port }) = server.upstream()
             {
                 let role = format!("replicaof {host} {port}\n");
                 text.push_str(&role);
@@ -364,13 +362,14 @@ impl<'a> Fleet<'a> {
         let announced = declared.as_ref().and_then(|declared| declared.address.as_ref());
         let ip = announced
             .into_iter()
-            .chain(&server.addresses.hosts)
+            .chain(&server.endpoint.addresses)
+            .chain(&server.endpoint.announced_hosts)
             .find(|host| host.parse::<IpAddr>().is_ok())
-            .unwrap_or(&server.addresses.hosts[0]);
-        let ports = declared.as_ref().map_or([server.addresses.ports.last().copied(), None], |declared| {
-            [Some(declared.port), declared.bus_port]
-        });
-        Ok([ip.clone()].into_iter().chain(ports.iter().flatten().map(u16::to_string)).collect())
+            .map_or(server.host(), String::as_str);
+        let ports = declared
+            .as_ref()
+            .map_or([server.port(true), None], |declared| [Some(declared.port), declared.bus_port]);
+        Ok([ip.to_owned()].into_iter().chain(ports.iter().flatten().map(u16::to_string)).collect())
     }
 
     fn meet(&self, group: &Group, name: &str) -> Result<(), StepError> {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use cachewright_model::peers::Address;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Model, Service};
 use cachewright_render::{Artifact, NodeLayout, start_stamp};
@@ -170,7 +171,7 @@ impl<'m> DeclaredNode<'m> {
             has_saved_data,
             saved_primary: role.and_then(|(_, line)| match &line.args[..] {
                 [host, port] => {
-                    Some((host.to_string_lossy().into_owned(), port.to_string_lossy().parse().ok()?))
+                    Some(Address::new(&host.to_string_lossy(), port.to_string_lossy().parse().ok()?))
                 }
                 _ => None,
             }),

@@ -1,17 +1,17 @@
 //! Reads the state of hosts and servers, including those that are no longer in the spec.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::path::Path;
 use std::sync::Arc;
 
 use cachewright_live::{
-    Address, ClusterNodes, ConnectOptions, Credentials, ErrorKind, FleetAccess, NodeState, Observed,
-    Timeouts, Upstream, connect_options, declared_address, observe_node, run_concurrently,
+    Address, ClusterNode, ClusterNodes, ConnectOptions, Credentials, ErrorKind, FleetAccess, NodeState,
+    Observed, Timeouts, Upstream, connect_options, declared_address, observe_node, run_concurrently,
 };
-use cachewright_model::peers::KnownAddresses;
+use cachewright_model::peers::{self, Endpoint};
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Model, SecretSource, is_loopback};
+use cachewright_model::{AnyNode, Model, NodeKind, SecretSource, is_loopback};
 use cachewright_render::NodeLayout;
 use cachewright_servers::text::acl::Sensitive;
 
@@ -24,6 +24,9 @@ use crate::plan::{self, ObservedNode, OnHost, UnitState};
 
 /// A state, and the options with which it was read.
 type Reading = (NodeState, Option<ConnectOptions>);
+
+/// An address, as the server with this index in `Fleet::observed` reports it.
+type Mention = (usize, peers::Address);
 
 /// A unit that an earlier version of the spec has installed.
 #[derive(Clone)]
@@ -264,10 +267,8 @@ impl<'a> Fleet<'a> {
             let password =
                 node.node.setting("requirepass").and_then(|setting| node.secrets.get(setting.secret()?));
             server.accepts_requirepass = password.is_some_and(|password| accepts(&server.state, &password.0));
-            server
-                .addresses
-                .hosts
-                .extend(self.addresses.get(&server.addresses.hosts[0]).cloned().unwrap_or_default());
+            let resolved = self.addresses.get(server.host());
+            server.endpoint.addresses.extend(resolved.into_iter().flatten().cloned());
             self.connections
                 .extend(options.map(|options| ((server.group.clone(), server.name.clone()), options)));
             self.observed.push(ObservedNode { is_selected: node.is_selected, on_host, ..server });
@@ -277,26 +278,31 @@ impl<'a> Fleet<'a> {
 
     fn observe_undeclared(&mut self, is_due: &dyn Fn(&String) -> bool) -> Result<(), Error> {
         // Cluster nodes and primaries already get our servers' data. Anything else only gets a password if we installed it.
-        let (mut trusted, mut reported) = (BTreeSet::new(), BTreeSet::new());
-        for server in self.observed.iter().filter(|server| is_due(&server.group)) {
+        let (mut trusted, mut reported) = (BTreeMap::new(), BTreeMap::new());
+        for (index, server) in self.observed.iter().enumerate().filter(|(_, server)| is_due(&server.group)) {
             let peers = server
                 .cluster_nodes()
                 .into_iter()
                 .flat_map(ClusterNodes::all)
                 .filter(|node| !node.host.is_empty())
-                .map(|node| (node.host.clone(), node.port));
+                .map(ClusterNode::address);
             let in_cluster = server.server().is_some_and(|state| state.observed.cluster.is_some());
             let is_replicated = server.node.is_some_and(|node| !node.deployment.is_standalone());
             let upstream = if is_replicated && !in_cluster { server.upstream() } else { None };
-            trusted.extend(peers.chain(upstream).map(|address| (server.group.clone(), address)));
-            reported.extend(server.follower_addresses());
+            // The loopback address of a server is on its host, not on ours.
+            let entry = |address: peers::Address| {
+                ((server.group.clone(), server.endpoint.seen_from_outside(address.clone())), (index, address))
+            };
+            trusted.extend(peers.chain(upstream).map(entry));
+            reported.extend(server.follower_addresses().into_iter().map(entry));
         }
 
         // A host that has left the spec may still run our units.
-        for (host, port) in trusted.iter().map(|(_, address)| address).chain(&reported) {
+        for ((_, address), mention) in trusted.iter().chain(&reported) {
+            let host = &address.host;
             let is_open = self.hosts.contains_key(host)
                 || self.addresses.values().any(|addresses| addresses.contains(host));
-            if is_open || self.observed.iter().any(|server| server.addresses.contains(host, *port)) {
+            if is_open || self.mentioned(mention, address).next().is_some() {
                 continue;
             }
             if let Some(connect) = self.connector {
@@ -309,13 +315,10 @@ impl<'a> Fleet<'a> {
             self.observe_leftover(leftover, is_due).map_err(|error| Error::unreachable(&address, &error))?;
         }
 
-        for (group, (host, port)) in trusted {
-            if !self
-                .observed
-                .iter()
-                .any(|server| server.group == group && server.addresses.contains(&host, port))
-            {
-                let server = undeclared(group, format!("{host}:{port}"), vec![host], vec![port]);
+        for ((group, address), mention) in trusted {
+            if !self.mentioned(&mention, &address).any(|server| server.group == group) {
+                let peers::Address { host, port } = address;
+                let server = undeclared(self.model, group, format!("{host}:{port}"), &host, vec![port]);
                 let server = self
                     .read_undeclared(server)
                     .map_err(|error| Error::unreachable("a removed host", &error))?;
@@ -332,6 +335,18 @@ impl<'a> Fleet<'a> {
             }
         }
         Ok(())
+    }
+
+    /// The servers that a mention can mean. `outside` is its address as we reach it.
+    fn mentioned(
+        &self,
+        (reporter, address): &Mention,
+        outside: &peers::Address,
+    ) -> impl Iterator<Item = &ObservedNode<'a>> {
+        let reporter = &self.observed[*reporter].endpoint;
+        self.observed.iter().filter(move |server| {
+            server.endpoint.is_at(reporter, address) || server.endpoint.is_at(reporter, outside)
+        })
     }
 
     /// Searches the hosts that have not been searched yet.
@@ -412,15 +427,13 @@ impl<'a> Fleet<'a> {
             node
         };
         let name = if self.observed(&group, &name).is_some() { unit.clone() } else { name };
-        let hosts = [address.clone()]
-            .into_iter()
-            .chain(self.addresses.get(&address).cloned().unwrap_or_else(|| host.resolve(&address)))
-            .collect();
         let mut server = ObservedNode {
             is_selected,
             on_host: Some(OnHost { unit: state, ..OnHost::default() }),
-            ..undeclared(group, name, hosts, ports)
+            ..undeclared(self.model, group, name, &address, ports)
         };
+        let resolved = self.addresses.get(&address).cloned().unwrap_or_else(|| host.resolve(&address));
+        server.endpoint.addresses.extend(resolved);
         self.leftovers.insert((server.group.clone(), server.name.clone()), (host, unit));
         if state == UnitState::Active {
             server = self.read_undeclared(server)?;
@@ -437,15 +450,9 @@ impl<'a> Fleet<'a> {
         let Some((peer, Ok(ways))) = peers.max_by_key(|(_, ways)| ways.as_ref().map_or(0, Vec::len)) else {
             return Ok(server);
         };
-        let moved = |way: &ConnectOptions| {
-            let port = if way.tls.is_some() {
-                server.addresses.ports.last()
-            } else {
-                server.addresses.ports.first()
-            };
-            way.at(&server.addresses.hosts[0], port.copied().unwrap_or_default())
-        };
-        let host = self.hosts.get(&server.addresses.hosts[0]).and_then(Option::as_deref);
+        let moved =
+            |way: &ConnectOptions| way.at(server.host(), server.port(way.tls.is_some()).unwrap_or_default());
+        let host = self.hosts.get(server.host()).and_then(Option::as_deref);
         let (state, options) =
             self.probe().read(&peer.node, &ways.iter().map(moved).collect::<Vec<_>>(), host)?;
         server.state = state;
@@ -460,14 +467,22 @@ fn has_same_process_and_role(before: &Observed, now: &Observed) -> bool {
     before.run_id == now.run_id && before.process_id == now.process_id && upstream(before) == upstream(now)
 }
 
-fn undeclared<'m>(group: String, name: String, hosts: Vec<String>, ports: Vec<u16>) -> ObservedNode<'m> {
+fn undeclared<'m>(
+    model: &Model,
+    group: String,
+    name: String,
+    host: &str,
+    ports: Vec<u16>,
+) -> ObservedNode<'m> {
+    let deployment = model.deployments.iter().find(|deployment| deployment.dir_name() == group);
+    let kind = deployment.map_or(NodeKind::Server, |deployment| deployment.kind);
     let state = NodeState::Unknown(cachewright_live::Error::Unsupported("it is not in the spec".to_owned()));
     ObservedNode {
         group,
         name,
         node: None,
         is_selected: false,
-        addresses: KnownAddresses { hosts, ports },
+        endpoint: Endpoint::at(kind, host, ports),
         state,
         changes: Vec::new(),
         accepts_requirepass: false,

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
+use cachewright_model::peers::Address;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
 use super::execute::{StepError, node_id, words};
@@ -161,7 +162,7 @@ impl Fleet<'_> {
     }
 }
 
-fn hand_over(old: &mut RedisClient, (host, port): &(String, u16), to: &str) -> Result<(), StepError> {
+fn hand_over(old: &mut RedisClient, Address { host, port }: &Address, to: &str) -> Result<(), StepError> {
     old.command(&["FAILOVER", "TO", host, &port.to_string(), "TIMEOUT", CATCH_UP_MILLISECONDS])?;
     // The timeout does not cover a replica that stops answering after it has caught up.
     if !poll(HANDOVER_TIMEOUT, || Ok(old.replication()?.is_handing_over == Some(false)))? {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_live::Role;
-use cachewright_model::placement::{ShardSlots, wanted_slots};
+use cachewright_model::placement::{RunningNode, ShardSlots, shard_primaries, wanted_slots};
 use cachewright_model::{SLOT_COUNT, Slots};
 
 use super::group::{DeclaredShard, Group, GroupKind, Member, OpenSlot, Status};
@@ -23,31 +23,20 @@ impl Group {
         self.running().min_by_key(rank)
     }
 
-    /// The primary that a shard should have: the one that already has most of its slots.
-    fn leader(&self, shard: &DeclaredShard) -> Option<&Member> {
-        let rank = |member: &&Member| {
-            let kept = member.slots().filter(|slot| shard.slots.contains(*slot)).count();
-            (kept, member.has_slots(), self.replicas_of(&member.name).next().is_some())
-        };
-        // Of equals, `max_by_key` returns the last.
-        let members = shard.members.iter().rev().filter_map(|name| self.member(name));
-        members.filter(|member| member.is_running() && member.is_primary()).max_by_key(rank)
-    }
-
-    /// A replica in the shard whose primary is about to be removed. It can take over with all keys.
-    fn heir(&self, shard: &DeclaredShard) -> Option<(&Member, &Member)> {
-        let mut members = shard.members.iter().filter_map(|name| self.member(name));
-        if members.clone().any(Member::has_slots) {
-            return None;
-        }
-        members.find_map(|member| {
-            let primary = self.member(member.primary()?)?;
-            (!primary.is_declared && primary.has_slots()).then_some((primary, member))
-        })
-    }
-
-    fn shards(&self) -> Vec<DeclaredShard> {
-        if let GroupKind::Cluster(shards) = &self.kind { shards.clone() } else { Vec::new() }
+    /// Each shard of the spec, with the primary whose slots it keeps. See [`shard_primaries`].
+    fn shards(&self) -> Vec<(DeclaredShard, Option<String>)> {
+        let GroupKind::Cluster(shards) = &self.kind else { return Vec::new() };
+        let (running, none): (Vec<&Member>, _) = (self.running().collect(), Slots::default());
+        let nodes = running.iter().map(|member| RunningNode {
+            shard: shards.iter().position(|shard| shard.members.contains(&member.name)),
+            is_primary: member.is_primary(),
+            primary: running.iter().position(|other| member.primary() == Some(&other.name)),
+            slots: member.cluster.as_ref().map_or(&none, |state| &state.slots),
+        });
+        let declared: Vec<_> = shards.iter().map(|shard| (&shard.slots, shard.has_pinned_slots)).collect();
+        let primaries = shard_primaries(&declared, &nodes.collect::<Vec<_>>());
+        let names = primaries.into_iter().map(|index| Some(running[index?].name.clone()));
+        shards.iter().cloned().zip(names).collect()
     }
 }
 
@@ -91,12 +80,8 @@ impl Planner<'_> {
         }
 
         self.assign_slots()?;
-        for shard in self.group.shards() {
-            let heir = self.group.heir(&shard).map(|(primary, _)| primary);
-            let Some(primary) = heir.or_else(|| self.group.leader(&shard)).map(|member| member.name.clone())
-            else {
-                continue;
-            };
+        for (shard, primary) in self.group.shards() {
+            let Some(primary) = primary else { continue };
             // Every node joins as an empty primary. Such a node can become a replica without any risk.
             let is_spare = |member: &Member| {
                 member.is_primary()
@@ -137,7 +122,7 @@ impl Planner<'_> {
         let states = self.group.members.iter().filter_map(|member| member.cluster.as_ref());
         let assigned: Vec<Slots> =
             states.map(|state| state.slots.clone()).filter(|slots| !slots.0.is_empty()).collect();
-        for shard in self.group.shards() {
+        for (shard, leader) in self.group.shards() {
             let free: Slots = shard
                 .slots
                 .iter()
@@ -146,8 +131,7 @@ impl Planner<'_> {
             if free.0.is_empty() {
                 continue;
             }
-            let Some(leader) = self.group.leader(&shard) else { continue };
-            let leader = leader.name.clone();
+            let Some(leader) = leader else { continue };
             // In a cluster that is in use, a slot without an owner may have had keys. Assigning it would hide
             // that loss.
             if self.group.running().any(|member| member.data.has_keys) {
@@ -165,19 +149,34 @@ impl Planner<'_> {
 
     pub(super) fn reshape_cluster(&mut self) -> Result<(), Unpredictable> {
         let mut leaders = Vec::new();
-        for shard in self.group.shards() {
-            if let Some((primary, heir)) = self.group.heir(&shard) {
-                self.switch_over(Phase::Reshape, &primary.clone(), &heir.name.clone(), false);
-            }
-            // All nodes of this shard replicate from other shards. `CLUSTER RESET` makes one an empty primary
-            // in every version, but it also forgets the cluster, and must meet it again.
-            if self.group.leader(&shard).is_none() {
-                let first = &shard.members[0];
-                self.add_disruptive(Phase::Reshape, first, Operation::Detach);
-                self.add(Phase::Reshape, [first], Operation::Meet).until(&[Condition::Agreed]);
-                self.simulate(first, |member| member.role = Role::Primary);
-            }
-            leaders.push((self.group.leader(&shard).ok_or(Unpredictable)?.name.clone(), shard));
+        for (shard, primary) in self.group.shards() {
+            let leader = match primary {
+                Some(primary) if shard.members.contains(&primary) => primary,
+                // It is leaving, or belongs to another shard. Its replica in this one takes over with all keys.
+                Some(primary) => {
+                    let heir = self
+                        .group
+                        .replicas_of(&primary)
+                        .find(|replica| shard.members.contains(&replica.name));
+                    let heir = heir.ok_or(Unpredictable)?.name.clone();
+                    let primary = self.group.member(&primary).ok_or(Unpredictable)?.clone();
+                    self.switch_over(Phase::Reshape, &primary, &heir, false);
+                    heir
+                }
+                // All nodes of this shard replicate from other shards. `CLUSTER RESET` makes one an empty primary
+                // in every version, but it also forgets the cluster, and must meet it again.
+                None => {
+                    let first = &shard.members[0];
+                    if !self.group.member(first).is_some_and(Member::is_running) {
+                        return Err(Unpredictable);
+                    }
+                    self.add_disruptive(Phase::Reshape, first, Operation::Detach);
+                    self.add(Phase::Reshape, [first], Operation::Meet).until(&[Condition::Agreed]);
+                    self.simulate(first, |member| member.role = Role::Primary);
+                    first.clone()
+                }
+            };
+            leaders.push((leader, shard));
         }
         self.keep_unpinned_slots(&mut leaders);
         // Replicas first, so that a new shard has them before it gets keys.

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_live::{Link, PrimaryClaim, Role};
+use cachewright_live::{Contender, Link, Role, choose_primary};
+use cachewright_model::peers::Address;
 use cachewright_model::{AnyNode, Model, Shard, Slots, Topology, sentinels_dir};
 
 use super::work::Work;
@@ -56,7 +57,7 @@ pub struct Member {
     /// For a stopped server, the role that it will start with.
     pub role: Role,
     /// The address under which its primary lists it.
-    pub listed_address: Option<(String, u16)>,
+    pub listed_address: Option<Address>,
     /// Whether a restart would give it another role than it has now.
     pub has_unsaved_role: bool,
     /// `replica-priority` on the server, and in the spec.
@@ -266,19 +267,19 @@ impl Group {
         matches!(self.kind, GroupKind::Cluster(_))
     }
 
-    /// The running primary of a replicated deployment, after the steps that have been simulated. Of several, the one
-    /// with the best claim.
+    /// The primary of a replicated deployment, after the steps that have been simulated. `None` unless it runs.
     pub fn primary(&self) -> Option<&Member> {
         let GroupKind::Replicated { initial_primary } = &self.kind else { return None };
-        let claim = |member: &&Member| {
-            let views = self.watchers.iter().filter_map(|watcher| watcher.view.as_ref());
-            PrimaryClaim {
-                votes: views.filter(|view| view.primary.as_ref() == Some(&member.name)).count(),
-                has_keys: member.data.has_keys,
-                replicas: self.replicas_of(&member.name).count(),
-                is_initial_primary: member.name == *initial_primary,
-            }
-        };
-        self.running().filter(|member| member.is_primary()).max_by_key(claim)
+        let views = || self.watchers.iter().filter_map(|watcher| watcher.view.as_ref());
+        // A server that is down and has left the spec will not come back, so nobody waits for it.
+        let members = self.members.iter().filter(|member| member.is_declared || member.is_running());
+        let contenders = members.map(|member| Contender {
+            name: &member.name,
+            role: member.is_running().then(|| member.role.clone()),
+            has_keys: member.data.has_keys,
+            votes: views().filter(|view| view.primary.as_ref() == Some(&member.name)).count(),
+            is_initial_primary: member.name == *initial_primary,
+        });
+        self.member(choose_primary(&contenders.collect::<Vec<_>>())?).filter(|primary| primary.is_running())
     }
 }

@@ -313,3 +313,31 @@ fn a_primary_is_not_upgraded_ahead_of_its_replicas() {
     group.members[2].is_selected = false;
     assert_eq!(first_operation(&group), Operation::Manual(Blocker::ReplicasFirst));
 }
+
+#[test]
+fn replicas_do_not_follow_an_empty_primary_while_theirs_is_down() {
+    for mut group in [replicated(), watched(replicated())] {
+        group.members[0].status = Status::Stopped;
+        (group.members[1].role, group.members[1].data.has_keys) = (Role::Primary, false);
+        assert_eq!(outline(&group), ["start a !data-loss"]);
+        // One that has left the spec does not come back.
+        group.members[0].is_declared = false;
+        assert_eq!(group.primary().unwrap().name, "b");
+    }
+}
+
+#[test]
+fn of_two_primaries_in_one_unpinned_shard_one_hands_over_its_slots() {
+    let (low, high) = (slots(0..8192), slots(8192..SLOT_COUNT));
+    let none = Slots::default;
+    let mut group =
+        cluster(&[("a", low.clone(), none()), ("b", high.clone(), none()), ("c", none(), none())]);
+    group.members[2].role = follows("a");
+    let shard = |members: &[&str], slots| DeclaredShard {
+        members: members.iter().map(ToString::to_string).collect(),
+        slots,
+        has_pinned_slots: false,
+    };
+    group.kind = GroupKind::Cluster(vec![shard(&["a", "b"], low), shard(&["c"], high)]);
+    assert_eq!(outline(&group), ["switch-over c", "replicate a"]);
+}

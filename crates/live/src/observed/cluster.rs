@@ -1,6 +1,7 @@
 //! Parses `CLUSTER INFO` and `CLUSTER NODES` (`clusterGenNodeDescription` in cluster.c, since 7.0 in
 //! `cluster_legacy.c`).
 
+use cachewright_model::peers::Address;
 use cachewright_model::{SLOT_COUNT, SlotRange, Slots};
 
 use super::Rows;
@@ -110,6 +111,10 @@ impl ClusterNode {
     /// Whether the reporting node, or the majority, considers it failed.
     pub fn is_failing(&self) -> bool {
         self.has_flag("fail") || self.has_flag("fail?")
+    }
+
+    pub fn address(&self) -> Address {
+        Address::new(&self.host, self.port)
     }
 
     /// False once another node has answered at its address.

@@ -5,6 +5,7 @@
 
 mod cluster;
 mod counters;
+mod primary;
 mod replication;
 mod sentinel;
 mod set;
@@ -16,9 +17,10 @@ use std::str::FromStr;
 
 pub use self::cluster::{ClusterNode, ClusterNodes, ClusterView};
 pub use self::counters::Counters;
+pub use self::primary::{Contender, choose_primary};
 pub use self::replication::{ListedReplica, Replication, Upstream};
 pub use self::sentinel::{Instance, Monitored, MonitoredPeers};
-pub use self::set::{Link, ObservedSet, PrimaryClaim, Role, SetMember};
+pub use self::set::{Link, ObservedSet, Role, SetMember};
 use crate::RequestError;
 
 /// How many seconds a replica may take after its start to connect to its primary.

@@ -1,5 +1,7 @@
 //! Parses `INFO replication`.
 
+use cachewright_model::peers::Address;
+
 use super::Rows;
 
 /// A server's own view of replication. [`ObservedSet`](super::ObservedSet) combines the views of both sides.
@@ -74,8 +76,8 @@ impl Replication {
 }
 
 impl Upstream {
-    pub fn address(&self) -> (String, u16) {
-        (self.host.clone(), self.port)
+    pub fn address(&self) -> Address {
+        Address::new(&self.host, self.port)
     }
 }
 
@@ -91,7 +93,7 @@ impl ListedReplica {
         })
     }
 
-    pub fn address(&self) -> (String, u16) {
-        (self.host.clone(), self.port)
+    pub fn address(&self) -> Address {
+        Address::new(&self.host, self.port)
     }
 }

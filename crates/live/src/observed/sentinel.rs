@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_model::peers::Address;
+
 use super::Rows;
 use crate::RequestError;
 
@@ -105,7 +107,7 @@ impl Instance {
         !(self.is_down || self.is_agreed_down || self.is_disconnected)
     }
 
-    pub fn address(&self) -> (String, u16) {
-        (self.host.clone(), self.port)
+    pub fn address(&self) -> Address {
+        Address::new(&self.host, self.port)
     }
 }

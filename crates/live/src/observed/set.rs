@@ -1,26 +1,29 @@
 //! Who is primary, and who is in sync. Every command asks here, so that all give the same answer.
 
-use cachewright_model::peers::KnownAddresses;
+use cachewright_model::peers::{Address, Endpoint, Resolver};
 use cachewright_model::{AnyNode, Deployment, Model, Topology};
 
-use super::{Instance, ListedReplica, Observed, Upstream};
+use super::primary::{Contender, choose_primary};
+use super::{ClusterNode, Instance, ListedReplica, Observed, Upstream};
 
 /// Replicas acknowledge their offset every second (`replicationCron` in replication.c).
 const MAX_LAG_SECONDS: u64 = 2;
 
 /// The servers of a deployment, with what they and their sentinels report.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub struct ObservedSet<'a> {
-    pub members: Vec<SetMember<'a>>,
-    /// The primary that each sentinel names.
-    pub votes: Vec<&'a Instance>,
+    members: Vec<SetMember<'a>>,
+    /// Knows the members by their index.
+    resolver: Resolver,
+    /// The member that each sentinel names as the primary.
+    votes: Vec<String>,
 }
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub struct SetMember<'a> {
     /// Unique in its set.
     pub name: String,
-    pub addresses: KnownAddresses,
+    pub endpoint: Endpoint,
     /// `None` if it did not answer, or was not asked.
     pub observed: Option<&'a Observed>,
     pub is_initial_primary: bool,
@@ -47,61 +50,77 @@ pub enum Link {
     Up,
 }
 
-/// How well a server that acts as a primary can claim that role. Of several, the greatest is the primary: the fields
-/// are in the order of their weight.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct PrimaryClaim {
-    /// The sentinels that name it. Clients ask them, so they count most.
-    pub votes: usize,
-    /// A server without keys may have just restarted, and must not win against one that has the data.
-    pub has_keys: bool,
-    pub replicas: usize,
-    pub is_initial_primary: bool,
-}
-
 impl<'a> ObservedSet<'a> {
+    pub fn new(members: Vec<SetMember<'a>>) -> Self {
+        let resolver = Resolver::new(members.iter().map(|member| member.endpoint.clone()).collect());
+        ObservedSet { members, resolver, votes: Vec::new() }
+    }
+
     /// The nodes of a deployment. `observed` gives the state of one of them, or of one of its sentinels.
     pub fn from_spec<'m>(
         model: &'m Model,
         deployment: &'m Deployment,
         observed: impl Fn(&AnyNode<'m>) -> Option<&'a Observed>,
     ) -> Self {
-        let initial_primary = match &deployment.topology {
-            Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => Some(*primary),
-            Topology::Standalone | Topology::Cluster { .. } => None,
-        };
-        let mut set = ObservedSet::default();
-        for (index, node) in deployment.nodes.iter().enumerate() {
+        let members = deployment.nodes.iter().map(|node| {
             let node = AnyNode::new(deployment, node);
-            set.members.push(SetMember {
+            SetMember {
                 name: node.id().to_string(),
-                addresses: KnownAddresses::from_spec(model, &node),
+                endpoint: Endpoint::from_node(model, &node),
                 observed: observed(&node),
-                is_initial_primary: initial_primary == Some(index),
-            });
-        }
+                is_initial_primary: deployment.is_initial_primary(node.node),
+            }
+        });
+        let mut set = ObservedSet::new(members.collect());
         if let Topology::Sentinel { monitor, .. } = &deployment.topology
-            && let Some(sentinels) = model.sentinel_set(&monitor.sentinel_set)
+            && let Some(sentinels) = model.sentinels_of(deployment)
         {
-            let states = sentinels.nodes.iter().filter_map(|node| observed(&AnyNode::new(sentinels, node)));
-            let monitored = states.filter_map(|state| state.monitor(&monitor.master_name));
-            set.votes = monitored.map(|monitored| &monitored.primary).collect();
+            for sentinel in sentinels.nodes.iter().map(|node| AnyNode::new(sentinels, node)) {
+                if let Some(monitored) =
+                    observed(&sentinel).and_then(|state| state.monitor(&monitor.master_name))
+                {
+                    set.add_vote(&Endpoint::from_node(model, &sentinel), &monitored.primary);
+                }
+            }
         }
         set
+    }
+
+    /// Counts that a sentinel names this primary.
+    pub fn add_vote(&mut self, sentinel: &Endpoint, primary: &Instance) {
+        let named = self.known_as(sentinel, primary).map(|member| member.name.clone());
+        self.votes.extend(named);
+    }
+
+    pub fn members(&self) -> &[SetMember<'a>] {
+        &self.members
     }
 
     pub fn member(&self, name: &str) -> Option<&SetMember<'a>> {
         self.members.iter().find(|member| member.name == name)
     }
 
-    pub fn at(&self, host: &str, port: u16) -> Option<&SetMember<'a>> {
-        self.members.iter().find(|member| member.addresses.contains(host, port))
+    /// The member that `client` reaches at an address.
+    pub fn at(&self, client: &Endpoint, address: &Address) -> Option<&SetMember<'a>> {
+        self.resolver.resolve_any(client, address).map(|index| &self.members[index])
     }
 
     /// The member that a sentinel's record stands for. Its run ID also matches behind NAT or a host name.
-    pub fn known_as(&self, instance: &Instance) -> Option<&SetMember<'a>> {
+    pub fn known_as(&self, sentinel: &Endpoint, instance: &Instance) -> Option<&SetMember<'a>> {
         let by_run_id = || self.members.iter().find(|member| member.has_run_id_of(instance));
-        self.at(&instance.host, instance.port).or_else(by_run_id)
+        self.at(sentinel, &instance.address()).or_else(by_run_id)
+    }
+
+    /// The member that a line in the `CLUSTER NODES` of `reporter` stands for. One that has told us its ID is only
+    /// known by that: after a reset, the others still list its old ID at its address.
+    pub fn cluster_member(&self, reporter: &Endpoint, node: &ClusterNode) -> Option<&SetMember<'a>> {
+        let by_address =
+            || self.at(reporter, &node.address()).filter(|member| member.cluster_node().is_none());
+        self.with_cluster_id(&node.id).or_else(by_address)
+    }
+
+    fn with_cluster_id(&self, id: &str) -> Option<&SetMember<'a>> {
+        self.members.iter().find(|member| member.cluster_node().is_some_and(|node| node.id == id))
     }
 
     /// `None` if the member did not answer, or its role is unknown.
@@ -117,58 +136,76 @@ impl<'a> ObservedSet<'a> {
     /// The entry of a replica in the list of its primary.
     pub fn listing(&self, name: &str) -> Option<&'a ListedReplica> {
         let replica = self.member(name)?;
-        let entries = self.primary_of(replica)?.observed?.replicas();
-        let mut candidates = entries.iter().filter(|entry| replica.addresses.ports.contains(&entry.port));
-        let owner = |entry: &ListedReplica| self.at(&entry.host, entry.port).map(|owner| owner.name.as_str());
-        let exact = candidates.clone().find(|entry| owner(entry) == Some(name));
+        let primary = self.primary_of(replica)?;
+        let entries = primary.observed?.replicas();
+        let mut candidates = entries.iter().filter(|entry| replica.endpoint.has_port(entry.port));
+        let owner = |entry: &ListedReplica| {
+            // Through a tunnel, a replica seems to have the address of its primary.
+            self.at(&primary.endpoint, &entry.address()).filter(|owner| owner.name != primary.name)
+        };
+        let exact = candidates.clone().find(|entry| owner(entry).is_some_and(|owner| owner.name == name));
         // A replica that announces nothing is listed with the address that its connection comes from.
         exact.or_else(|| candidates.find(|entry| owner(entry).is_none()))
     }
 
     /// The primary of a set that should have one. It may be a member that did not answer.
     pub fn primary(&self) -> Option<&SetMember<'a>> {
-        let acting = self.members.iter().filter(|member| member.observed.is_some_and(Observed::is_primary));
-        let best = acting.map(|member| (self.claim(member), member)).max_by_key(|(claim, _)| *claim);
-        if let Some((claim, member)) = best
-            && claim.votes + claim.replicas > 0
-        {
-            return Some(member);
-        }
-        // A primary without replicas may have restarted empty, while the replicas still wait for the real one.
-        let silent = self.members.iter().filter(|member| self.role(&member.name).is_none());
-        let awaited =
-            silent.map(|member| (self.claim(member), member)).filter(|(claim, _)| claim.replicas > 0);
-        awaited.max_by_key(|(claim, _)| *claim).or(best).map(|(_, member)| member)
+        let contenders = self.members.iter().map(|member| Contender {
+            name: &member.name,
+            role: self.role(&member.name),
+            has_keys: member.observed.is_some_and(Observed::has_keys),
+            votes: self.votes.iter().filter(|vote| **vote == member.name).count(),
+            is_initial_primary: member.is_initial_primary,
+        });
+        self.member(choose_primary(&contenders.collect::<Vec<_>>())?)
     }
 
-    fn claim(&self, member: &SetMember<'a>) -> PrimaryClaim {
-        let is_member = |other: &&SetMember<'a>| other.name == member.name;
-        PrimaryClaim {
-            votes: self.votes.iter().filter_map(|vote| self.known_as(vote)).filter(is_member).count(),
-            has_keys: member.observed.is_some_and(Observed::has_keys),
-            replicas: self
-                .members
-                .iter()
-                .filter_map(|other| self.primary_of(other))
-                .filter(is_member)
-                .count(),
-            is_initial_primary: member.is_initial_primary,
-        }
+    /// The members that act as a primary.
+    pub fn acting_primaries(&self) -> impl Iterator<Item = &SetMember<'a>> {
+        self.members.iter().filter(|member| member.observed.is_some_and(Observed::is_primary))
+    }
+
+    /// The primary, if no other member can have the data: all have answered, only one acts as a primary, and a replica
+    /// is connected to it.
+    pub fn undisputed_primary(&self) -> Option<&SetMember<'a>> {
+        let [primary] = self.acting_primaries().collect::<Vec<_>>()[..] else { return None };
+        let all_answered = self.members.iter().all(|member| self.role(&member.name).is_some());
+        let has_replicas = !primary.observed?.replicas().is_empty();
+        (all_answered && (has_replicas || self.members.len() == 1)).then_some(primary)
     }
 
     fn primary_of(&self, replica: &SetMember<'a>) -> Option<&SetMember<'a>> {
         let upstream = replica.observed?.upstream()?;
-        if let Some(primary) = self.at(&upstream.host, upstream.port) {
-            return Some(primary);
-        }
-        // It may know its primary by an address that we do not. Once connected, both have the same replication ID.
+        let by_id = || self.with_cluster_id(replica.cluster_node()?.primary_id.as_deref()?);
+        let by_address = || {
+            // If the link is up, its own address leads through a tunnel.
+            let is_possible = |primary: &&SetMember<'a>| primary.name != replica.name || !upstream.is_up;
+            self.at(&replica.endpoint, &upstream.address()).filter(is_possible)
+        };
+        by_id().or_else(by_address).or_else(|| self.source_of_stream(replica, upstream))
+    }
+
+    /// A replica may know its primary by an address that we do not. Once connected, both have the same replication ID.
+    fn source_of_stream(&self, replica: &SetMember<'a>, upstream: &Upstream) -> Option<&SetMember<'a>> {
         if !upstream.is_up {
             return None;
         }
         let id = replica.replication_id()?;
-        self.members.iter().find(|other| {
-            other.observed.is_some_and(Observed::is_primary) && other.replication_id() == Some(id)
-        })
+        let primary = self.acting_primaries().find(|other| other.replication_id() == Some(id))?;
+        // The other replicas have that ID too, and this one may follow one of them.
+        let is_listed_as_replica =
+            primary.observed?.replicas().iter().any(|entry| entry.address() == upstream.address());
+        if primary.endpoint.has_port(upstream.port) && !is_listed_as_replica {
+            return Some(primary);
+        }
+        let is_relay = |other: &&SetMember<'a>| {
+            let mut listed = other.observed.into_iter().flat_map(Observed::replicas);
+            ![&primary.name, &replica.name].contains(&&other.name)
+                && other.replication_id() == Some(id)
+                && other.endpoint.has_port(upstream.port)
+                && listed.any(|entry| replica.endpoint.has_port(entry.port))
+        };
+        self.members.iter().find(is_relay).or(Some(primary))
     }
 
     fn link(&self, replica: &SetMember<'a>, upstream: &Upstream) -> Link {
@@ -192,8 +229,13 @@ impl<'a> ObservedSet<'a> {
 
 impl SetMember<'_> {
     /// Whether a sentinel's record is of this very process.
-    pub fn has_run_id_of(&self, instance: &Instance) -> bool {
+    fn has_run_id_of(&self, instance: &Instance) -> bool {
         instance.run_id.is_some() && self.observed.is_some_and(|observed| observed.run_id == instance.run_id)
+    }
+
+    /// Its own line in `CLUSTER NODES`.
+    fn cluster_node(&self) -> Option<&ClusterNode> {
+        Some(self.observed?.cluster_nodes()?.myself())
     }
 
     fn replication_id(&self) -> Option<&String> {
@@ -208,6 +250,11 @@ impl Role {
             Role::Primary => None,
             Role::Replica { primary, .. } => primary.as_deref(),
         }
+    }
+
+    /// Whether it is a replica that gets no writes. One that only lags is connected: that is a matter of load.
+    pub fn is_disconnected(&self) -> bool {
+        matches!(self.link(), Some(Link::Down | Link::Syncing))
     }
 
     /// `None` for a primary.

@@ -1,6 +1,7 @@
 //! Replies and states that are hard to get from real servers.
 
-use cachewright_model::peers::KnownAddresses;
+use cachewright_model::NodeKind;
+use cachewright_model::peers::Endpoint;
 
 use super::*;
 
@@ -12,11 +13,11 @@ fn observed(info: &str) -> Observed {
 fn set(states: &[Option<Observed>]) -> ObservedSet<'_> {
     let members = ('a'..).zip(states).map(|(name, state)| SetMember {
         name: name.to_string(),
-        addresses: KnownAddresses { hosts: vec![name.to_string()], ports: vec![1] },
+        endpoint: Endpoint::at(NodeKind::Server, &name.to_string(), vec![1]),
         observed: state.as_ref(),
         is_initial_primary: name == 'a',
     });
-    ObservedSet { members: members.collect(), votes: Vec::new() }
+    ObservedSet::new(members.collect())
 }
 
 const PRIMARY: &str = "role:master";
@@ -45,6 +46,7 @@ fn a_link_is_up_only_if_both_sides_say_so() {
     for (primary, replica, link) in [
         (listed("ip=b,state=online,lag=1"), "up", Link::Up),
         (listed("ip=nat,state=online,lag=1"), "up", Link::Up),
+        (listed("ip=127.0.0.1,state=online,lag=1"), "up", Link::Up),
         (listed("ip=c,state=online,lag=1"), "up", Link::Down),
         (listed("ip=b,state=online,lag=3"), "up", Link::Lagging),
         (listed("ip=b,state=online,lag=?"), "up", Link::Lagging),
@@ -73,12 +75,27 @@ fn sentinels_outweigh_keys_and_keys_outweigh_replicas() {
     let mut set = set(&states);
     assert_eq!(set.primary().unwrap().name, "b");
     let vote = Instance { host: "a".to_owned(), port: 1, ..Instance::default() };
-    set.votes.push(&vote);
+    set.add_vote(&Endpoint::at(NodeKind::Sentinel, "s", vec![2]), &vote);
     assert_eq!(set.primary().unwrap().name, "a");
 }
 
 #[test]
-fn a_primary_that_nobody_follows_does_not_replace_one_that_is_down() {
+fn a_primary_that_nobody_follows_only_replaces_one_that_is_down_if_it_has_keys() {
+    let promoted = [Some(observed(WITH_KEYS)), None, Some(replica_of("b", "down"))];
+    assert_eq!(set(&promoted).primary().unwrap().name, "a");
     let states = [Some(observed(PRIMARY)), None, Some(replica_of("b", "down"))];
     assert_eq!(set(&states).primary().unwrap().name, "b");
+}
+
+#[test]
+fn a_replica_of_a_replica_is_noticed_at_unknown_addresses() {
+    let lists = |ip: &str| format!("master_replid:7f slave0:ip={ip},port=1,state=online,lag=0");
+    let states = [
+        Some(observed(&format!("{PRIMARY} {}", lists("10.0.0.2")))),
+        Some(replica_of("10.0.0.1", &format!("up {}", lists("10.0.0.3")))),
+        Some(replica_of("10.0.0.2", "up master_replid:7f")),
+    ];
+    let set = set(&states);
+    let follows = |primary: &str| Some(Role::Replica { primary: Some(primary.to_owned()), link: Link::Up });
+    assert_eq!([set.role("b"), set.role("c")], [follows("a"), follows("b")]);
 }

@@ -12,6 +12,10 @@ pub struct Address {
 }
 
 impl Address {
+    pub fn new(host: &str, port: u16) -> Self {
+        Address { host: host.to_owned(), port }
+    }
+
     /// Whether it leads to the network namespace of whoever connects. On Linux, `0.0.0.0` does too.
     pub fn is_loopback(&self) -> bool {
         is_loopback(&self.host) || self.ip().is_some_and(|ip| ip.is_unspecified())

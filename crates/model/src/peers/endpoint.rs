@@ -8,7 +8,7 @@ use cachewright_diagnostic::{Span, Spanned};
 
 use super::{Address, is_host, same_host};
 use crate::runtime::{NetworkMode, PortScope, PublishedPort, Runtime, ServiceAddress};
-use crate::{NodeKind, is_loopback};
+use crate::{AnyNode, Model, NodeKind, Setting, SettingValue, is_loopback};
 
 /// How containers reach the machine that runs them: the value in `extra_hosts`, the names of Docker and Podman, and the
 /// address of Docker's default bridge.
@@ -21,6 +21,11 @@ const HOST_GATEWAYS: [&str; 6] = [
     "172.17.0.1",
 ];
 
+/// The settings with which a server gives its peers another address than its own.
+const ANNOUNCED_HOSTS: [&str; 2] = ["replica-announce-ip", "cluster-announce-ip"];
+const ANNOUNCED_PORTS: [&str; 3] =
+    ["replica-announce-port", "cluster-announce-port", "cluster-announce-tls-port"];
+
 /// What the [`Resolver`](super::Resolver) knows about one server.
 #[derive(Debug, Clone)]
 pub struct Endpoint {
@@ -31,12 +36,13 @@ pub struct Endpoint {
     pub copies: usize,
     /// Equal for servers whose files are used together, such as those of one Compose project.
     pub project: usize,
-    /// The names and addresses that its platform gives it. The first one identifies its container or pod.
+    /// The names and addresses that its platform gives it. The first one identifies its host, container or pod.
     pub addresses: Vec<String>,
     /// The entries of `bind`, without the dash that makes one optional.
     pub bind: Vec<String>,
-    pub announced_host: Option<String>,
-    pub announced_port: Option<u16>,
+    /// What else its peers may know it by, as behind NAT.
+    pub announced_hosts: Vec<String>,
+    pub announced_ports: Vec<u16>,
     /// Its plain port and its TLS port, if they are open. `None` if they are unknown.
     pub ports: Option<Vec<u16>>,
     pub replicaof: Option<Spanned<Address>>,
@@ -74,6 +80,9 @@ pub struct ClusterKey {
 pub enum Network {
     /// That of a machine, but a file or a unit does not say of which one.
     Unknown,
+    /// That of the host at the server's addresses, which a spec or a URL gives. As in a spec, different loopback
+    /// addresses count as different hosts.
+    Host,
     /// That of the machine that runs the containers.
     DockerHost,
     /// The span of the workload.
@@ -121,8 +130,8 @@ impl Endpoint {
             project: 0,
             addresses: Vec::new(),
             bind: Vec::new(),
-            announced_host: None,
-            announced_port: None,
+            announced_hosts: Vec::new(),
+            announced_ports: Vec::new(),
             ports: None,
             replicaof: None,
             monitored: BTreeMap::new(),
@@ -144,6 +153,69 @@ impl Endpoint {
         }
     }
 
+    /// A server that is known by its address. The plain port comes before the TLS port.
+    pub fn at(kind: NodeKind, host: &str, ports: Vec<u16>) -> Self {
+        Endpoint {
+            addresses: vec![host.to_owned()],
+            ports: Some(ports),
+            network: Network::Host,
+            is_file: false,
+            ..Endpoint::new(Spanned::new(host.into(), Span::default()), kind, None)
+        }
+    }
+
+    /// A node of a spec. It has no primary here, because the spec only names the initial one.
+    pub fn from_node(model: &Model, node: &AnyNode<'_>) -> Self {
+        let mut endpoint = Endpoint::at(node.kind(), &model.host(node.host()).address, node.ports());
+        let globals = node.deployment.global_directives_for(node.node);
+        endpoint.add_announced(|name| {
+            let setting = match node.kind() {
+                // Sentinels call them `announce-ip` and `announce-port`.
+                NodeKind::Sentinel => globals
+                    .iter()
+                    .copied()
+                    .find(|setting| name.strip_prefix("replica-") == Some(setting.name.as_str())),
+                NodeKind::Server | NodeKind::Memcached => node.setting(name),
+            };
+            arguments(setting?).into_iter().next()
+        });
+        let bind = node.setting("bind").into_iter().flat_map(arguments);
+        endpoint.bind = bind.map(|address| address.trim_start_matches('-').to_owned()).collect();
+        endpoint
+    }
+
+    /// Adds the addresses that it announces. `setting` gives the value of a setting by name.
+    pub fn add_announced(&mut self, setting: impl Fn(&str) -> Option<String>) {
+        let hosts = ANNOUNCED_HOSTS.into_iter().filter_map(&setting);
+        self.announced_hosts.extend(hosts.filter(|host| !host.is_empty()));
+        let ports = ANNOUNCED_PORTS.into_iter().filter_map(|name| setting(name)?.parse::<u16>().ok());
+        self.announced_ports.extend(ports.filter(|port| *port != 0));
+    }
+
+    /// Whether it listens on this port, or announces it.
+    pub fn has_port(&self, port: u16) -> bool {
+        self.listens_on(port) || self.announced_ports.contains(&port)
+    }
+
+    /// Whether `client` can mean it by this address. Of several such servers, the resolver chooses one.
+    pub fn is_at(&self, client: &Endpoint, address: &Address) -> bool {
+        self.fit(client, address).is_some()
+    }
+
+    /// Whether only a DNS lookup could show if it is at this address: one has a host name, the other an IP address.
+    pub fn needs_dns_for(&self, address: &Address) -> bool {
+        let is_other_form = |own: &String| own.parse::<IpAddr>().is_ok() != address.ip().is_some();
+        self.has_port(address.port) && self.addresses.iter().chain(&self.announced_hosts).any(is_other_form)
+    }
+
+    /// An address that it reports, for use on another machine. Its loopback is not ours, unless we reach it there.
+    pub fn seen_from_outside(&self, address: Address) -> Address {
+        match self.addresses.first() {
+            Some(own) if address.is_loopback() && !self.is_on_loopback() => Address::new(own, address.port),
+            _ => address,
+        }
+    }
+
     /// The addresses that it replicates from or monitors.
     pub fn primaries(&self) -> impl Iterator<Item = &Spanned<Address>> {
         self.replicaof.iter().chain(self.monitored.values())
@@ -151,7 +223,7 @@ impl Endpoint {
 
     /// The address that its input states for it: the platform's, or else one that it announces or binds.
     pub fn own_host(&self) -> Option<&str> {
-        let stated = self.addresses.first().or(self.announced_host.as_ref());
+        let stated = self.addresses.first().or(self.announced_hosts.first());
         stated.or_else(|| self.bind.iter().find(|address| is_routable(address))).map(String::as_str)
     }
 
@@ -162,9 +234,16 @@ impl Endpoint {
 
     /// Whether both are containers or pods from one template.
     pub fn is_copy_of(&self, other: &Endpoint) -> bool {
-        self.network != Network::Unknown
+        !matches!(self.network, Network::Unknown | Network::Host)
             && (self.kind, self.project, &self.ports) == (other.kind, other.project, &other.ports)
             && self.declaration == other.declaration
+    }
+
+    /// Whether both have the same port on the same host, so that only one of them can run.
+    pub(super) fn competes_with(&self, other: &Endpoint) -> bool {
+        (self.network, other.network) == (Network::Host, Network::Host)
+            && self.may_share_loopback_with(other)
+            && self.ports.iter().flatten().any(|port| other.listens_on(*port))
     }
 
     /// Whether they can reach each other on loopback. Two files may, unless they are for different machines.
@@ -183,6 +262,10 @@ impl Endpoint {
                     && !other.has_own_network;
                 (own == theirs || may_have_joined) && is_same_place()
             }
+            (Network::Host, Network::Host) => self
+                .addresses
+                .iter()
+                .any(|own| other.addresses.iter().any(|theirs| same_machine(own, theirs))),
             (Network::Unknown, Network::Unknown) => match (self.machine(), other.machine()) {
                 (Some(own), Some(theirs)) => same_host(own, theirs),
                 _ => true,
@@ -259,6 +342,11 @@ impl Endpoint {
         self.own_host().filter(|host| is_host(host) && !is_loopback(host))
     }
 
+    /// Whether we reach it on our own loopback.
+    fn is_on_loopback(&self) -> bool {
+        self.addresses.iter().any(|own| is_loopback(own))
+    }
+
     fn listens_on(&self, port: u16) -> bool {
         self.ports.as_ref().is_none_or(|ports| ports.contains(&port))
     }
@@ -274,12 +362,15 @@ impl Endpoint {
         match self.network {
             Network::Unknown | Network::DockerHost => self.listens_on(port),
             Network::Container(_) => self.is_forwarded_from(port),
-            Network::Pod(_) => false,
+            Network::Host | Network::Pod(_) => false,
         }
     }
 
     /// `None` unless `client` reaches this server at the address.
     pub(super) fn fit(&self, client: &Endpoint, address: &Address) -> Option<Fit> {
+        if self.network == Network::Host {
+            return self.fit_on_host(client, address);
+        }
         let (address, port) = (client.after_extra_hosts(address), address.port);
         // Between two files, nothing shows that one of them is in a container.
         let is_gateway = (self.network, client.network) != (Network::Unknown, Network::Unknown)
@@ -303,7 +394,7 @@ impl Endpoint {
                 } else if let Some(ports) = self.service_ports(&address.host) {
                     ports.contains(&port)
                 } else {
-                    self.listens_on(port) || self.is_forwarded_from(port) || self.announced_port == Some(port)
+                    self.has_port(port) || self.is_forwarded_from(port)
                 };
             if !is_reached {
                 return None;
@@ -316,6 +407,39 @@ impl Endpoint {
             name_length,
             is_primary: self.replicaof.is_none(),
         })
+    }
+
+    fn fit_on_host(&self, client: &Endpoint, address: &Address) -> Option<Fit> {
+        if !self.has_port(address.port) {
+            return None;
+        }
+        let is_own = self.has_address(&address.host);
+        let is_named = is_own || self.announced_hosts.iter().any(|host| same_host(host, &address.host));
+        let is_reached = if !address.is_loopback() {
+            is_named
+        } else if self.may_share_loopback_with(client) {
+            is_named || self.accepts_on_loopback(&address.host)
+        } else {
+            // Hosts at different loopback addresses reach each other. A host elsewhere has a loopback of its own.
+            is_named && (client.is_on_loopback() || !client.addresses.iter().any(|own| is_routable(own)))
+        };
+        // What one server announces may be the real address of another.
+        let name_length = usize::from(is_named) + usize::from(is_own && self.listens_on(address.port));
+        is_reached.then_some(Fit {
+            is_same_project: true,
+            is_same_namespace: true,
+            name_length,
+            is_primary: true,
+        })
+    }
+
+    /// Whether a client on its own host reaches it at this loopback address.
+    fn accepts_on_loopback(&self, host: &str) -> bool {
+        if self.is_on_loopback() {
+            return self.addresses.iter().any(|own| same_machine(own, host));
+        }
+        let is_wildcard = |bound: &str| matches!(bound, "*" | "::*" | "0.0.0.0" | "::");
+        self.bind.is_empty() || self.bind.iter().any(|bound| is_wildcard(bound) || same_machine(bound, host))
     }
 
     /// Whether `client` means this server's container or machine by the host of an address, whatever the port.
@@ -339,7 +463,7 @@ impl Endpoint {
         // Each Compose project has a network and a DNS of its own.
         let is_private = matches!(self.network, Network::Container(_)) && self.project != client.project;
         let given = if is_private { &[][..] } else { &self.addresses[..] };
-        let names = given.iter().chain(&self.announced_host).chain(&self.bind);
+        let names = given.iter().chain(&self.announced_hosts).chain(&self.bind);
         let longest = names.filter(|name| self.is_called(name, host)).map(String::len).max();
         let path = &self.declaration.value;
         let is_in_path = || path.iter().chain(path.file_stem()).any(|part| part.eq_ignore_ascii_case(host));
@@ -362,6 +486,23 @@ impl Endpoint {
             && !self.addresses.iter().any(|own| is_ip(own));
         self.has_machine_port(address.port) || (may_be_assigned && self.listens_on(address.port))
     }
+}
+
+fn arguments(setting: &Setting) -> Vec<String> {
+    match &setting.value {
+        SettingValue::Value(value) => {
+            value.to_args().iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect()
+        }
+        _ => setting.lines().concat(),
+    }
+}
+
+/// Like [`same_host`], but `localhost` is also its two addresses.
+fn same_machine(a: &str, b: &str) -> bool {
+    let is_localhost = |name: &str, ip: &str| {
+        same_host(name, "localhost") && ["127.0.0.1", "::1"].iter().any(|own| same_host(own, ip))
+    };
+    same_host(a, b) || is_localhost(a, b) || is_localhost(b, a)
 }
 
 fn is_host_gateway(host: &str) -> bool {

@@ -2,12 +2,11 @@
 //! its own idea of where the primary is, and some members of a set may not be among the inputs.
 //!
 //! The [`Resolver`] alone decides which server an address means, and which servers form a set. It knows each server as
-//! an [`Endpoint`]. [`Peers`] adds their settings, for the rules.
+//! an [`Endpoint`], also the nodes of a spec and running servers. [`Peers`] adds their settings, for the rules.
 
 mod address;
 mod assemble;
 mod endpoint;
-mod known;
 mod link;
 mod peer;
 mod resolver;
@@ -16,7 +15,6 @@ mod tests;
 
 pub use self::address::{Address, is_host, same_host};
 pub use self::endpoint::{ClusterKey, Endpoint, Network};
-pub use self::known::KnownAddresses;
 pub use self::link::{Link, LinkEnd, LinkKind, PeerCredentials, PeerPassword, Route};
 pub use self::peer::Peer;
 pub use self::resolver::{Cluster, Primary, ReplicaSet, Resolver};

@@ -1,4 +1,4 @@
-//! Decides which server an address means, and which servers form a set. `check` and `import` both ask here.
+//! Decides which server an address means, and which servers form a set. All commands ask here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -79,7 +79,7 @@ impl Resolver {
             for address in client.primaries() {
                 if !address.is_loopback()
                     && self.resolve(client, address).is_none()
-                    && self.best_fits(client, address).is_empty()
+                    && best_fits(self.servers(), client, address).is_empty()
                 {
                     let (addresses, is_monitored) = unmatched.entry(address.port).or_default();
                     addresses.insert(address.canonical());
@@ -123,15 +123,25 @@ impl Resolver {
     /// The Redis or Valkey server that `client` reaches at an address. `None` if there is none, or if it could be one of
     /// several. Of the copies of one container, it is the first.
     pub fn resolve(&self, client: &Endpoint, address: &Address) -> Option<usize> {
-        let fits = self.best_fits(client, address);
-        let Some((first, others)) = fits.split_first() else {
+        let fits = best_fits(self.servers(), client, address);
+        if fits.is_empty() {
             let assumed = self.assumed_addresses.get(&address.canonical()).copied();
             return assumed.or_else(|| self.meant_container(client, address));
-        };
-        others
-            .iter()
-            .all(|other| self.endpoints[*other].is_copy_of(&self.endpoints[*first]))
-            .then_some(*first)
+        }
+        self.only_one(&fits)
+    }
+
+    /// Like [`Self::resolve`], but also finds sentinels and memcached, and assumes nothing.
+    pub fn resolve_any(&self, client: &Endpoint, address: &Address) -> Option<usize> {
+        self.only_one(&best_fits(self.endpoints.iter().enumerate(), client, address))
+    }
+
+    /// The first of these servers, if the others are its copies or cannot run beside it.
+    fn only_one(&self, indexes: &[usize]) -> Option<usize> {
+        let (first, others) = indexes.split_first()?;
+        let server = &self.endpoints[*first];
+        let mut others = others.iter().map(|other| &self.endpoints[*other]);
+        others.all(|other| other.is_copy_of(server) || other.competes_with(server)).then_some(*first)
     }
 
     /// The only container that `client` can mean: by its name, but with a wrong port or from another network, or by a
@@ -151,15 +161,6 @@ impl Resolver {
         }
         let [only] = named[..] else { return None };
         matches!(self.endpoints[only].network, Network::Container(_) | Network::Pod(_)).then_some(only)
-    }
-
-    fn best_fits(&self, client: &Endpoint, address: &Address) -> Vec<usize> {
-        let fits: Vec<_> = self
-            .servers()
-            .filter_map(|(index, server)| Some((index, server.fit(client, address)?)))
-            .collect();
-        let best = fits.iter().map(|(_, fit)| *fit).max();
-        fits.into_iter().filter(|(_, fit)| Some(*fit) == best).map(|(index, _)| index).collect()
     }
 
     /// Every Redis and Valkey server is in exactly one set, and a sentinel in one for each primary. Sets whose primary is
@@ -265,6 +266,17 @@ impl Resolver {
         }
         all
     }
+}
+
+fn best_fits<'e>(
+    servers: impl Iterator<Item = (usize, &'e Endpoint)>,
+    client: &Endpoint,
+    address: &Address,
+) -> Vec<usize> {
+    let fits: Vec<_> =
+        servers.filter_map(|(index, server)| Some((index, server.fit(client, address)?))).collect();
+    let best = fits.iter().map(|(_, fit)| *fit).max();
+    fits.into_iter().filter(|(_, fit)| Some(*fit) == best).map(|(index, _)| index).collect()
 }
 
 fn set_of(sets: &mut BTreeMap<Primary, ReplicaSet>, primary: Primary) -> &mut ReplicaSet {

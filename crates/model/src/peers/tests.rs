@@ -55,3 +55,33 @@ fn a_circle_of_replicas_is_one_set() {
     let replica = |port, primary| file("a.conf", "", port, Some(("127.0.0.1", primary)));
     assert_eq!(servers(&Resolver::new(vec![replica(1, 3), replica(2, 3), replica(3, 2)])), [[1, 0, 2]]);
 }
+
+#[test]
+fn an_address_of_a_running_server_depends_on_who_reports_it() {
+    let at = |host, port| Endpoint::at(NodeKind::Server, host, vec![port]);
+    let mut behind_nat = at("10.0.0.2", 7000);
+    behind_nat.add_announced(|name| Some(if name.ends_with("ip") { "nat" } else { "6379" }.to_owned()));
+    let resolver = Resolver::new(vec![
+        at("10.0.0.1", 6379),
+        behind_nat,
+        at("10.0.0.2", 6379),
+        at("127.0.0.1", 6379),
+        at("127.0.0.2", 6379),
+        // A stopped unit that had the port before.
+        at("10.0.0.1", 6379),
+    ]);
+    for (client, host, expected) in [
+        ("10.0.0.1", "127.0.0.1", Some(0)),
+        ("10.0.0.9", "127.0.0.1", None),
+        ("10.0.0.9", "10.0.0.1", Some(0)),
+        ("10.0.0.9", "NAT", Some(1)),
+        ("10.0.0.9", "10.0.0.2", Some(2)),
+        ("127.0.0.2", "127.0.0.1", Some(3)),
+        ("127.0.0.1", "localhost", Some(3)),
+        ("127.0.0.2", "127.0.0.3", None),
+    ] {
+        assert_eq!(resolver.resolve(&at(client, 1), &address(host, 6379)), expected, "{host} from {client}");
+    }
+    let outside = |host| at(host, 1).seen_from_outside(Address::new("127.0.0.1", 2)).host;
+    assert_eq!(["10.0.0.1", "127.0.0.2"].map(outside), ["10.0.0.1", "127.0.0.1"]);
+}

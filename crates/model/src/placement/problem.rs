@@ -168,7 +168,7 @@ impl PlacementProblem {
             PlacementProblem::ShardWithoutSlots { shard, pin } => {
                 let title = format!("shard {shard} has no slots: the pins of the other shards have them all");
                 let span = pin.as_ref().map_or(span, |pin| pin.span);
-                let help = "run `cachewright place SPEC -o PINS`, which moves slots from other shards to it";
+                let help = "run `cachewright place SPEC -o PINS`, which unpins the slots so that all shards share them";
                 Diagnostic::new(builtin::REPLICA_PLACEMENT, span, title).help(help)
             }
             _ => return None,

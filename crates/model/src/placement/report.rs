@@ -14,8 +14,15 @@ const PINS_ADVICE: &str = "`. Commit this file and name it in the\n\
                            # spec's `extends`: then later changes move as few nodes as they can.\n";
 
 pub fn table(model: &Model) -> TextTable {
-    let mut table =
-        TextTable::with_header(["CLUSTER", "SHARD", "INITIAL ROLE", "NODE", "ZONE", "PINNED", "SLOTS"]);
+    let mut table = TextTable::with_header([
+        "CLUSTER",
+        "SHARD",
+        "INITIAL ROLE",
+        "NODE",
+        "ZONE",
+        "PINNED",
+        "INITIAL SLOTS",
+    ]);
     for cluster in model.clusters() {
         for ShardMember { node, shard, role, is_pinned } in cluster.cluster_members() {
             table.row([
@@ -65,7 +72,8 @@ pub(crate) fn pins_table(hosts: &[Host], cluster: &Deployment) -> String {
         pin.insert("port", i64::from(node.port).into());
         pin.insert("shard", i64::from(shard.id.0).into());
         pin.insert("role", role.name().into());
-        if role == PinRole::Primary {
+        // A running cluster may have other ranges than a new one, and a pin would move its slots there.
+        if role == PinRole::Primary && shard.has_pinned_slots {
             pin.insert("slots", shard.slots.to_string().into());
         }
         lines.push(format!("{} = {pin}\n", Key::new(node.id.0.as_str())));

@@ -7,7 +7,8 @@ use cachewright_live::{
     Address, ConnectOptions, Credentials, Error, NodeState, Observed, ObservedSet, Protocol, RequestError,
     Role, SetMember, Timeouts, TlsClient, detect_and_observe, discover_sentinels, reported_peers,
 };
-use cachewright_model::peers::KnownAddresses;
+use cachewright_model::NodeKind;
+use cachewright_model::peers::Endpoint;
 
 use crate::{ExistingServer, Stack, server_from_state};
 
@@ -104,7 +105,7 @@ impl LiveImport<'_> {
             let find_sentinels = matches!(state, NodeState::Server(_)) && self.addresses.contains(&address);
             let sentinels = if find_sentinels { discover_sentinels(&server) } else { Vec::new() };
             let sentinels = sentinels.into_iter().map(|sentinel| (sentinel, false));
-            for (peer, same_kind) in reported_peers(&state).into_iter().chain(sentinels) {
+            for (peer, same_kind) in reported_peers(&address, &state).into_iter().chain(sentinels) {
                 if !seen_addresses.insert(peer.to_string()) {
                     continue;
                 }
@@ -123,23 +124,20 @@ impl LiveImport<'_> {
 
 /// A replica may know its primary under another name than the one that we read it at. Both then belong to that server.
 fn add_names_of_primaries(servers: &mut [ExistingServer]) {
-    let mut set = ObservedSet::default();
+    let mut members = Vec::new();
     for (index, server) in servers.iter().enumerate() {
         let Some(live) = &server.live else { continue };
-        let addresses = KnownAddresses { hosts: server.addresses.clone(), ports: vec![live.port] };
+        let Some(host) = server.addresses.first() else { continue };
+        let endpoint = Endpoint::at(NodeKind::Server, host, vec![live.port]);
         let observed = Some(&live.observed);
-        set.members.push(SetMember {
-            name: index.to_string(),
-            addresses,
-            observed,
-            is_initial_primary: false,
-        });
+        members.push(SetMember { name: index.to_string(), endpoint, observed, is_initial_primary: false });
     }
+    let set = ObservedSet::new(members);
     let mut names: Vec<(usize, String)> = Vec::new();
-    for replica in &set.members {
+    for replica in set.members() {
         if let Some(upstream) = replica.observed.and_then(Observed::upstream)
             && let Some(Role::Replica { primary: Some(name), .. }) = set.role(&replica.name)
-            && set.member(&name).is_some_and(|primary| primary.addresses.ports.contains(&upstream.port))
+            && set.member(&name).is_some_and(|primary| primary.endpoint.has_port(upstream.port))
             && let Ok(index) = name.parse()
         {
             names.push((index, upstream.host.clone()));

@@ -31,7 +31,7 @@ impl ExistingServer {
         endpoint.ports = self.open_ports();
         if kind == NodeKind::Sentinel {
             let announced = self.sentinel_lines("announce-ip").last().and_then(|(_, args)| args.first());
-            endpoint.announced_host = announced.map(text).filter(|host| !host.is_empty());
+            endpoint.announced_hosts.extend(announced.map(text).filter(|host| !host.is_empty()));
             for (span, args) in self.sentinel_lines("monitor") {
                 if let [name, host, port, _quorum] = args
                     && let Some(address) = address(&text(host), &text(port))
@@ -41,11 +41,7 @@ impl ExistingServer {
             }
             return endpoint;
         }
-        endpoint.announced_host = self
-            .last_value(&["replica-announce-ip", "slave-announce-ip"])
-            .or_else(|| self.last_value(&["cluster-announce-ip"]));
-        let announced_port = self.last_value(&["replica-announce-port", "slave-announce-port"]);
-        endpoint.announced_port = announced_port.and_then(|port| port.parse().ok());
+        endpoint.add_announced(|name| self.last_value(&[name, &name.replace("replica-", "slave-")]));
         if let Some((source, line)) = self.last_line(&["replicaof", "slaveof"])
             && let [host, port] = words(&line.args).as_slice()
         {

@@ -1,15 +1,14 @@
 //! Compares clusters: whether every node is in its shard, every slot is served by the right shard, and there are no
 //! unknown nodes. The servers choose the primary of a shard, so a failover is not drift.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use cachewright_live::{ClusterNode, ObservedSet, RequestError, ServerState};
-use cachewright_model::peers::same_host;
-use cachewright_model::placement::{ShardSlots, wanted_slots};
-use cachewright_model::{Deployment, Model, Node, NodeId, SLOT_COUNT, Shard, Slots, Topology};
-use cachewright_render::{meet_address, port_setting};
+use cachewright_live::{ClusterNode, ObservedSet, RequestError, Role, ServerState};
+use cachewright_model::placement::{RunningNode, ShardSlots, shard_primaries, wanted_slots};
+use cachewright_model::{Deployment, Node, NodeId, SLOT_COUNT, Shard, Slots, Topology};
 
-use super::roles::{ObservedServer, explain_link, is_disconnected};
+use super::roles::{ObservedServer, explain_link};
 use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, Subject};
 
 /// A node that answered, and its view of the cluster.
@@ -21,9 +20,16 @@ struct ObservedMember<'s> {
     known_nodes: &'s [ClusterNode],
 }
 
+/// A node of the cluster, whether or not it answered.
+struct KnownNode<'s> {
+    /// Its own, or else that of another node.
+    line: &'s ClusterNode,
+    /// The index of its shard in the spec.
+    shard: Option<usize>,
+}
+
 /// Compares the nodes of a cluster. Returns each difference with the index of the affected node in `reports`.
 pub(crate) fn compare(
-    model: &Model,
     deployment: &Deployment,
     servers: &[ObservedServer<'_>],
     set: &ObservedSet<'_>,
@@ -52,13 +58,12 @@ pub(crate) fn compare(
     let observed: BTreeSet<&NodeId> = members.iter().map(|member| &member.server.node.id).collect();
     let unobserved = deployment.nodes.iter().filter(|node| !observed.contains(&node.id)).collect();
     let cluster =
-        ClusterComparison { model, deployment, shards, set, members, unchecked_nodes: unobserved, reports };
+        ClusterComparison { deployment, shards, set, members, unchecked_nodes: unobserved, reports };
     cluster.compare(&mut out);
     out
 }
 
 struct ClusterComparison<'s> {
-    model: &'s Model,
     deployment: &'s Deployment,
     shards: &'s [Shard],
     set: &'s ObservedSet<'s>,
@@ -83,9 +88,10 @@ impl<'s> ClusterComparison<'s> {
         }
         let joined: Vec<&ObservedMember<'s>> =
             self.members.iter().filter(|member| joined.contains(member.myself.id.as_str())).collect();
-        let primaries = self.primaries(&joined);
+        let nodes = self.nodes(&joined);
+        let primaries = self.primaries(&nodes);
         self.compare_shards(&joined, &primaries, out);
-        let unserved = self.compare_slots(&joined, &primaries, out);
+        let unserved = self.compare_slots(&joined, &nodes, &primaries, out);
         self.report_unknown_nodes(&joined, out);
         for member in &joined {
             self.report_open_slots(member, out);
@@ -114,42 +120,53 @@ impl<'s> ClusterComparison<'s> {
                 (member.myself.id.as_str(), ids)
             })
             .collect();
-        let groups = known.iter().map(|(id, peers)| {
+        let groups = known.iter().zip(&self.members).map(|((id, peers), member)| {
             let others = known.iter().filter(|(other, known)| peers.contains(other) && known.contains(id));
-            others.map(|(other, _)| *other).collect::<Vec<_>>()
+            (others.map(|(other, _)| *other).collect::<BTreeSet<_>>(), !member.myself.slots.0.is_empty())
         });
-        // Ties go to the first group, which keeps the result deterministic.
-        groups
-            .fold(Vec::new(), |best, group| if group.len() > best.len() { group } else { best })
-            .into_iter()
-            .collect()
+        // As for the node that `apply` lets the others join, ties go to the first one with slots.
+        let largest = groups.min_by_key(|(ids, has_slots)| Reverse((ids.len(), *has_slots)));
+        largest.map(|(ids, _)| ids).unwrap_or_default()
     }
 
-    /// The ID of each shard's primary: the one that most of the shard's nodes replicate from.
-    fn primaries(&self, joined: &[&ObservedMember<'s>]) -> Vec<Option<String>> {
-        let primary = |shard: &Shard| {
-            let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
-            // A primary with slots counts more than an empty one.
-            let weight = |node: &ClusterNode| 2 + usize::from(!node.slots.0.is_empty());
-            for member in joined.iter().filter(|member| self.is_in_shard(member.server.node, shard)) {
-                *votes.entry(member.myself.shard_primary_id()).or_default() += weight(member.myself);
+    /// The nodes that answered, then those that only they know.
+    fn nodes(&self, joined: &[&ObservedMember<'s>]) -> Vec<KnownNode<'s>> {
+        let mut ids: BTreeSet<&str> = joined.iter().map(|member| member.myself.id.as_str()).collect();
+        let mut nodes: Vec<KnownNode<'s>> = joined
+            .iter()
+            .map(|member| KnownNode { line: member.myself, shard: self.shard_of(member.server.node) })
+            .collect();
+        for member in joined {
+            for line in member.known_nodes.iter().filter(|line| ids.insert(&line.id)) {
+                let shard = match self.unchecked_at(member, line)[..] {
+                    [declared] => self.shard_of(declared),
+                    _ => None,
+                };
+                nodes.push(KnownNode { line, shard });
             }
-            // For nodes that could not be checked, use what others know about them.
-            for declared in self.unchecked_nodes.iter().filter(|declared| self.is_in_shard(declared, shard)) {
-                let mut known = joined.first().into_iter().flat_map(|member| member.known_nodes);
-                if let Some(node) = known.find(|node| self.has_address(declared, node)) {
-                    *votes.entry(node.shard_primary_id()).or_default() += weight(node);
-                }
-            }
-            votes.into_iter().max_by_key(|(_, votes)| *votes).map(|(id, _)| id.to_owned())
-        };
-        self.shards.iter().map(primary).collect()
+        }
+        nodes
     }
 
-    /// Whether a node is declared in a shard.
-    fn is_in_shard(&self, node: &Node, shard: &Shard) -> bool {
-        let indexes = std::iter::once(shard.primary).chain(shard.replicas.iter().copied());
-        indexes.filter_map(|index| self.deployment.nodes.get(index)).any(|declared| declared.id == node.id)
+    /// The ID of each shard's primary. See [`shard_primaries`].
+    fn primaries(&self, nodes: &[KnownNode<'s>]) -> Vec<Option<String>> {
+        let running = nodes.iter().map(|KnownNode { line, shard }| RunningNode {
+            shard: *shard,
+            is_primary: line.primary_id.is_none(),
+            primary: nodes.iter().position(|other| line.primary_id.as_ref() == Some(&other.line.id)),
+            slots: &line.slots,
+        });
+        let declared: Vec<_> =
+            self.shards.iter().map(|shard| (&shard.slots, shard.has_pinned_slots)).collect();
+        let primaries = shard_primaries(&declared, &running.collect::<Vec<_>>());
+        primaries.into_iter().map(|index| Some(nodes[index?].line.id.clone())).collect()
+    }
+
+    /// The index of the shard in which a node is declared.
+    fn shard_of(&self, node: &Node) -> Option<usize> {
+        self.shards
+            .iter()
+            .position(|shard| shard.nodes().any(|index| self.deployment.nodes[index].id == node.id))
     }
 
     /// Reports nodes that are not in their declared shard.
@@ -160,33 +177,29 @@ impl<'s> ClusterComparison<'s> {
         out: &mut Vec<(usize, Change)>,
     ) {
         for member in joined {
-            let Some(index) =
-                self.shards.iter().position(|shard| self.is_in_shard(member.server.node, shard))
-            else {
-                continue;
-            };
-            if primaries[index].as_deref().is_none_or(|primary| primary == member.myself.shard_primary_id()) {
+            let Some(index) = self.shard_of(member.server.node) else { continue };
+            if primaries[index].as_deref() == Some(member.myself.shard_primary_id()) {
                 continue;
             }
             let wanted = format!("shard {}", self.shards[index].id.0);
-            let live = match primaries
-                .iter()
-                .position(|other| other.as_deref() == Some(member.myself.shard_primary_id()))
-            {
+            let current =
+                primaries.iter().position(|other| other.as_deref() == Some(member.myself.shard_primary_id()));
+            let live = match current {
                 Some(other) => format!("shard {}", self.shards[other].id.0),
                 None if member.myself.primary_id.is_none() && member.myself.slots.0.is_empty() => {
                     "a primary without slots".to_owned()
                 }
                 None => format!("the shard of {}", self.node_name(member.myself.shard_primary_id())),
             };
-            let action = if member.myself.slots.0.is_empty() {
+            let action = if member.myself.slots.0.is_empty() || current.is_some() {
                 apply_action("moves it to its shard")
             } else {
                 apply_action("moves its slots to the shards that should have them")
             };
             let difference = self.changed(Subject::Cluster, &wanted, &live).action(action);
             // A replica migrates only if its old primary keeps another one.
-            let has_others = member.known_nodes.iter().any(|node| node.primary_id == primaries[index]);
+            let has_others = primaries[index].is_some()
+                && member.known_nodes.iter().any(|node| node.primary_id == primaries[index]);
             let migrated = member.myself.primary_id.is_some() && allows_migration(member) && has_others;
             let difference = if migrated {
                 Change { class: ChangeClass::Expected, ..difference }.note(
@@ -204,16 +217,14 @@ impl<'s> ClusterComparison<'s> {
     fn compare_slots(
         &self,
         joined: &[&ObservedMember<'s>],
+        nodes: &[KnownNode<'s>],
         primaries: &[Option<String>],
         out: &mut Vec<(usize, Change)>,
     ) -> bool {
         let mut unserved = false;
         // Trust each node about its own slots. For nodes that could not be checked, use what others know about them.
         let mut owner: Vec<Option<&str>> = vec![None; SLOT_COUNT.into()];
-        let known = joined.iter().flat_map(|member| member.known_nodes);
-        let observed: BTreeSet<&str> = joined.iter().map(|member| member.myself.id.as_str()).collect();
-        let others = known.filter(|node| !observed.contains(node.id.as_str()));
-        for node in others.chain(joined.iter().map(|member| member.myself)) {
+        for KnownNode { line: node, .. } in nodes.iter().rev() {
             for slot in node.slots.iter() {
                 if let Some(owner) = owner.get_mut(usize::from(slot)) {
                     *owner = Some(node.id.as_str());
@@ -222,22 +233,22 @@ impl<'s> ClusterComparison<'s> {
         }
         // A single node, or one that knows no others, says nothing about the slots of other nodes.
         let formed = joined.len() > 1;
-        for ((shard, primary), wanted) in
-            self.shards.iter().zip(primaries).zip(self.wanted_slots(primaries, &owner))
-        {
+        for (index, wanted) in self.wanted_slots(primaries, &owner).into_iter().enumerate() {
+            let (shard, primary) = (&self.shards[index], &primaries[index]);
             // Report at the shard's primary, or else at the first node of the shard that answered, or else at the first
             // of all.
-            let shard_members = || joined.iter().filter(|member| self.is_in_shard(member.server.node, shard));
+            let shard_members =
+                || joined.iter().filter(|member| self.shard_of(member.server.node) == Some(index));
             let at_primary =
                 shard_members().find(|member| Some(member.myself.id.as_str()) == primary.as_deref());
             let fallback = if formed { joined.first() } else { None };
             let Some(reporter) = at_primary.or_else(|| shard_members().next()).or(fallback) else { continue };
-            let is_known = primary.is_some();
+            let is_known = nodes.iter().any(|node| node.shard == Some(index));
             let primary = primary.as_deref().unwrap_or_default();
             let mut misplaced: BTreeMap<Option<&str>, Vec<u16>> = BTreeMap::new();
             for slot in wanted.iter() {
                 let actual_owner = owner.get(usize::from(slot)).copied().flatten();
-                // Without a known primary, any node may be the right one.
+                // If none of the shard's nodes is known, any node may be the right one.
                 if actual_owner != Some(primary) && (actual_owner.is_none() || is_known) {
                     misplaced.entry(actual_owner).or_default().push(slot);
                 }
@@ -274,7 +285,6 @@ impl<'s> ClusterComparison<'s> {
                 by_id.entry(id).or_default().push(slot);
             }
         }
-        // If two shards seem to have the same primary, the first gets its slots.
         let mut take = |id: &Option<String>| by_id.remove(id.as_deref()?);
         let current: Vec<Slots> =
             primaries.iter().map(|id| take(id).into_iter().flatten().collect()).collect();
@@ -297,7 +307,7 @@ impl<'s> ClusterComparison<'s> {
                 if !node.has_address()
                     || declared_ids.contains(node.id.as_str())
                     || !reported.insert(node.id.as_str())
-                    || self.unchecked_nodes.iter().any(|declared| self.has_address(declared, node))
+                    || !self.unchecked_at(member, node).is_empty()
                 {
                     continue;
                 }
@@ -321,16 +331,19 @@ impl<'s> ClusterComparison<'s> {
         }
     }
 
-    /// Whether a node of the cluster has the address of a declared node. Which of its ports is shown depends on the
-    /// connection.
-    fn has_address(&self, declared: &Node, node: &ClusterNode) -> bool {
-        let meet = meet_address(self.deployment, declared);
-        let host = meet.address.unwrap_or_else(|| self.model.host(declared.host).address.value.clone());
-        let setting = |name| port_setting(self.deployment, declared, name);
-        let other_ports =
-            ["port", "tls-port", "cluster-announce-port", "cluster-announce-tls-port"].map(setting);
-        let port = [meet.port, declared.port].contains(&node.port) || other_ports.contains(&Some(node.port));
-        port && (same_host(&host, &node.host) || host.parse::<std::net::IpAddr>().is_err())
+    /// The nodes that could not be checked, and that a line of `reporter` can stand for. Clusters list IP addresses, so
+    /// with host names in the spec there may be several.
+    fn unchecked_at(&self, reporter: &ObservedMember<'s>, line: &ClusterNode) -> Vec<&'s Node> {
+        let reporter = self.set.member(&reporter.server.node.id.0);
+        let exact = reporter.and_then(|reporter| self.set.cluster_member(&reporter.endpoint, line));
+        let fits = |node: &&Node| match exact {
+            Some(member) => member.name == node.id.0,
+            None => self
+                .set
+                .member(&node.id.0)
+                .is_some_and(|member| member.endpoint.needs_dns_for(&line.address())),
+        };
+        self.unchecked_nodes.iter().copied().filter(fits).collect()
     }
 
     /// Reports a replica whose link to its primary is down although the primary is reachable.
@@ -339,7 +352,7 @@ impl<'s> ClusterComparison<'s> {
         member: &ObservedMember<'s>,
         joined: &[&ObservedMember<'s>],
     ) -> Option<(usize, Change)> {
-        let role = self.set.role(&member.server.node.id.0).filter(is_disconnected)?;
+        let role = self.set.role(&member.server.node.id.0).filter(Role::is_disconnected)?;
         let id = member.myself.primary_id.as_deref()?;
         let primary = joined.iter().find(|other| other.myself.id == id)?;
         let name = self.node_name(id);
@@ -391,11 +404,14 @@ impl<'s> ClusterComparison<'s> {
         if let Some(member) = self.members.iter().find(|member| member.myself.id == id) {
             return member.server.node.id.to_string();
         }
-        let mut known = self.members.iter().flat_map(|member| member.known_nodes);
-        let Some(node) = known.find(|node| node.id == id) else { return format!("node {id}") };
-        match self.unchecked_nodes.iter().find(|declared| self.has_address(declared, node)) {
-            Some(declared) => declared.id.to_string(),
-            None => format!("the node at {}:{}", node.host, node.port),
+        let listed = self
+            .members
+            .iter()
+            .find_map(|member| Some((member, member.known_nodes.iter().find(|node| node.id == id)?)));
+        let Some((reporter, node)) = listed else { return format!("node {id}") };
+        match self.unchecked_at(reporter, node)[..] {
+            [declared] => declared.id.to_string(),
+            _ => format!("the node at {}:{}", node.host, node.port),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Matches the servers and sentinels that a sentinel knows with those in the spec.
 
-use cachewright_live::{Instance, SetMember};
+use cachewright_live::{Instance, ObservedSet, SetMember};
+use cachewright_model::peers::Endpoint;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct InstanceMatches<'k> {
@@ -12,19 +13,27 @@ pub(crate) struct InstanceMatches<'k> {
     pub(crate) matched: Vec<(&'k Instance, usize)>,
 }
 
-/// Matches known instances with declared nodes: exact matches first, then those that only DNS could confirm.
-pub(crate) fn match_instances<'k>(known: &'k [Instance], declared: &[&SetMember<'_>]) -> InstanceMatches<'k> {
+/// Matches the instances that a sentinel knows with some members of `set`: exact matches first, then those that only DNS
+/// could confirm.
+pub(crate) fn match_instances<'k>(
+    set: &ObservedSet<'_>,
+    sentinel: &Endpoint,
+    known: &'k [Instance],
+    declared: &[&SetMember<'_>],
+) -> InstanceMatches<'k> {
     let mut result = InstanceMatches {
         missing: (0..declared.len()).collect(),
         extra: known.iter().collect(),
         matched: Vec::new(),
     };
-    for is_match in [is_same, may_be_same] {
+    for is_exact in [true, false] {
         let (missing, found) = (&mut result.missing, &mut result.matched);
         result.extra.retain(|instance| {
-            let Some(index) = missing.iter().position(|index| is_match(declared[*index], instance)) else {
-                return true;
+            let is_match = |index: &usize| match set.known_as(sentinel, instance) {
+                Some(member) => member.name == declared[*index].name,
+                None => !is_exact && declared[*index].endpoint.needs_dns_for(&instance.address()),
             };
+            let Some(index) = missing.iter().position(is_match) else { return true };
             found.push((*instance, missing.remove(index)));
             false
         });
@@ -32,35 +41,32 @@ pub(crate) fn match_instances<'k>(known: &'k [Instance], declared: &[&SetMember<
     result
 }
 
-fn is_same(member: &SetMember<'_>, instance: &Instance) -> bool {
-    member.has_run_id_of(instance) || member.addresses.contains(&instance.host, instance.port)
-}
-
-pub(super) fn may_be_same(member: &SetMember<'_>, instance: &Instance) -> bool {
-    member.addresses.may_contain(&instance.host, instance.port)
-}
-
 #[cfg(test)]
 mod tests {
     use cachewright_live::Observed;
-    use cachewright_model::peers::KnownAddresses;
+    use cachewright_model::NodeKind;
 
     use super::*;
 
     fn member(host: &str, port: u16) -> SetMember<'static> {
-        let addresses = KnownAddresses { hosts: vec![host.to_owned()], ports: vec![port] };
-        SetMember { addresses, ..SetMember::default() }
+        let endpoint = Endpoint::at(NodeKind::Server, host, vec![port]);
+        SetMember { name: host.to_owned(), endpoint, observed: None, is_initial_primary: false }
     }
 
     fn instance(host: &str) -> Instance {
         Instance { host: host.to_owned(), port: 6379, ..Instance::default() }
     }
 
+    fn matches<'k>(known: &'k [Instance], members: Vec<SetMember<'_>>) -> InstanceMatches<'k> {
+        let (set, sentinel) = (ObservedSet::new(members), member("10.0.0.7", 26379).endpoint);
+        match_instances(&set, &sentinel, known, &set.members().iter().collect::<Vec<_>>())
+    }
+
     #[test]
     fn certain_matches_come_first() {
         let known = ["10.0.0.2", "10.0.0.1", "10.0.0.9"].map(instance);
-        let declared = ["cache-b", "10.0.0.1", "10.0.0.3"].map(|host| member(host, 6379));
-        let result = match_instances(&known, &declared.each_ref());
+        let result =
+            matches(&known, ["cache-b", "10.0.0.1", "10.0.0.3"].map(|host| member(host, 6379)).into());
         assert_eq!(result.missing, [2]);
         assert_eq!(result.extra, [&known[2]]);
         assert_eq!(result.matched, [(&known[1], 1), (&known[0], 0)]);
@@ -68,10 +74,10 @@ mod tests {
 
     #[test]
     fn a_server_with_the_same_run_id_matches_at_any_address() {
-        let instance = Instance { run_id: Some("ab".to_owned()), ..instance("172.17.0.2") };
-        let observed = Observed { run_id: instance.run_id.clone(), ..Observed::default() };
+        let known = [Instance { run_id: Some("ab".to_owned()), ..instance("172.17.0.2") }];
+        let observed = Observed { run_id: known[0].run_id.clone(), ..Observed::default() };
         let same = SetMember { observed: Some(&observed), ..member("10.0.0.1", 7000) };
-        assert!(is_same(&same, &instance) && !is_same(&member("10.0.0.1", 7000), &instance));
-        assert!(!may_be_same(&member("cache-a", 7000), &instance));
+        assert_eq!(matches(&known, vec![member("cache-a", 7000), same]).matched, [(&known[0], 1)]);
+        assert!(matches(&known, vec![member("cache-a", 7000), member("10.0.0.1", 7000)]).matched.is_empty());
     }
 }

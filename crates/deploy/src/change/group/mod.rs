@@ -37,7 +37,7 @@ pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], report
         if deployment.in_cluster() {
             // If cluster mode is off, the settings show it already.
             servers.retain(|server| !cluster::is_disabled(server.reported));
-            found.extend(cluster::compare(model, deployment, &servers, &set, reports));
+            found.extend(cluster::compare(deployment, &servers, &set, reports));
         }
         for (index, difference) in found {
             if let Ok(differences) = &mut reports[index].outcome {

@@ -1,14 +1,15 @@
 //! Compares how sentinels monitor each deployment: the address and the state of the primary, and the replicas and other
 //! sentinels that they know. Their options are settings like any other.
 
-use cachewright_live::{Instance, Monitored, MonitoredPeers, NodeState, ObservedSet, Role, SetMember};
+use cachewright_live::{Instance, Monitored, MonitoredPeers, NodeState, ObservedSet, SetMember};
+use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, SettingValue};
 use cachewright_servers::catalog::sentinel::directive;
 use cachewright_servers::text::conf::quote_conf;
 use cachewright_servers::value::Value;
 
-use super::instances::{InstanceMatches, match_instances, may_be_same};
-use super::roles::{is_disconnected, monitored_address};
+use super::instances::{InstanceMatches, match_instances};
+use super::roles::monitored_address;
 use super::states::StateIndex;
 use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, ServerCommand, Subject};
 
@@ -30,6 +31,7 @@ pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], report
                 model,
                 sentinel_set: set,
                 sentinel,
+                endpoint: Endpoint::from_node(model, node),
                 deployment,
                 initial_primary,
                 monitor,
@@ -46,6 +48,8 @@ struct MonitorComparison<'s> {
     model: &'s Model,
     sentinel_set: &'s Deployment,
     sentinel: &'s Node,
+    /// The sentinel's. Its addresses are seen from there.
+    endpoint: Endpoint,
     deployment: &'s Deployment,
     initial_primary: &'s Node,
     monitor: &'s Monitor,
@@ -99,7 +103,8 @@ impl<'s> MonitorComparison<'s> {
 
     /// Commands that make the sentinel monitor the current primary with the options in the spec, after those in `preceding`.
     fn monitor_action(&self, preceding: &[ServerCommand]) -> Action {
-        let Some(primary) = self.only_primary() else {
+        let primary = self.servers.undisputed_primary();
+        let Some(primary) = primary.and_then(|primary| self.deployment.node(&primary.name)) else {
             let advice = "find out which server is the primary: there must be exactly one, and all servers must be \
             reachable. Then run this again";
             return Action::Manual(advice.to_owned());
@@ -110,30 +115,23 @@ impl<'s> MonitorComparison<'s> {
         Action::Commands([preceding, &commands].concat())
     }
 
-    /// The deployment's primary, if it is unambiguous. `None` if there is not exactly one, a server did not answer, or
-    /// none of its replicas is connected, because another server may then have the data.
-    fn only_primary(&self) -> Option<&'s Node> {
-        let nodes = &self.deployment.nodes;
-        let mut primaries = nodes.iter().filter(|node| self.is_primary(node) == Some(true));
-        let (Some(primary), None) = (primaries.next(), primaries.next()) else { return None };
-        let has_replicas = !self.servers.member(&primary.id.0)?.observed?.replicas().is_empty();
-        let all_answered = nodes.iter().all(|node| self.is_primary(node).is_some());
-        (all_answered && (has_replicas || nodes.len() == 1)).then_some(primary)
-    }
-
     fn known_primary(&self, instance: &Instance) -> PrimaryMatch<'s> {
-        match self.servers.known_as(instance).and_then(|member| self.deployment.node(&member.name)) {
+        match self
+            .servers
+            .known_as(&self.endpoint, instance)
+            .and_then(|member| self.deployment.node(&member.name))
+        {
             Some(node) => PrimaryMatch::Node(node),
-            None if self.servers.members.iter().any(|member| may_be_same(member, instance)) => {
+            None if self
+                .servers
+                .members()
+                .iter()
+                .any(|member| member.endpoint.needs_dns_for(&instance.address())) =>
+            {
                 PrimaryMatch::Unclear
             }
             None => PrimaryMatch::NotInSpec,
         }
-    }
-
-    /// Whether a server is a primary, or `None` if it did not answer.
-    fn is_primary(&self, node: &Node) -> Option<bool> {
-        Some(self.servers.role(&node.id.0)? == Role::Primary)
     }
 
     /// Compares the address of the primary. A completed failover is an expected change.
@@ -155,12 +153,15 @@ impl<'s> MonitorComparison<'s> {
                 )
             }
             PrimaryMatch::Node(node) => {
-                let others = self.deployment.nodes.iter().filter(|other| other.id != node.id);
-                let primaries: Vec<&Node> =
-                    others.filter(|other| self.is_primary(other) == Some(true)).collect();
-                match primaries.as_slice() {
+                let has_answered = |node: &Node| self.servers.role(&node.id.0).is_some();
+                match self.servers.primary().and_then(|primary| self.deployment.node(&primary.name)) {
                     // After a failover, it takes a moment until every sentinel knows the new primary.
-                    [other] if self.is_primary(node) == Some(false) && !instance.is_failing_over => {
+                    Some(other)
+                        if other.id != node.id
+                            && has_answered(other)
+                            && has_answered(node)
+                            && !instance.is_failing_over =>
+                    {
                         let note = format!("{} is the primary, and this sentinel does not know it", other.id);
                         let difference = self.changed("address", address_of(other), live);
                         Some(difference.action(self.monitor_action(&[remove])).note(note))
@@ -203,7 +204,8 @@ impl<'s> MonitorComparison<'s> {
         };
         let nodes: Vec<&Node> = self.deployment.nodes.iter().filter(|node| node.id != primary.id).collect();
         let declared = members_except(&self.servers, primary);
-        let InstanceMatches { missing, extra, matched: found } = match_instances(known, &declared);
+        let InstanceMatches { missing, extra, matched: found } =
+            match_instances(&self.servers, &self.endpoint, known, &declared);
         let part = |node: &Node| format!("replica {}", node.id);
         for index in missing {
             if self.should_know_replica(nodes[index], primary) {
@@ -234,9 +236,9 @@ impl<'s> MonitorComparison<'s> {
         };
         let may_follow = |primary: &SetMember<'_>| {
             role.primary() == Some(primary.name.as_str())
-                || primary.addresses.may_contain(&upstream.host, upstream.port)
+                || role.primary().is_none() && primary.endpoint.needs_dns_for(&upstream.address())
         };
-        !is_disconnected(&role) && self.servers.member(&primary.id.0).is_some_and(may_follow)
+        !role.is_disconnected() && self.servers.member(&primary.id.0).is_some_and(may_follow)
     }
 
     fn compare_sentinels(&self, peers: &MonitoredPeers, out: &mut Vec<Change>) {
@@ -253,7 +255,8 @@ impl<'s> MonitorComparison<'s> {
         // By address only: a sentinel's ID is not its run ID, and two may share one by mistake.
         let sentinels = ObservedSet::from_spec(self.model, self.sentinel_set, |_| None);
         let declared = members_except(&sentinels, self.sentinel);
-        let InstanceMatches { missing, extra, matched: found } = match_instances(known, &declared);
+        let InstanceMatches { missing, extra, matched: found } =
+            match_instances(&sentinels, &self.endpoint, known, &declared);
         let part = |peer: &Node| format!("sentinel {}", peer.id);
         for index in missing {
             // If we cannot reach the other sentinel, or it does not monitor the deployment, this is reported already.
@@ -388,7 +391,7 @@ const NOT_ANNOUNCED: SettingValue = SettingValue::Value(Value::Bool(false));
 
 /// The members other than `node`, in the order of the spec.
 fn members_except<'m, 'a>(set: &'m ObservedSet<'a>, node: &Node) -> Vec<&'m SetMember<'a>> {
-    set.members.iter().filter(|member| member.name != node.id.0).collect()
+    set.members().iter().filter(|member| member.name != node.id.0).collect()
 }
 
 /// The flags that show that an instance is not reachable, as Sentinel names them.

@@ -22,14 +22,9 @@ impl ObservedServer<'_> {
         let Some(upstream) = self.reported.observed.upstream() else {
             return ComparedValue::Primary;
         };
-        let state = if is_disconnected(role) { ", link down" } else { "" };
+        let state = if role.is_disconnected() { ", link down" } else { "" };
         ComparedValue::Text(format!("replica of {} {}{state}", upstream.host, upstream.port))
     }
-}
-
-/// A replica that only lags is connected. That is a matter of load, which `analyze` reports.
-pub(super) fn is_disconnected(role: &Role) -> bool {
-    matches!(role.link(), Some(Link::Down | Link::Syncing))
 }
 
 /// Compares the roles of a deployment's servers. Returns each difference with the index of its node in `reports`.
@@ -132,7 +127,7 @@ impl ReplicationComparison<'_> {
                 );
                 Some(as_replica().action(Action::Manual(action)))
             }
-            Role::Replica { .. } if is_disconnected(role) => {
+            Role::Replica { .. } if role.is_disconnected() => {
                 // If the primary is down, this explains the link, so report the link only if the primary answered.
                 let (primary, _) = self.roles.iter().find(|(other, _)| other.node.id == primary.id)?;
                 Some(explain_link(as_replica(), role, self.deployment, server, primary, self.reports))

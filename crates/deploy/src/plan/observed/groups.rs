@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_live::{
     ClusterNode, ClusterNodes, Instance, Link, ListedReplica, NodeState, ObservedSet, Role,
 };
+use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Model};
 use cachewright_render::NodeLayout;
 
@@ -86,12 +87,12 @@ impl<'a, 'm> Servers<'a, 'm> {
     fn of(all: &'a [ObservedNode<'m>], group: &str) -> Self {
         let nodes: Vec<&'a ObservedNode<'m>> = all.iter().filter(|server| server.group == group).collect();
         let members = nodes.iter().copied().map(ObservedNode::as_member).collect();
-        Servers { nodes, set: ObservedSet { members, votes: Vec::new() } }
+        Servers { nodes, set: ObservedSet::new(members) }
     }
 
     /// The server that a sentinel's record stands for.
-    fn known_as(&self, instance: &Instance) -> Option<&'a ObservedNode<'m>> {
-        let member = self.set.known_as(instance)?;
+    fn known_as(&self, sentinel: &ObservedNode<'_>, instance: &Instance) -> Option<&'a ObservedNode<'m>> {
+        let member = self.set.known_as(&sentinel.endpoint, instance)?;
         self.nodes.iter().copied().find(|server| server.name == member.name)
     }
 
@@ -134,13 +135,9 @@ impl<'a, 'm> Servers<'a, 'm> {
             && host.is_some_and(|host| host.unit == UnitState::Active)
             && saved != upstream;
         member.role = match (self.set.role(&server.name), upstream) {
-            // Nothing confirms a link to a server outside the group.
-            (Some(Role::Replica { primary: None, link: Link::Up }), _) => {
-                Role::Replica { primary: None, link: Link::Down }
-            }
             (Some(role), _) => role,
-            (None, Some((host, port))) => {
-                let primary = self.set.at(&host, port).map(|primary| primary.name.clone());
+            (None, Some(address)) => {
+                let primary = self.set.at(&server.endpoint, &address).map(|primary| primary.name.clone());
                 Role::Replica { primary, link: Link::Down }
             }
             (None, None) => Role::Primary,
@@ -154,11 +151,12 @@ impl<'a, 'm> Servers<'a, 'm> {
         let views: Vec<Option<&ClusterNodes>> =
             self.nodes.iter().map(|server| server.cluster_nodes()).collect();
         let declared = self.nodes.iter().filter(|server| server.node.is_some());
-        let known: BTreeMap<&str, &ClusterNode> = declared
-            .filter_map(|server| server.cluster_nodes())
-            .flat_map(ClusterNodes::all)
-            .map(|node| (node.id.as_str(), node))
-            .collect();
+        // By ID, with the server that lists it.
+        let mut known: BTreeMap<&str, (&Endpoint, &ClusterNode)> = BTreeMap::new();
+        for server in declared {
+            let nodes = server.cluster_nodes().into_iter().flat_map(ClusterNodes::all);
+            known.extend(nodes.map(|node| (node.id.as_str(), (&server.endpoint, node))));
+        }
         // Each member's own line, or else what the others know about it.
         let mut lines: Vec<Option<&ClusterNode>> = views
             .iter()
@@ -166,14 +164,13 @@ impl<'a, 'm> Servers<'a, 'm> {
             .collect();
 
         // Each remaining node is a server that did not answer, or else becomes a new member.
-        for node in known.into_values() {
+        for (reporter, node) in known.into_values() {
             if lines.iter().flatten().any(|line| line.id == node.id) {
                 continue;
             }
+            let member = self.set.cluster_member(reporter, node);
             let is_silent = |index: &usize| {
-                lines[*index].is_none()
-                    && views[*index].is_none()
-                    && self.nodes[*index].addresses.contains(&node.host, node.port)
+                lines[*index].is_none() && member.is_some_and(|member| member.name == self.nodes[*index].name)
             };
             let index = (0..self.nodes.len()).find(is_silent).unwrap_or_else(|| {
                 let name = format!("{}:{}", node.host, node.port);
@@ -201,7 +198,11 @@ impl<'a, 'm> Servers<'a, 'm> {
             // A cluster node saves its role in `nodes.conf` by itself.
             member.has_unsaved_role = false;
             let Some(line) = lines[index] else { continue };
-            let link = member.role.link().unwrap_or(Link::Down);
+            let link = match member.role {
+                // Nothing confirms a link to a node that only the cluster knows.
+                Role::Primary | Role::Replica { primary: None, link: Link::Up } => Link::Down,
+                Role::Replica { link, .. } => link,
+            };
             member.role = line
                 .primary_id
                 .as_ref()
@@ -233,8 +234,8 @@ impl<'a, 'm> Servers<'a, 'm> {
     }
 
     /// Whether a sentinel's record is of a server that is not in the spec, and is stopped or about to be.
-    fn is_stale(&self, instance: &Instance) -> bool {
-        match self.known_as(instance) {
+    fn is_stale(&self, sentinel: &ObservedNode<'_>, instance: &Instance) -> bool {
+        match self.known_as(sentinel, instance) {
             Some(server) if server.node.is_some() => false,
             server => !instance.is_reachable() || server.is_some_and(|server| self.is_leaving(server)),
         }
@@ -248,10 +249,11 @@ impl<'a, 'm> Servers<'a, 'm> {
     ) -> Watcher {
         let monitored = sentinel.state.observed().and_then(|observed| observed.monitor(master_name));
         let view = monitored.map(|monitored| {
-            let replica =
-                |instance: &Instance| Some((self.known_as(instance)?.name.clone(), instance.priority?));
+            let replica = |instance: &Instance| {
+                Some((self.known_as(sentinel, instance)?.name.clone(), instance.priority?))
+            };
             SentinelView {
-                primary: self.known_as(&monitored.primary).map(|server| server.name.clone()),
+                primary: self.known_as(sentinel, &monitored.primary).map(|server| server.name.clone()),
                 reaches_primary: monitored.primary.is_reachable(),
                 replicas: monitored
                     .replicas()
@@ -260,8 +262,8 @@ impl<'a, 'm> Servers<'a, 'm> {
                     .collect(),
                 peers: monitored.sentinels().filter(|instance| instance.is_reachable()).count(),
                 has_quorum: monitored.peers.as_ref().is_some_and(|peers| peers.quorum_check.is_ok()),
-                has_stale: monitored.replicas().any(|instance| self.is_stale(instance))
-                    || monitored.sentinels().any(|instance| sentinels.is_stale(instance)),
+                has_stale: monitored.replicas().any(|instance| self.is_stale(sentinel, instance))
+                    || monitored.sentinels().any(|instance| sentinels.is_stale(sentinel, instance)),
             }
         });
         Watcher {

@@ -5,7 +5,7 @@ mod groups;
 use cachewright_live::{
     ClusterNodes, Error, ErrorKind, Instance, ListedReplica, NodeState, Observed, ServerState, SetMember,
 };
-use cachewright_model::peers::KnownAddresses;
+use cachewright_model::peers::{Address, Endpoint};
 use cachewright_model::{AnyNode, Model, ServerConfig};
 use cachewright_render::client_files;
 use cachewright_servers::catalog::{Release, VersionRange};
@@ -24,7 +24,7 @@ pub(crate) struct ObservedNode<'m> {
     /// `None` if it is not in the spec.
     pub node: Option<AnyNode<'m>>,
     pub is_selected: bool,
-    pub addresses: KnownAddresses,
+    pub endpoint: Endpoint,
     pub state: NodeState,
     pub changes: Vec<Change>,
     /// Whether its default user already accepts the `requirepass` of the spec.
@@ -45,7 +45,7 @@ pub(crate) struct OnHost {
     /// Whether it is stopped, and has data files or an installed unit with another data directory.
     pub has_saved_data: bool,
     /// The `replicaof` of its working file.
-    pub saved_primary: Option<(String, u16)>,
+    pub saved_primary: Option<Address>,
     /// Whether its unit recorded another stamp at the last start than the spec has.
     pub has_old_stamp: bool,
     pub open_files_limit: Option<u64>,
@@ -75,7 +75,7 @@ impl<'m> ObservedNode<'m> {
             name: node.id().to_string(),
             node: Some(node),
             is_selected: true,
-            addresses: KnownAddresses::from_spec(model, &node),
+            endpoint: Endpoint::from_node(model, &node),
             state,
             changes,
             accepts_requirepass: false,
@@ -86,11 +86,22 @@ impl<'m> ObservedNode<'m> {
     fn as_member(&self) -> SetMember<'_> {
         SetMember {
             name: self.name.clone(),
-            addresses: self.addresses.clone(),
+            endpoint: self.endpoint.clone(),
             observed: self.state.observed(),
-            // `Group::primary` chooses the primary, because it must also do so after simulated steps.
+            // Only `Group::primary` needs it, which also answers after simulated steps.
             is_initial_primary: false,
         }
+    }
+
+    /// The address of its host, as the spec or its peers have it.
+    pub(crate) fn host(&self) -> &str {
+        &self.endpoint.addresses[0]
+    }
+
+    /// Its TLS port or its plain one. With only one port, it is that.
+    pub(crate) fn port(&self, uses_tls: bool) -> Option<u16> {
+        let ports = self.endpoint.ports.as_deref()?;
+        if uses_tls { ports.last().copied() } else { ports.first().copied() }
     }
 
     pub(crate) fn server(&self) -> Option<&ServerState> {
@@ -112,7 +123,7 @@ impl<'m> ObservedNode<'m> {
     }
 
     /// The address that it replicates from.
-    pub(crate) fn upstream(&self) -> Option<(String, u16)> {
+    pub(crate) fn upstream(&self) -> Option<Address> {
         Some(self.state.observed()?.upstream()?.address())
     }
 
@@ -121,7 +132,7 @@ impl<'m> ObservedNode<'m> {
     }
 
     /// The addresses of the replicas and sentinels that it knows. Anyone can claim to be one.
-    pub(crate) fn follower_addresses(&self) -> Vec<(String, u16)> {
+    pub(crate) fn follower_addresses(&self) -> Vec<Address> {
         let Some(observed) = self.state.observed() else { return Vec::new() };
         let known =
             observed.monitors().flat_map(|(_, monitored)| monitored.replicas().chain(monitored.sentinels()));

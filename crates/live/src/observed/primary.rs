@@ -1,0 +1,51 @@
+//! Chooses the primary of a set that should have one. The planner asks here too, about the states that it simulates.
+
+use super::Role;
+
+/// A server of the set.
+#[derive(Debug, Clone)]
+pub struct Contender<'a> {
+    pub name: &'a str,
+    /// `None` if it does not answer.
+    pub role: Option<Role>,
+    pub has_keys: bool,
+    /// How many sentinels name it as the primary.
+    pub votes: usize,
+    pub is_initial_primary: bool,
+}
+
+/// How well a server can claim to be the primary. The fields are in the order of their weight.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Claim {
+    /// Clients ask the sentinels, so they count most.
+    votes: usize,
+    /// A server without keys may have just restarted, and must not win against one that has the data.
+    has_keys: bool,
+    replicas: usize,
+    is_initial_primary: bool,
+}
+
+/// The name of the primary. It may be a server that does not answer.
+pub fn choose_primary<'a>(servers: &[Contender<'a>]) -> Option<&'a str> {
+    let claim = |server: &Contender<'a>| {
+        let roles = servers.iter().filter_map(|other| other.role.as_ref());
+        let claim = Claim {
+            votes: server.votes,
+            has_keys: server.has_keys && server.role.is_some(),
+            replicas: roles.filter(|role| role.primary() == Some(server.name)).count(),
+            is_initial_primary: server.is_initial_primary,
+        };
+        (claim, server.name)
+    };
+    let acting = servers.iter().filter(|server| server.role == Some(Role::Primary));
+    let best = acting.map(claim).max_by_key(|(claim, _)| *claim);
+    if let Some((claim, name)) = best
+        && (claim.has_keys || claim.votes + claim.replicas > 0)
+    {
+        return Some(name);
+    }
+    // An empty primary that nobody follows may have just restarted, while the replicas still wait for the real one.
+    let silent = servers.iter().filter(|server| server.role.is_none());
+    let awaited = silent.map(claim).filter(|(claim, _)| claim.replicas > 0);
+    awaited.max_by_key(|(claim, _)| *claim).or(best).map(|(_, name)| name)
+}
