@@ -33,7 +33,21 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     fs::write(out_dir.join("directives.rs"), format!("&[{index}]"))?;
     fs::write(out_dir.join("secret_names.rs"), format!("&{secrets:?}"))?;
+    fs::write(out_dir.join("services.rs"), format!("&{:?}", services()?))?;
     Ok(())
+}
+
+/// The name and the table of each platform that is a managed service. A table is named after its platform.
+fn services() -> Result<Vec<(String, String)>, Box<dyn Error>> {
+    let read = |name: &str| {
+        let path = format!("../../schemas/{name}.toml");
+        println!("cargo::rerun-if-changed={path}");
+        fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"))
+    };
+    let platforms: Value = toml::from_str(&read("platforms"))?;
+    let rows = platforms["platform"].as_array().into_iter().flatten();
+    let names = rows.filter(|row| row["runs-on"] == "service").filter_map(|row| row["name"].as_str());
+    Ok(names.map(|name| (name.to_owned(), read(name))).collect())
 }
 
 /// The names and aliases of an entry in all versions.

@@ -5,19 +5,20 @@ use std::path::PathBuf;
 use cachewright_analyze::keyspaces;
 use cachewright_diagnostic::output::table::TextTable;
 use cachewright_diagnostic::pluralize;
-use cachewright_live::redis_cloud::{API_TIMEOUT, CloudClient, KEY_VARIABLE, SECRET_VARIABLE};
+use cachewright_live::api::ApiClient;
 use cachewright_live::{Address, ConnectOptions, Credentials, TlsClient};
 use cachewright_scan::files::{check_can_create, write_atomic, write_secrets};
 use cachewright_scan::import::live::LiveImport;
 use cachewright_scan::import::{Note, Severity, import, import_caches};
 use cachewright_scan::input::read_stack;
-use cachewright_scan::{Stack, stack_from_account};
+use cachewright_scan::{Stack, stack_from_api};
 use cachewright_servers::catalog::Release;
 
 use super::args::{FileAccessArgs, TlsArgs};
 use super::drift::access::{password_from_env, read_tls_settings};
 use super::exit::Exit;
 use super::output::Output;
+use super::service_flags::{SERVICE, ServiceFlags};
 use super::url::ServerUrl;
 use crate::cli::clock::today;
 
@@ -26,7 +27,7 @@ use crate::cli::clock::today;
 pub(super) struct ImportArgs {
     /// Configuration files (redis.conf, sentinel.conf, ACL files, memcached.conf), manifests of Kubernetes, compose files,
     /// Terraform, or the output of `aws elasticache describe-*`; `-` reads standard input
-    #[arg(required_unless_present_any = ["url", "redis_cloud"], value_name = "FILE")]
+    #[arg(required_unless_present_any = ["url", SERVICE], conflicts_with = SERVICE, value_name = "FILE")]
     files: Vec<PathBuf>,
 
     /// Write to this file, which must not exist, instead of standard output
@@ -49,12 +50,11 @@ pub(super) struct ImportArgs {
     file_access: FileAccessArgs,
 
     /// Read a running server: `redis://HOST:PORT`, `rediss://` for TLS, or `memcached://`. Can be repeated
-    #[arg(long, value_name = "URL", help_heading = "Connections")]
+    #[arg(long, value_name = "URL", conflicts_with = SERVICE, help_heading = "Connections")]
     url: Vec<ServerUrl>,
 
-    /// Read all databases of the Redis Cloud account whose keys are in `REDIS_CLOUD_API_KEY` and `REDIS_CLOUD_API_SECRET`
-    #[arg(long, conflicts_with_all = ["files", "url"], help_heading = "Connections")]
-    redis_cloud: bool,
+    #[command(flatten)]
+    service: ServiceFlags,
 
     /// Also read the replicas, cluster nodes and sentinels that the servers report
     #[arg(long, requires = "url", help_heading = "Connections")]
@@ -87,11 +87,11 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> anyhow::Result<Exit> {
     let mut stack = read_stack(&args.files, args.file_access.policy())?;
     let (exit, servers) =
         if args.url.is_empty() { (Exit::Clean, Vec::new()) } else { read_live(args, &mut stack, output)? };
-    if args.redis_cloud {
-        let client = CloudClient::from_environment(API_TIMEOUT)?
-            .ok_or_else(|| anyhow::anyhow!("set {KEY_VARIABLE} and {SECRET_VARIABLE}"))?;
-        match client.account() {
-            Ok(account) => stack = stack_from_account(&account),
+    if let Some((platform, api)) = args.service.selected {
+        let client = ApiClient::from_environment(platform)?
+            .ok_or_else(|| anyhow::anyhow!("set {}", api.both_login_variables()))?;
+        match stack_from_api(&client) {
+            Ok(reported) => stack = reported,
             Err(error) => {
                 output.eprint(format!("error: {error}\n"));
                 return Ok(Exit::Unchecked);

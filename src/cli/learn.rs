@@ -1,14 +1,15 @@
 //! `cachewright learn`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::pluralize;
 use cachewright_live::learn::{
-    FACTS_FILE_HEADER, elasticache_file, facts_file, learn_from_binary, learn_from_server,
+    FACTS_FILE_HEADER, facts_file, learn_from_binary, learn_from_server, parameters_file,
 };
 use cachewright_live::redis::Credentials;
 use cachewright_live::{Address, Protocol};
-use cachewright_scan::engine_defaults;
+use cachewright_model::spec::Platform;
+use cachewright_platforms::{FamilyDefaults, backend};
 use cachewright_scan::files::{check_can_overwrite, read_cli_file, write_atomic};
 use cachewright_servers::catalog::{FactChanges, LearnedFacts};
 
@@ -50,17 +51,11 @@ pub(super) struct LearnArgs {
 
 pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
     if let Some(path) = &args.aws {
-        let text = read_cli_file(path).map_err(anyhow::Error::from);
-        return match text
-            .and_then(|text| Ok(engine_defaults(&String::from_utf8_lossy(&text), args.family.as_deref())?))
-        {
-            Ok((version, parameters)) => {
-                let summary = format!(
-                    "ElastiCache, family {}: {}",
-                    version.family,
-                    pluralize(parameters.len(), "parameter")
-                );
-                write(args, &elasticache_file(version, &parameters), &summary, output)
+        return match read_defaults(path, args.family.as_deref()) {
+            Ok(FamilyDefaults { platform, version, parameters }) => {
+                let count = pluralize(parameters.len(), "parameter");
+                let summary = format!("{}, family {}: {count}", platform.title(), version.family);
+                write(args, &parameters_file(platform, version, &parameters), &summary, output)
             }
             Err(error) => output.usage_error(format!("cannot read {}: {error}", path.display())),
         };
@@ -92,6 +87,17 @@ pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
         }
     };
     write(args, &facts_file(&learned), &summary(&learned), output)
+}
+
+fn read_defaults(path: &Path, family: Option<&str>) -> anyhow::Result<FamilyDefaults> {
+    let bytes = read_cli_file(path)?;
+    let text = String::from_utf8_lossy(&bytes);
+    match Platform::all().find_map(|platform| backend(platform).parameter_defaults(&text, family)) {
+        Some(defaults) => Ok(defaults?),
+        None => anyhow::bail!(
+            "it is not the output of `aws elasticache describe-engine-default-parameters`, as JSON"
+        ),
+    }
 }
 
 fn write(args: &LearnArgs, text: &str, summary: &str, output: &mut Output) -> Exit {

@@ -27,6 +27,7 @@ mod place;
 mod progress;
 mod render;
 mod schema;
+mod service_flags;
 mod spec;
 mod up;
 mod upgrade;

@@ -5,26 +5,26 @@ use cachewright_test_servers::files::{repo_path, tree};
 use regex::Regex;
 
 /// The files and directories that may name a platform, and why.
-const ALLOWED: [(&str, &str); 8] = [
+const ALLOWED: [(&str, &str); 5] = [
     ("crates/platforms/", "the platforms' own code"),
-    ("crates/scan/src/readers/", "a reader says which platform its format is for"),
-    ("crates/scan/src/managed/", "the readers of Terraform and of the services' APIs"),
+    ("crates/scan/src/readers/", "a reader of containers or units says which platform its format is for"),
     ("crates/model/src/spec/records/platform.rs", "decodes the key `platform`"),
     ("crates/model/src/platform.rs", "finds a row, and a service's table, by name"),
-    ("crates/servers/src/catalog/managed.rs", "embeds the tables of the services"),
-    ("crates/model/src/lower/facts.rs", "a facts file has a table `elasticache`, from `learn --aws`"),
-    ("src/cli/drift/mod.rs", "`--aws` and the keys of Redis Cloud each select a reader"),
+    ("crates/servers/src/catalog/managed.rs", "finds a service's table by name"),
 ];
 
 /// Matches every way to get at one platform: by its name, its title, its module or its table.
 fn naming_pattern() -> Regex {
     let modules: Vec<String> = Platform::all().map(|platform| platform.name().replace('-', "_")).collect();
     let modules = modules.join("|");
+    let services: Vec<&str> =
+        Platform::all().filter(|platform| platform.is_managed()).map(Platform::name).collect();
+    let services = services.join("|");
     let pattern = [
         r"Platform::named\b".to_owned(),
         r"\bfor_platform\(".to_owned(),
         format!(r"\b({modules})::(\{{[^}}]*)?platform\b"),
-        r"\b(ELASTICACHE|REDIS_CLOUD)\b".to_owned(),
+        format!(r#""({services})""#),
         r"(platform(\(\))?|service)\s*\.(name|title)(\(\))?\s*(==|!=|\.(starts_with|ends_with|contains|eq))"
             .to_owned(),
         r"(==|!=|match|matches!\()\s*[\w.()]*platform(\(\))?\s*\.(name|title)\(\)".to_owned(),
@@ -83,6 +83,7 @@ fn the_pattern_tells_names_from_capabilities() {
         "managed.service.title != \"ElastiCache\"",
         "platform == Platform::default()",
         "Platform::named(\"hosts\")",
+        "write_table(\"elasticache\")",
     ] {
         assert!(pattern.is_match(code), "{code}");
     }

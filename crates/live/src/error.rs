@@ -1,10 +1,10 @@
 //! Why a server could not be observed.
 
 use cachewright_model::spec::Platform;
+use cachewright_servers::catalog::api::ApiError;
 use cachewright_servers::errors;
 
 use crate::TlsConfigError;
-use crate::redis_cloud::CloudError;
 
 /// A failure that affects the whole server, not just one request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -47,14 +47,16 @@ pub enum Error {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ServiceError {
     #[error(transparent)]
-    Api(#[from] CloudError),
+    Api(#[from] ApiError),
     /// `title` is that of the first diagnostic.
     #[error("cannot interpret what the service reports: {}", .title.as_deref().unwrap_or_default())]
     InvalidReport { title: Option<String> },
     #[error("{} reports no cache of this name that cachewright can read", .0.title())]
     NotFound(Platform),
-    #[error("several caches have this name; on Redis Cloud, set `managed.subscription`")]
+    #[error("several caches have this name")]
     Ambiguous,
+    #[error("several subscriptions have a cache of this name; set `managed.subscription`")]
+    AmbiguousSubscription,
 }
 
 fn describe_names(names: &[String]) -> String {

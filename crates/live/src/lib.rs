@@ -28,7 +28,7 @@
 //! - `discover`: servers without a spec, and their peers.
 //! - `reading`, `keys`: counters and key samples, for `analyze`.
 //! - [`redis::RedisClient`]: a synchronous client, for `apply` and `learn`.
-//! - [`redis_cloud`]: the REST API.
+//! - [`api`]: the HTTP API of a managed service.
 //! - [`learn`]: probes a server or its binary for facts that the catalog lacks.
 //! - [`advice`]: what to do about a node that could not be checked.
 //!
@@ -45,6 +45,7 @@
 //! ```
 
 pub mod advice;
+pub mod api;
 mod blocking;
 mod command_log;
 mod config;
@@ -61,7 +62,6 @@ mod observed;
 mod query;
 mod reading;
 pub mod redis;
-pub mod redis_cloud;
 mod refusals;
 mod request;
 mod route;

@@ -59,6 +59,7 @@
 //! 4. `lower/derived/` adds what follows from hosts, topology and users.
 //!
 //! An existing server has no spec. [`lower_server`] builds its model from its own lines, with the parsers of step 2.
+//! [`lower_cache`] does the same for an [`ExistingCache`] of a managed service.
 //!
 //! Once the files parse, one run reports all mistakes. A setting with an error goes into `invalid_settings`, and rules
 //! skip what depends on it. What could not be read of an existing server is an [`Unknown`].
@@ -116,17 +117,21 @@ pub use self::keyspace::{Application, Grant, Keyspace, Tag, identifier};
 pub use self::knowledge::Knowledge;
 pub use self::library::{Library, LibraryData};
 pub use self::lower::{
-    ReferencePassword, ServerInput, WrittenOption, lower, lower_layers, lower_server, node_type,
+    ReferencePassword, ServerInput, WrittenOption, lower, lower_cache, lower_layers, lower_server, node_type,
     service_version,
 };
-pub use self::managed::{Managed, ParameterFamily, ParameterValue, Persistence, Property};
+pub use self::managed::{
+    ExistingCache, Managed, ParameterFamily, Persistence, Property, PropertyEntry, PropertyValue,
+    StatedParameters, WrittenParameter,
+};
 pub use self::origin::{Derivation, Origin};
 pub use self::placement::slots::SLOT_COUNT;
 pub use self::platform::{Advice, Capabilities};
 pub use self::secret::{NoSecrets, Secret, SecretSource};
 pub use self::server_config::{
-    ConfigEntry, ConfigValue, Differences, Module, ModuleDifference, ServerConfig, SettingDifference,
-    SettingKey, UnknownValue, ValueOrigin, compare, hidden_directives, is_reported,
+    ConfigEntry, ConfigValue, Differences, Module, ModuleDifference, NOT_REPORTED, PropertyDifference,
+    ServerConfig, SettingDifference, SettingKey, UnknownValue, ValueOrigin, compare, hidden_directives,
+    is_reported,
 };
 pub use self::service::Service;
 pub use self::settings::{Setting, SettingValue, Settings};

@@ -53,8 +53,12 @@ pub struct Capabilities {
     pub reports_parameters: bool,
     /// Whether the service chooses the port if the spec does not.
     pub assigns_port: bool,
+    /// Whether the size of a cache is chosen in tenths of a gigabyte, and not in bytes.
+    pub has_size_steps: bool,
     /// Whether the service gives the default user a password if the spec does not.
     pub always_has_password: bool,
+    /// The help of the flag with which `import` reads the service's API, if it has one.
+    pub api_flag: Option<String>,
     pub advice: Advice,
 }
 
@@ -144,6 +148,11 @@ impl Platform {
     /// Whether its containers are grouped in pods, which share an address, and which clients reach through Services.
     pub fn has_pods(self) -> bool {
         self.capabilities().has_pods
+    }
+
+    /// What the user chooses about a cache, besides its parameters. Empty unless it is managed.
+    pub fn properties(self) -> &'static [Property] {
+        &self.capabilities().properties
     }
 
     /// Whether the user chooses this about a cache. Always false unless it is managed.

@@ -2,6 +2,8 @@
 
 use cachewright_diagnostic::Span;
 
+use crate::Property;
+
 /// One reason why a server is only partly checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unknown {
@@ -23,6 +25,8 @@ pub enum UnknownScope {
     /// One directive or memcached option. `user` stands for all users, and `sentinel NAME` for a Sentinel directive.
     Setting(String),
     Version,
+    /// Any other property of a cache on a managed service.
+    Property(Property),
     /// Ports, mounts or limits.
     Runtime,
 }

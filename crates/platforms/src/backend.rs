@@ -6,7 +6,9 @@ use cachewright_diagnostic::Diagnostic;
 use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, Deployment, Model, Property};
 use cachewright_render::{Artifact, Renderer, Template};
+use cachewright_servers::catalog::managed::{ManagedService, Parameter, ServiceVersion};
 
+use crate::reader::{CacheApi, CacheFiles};
 use crate::{compose, elasticache, hosts, kubernetes, redis_cloud};
 
 /// One for each row of `schemas/platforms.toml`.
@@ -60,6 +62,44 @@ pub trait Backend {
     fn cost(&self, _property: Property, _old: &Deployment, _new: &Deployment) -> Cost {
         Cost::NewCache
     }
+
+    /// How `check`, `diff`, `import` and `drift` read the files of a managed service.
+    fn files(&self) -> Option<&'static dyn CacheFiles> {
+        None
+    }
+
+    /// How `import` and `drift` read its API. `import` gets a flag with the platform's name for it.
+    fn api(&self) -> Option<&'static dyn CacheApi> {
+        None
+    }
+
+    /// Reads what a service reports about the parameters of a family, for `learn`. `family` is what the user says that
+    /// it is. `None` if the text is not such a report of this service.
+    fn parameter_defaults(
+        &self,
+        _text: &str,
+        _family: Option<&str>,
+    ) -> Option<Result<FamilyDefaults, FamilyError>> {
+        None
+    }
+}
+
+/// The parameters that a service has for a family.
+#[derive(Debug)]
+pub struct FamilyDefaults {
+    pub platform: Platform,
+    /// The newest one of the family.
+    pub version: &'static ServiceVersion,
+    pub parameters: Vec<Parameter>,
+}
+
+/// Why the family of a list of parameters is not known.
+#[derive(Debug, thiserror::Error)]
+pub enum FamilyError {
+    #[error("it does not name its family: add `--family`")]
+    Missing,
+    #[error("the family `{}` is not supported", .0.escape_debug())]
+    Unsupported(String),
 }
 
 /// What a managed service does to change a property of a cache.
@@ -99,6 +139,11 @@ pub(crate) fn row(name: &str) -> Platform {
     Platform::named(name).expect("every backend has a row")
 }
 
+/// The table of the managed service with this name.
+pub(crate) fn table(name: &str) -> &'static ManagedService {
+    row(name).service().expect("every managed service has a table")
+}
+
 /// The backends that have any of these deployments, each with its own.
 pub(crate) fn by_platform<'m>(
     deployments: impl IntoIterator<Item = &'m Deployment>,
@@ -126,5 +171,14 @@ mod tests {
     #[test]
     fn every_row_of_the_table_has_a_backend() {
         assert_eq!(BACKENDS.map(Backend::platform).to_vec(), Platform::all().collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn an_api_has_a_reader_an_address_and_a_flag() {
+        for backend in BACKENDS {
+            let access = backend.platform().service().and_then(|service| service.api.as_ref());
+            assert_eq!(backend.api().is_some(), access.is_some(), "{:?}", backend.platform());
+            assert_eq!(backend.platform().capabilities().api_flag.is_some(), access.is_some());
+        }
     }
 }

@@ -1,8 +1,9 @@
-//! One directory for each platform, with its files, its limits, its commands and the cost of a change.
+//! One directory for each platform, with its files, its limits, its commands and the cost of a change. A managed
+//! service also has its readers there.
 //!
 //! What a platform can do is data: `schemas/platforms.toml`, read through [`Platform`](cachewright_model::spec::Platform).
 //! What is not data is behind [`Backend`]. Other crates use only those two, and never a platform's name. The exception is
-//! a reader of a platform's files, which says what it has read with a function such as [`compose::platform`].
+//! a reader of containers or units in `cachewright-scan`, which says what it has read with a function such as [`compose::platform`].
 //!
 //! [`render_all`] and [`render_file`] render a checked model, [`check()`] finds what its platforms cannot do, and
 //! [`commands()`] says how to apply the result.
@@ -46,8 +47,9 @@
 //! |---|---|
 //! | [`hosts`] | systemd units, kernel settings, and `bootstrap.sh` |
 //! | [`compose`], [`kubernetes`] | their manifests; `containers` has what they share |
-//! | [`elasticache`], [`redis_cloud`] | Terraform, and request bodies; `managed` has what they share |
-//! | `backend` | the trait, and the list of platforms |
+//! | `elasticache`, `redis_cloud` | Terraform or request bodies, and their readers; `managed` has what they share |
+//! | `backend`, `reader` | the traits, and the list of platforms |
+//! | `terraform`, [`yaml`] | parsers for readers, whose values know where they were written |
 //! | `files`, `check`, `commands` | go through the platforms of a model |
 
 mod backend;
@@ -55,17 +57,24 @@ mod check;
 mod commands;
 pub mod compose;
 mod containers;
-pub mod elasticache;
+mod elasticache;
 mod files;
 pub mod hosts;
 pub mod kubernetes;
 mod managed;
-pub mod redis_cloud;
+mod reader;
+mod redis_cloud;
+mod terraform;
 #[cfg(test)]
 mod tests;
+pub mod yaml;
 
-pub use self::backend::{Backend, Cost, ManualChange, backend, built_in_templates};
+pub use self::backend::{
+    Backend, Cost, FamilyDefaults, FamilyError, ManualChange, backend, built_in_templates,
+};
 pub use self::check::check;
 pub use self::commands::commands;
 pub use self::containers::image;
 pub use self::files::{render_all, render_errors, render_file};
+pub use self::reader::{CacheApi, CacheFiles, Get, InputFile, Reading};
+pub use self::terraform::UNREAD_HELP as UNREAD_TERRAFORM_HELP;

@@ -16,8 +16,8 @@ pub(crate) enum InputFormat {
     Ansible,
     Dockerfile,
     Systemd,
-    /// Terraform with ElastiCache resources, its plans, and the output of `aws elasticache`.
-    Elasticache,
+    /// What the reader of a managed service takes, such as Terraform.
+    Managed,
     /// A server's own file, of any [`ConfigKind`].
     Conf,
 }
@@ -30,8 +30,11 @@ impl InputFormat {
     /// Returns `None` for a spec, and for every file that no reader understands.
     pub(crate) fn detect(path: &Path, text: &str) -> Option<Self> {
         let text = text.trim_start_matches('\u{feff}');
-        if super::managed::is_elasticache_input(path, text) {
-            return Some(Self::Elasticache);
+        if super::managed::is_read(path, text) {
+            // The custom resource of a service may share its file with other manifests.
+            let is_manifest = UnsupportedFormat::from_name(path).is_none()
+                && Self::detect_yaml(path, text) == Some(Self::Kubernetes);
+            return Some(if is_manifest { Self::Kubernetes } else { Self::Managed });
         }
         if UnsupportedFormat::detect(path, text).is_some() {
             return None;

@@ -59,12 +59,16 @@ impl Input {
         }
     }
 
-    /// Reads an input of any kind.
+    /// Reads a spec, or the files of servers that are not on a managed service.
     pub fn detect(path: &Path, policy: AccessPolicy<'_>) -> Result<Self, InputError> {
-        Input::spec(path, policy).with_servers()
+        let input = Input::spec(path, policy).with_servers()?;
+        if input.stack.servers.is_empty() && !input.is_spec() {
+            return Err(InputError::ManagedService(input.name));
+        }
+        Ok(input)
     }
 
-    /// Like [`Self::detect`], but `path` may also be `REVISION:PATH`.
+    /// Reads an input of any kind. `path` may also be `REVISION:PATH`.
     pub fn detect_in_revision(path: &Path, policy: AccessPolicy<'_>) -> Result<Self, InputError> {
         let (reader, name) =
             ConfinedReader::for_revision_or_path(path, policy).map_err(InputError::Revision)?;
@@ -76,9 +80,6 @@ impl Input {
         let found = discover(&self.reader, &paths, &Excludes::default());
         if found.named_specs.is_empty() {
             self.stack = merge_stacks(found, &self.reader, &paths)?;
-            if self.is_spec() {
-                return Err(InputError::ManagedService(self.name));
-            }
         }
         Ok(self)
     }
@@ -88,7 +89,7 @@ impl Input {
     }
 
     pub fn is_spec(&self) -> bool {
-        self.stack.servers.is_empty()
+        self.stack.servers.is_empty() && self.stack.caches.is_empty()
     }
 
     pub fn compile(&self, today: Date) -> Compiled {

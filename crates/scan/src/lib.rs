@@ -43,8 +43,8 @@
 //! 1. `files::walk` lists the files, and `discover` groups those that belong together. `format` and `kind` recognize a file, and
 //!    `unsupported` recognizes those that define a server but that we cannot read.
 //! 2. `readers` turns each group into containers or commands. `process` follows those through the image's entrypoint
-//!    and the user's scripts, and `server` loads the configuration in the same order as the server. `managed` turns
-//!    Terraform and API responses directly into the tables of a spec.
+//!    and the user's scripts, and `server` loads the configuration in the same order as the server. `managed` hands
+//!    Terraform and API responses to the readers of `cachewright_platforms`, which return caches.
 //! 3. [`existing`] builds the model of each server from its lines, with `lower_server`. It runs the rules on each server
 //!    alone, and then on those that work together.
 //!    They see stand-ins in place of secrets, which `conceal` has marked along the way.
@@ -71,7 +71,7 @@
 //! | an image | `schemas/images.toml` |
 //! | a command in start scripts | `schemas/shell.toml` |
 //! | an operator | its templates in `schemas/operators.toml`, and a file in `readers/kubernetes/operators/` |
-//! | the API of a managed service | a reader in `managed/` |
+//! | the files or the API of a managed service | nothing here: its directory in `cachewright_platforms` |
 
 pub mod check;
 mod conceal;
@@ -92,14 +92,14 @@ mod server;
 mod to_spec;
 mod unknown_values;
 mod unsupported;
-mod yaml;
+
+use cachewright_platforms::yaml;
 
 pub(crate) use self::format::InputFormat;
 pub use self::kind::ConfigKind;
 pub use self::loader::Stack;
 pub(crate) use self::loader::{FileKind, Loader, ReadError, RepositoryFiles, normalize};
-pub use self::managed::{EngineDefaultsError, engine_defaults, stack_from_account};
-pub(crate) use self::managed::{ManagedCache, is_elasticache_input};
+pub use self::managed::stack_from_api;
 pub(crate) use self::readers::compose::{compose_projects, is_compose_override, is_default_compose_file};
 pub use self::readers::live::server_from_state;
 pub use self::server::ExistingServer;

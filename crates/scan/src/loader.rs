@@ -4,19 +4,21 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Diagnostics, MappedText, Provenance, Sources, Span, Syntax};
+use cachewright_model::ExistingCache;
 pub(crate) use cachewright_model::spec::normalize;
 use cachewright_model::spec::{FileReader, MemoryFiles};
+pub(crate) use cachewright_platforms::InputFile;
 
 use super::conceal::{passwords, release_public_text};
 use super::process::ClientChanges;
-use super::{ExistingServer, InputFormat, ManagedCache, readers};
+use super::{ExistingServer, InputFormat, readers};
 
 /// Servers whose files belong together, such as those of one Compose project.
 #[derive(Debug, Clone, Default)]
 pub struct Stack {
     pub sources: Sources,
     pub servers: Vec<ExistingServer>,
-    pub caches: Vec<ManagedCache>,
+    pub caches: Vec<ExistingCache>,
     /// What the readers found wrong, such as invalid YAML.
     pub diagnostics: Diagnostics,
     /// Files that were left out, because they are used instead of a Compose project that was read.
@@ -69,25 +71,12 @@ pub(crate) enum ReadError {
     Unavailable(String),
 }
 
-/// A file for a reader.
-#[derive(Debug, Clone)]
-pub(crate) struct InputFile {
-    pub path: PathBuf,
-    pub text: MappedText,
-}
-
-impl InputFile {
-    pub(super) fn dir(&self) -> &Path {
-        self.path.parent().unwrap_or(Path::new(""))
-    }
-}
-
 /// Loads the files of one [`Stack`], each of them once.
 pub(crate) struct Loader<'a> {
     pub files: &'a dyn RepositoryFiles,
     pub sources: Sources,
     pub diagnostics: Diagnostics,
-    pub(super) caches: Vec<ManagedCache>,
+    pub(super) caches: Vec<ExistingCache>,
     /// The work spent on following scripts, which is limited for the whole stack.
     pub(super) script_work: usize,
     /// Collected until all servers of a group are read.

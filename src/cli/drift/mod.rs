@@ -4,6 +4,7 @@ pub(super) mod access;
 mod baseline;
 mod via;
 
+use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::time::SystemTime;
@@ -12,12 +13,12 @@ use cachewright_deploy::change::DriftTotals;
 use cachewright_deploy::drift::report::{AppliedBaseline, DriftReport};
 use cachewright_deploy::drift::{DriftOptions, ServiceReport, detect, report};
 use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
-use cachewright_live::redis_cloud::{API_TIMEOUT, CloudClient};
+use cachewright_live::api::ApiClient;
 use cachewright_live::select;
 use cachewright_model::AnyNode;
-use cachewright_platforms::{elasticache, redis_cloud};
+use cachewright_model::spec::Platform;
 use cachewright_scan::input::read_stack;
-use cachewright_scan::stack_from_account;
+use cachewright_scan::{Stack, stack_from_api};
 
 use self::baseline::Abort;
 use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs};
@@ -143,16 +144,18 @@ fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<E
 
 /// Reads the managed services that the selected nodes are on, if there are files or keys for them.
 fn read_services(args: &DriftArgs, selected: &[AnyNode<'_>]) -> anyhow::Result<Vec<ServiceReport>> {
-    let mut services = Vec::new();
+    let mut files = Stack::default();
     if !args.aws.is_empty() {
-        let stack = read_stack(&args.aws, args.file_access.policy())?;
-        services.push(ServiceReport { platform: elasticache::platform(), caches: Ok(stack) });
+        files = read_stack(&args.aws, args.file_access.policy())?;
+        anyhow::ensure!(!files.caches.is_empty(), "the files of `--aws` have no cache of a managed service");
     }
-    if selected.iter().any(|node| node.platform() == redis_cloud::platform())
-        && let Some(client) = CloudClient::from_environment(API_TIMEOUT)?
-    {
-        let caches = client.account().map(|account| stack_from_account(&account));
-        services.push(ServiceReport { platform: redis_cloud::platform(), caches });
+    let mut services = Vec::new();
+    for platform in selected.iter().map(AnyNode::platform).collect::<BTreeSet<Platform>>() {
+        if files.caches.iter().any(|cache| cache.platform == platform) {
+            services.push(ServiceReport { platform, caches: Ok(files.clone()) });
+        } else if let Some(client) = ApiClient::from_environment(platform)? {
+            services.push(ServiceReport { platform, caches: stack_from_api(&client) });
+        }
     }
     Ok(services)
 }

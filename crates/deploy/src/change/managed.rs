@@ -1,66 +1,52 @@
 //! Compares two descriptions of a cache on a managed service, and says what each change costs there. For `drift`, one of
 //! them is made from what the service reports.
 
-use std::collections::BTreeSet;
-
 use cachewright_diagnostic::Span;
 use cachewright_live::ServerState;
-use cachewright_model::users::{Account, Users, UsersOrigin};
+use cachewright_model::users::{Account, UserDifference, UsersOrigin};
 use cachewright_model::{
-    AnyNode, ConfigValue, Deployment, Managed, Model, NoSecrets, OUTPUT_LIMITS, Property, ServerConfig,
-    SettingKey, ValueOrigin,
+    AnyNode, ConfigEntry, ConfigValue, Deployment, Differences, Managed, Model, NOT_REPORTED, Property,
+    PropertyDifference, PropertyValue, SecretSource, ServerConfig, SettingKey, UnknownValue, ValueOrigin,
 };
 use cachewright_platforms::{Cost, backend};
 use cachewright_servers::catalog::managed::{Parameter, ParameterChange};
-use strum::VariantArray;
 
 use super::hazards::property_hazard;
-use super::property::{self, PropertyValue};
 use super::secrets::SecretCache;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 use super::{config, serving};
 
 const REQUIREPASS: &str = "requirepass";
-const NOT_REPORTED: &str = "the service does not report it, or a spec cannot express it";
+const IN_NEW_CACHE: &str = "only in a new cache";
 
-/// A deployment on a managed service.
-#[derive(Clone, Copy)]
-struct Cache<'d> {
+/// A deployment on a managed service, with its configuration.
+pub(crate) struct Cache<'d> {
     deployment: &'d Deployment,
     managed: &'d Managed,
+    config: ServerConfig,
 }
 
 /// Where the old side of a comparison comes from.
-#[derive(Clone, Copy)]
-pub(crate) enum OldSide<'a> {
-    Spec,
-    /// The service's API. The function tells which properties and parameters it did not report.
-    Reported(&'a dyn Fn(&str) -> bool),
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OldSide {
+    /// A spec, or the service's own files.
+    Declared,
+    /// What the service reports.
+    Reported,
 }
 
 impl<'d> Cache<'d> {
-    fn new(deployment: &'d Deployment) -> Option<Self> {
-        Some(Cache { deployment, managed: deployment.managed.as_ref()? })
-    }
-
-    /// Services never show passwords, and two specs are compared by their references.
-    fn config(self) -> Option<ServerConfig> {
-        let node = AnyNode::new(self.deployment, self.deployment.nodes.first()?);
-        let mut config =
-            ServerConfig::from_managed(&node, self.deployment.target, &NoSecrets)?.on_last_version();
+    /// `None` on other platforms. Passwords that `secrets` lacks are compared by their references.
+    pub(crate) fn new(deployment: &'d Deployment, secrets: &dyn SecretSource) -> Option<Self> {
+        let node = AnyNode::new(deployment, deployment.nodes.first()?);
+        let mut config = ServerConfig::from_managed(&node, deployment.target, secrets)?.on_last_version();
         // It is compared as the topology.
         config.remove(&SettingKey::Setting("cluster-enabled".to_owned()));
-        Some(config)
+        Some(Cache { deployment, managed: deployment.managed.as_ref()?, config })
     }
 
-    /// The parameters that make up a setting. Only `client-output-buffer-limit` has several.
-    fn parameters(self, name: &str) -> impl Iterator<Item = &'d Parameter> {
-        let target = self.deployment.target;
-        let key = SettingKey::setting(&target, name);
-        self.managed.parameters.iter().map(|value| &value.parameter).filter(move |parameter| {
-            SettingKey::setting(&target, &parameter.name) == key
-                || key.name() == OUTPUT_LIMITS && parameter.name.starts_with(OUTPUT_LIMITS)
-        })
+    fn parameter(&self, name: &str) -> Option<&'d Parameter> {
+        self.managed.parameter_for(&SettingKey::setting(&self.deployment.target, name))
     }
 }
 
@@ -68,9 +54,13 @@ fn manual(text: &str) -> Action {
     Action::Manual(text.to_owned())
 }
 
-fn changed(subject: Subject, old: Option<String>, new: Option<String>, span: Option<Span>) -> Change {
-    let value = |text: Option<String>| text.map_or(ComparedValue::Absent, ComparedValue::Text);
-    Change::new(subject, ChangeClass::Changed, value(new), value(old)).with_span(span)
+fn property_change(property: Property, old: Option<&PropertyValue>, new: &PropertyValue) -> Change {
+    let shown = |value: &PropertyValue| ComparedValue::Text(value.to_string());
+    Change::new(subject(property), ChangeClass::Changed, shown(new), old.map_or(ComparedValue::Absent, shown))
+}
+
+fn subject(property: Property) -> Subject {
+    if property == Property::Version { Subject::Version } else { Subject::Runtime(property.name()) }
 }
 
 /// That a deployment starts anew, for this reason.
@@ -85,130 +75,130 @@ pub(crate) fn replacement(reason: &str, span: Span) -> Change {
     change.action(Action::Restart).risky(Risk::DataLoss, risk).with_span(Some(span))
 }
 
-/// Empty unless both are on a managed service.
-pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>) -> Vec<Change> {
-    let Some((old, new)) = Cache::new(old).zip(Cache::new(new)) else { return Vec::new() };
-    let is_unknown = |name: &str| matches!(old_side, OldSide::Reported(is_unknown) if is_unknown(name));
-    let (mut changes, mut replaced_by) = (Vec::new(), Vec::new());
-    let (platform, is_reported) = (new.deployment.platform(), matches!(old_side, OldSide::Reported(_)));
-    let mut of_config = config_changes(old, new, old_side);
-    for &property in Property::VARIANTS.iter().filter(|property| platform.has(**property)) {
-        let is_part = |change: &Change| property.settings().iter().any(|name| change.is_setting(name));
-        let of_settings =
-            of_config.iter().filter(|change| is_part(change)).find_map(|change| change.hazard.clone());
-        let [live, wanted] = [old, new].map(|cache| property::value(cache.deployment, property));
-        let (live, span) = (live.map(|(value, _)| value), wanted.and_then(|(_, span)| span));
-        let wanted = wanted.map(|(value, _)| value);
-        // These are not in the spec: they are our reading of what a service reports, or follow from a new node type.
-        let replaces_settings = is_reported || property == Property::NodeType && live != wanted;
-        if replaces_settings {
-            of_config.retain(|change| !is_part(change));
+/// The changes of properties, parameters and users. Their risks are those that they have on any platform.
+pub(crate) fn compare(mut old: Cache<'_>, mut new: Cache<'_>, old_side: OldSide) -> Vec<Change> {
+    keep_comparable(&mut old, &mut new, old_side);
+    let mut differences = cachewright_model::compare(&old.config, &new.config);
+    let properties = std::mem::take(&mut differences.properties);
+    let mut of_config = config_changes(differences, &old, &new, old_side);
+    let (mut changes, mut replaced_by) = (Vec::new(), None);
+    let is_part =
+        |change: &Change, property: Property| property.settings().iter().any(|name| change.is_setting(name));
+    // The settings of these properties are not in the spec: they are our reading of what a service reports, or follow
+    // from a new node type.
+    let replaces_settings = |property| old_side == OldSide::Reported || property == Property::NodeType;
+    for difference in &properties {
+        let PropertyDifference { property, old: live, new: wanted } = *difference;
+        if !difference.is_certain() {
+            changes.push(Change::unreadable(subject(property), NOT_REPORTED).with_span(wanted.span));
+            continue;
         }
-        let Some(wanted) = wanted else { continue };
-        let subject =
-            if property == Property::Version { Subject::Version } else { Subject::Runtime(property.name()) };
-        if is_unknown(property.name()) {
-            changes.push(Change::unreadable(subject, NOT_REPORTED));
-        } else if live.as_ref() != Some(&wanted) {
-            let change =
-                changed(subject, live.map(|value| value.to_string()), Some(wanted.to_string()), span);
-            let Cost::InPlace { how, note } =
-                backend(platform).cost(property, old.deployment, new.deployment)
-            else {
-                replaced_by.push(property.name());
-                changes.push(change.action(manual("only in a new cache")));
-                continue;
-            };
-            let hazard = match of_settings {
-                // The change of the setting has it already.
-                Some(_) if !replaces_settings => None,
-                Some(hazard) => Some(hazard),
-                None => property_hazard(property, old.deployment, new.deployment),
-            };
-            changes.push(Change { hazard, note: note.map(str::to_owned), ..change.action(manual(how)) });
+        let change = property_change(property, live, &wanted.value).with_span(wanted.span);
+        let cost = backend(new.deployment.platform()).cost(property, old.deployment, new.deployment);
+        let Cost::InPlace { how, note } = cost else {
+            replaced_by = replaced_by.or(Some(property.name()));
+            changes.push(change.action(manual(IN_NEW_CACHE)));
+            continue;
+        };
+        let of_settings = of_config
+            .iter()
+            .filter(|change| is_part(change, property))
+            .find_map(|change| change.hazard.clone());
+        let hazard = match of_settings {
+            // The change of the setting has it already.
+            Some(_) if !replaces_settings(property) => None,
+            Some(hazard) => Some(hazard),
+            None => property_hazard(property, old.deployment, new.deployment),
+        };
+        changes.push(Change { hazard, note: note.map(str::to_owned), ..change.action(manual(how)) });
+    }
+    for &property in new.deployment.platform().properties() {
+        let differs = properties.iter().any(|difference| difference.property == property);
+        if replaces_settings(property) && (differs || old_side == OldSide::Reported) {
+            of_config.retain(|change| !is_part(change, property));
         }
     }
-    let mut replacing_parameter = None;
+
     for change in of_config {
-        let name = change.subject.name().unwrap_or_default();
-        let parameter = new.parameters(name).chain(old.parameters(name)).next();
-        let how = match (&change.subject, parameter.map(|parameter| parameter.change)) {
+        let parameter = match &change.subject {
+            Subject::Setting(name) => new.parameter(name).or(old.parameter(name)),
+            _ => None,
+        };
+        let how = match parameter {
             _ if change.action.is_none() => None,
-            (Subject::Setting(_), Some(ParameterChange::Creation)) => {
-                replacing_parameter = replacing_parameter.or(parameter);
-                Some("only in a new cache")
+            Some(parameter) if parameter.change == ParameterChange::Creation => {
+                replaced_by = replaced_by.or(Some(&parameter.name));
+                Some(IN_NEW_CACHE)
             }
-            (Subject::Setting(_), Some(ParameterChange::Reboot)) => Some("at the next reboot"),
+            Some(parameter) if parameter.change == ParameterChange::Reboot => Some("at the next reboot"),
             _ => Some("in place"),
         };
         changes.push(Change { action: how.map(manual), ..change });
     }
-    replaced_by.extend(replacing_parameter.map(|parameter| parameter.name.as_str()));
-    if let OldSide::Spec = old_side {
-        changes.extend(
-            replaced_by
-                .first()
-                .map(|name| replacement(&format!("because of its {name}"), new.deployment.name.span)),
-        );
+    if let (Some(name), OldSide::Declared) = (replaced_by, old_side) {
+        changes.push(replacement(&format!("because of its {name}"), new.deployment.name.span));
     }
     changes
 }
 
-/// The changes of parameters and users, with the risks that they have on any platform.
-fn config_changes(old: Cache<'_>, new: Cache<'_>, old_side: OldSide<'_>) -> Vec<Change> {
-    let (Some(mut live), Some(mut wanted)) = (old.config(), new.config()) else {
-        return vec![Change::unreadable(Subject::Setting("*".to_owned()), "it has no nodes")];
-    };
+/// Removes the passwords and users that would differ although the caches do not.
+fn keep_comparable(old: &mut Cache<'_>, new: &mut Cache<'_>, old_side: OldSide) {
+    let (live, wanted) = (&mut old.config, &mut new.config);
     let requirepass = SettingKey::setting(&wanted.target, REQUIREPASS);
-    let platform = new.deployment.platform();
     // A service never reports the password. One that leaves the spec does not open the cache if users or the service
     // provide another. The change of the default user then says what happens.
     let is_replaced = wanted.get(&requirepass).value == ConfigValue::Unset
-        && (!new.deployment.users.is_empty() || platform.capabilities().always_has_password);
-    if is_replaced || matches!(old_side, OldSide::Reported(_)) {
+        && (!new.deployment.users.is_empty() || new.deployment.platform().capabilities().always_has_password);
+    if is_replaced || old_side == OldSide::Reported {
         live.remove(&requirepass);
         wanted.remove(&requirepass);
     }
-    let OldSide::Reported(is_unknown) = old_side else {
-        let mut changes = config::changes(&live, &wanted);
-        let is_rotation = |change: &&mut Change| {
-            change.is_setting(REQUIREPASS) && change.live.is_secret() && change.wanted.is_secret()
-        };
-        if let Some(rotation) = changes.iter_mut().find(is_rotation) {
-            rotation.note.clone_from(&platform.advice().new_password);
+    if old_side == OldSide::Reported {
+        if live.users.origin != UsersOrigin::NoAcl {
+            live.users.origin = UsersOrigin::Reported;
         }
-        return changes;
-    };
-    let hides_users = is_unknown(Property::Users.name());
-    if old.deployment.users.is_empty() && (hides_users || is_unknown(Property::Password.name())) {
-        live.users = if hides_users { Users::unknown(NOT_REPORTED) } else { Users::default() };
-    } else {
-        live.users.origin = UsersOrigin::Reported;
-        if hides_users {
-            live.users.mark_incomplete(NOT_REPORTED);
-        }
+        live.users.reduce_to_shown(Account::can_log_in);
+        wanted.users.reduce_to_shown(Account::can_log_in);
     }
-    live.users.reduce_to_shown(Account::can_log_in);
-    wanted.users.reduce_to_shown(Account::can_log_in);
+}
 
+/// The changes of parameters and users. What could not be read of the parameters is one change.
+fn config_changes(
+    mut differences: Differences<'_>,
+    old: &Cache<'_>,
+    new: &Cache<'_>,
+    old_side: OldSide,
+) -> Vec<Change> {
+    let (live, wanted, platform) = (&old.config, &new.config, new.deployment.platform());
     // Some APIs never show what CONFIG SET has set.
-    let reports_parameters = platform.capabilities().reports_parameters;
-    let is_compared =
-        |key: &SettingKey| reports_parameters || live.entry(key).zip(wanted.entry(key)).is_some();
-    let is_hidden = |key: &SettingKey| {
-        old.parameters(key.name())
-            .chain(new.parameters(key.name()))
-            .any(|parameter| is_unknown(&parameter.name))
+    if old_side == OldSide::Reported && !platform.capabilities().reports_parameters {
+        differences
+            .settings
+            .retain(|difference| [live, wanted].iter().all(|config| config.entry(&difference.key).is_some()));
+    }
+    // Like a setting that is unknown on both sides, this is no difference.
+    if [live, wanted].iter().all(|config| config.users.incomplete_reason().is_some()) {
+        differences
+            .users
+            .retain(|difference| !matches!(difference, UserDifference::Unknown { name: None, .. }));
+    }
+    let is_hidden = |entry: &ConfigEntry| {
+        matches!(entry.value, ConfigValue::Unknown(UnknownValue::Hidden | UnknownValue::NeverReported))
     };
-    let mut differences = cachewright_model::compare(&live, &wanted);
-    differences.settings.retain(|difference| is_compared(&difference.key) && !is_hidden(&difference.key));
-    let mut changes = config::from_differences(differences, &live, &wanted);
-    let keys: BTreeSet<&SettingKey> = live.entries().chain(wanted.entries()).map(|(key, _)| key).collect();
-    let hidden: Vec<&SettingKey> =
-        keys.into_iter().filter(|key| is_compared(key) && is_hidden(key)).collect();
+    let hidden: Vec<_> = differences
+        .settings
+        .extract_if(.., |difference| is_hidden(&difference.old) || is_hidden(&difference.new))
+        .collect();
+    let mut changes = config::from_differences(differences, live, wanted);
     if let Some(first) = hidden.first() {
-        let name = if hidden.len() == 1 { first.name_in(&wanted.target) } else { "*" };
+        let name = if hidden.len() == 1 { first.key.name_in(&wanted.target) } else { "*" };
         changes.insert(0, Change::unreadable(Subject::Setting(name.to_owned()), NOT_REPORTED));
+    }
+    let is_rotation = |change: &&mut Change| {
+        change.is_setting(REQUIREPASS) && change.live.is_secret() && change.wanted.is_secret()
+    };
+    if let Some(rotation) = changes.iter_mut().find(is_rotation) {
+        rotation.note.clone_from(&platform.advice().new_password);
     }
     changes
 }
@@ -221,13 +211,13 @@ pub(super) fn compare_endpoint(
     secrets: &SecretCache<'_>,
 ) -> Vec<Change> {
     let deployment = node.deployment;
-    let Some(cache) = Cache::new(deployment) else { return Vec::new() };
-    let (identity, version) = (&server.identity, cache.managed.version);
+    let Some(managed) = &deployment.managed else { return Vec::new() };
+    let (identity, version) = (&server.identity, managed.version);
     let mut live = server.config.clone();
     let mut wanted = ServerConfig::from_node(model, node, live.target, secrets);
     // The service chooses the values for these, and reports them in its own way.
     for name in [REQUIREPASS, "appendfsync", "maxmemory", "save"] {
-        if cache.managed.parameter(name).is_none() {
+        if managed.parameters.iter().all(|parameter| parameter.name != name) {
             wanted.remove(&SettingKey::setting(&live.target, name));
         }
     }
@@ -242,13 +232,13 @@ pub(super) fn compare_endpoint(
     differences.settings.retain(|difference| difference.is_certain);
     let mut changes = config::from_differences(differences, &live, &wanted);
     if identity.engine != version.engine || !version.version.contains(identity.version) {
-        let wanted = Some(PropertyValue::Version(version.engine, version.version).to_string());
-        changes.push(changed(
-            Subject::Version,
-            Some(identity.to_string()),
-            wanted,
-            Some(deployment.version_span),
-        ));
+        let change = property_change(
+            Property::Version,
+            None,
+            &PropertyValue::Version(version.engine, version.version),
+        );
+        let live = ComparedValue::Text(identity.to_string());
+        changes.push(Change { live, ..change }.with_span(Some(deployment.version_span)));
     }
     changes.extend(serving::compare(server));
     // Commands would be refused, or undone by the service.

@@ -9,7 +9,6 @@ pub(crate) mod grouping;
 pub(crate) mod hazards;
 pub(crate) mod managed;
 pub(crate) mod order;
-mod property;
 pub(crate) mod rules;
 pub(crate) mod secrets;
 mod server;

@@ -65,6 +65,7 @@ pub(crate) fn diff_existing<'m>(old: &'m ImportedSide, new: &'m ImportedSide) ->
         replaced.extend(entry.changes.pop().map(|change| (entry.node.group_dir(), change)));
     }
     diff.deployments.extend(replaced);
+    diff.deployments.extend(super::caches::changes(&old.stack, &new.stack));
     diff.deployments.sort_by(|a, b| a.0.cmp(&b.0));
     diff
 }

@@ -1,6 +1,7 @@
 //! What an edit changes on the servers. It assumes that they match the old input, and compares each old server's
 //! configuration with its new one. The rest follows from the two specs and from their rendered files.
 
+mod caches;
 mod existing;
 mod files;
 mod groups;

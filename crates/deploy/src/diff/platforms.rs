@@ -1,10 +1,10 @@
 //! What an edit costs on platforms other than hosts.
 
-use cachewright_model::{AnyNode, Model};
+use cachewright_model::{AnyNode, Model, NoSecrets};
 use cachewright_platforms::{backend, image};
 use cachewright_servers::value::format_size;
 
-use crate::change::managed::{self, OldSide, replacement};
+use crate::change::managed::{self, Cache, OldSide, replacement};
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// The first node of each deployment and sentinel set that both specs have, unless it stays on hosts.
@@ -50,8 +50,8 @@ pub(super) fn group_changes(old: (&Model, &AnyNode<'_>), new: (&Model, &AnyNode<
     let mut changes = Vec::new();
     let (before, after) = (old.deployment, new.deployment);
     if before.is_server() && after.is_server() {
-        if after.managed.is_some() {
-            return (managed::compare(before, after, OldSide::Spec), true);
+        if let (Some(before), Some(after)) = (Cache::new(before, &NoSecrets), Cache::new(after, &NoSecrets)) {
+            return (managed::compare(before, after, OldSide::Declared), true);
         }
         let (from, to) = (before.primary_count(), after.primary_count());
         if from != to && after.in_cluster() {

@@ -4,15 +4,16 @@ pub mod baseline;
 pub mod report;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_live::redis_cloud::CloudError;
 use cachewright_live::{ConnectionDetails, Error, FleetAccess, ServiceError, observe};
 use cachewright_model::spec::{Date, Platform};
-use cachewright_model::{AnyNode, Checked, Deployment, Model};
+use cachewright_model::{
+    AnyNode, Checked, Deployment, ExistingCache, Model, NoSecrets, Property, lower_cache,
+};
 use cachewright_scan::Stack;
-use cachewright_scan::existing::managed;
+use cachewright_servers::catalog::api::ApiError;
 
 use crate::change;
-use crate::change::managed::OldSide;
+use crate::change::managed::{Cache, OldSide};
 use crate::change::{Change, DriftContext, NodeReport};
 use crate::drift::baseline::Baseline;
 use crate::plan::{self, Step};
@@ -28,7 +29,7 @@ pub struct DriftOptions<'a> {
 /// The caches of one platform, or why they could not be read.
 pub struct ServiceReport {
     pub platform: Platform,
-    pub caches: Result<Stack, CloudError>,
+    pub caches: Result<Stack, ApiError>,
 }
 
 pub struct Drift<'m> {
@@ -84,31 +85,31 @@ pub fn detect<'m>(
 
 fn compare_reported(deployment: &Deployment, report: &ServiceReport) -> Result<Vec<Change>, ServiceError> {
     let stack = report.caches.as_ref().map_err(Clone::clone)?;
-    let subscription = |deployment: &Deployment| Some(deployment.spec.managed.as_ref()?.subscription?.value);
-    let named = stack
-        .caches
-        .iter()
-        .filter(|cache| cache.is_server && cache.name.eq_ignore_ascii_case(&deployment.name));
-    let lower = |cache| {
-        let mut diagnostics = Diagnostics::default();
-        let found = managed::lower(cache, &stack.sources, &mut diagnostics)
-            .and_then(|mut model| model.deployments.pop());
-        match (found, diagnostics.iter().find(|diagnostic| !diagnostic.rule.is_lint())) {
-            (Some(found), None) => Ok((cache, found)),
-            (_, error) => Err(ServiceError::InvalidReport { title: error.map(|error| error.title.clone()) }),
-        }
+    let subscription = deployment.spec.managed.as_ref().and_then(|details| details.subscription);
+    let is_same = |cache: &&ExistingCache| {
+        cache.is_server
+            && cache.platform == report.platform
+            && cache.name.eq_ignore_ascii_case(&deployment.name)
+            && subscription
+                .zip(cache.details.subscription)
+                .is_none_or(|(own, other)| own.value == other.value)
     };
-    let mut found = named.map(lower).collect::<Result<Vec<_>, _>>()?;
-    found.retain(|(_, other)| {
-        subscription(deployment).is_none_or(|id| subscription(other).is_none_or(|other| other == id))
-    });
-    match found.as_slice() {
-        [(cache, reported)] => Ok(change::managed::compare(
-            reported,
-            deployment,
-            OldSide::Reported(&|name| cache.is_unknown(name)),
-        )),
-        [] => Err(ServiceError::NotFound(report.platform)),
-        _ => Err(ServiceError::Ambiguous),
+    let cache = match stack.caches.iter().filter(is_same).collect::<Vec<_>>()[..] {
+        [cache] => cache,
+        [] => return Err(ServiceError::NotFound(report.platform)),
+        _ if subscription.is_none() && report.platform.has(Property::Subscription) => {
+            return Err(ServiceError::AmbiguousSubscription);
+        }
+        _ => return Err(ServiceError::Ambiguous),
+    };
+    let mut diagnostics = Diagnostics::default();
+    let model = lower_cache(cache, &stack.sources, &mut diagnostics);
+    let reported = model.deployments.first().and_then(|reported| Cache::new(reported, &NoSecrets));
+    let error = diagnostics.iter().find(|diagnostic| !diagnostic.rule.is_lint());
+    match (reported, Cache::new(deployment, &NoSecrets), error) {
+        (Some(reported), Some(wanted), None) => {
+            Ok(change::managed::compare(reported, wanted, OldSide::Reported))
+        }
+        _ => Err(ServiceError::InvalidReport { title: error.map(|error| error.title.clone()) }),
     }
 }

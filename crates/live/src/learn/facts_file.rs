@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use cachewright_diagnostic::escape::string_literal;
+use cachewright_model::spec::Platform;
 use cachewright_servers::catalog::managed::{Parameter, ServiceVersion};
 use cachewright_servers::catalog::{FactChanges, LearnedFacts, minor};
 use serde_json::Value;
@@ -25,12 +26,13 @@ pub fn facts_file(learned: &LearnedFacts) -> String {
     text
 }
 
-/// Renders the parameters of a family of ElastiCache. `version` is one of that family.
-pub fn elasticache_file(version: &ServiceVersion, parameters: &[Parameter]) -> String {
+/// Renders the parameters of a family of a managed service. `version` is one of that family.
+pub fn parameters_file(platform: Platform, version: &ServiceVersion, parameters: &[Parameter]) -> String {
     let ServiceVersion { engine, version, family, .. } = version;
     let mut text = format!(
         "{FACTS_FILE_HEADER} List this file under `facts` in a spec to use these parameters for the family {family}.\n\
-         format = 1\nengine = \"{engine}\"\nversion = \"{version}\"\n"
+         format = 1\nengine = \"{engine}\"\nversion = \"{version}\"\nplatform = \"{}\"\n",
+        platform.name()
     );
     let entry = |parameter: &Parameter| {
         let mut fields = serde_json::to_value(parameter)
@@ -40,7 +42,7 @@ pub fn elasticache_file(version: &ServiceVersion, parameters: &[Parameter]) -> S
         fields.retain(|name, value| name != "name" && !value.is_null());
         (parameter.name.clone(), Some(fields))
     };
-    write_table(&mut text, "elasticache", &parameters.iter().map(entry).collect(), &|fields| fields.clone());
+    write_table(&mut text, "parameters", &parameters.iter().map(entry).collect(), &|fields| fields.clone());
     text
 }
 

@@ -16,7 +16,7 @@ use std::path::Path;
 
 use cachewright_servers::catalog::{Catalog, LearnedFacts, Target, VersionRange, supported_minors};
 
-pub use self::facts_file::{FACTS_FILE_HEADER, elasticache_file, facts_file};
+pub use self::facts_file::{FACTS_FILE_HEADER, facts_file, parameters_file};
 pub use self::report::{Aspect, CatalogComparison};
 use self::settings::SettingsLearner;
 use self::temp_server::STARTUP_SETTINGS;

@@ -1,7 +1,7 @@
 //! Loads the spec's `facts` files (written by `cachewright learn`), which extend the built-in catalog.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, builtin};
-use cachewright_servers::catalog::managed::{ELASTICACHE, ManagedService, Parameter};
+use cachewright_servers::catalog::managed::{ManagedService, Parameter};
 use cachewright_servers::catalog::{
     Catalog, Engine, FactChanges, LearnedFacts, Version, VersionRange, supported_minors,
 };
@@ -11,6 +11,8 @@ use super::managed::service_version;
 use crate::ParameterFamily;
 use crate::spec::raw::{RawNode, RawValue};
 use crate::spec::{ConfigEntry, ConfigTable, FactsSpec, Layers};
+
+const LEARN_HELP: &str = "write the file with `cachewright learn`";
 
 /// One catalog for each facts file.
 #[derive(Debug, Default)]
@@ -26,7 +28,7 @@ impl LearnedCatalogs {
     pub(super) fn read(layers: &Layers, diagnostics: &mut Diagnostics) -> Self {
         let initial_diagnostic_count = diagnostics.len();
         let (families, releases): (Vec<_>, Vec<_>) =
-            layers.facts.iter().partition(|file| file.elasticache.is_some());
+            layers.facts.iter().partition(|file| file.platform.is_some() || file.parameters.is_some());
         LearnedCatalogs {
             learned: releases.into_iter().filter_map(|file| catalog(file, diagnostics)).collect(),
             families: families.into_iter().filter_map(|file| family(file, diagnostics)).collect(),
@@ -35,7 +37,8 @@ impl LearnedCatalogs {
     }
 
     pub(super) fn family(&self, service: &'static ManagedService, name: &str) -> ParameterFamily {
-        let learned = self.families.iter().rfind(|family| family.name == name);
+        let learned =
+            self.families.iter().rfind(|family| std::ptr::eq(family.service, service) && family.name == name);
         learned.cloned().unwrap_or_else(|| ParameterFamily::built_in(service, name))
     }
 
@@ -50,10 +53,20 @@ impl LearnedCatalogs {
 }
 
 fn family(file: &FactsSpec, diagnostics: &mut Diagnostics) -> Option<ParameterFamily> {
-    let version = service_version(&ELASTICACHE, file.engine?.value.into(), file.version?)
+    let service = file.platform.and_then(|platform| platform.service());
+    let (Some(service), Some(parameters)) = (service, &file.parameters) else {
+        let span = file
+            .platform
+            .map(|platform| platform.span)
+            .or(file.parameters.as_ref().map(|table| table.span))?;
+        let title = "facts about a managed service need its `platform` and its `parameters`";
+        diagnostics.push(Diagnostic::new(builtin::INVALID_FIELD, span, title).help(LEARN_HELP));
+        return None;
+    };
+    let version = service_version(service, file.engine?.value.into(), file.version?)
         .map_err(|error| diagnostics.push(*error))
         .ok()?;
-    let built_in = ParameterFamily::built_in(&ELASTICACHE, &version.family);
+    let built_in = ParameterFamily::built_in(service, &version.family);
     let parameter = |entry: &ConfigEntry| {
         let mut fields = json(&entry.value.value);
         fields
@@ -61,15 +74,13 @@ fn family(file: &FactsSpec, diagnostics: &mut Diagnostics) -> Option<ParameterFa
             .map(|fields| fields.insert("name".to_owned(), entry.name.value.clone().into()));
         let parameter = serde_json::from_value::<Parameter>(fields).map_err(|error| {
             let title = format!("the facts of `{}` are invalid: {error}", entry.name.value);
-            diagnostics.push(
-                Diagnostic::new(builtin::INVALID_FIELD, entry.name.span, title)
-                    .help("write the file with `cachewright learn --aws`"),
-            );
+            diagnostics
+                .push(Diagnostic::new(builtin::INVALID_FIELD, entry.name.span, title).help(LEARN_HELP));
         });
         let keeps_default = built_in.get(&entry.name).is_none_or(|known| known.keeps_default);
         parameter.ok().map(|parameter| Parameter { keeps_default, ..parameter })
     };
-    let parameters = file.elasticache.as_ref()?.entries.iter().filter_map(parameter).collect();
+    let parameters = parameters.entries.iter().filter_map(parameter).collect();
     Some(ParameterFamily { parameters, is_complete: true, ..built_in })
 }
 

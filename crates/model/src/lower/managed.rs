@@ -4,18 +4,26 @@
 
 use std::sync::Arc;
 
-use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match, quoted_list};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin, closest_match, quoted_list};
 use cachewright_servers::catalog::managed::{
     ManagedService, NodeType, Parameter, ParameterChange, ServiceVersion,
 };
-use cachewright_servers::catalog::{Directive, Engine, VersionRange, directive};
-use cachewright_servers::value::{Defaults, Value, format_size_rounded, parse_config_get};
+use cachewright_servers::catalog::{Directive, Engine, VersionRange};
+use cachewright_servers::value::{Defaults, Value, format_size_rounded};
 
-use super::Lowering;
-use crate::managed::{Managed, ParameterFamily, ParameterValue, Persistence, Property, is_database_property};
+use crate::managed::{
+    Managed, ParameterFamily, Persistence, Property, WrittenParameter, implied_value, is_database_property,
+    output_limit, parameter_directive, parse_parameter, print_parameter,
+};
 use crate::spec::Survives;
 use crate::spec::raw::RawValue;
-use crate::{Deployment, Derivation, EffectiveConfig, OUTPUT_LIMITS, Origin, Setting, SettingValue};
+use crate::{
+    Deployment, Derivation, EffectiveConfig, OUTPUT_LIMITS, Origin, ServerConfig, Setting, SettingValue,
+    ValueOrigin,
+};
+
+/// What messages call the part of the output limits that no service has a parameter for.
+const REPLICA_OUTPUT_LIMITS: &str = "client-output-buffer-limit replica";
 
 /// Fails with the versions that the service has.
 pub fn service_version(
@@ -51,6 +59,7 @@ pub fn node_type(
         .filter_map(|known| known.strip_prefix(series?)?.strip_prefix('.'))
         .filter(|size| !size.contains('.'))
         .collect();
+    let misnamed = service.node_sizing.as_ref().filter(|sizing| !name.starts_with(&sizing.prefix));
     let diagnostic = match service.node_type(name.value) {
         Some(known) => match known.engine.filter(|only| engine.is_some_and(|engine| engine != *only)) {
             Some(only) => error(format!("`{written}` only runs {}", only.title()))
@@ -59,11 +68,10 @@ pub fn node_type(
         },
         None if !sizes.is_empty() => error(format!("{} has no node type `{written}`", service.title))
             .help(format!("the sizes of this series are {}", quoted_list(&sizes))),
-        None if !name.starts_with("cache.") => {
-            error(format!("`{written}` is not a node type")).help(format!(
-                "write it like `{}`",
-                closest_match(&format!("cache.{}", name.value), names()).unwrap_or("cache.r7g.large")
-            ))
+        None if let Some(sizing) = misnamed => {
+            let similar = closest_match(&format!("{}{}", sizing.prefix, name.value), names());
+            error(format!("`{written}` is not a node type"))
+                .help(format!("write it like `{}`", similar.unwrap_or(&sizing.example)))
         }
         None => Diagnostic::new(
             builtin::UNVERIFIED_ON_PLATFORM,
@@ -75,27 +83,73 @@ pub fn node_type(
     Err(Box::new(diagnostic.note(service.source_note())))
 }
 
+/// The parameters that a spec sets and that only the service has.
+pub(super) fn declared_parameters(
+    deployment: &Deployment,
+    diagnostics: &mut Diagnostics,
+) -> Vec<WrittenParameter> {
+    // Other platforms ignore `managed.parameters`, so that one spec can serve all of them.
+    let declared = match &deployment.spec.managed {
+        Some(managed) if deployment.platform().capabilities().has_own_parameters => {
+            managed.parameters.as_ref()
+        }
+        _ => None,
+    };
+    let mut report = |diagnostic: Diagnostic| diagnostics.push(diagnostic.owned_by(&deployment.name));
+    let mut parameters = Vec::new();
+    for entry in declared.iter().flat_map(|table| &table.entries) {
+        let text = match &entry.value.value {
+            RawValue::Text(text) => text.clone(),
+            RawValue::Integer(number) => number.to_string(),
+            RawValue::Bool(flag) => if *flag { "yes" } else { "no" }.to_owned(),
+            other => {
+                let title = format!("`{}` cannot be {}", entry.name.value, other.type_name());
+                report(
+                    Diagnostic::new(builtin::WRONG_TYPE, entry.value.span, title)
+                        .help("write a string, a number or a boolean"),
+                );
+                continue;
+            }
+        };
+        if parameter_directive(&deployment.target, &entry.name).is_some() {
+            let title = format!("`{}` is one of the server's own settings", entry.name.value);
+            report(
+                Diagnostic::new(builtin::MISPLACED_KEY, entry.name.span, title)
+                    .help("write it under `config`"),
+            );
+        }
+        parameters
+            .push(WrittenParameter { name: entry.name.clone(), value: Spanned::new(text, entry.value.span) });
+    }
+    parameters
+}
+
+/// Sets [`Deployment::managed`], and the settings that the service determines. `own` are the parameters that no server
+/// has.
 pub(super) fn lower(
-    lowering: &mut Lowering<'_>,
     deployment: &mut Deployment,
-    service: &'static ManagedService,
+    family: ParameterFamily,
     version: &'static ServiceVersion,
+    own: &[WrittenParameter],
+    diagnostics: &mut Diagnostics,
 ) {
     let Some(node) = deployment.nodes.first() else { return };
     let mut translation = Translation {
         deployment,
         config: deployment.config_for(node),
-        family: lowering.facts.family(service, &version.family),
+        family,
         version,
+        parameters: Vec::new(),
+        values: ServerConfig::on_service(deployment.target),
         fixed: Vec::new(),
         diagnostics: Vec::new(),
     };
-    let mut parameters = translation.parameters();
-    translation.report_other_settings(&mut parameters);
+    translation.add_listed_parameters();
+    translation.add_other_parameters(own);
     let platform = deployment.platform();
     let persistence = platform.has(Property::Persistence).then(|| translation.persistence());
     if platform.has(Property::NodeType) {
-        translation.size_by_node_type(&parameters, lowering.is_imported);
+        translation.size_by_node_type();
     }
 
     let shards = deployment.primary_count().max(1);
@@ -105,10 +159,13 @@ pub(super) fn lower(
     let keeps_nothing =
         deployment.is_cache() || translation.config.save_points().is_some_and(<[_]>::is_empty);
     let declared_days = deployment.spec.managed.as_ref().and_then(|managed| managed.snapshot_days);
+    let Translation { family, parameters, values, fixed, diagnostics: found, .. } = translation;
     let managed = Managed {
-        service,
+        service: family.service,
         version,
         parameters,
+        values,
+        unknown: Vec::new(),
         shards,
         replicas,
         has_failover: is_cluster || replicas > 0 && !(is_unprotected && platform.has(Property::Failover)),
@@ -116,14 +173,70 @@ pub(super) fn lower(
         persistence,
     };
 
-    let Translation { fixed, diagnostics, .. } = translation;
-    lowering
-        .diagnostics
-        .extend(diagnostics.into_iter().map(|diagnostic| diagnostic.owned_by(&deployment.name)));
+    diagnostics.extend(found.into_iter().map(|diagnostic| diagnostic.owned_by(&deployment.name)));
     for setting in fixed {
         Arc::make_mut(&mut deployment.shared_settings).set(setting);
     }
     deployment.managed = Some(managed);
+}
+
+/// Reports a spec that has no node type, although its service needs one.
+pub(super) fn missing_node_type(deployment: &Deployment) -> Option<Diagnostic> {
+    let managed = deployment.managed.as_ref()?;
+    if !deployment.platform().has(Property::NodeType) || deployment.node_type().is_some() {
+        return None;
+    }
+    let wanted = deployment.config_for(deployment.nodes.first()?).bytes("maxmemory").unwrap_or(0);
+    let sizes =
+        NodeSizes { service: managed.service, parameters: &managed.parameters, values: &managed.values };
+    let title = format!("`{}` needs a node type on {}", deployment.name.value, managed.service.title);
+    let diagnostic = Diagnostic::new(builtin::MISSING_KEY, deployment.name.span, title);
+    Some(diagnostic.help(sizes.advice(wanted)).owned_by(&deployment.name))
+}
+
+/// How much memory the node types of a service have for data, with the parameters of one cache.
+struct NodeSizes<'a> {
+    service: &'static ManagedService,
+    parameters: &'a [Parameter],
+    values: &'a ServerConfig,
+}
+
+impl NodeSizes<'_> {
+    /// `None` also for a value that the service rejects.
+    fn number(&self, name: &str) -> Option<u64> {
+        let parameter = self.parameters.iter().find(|parameter| parameter.name == name)?;
+        self.values.number(name).filter(|number: &u64| parameter.allows(&number.to_string()))
+    }
+
+    fn usable(&self, node_type: &NodeType) -> u64 {
+        let Some(sizing) = &self.service.node_sizing else { return node_type.memory };
+        match self.number(&sizing.reserved_bytes).filter(|bytes| *bytes > 0) {
+            Some(reserved) => node_type.memory.saturating_sub(reserved),
+            None => {
+                let reserved = self.number(&sizing.reserved_percent).unwrap_or(0);
+                node_type.memory / 100 * 100_u64.saturating_sub(reserved)
+            }
+        }
+    }
+
+    /// Names the smallest node type that has `wanted` bytes for data.
+    fn advice(&self, wanted: u64) -> String {
+        let is_recommended = |known: &&NodeType| {
+            let mut all = self.service.node_sizing.iter().flat_map(|sizing| &sizing.recommended_series);
+            known.engine.is_none()
+                && known.policies.is_empty()
+                && all.any(|series| known.name.contains(series))
+        };
+        // Of equal sizes, the table has the newer generation last.
+        let recommended = self.service.node_types.iter().rev().filter(is_recommended);
+        match recommended.filter(|known| self.usable(known) >= wanted).min_by_key(|known| known.memory) {
+            Some(known) => {
+                let size = format_size_rounded(self.usable(known));
+                format!("write `managed.node-type = \"{}\"`, which has {size}", known.name)
+            }
+            None => "use a cluster with more shards".to_owned(),
+        }
+    }
 }
 
 struct Translation<'d> {
@@ -131,6 +244,9 @@ struct Translation<'d> {
     config: EffectiveConfig<'d>,
     family: ParameterFamily,
     version: &'static ServiceVersion,
+    /// Become those of [`Managed`].
+    parameters: Vec<Parameter>,
+    values: ServerConfig,
     /// The settings that the service determines.
     fixed: Vec<Setting>,
     diagnostics: Vec<Diagnostic>,
@@ -138,175 +254,111 @@ struct Translation<'d> {
 
 impl Translation<'_> {
     fn directive(&self, name: &str) -> Option<&'static Directive> {
-        let target = &self.deployment.target;
-        directive(target, name)
-            .filter(|directive| directive.at(target.versions.last).is_some_and(|facts| facts.has_name(name)))
-    }
-
-    fn print(&self, directive: &Directive, value: &Value) -> String {
-        String::from_utf8_lossy(&value.to_config_get(directive, self.deployment.target.versions.last))
-            .into_owned()
+        parameter_directive(&self.deployment.target, name)
     }
 
     fn validate(&mut self, name: Spanned<&str>, value: Spanned<&str>) {
         self.diagnostics.extend(self.family.validate(name, Some(value), Some(self.version.version.first)));
     }
 
-    fn fix(&mut self, name: &str, value: &str, span: Span) {
-        let target = self.deployment.target;
-        let setting = self.directive(name).and_then(|directive| {
-            Some(Setting {
-                name: directive.at(target.versions.last)?.name.to_owned(),
-                directive: Some(directive),
-                value: SettingValue::Value(parse_config_get(
-                    directive,
-                    target.engine,
-                    target.versions.last,
-                    value.as_bytes(),
-                )?),
-                origin: Origin::Derived(Derivation::Platform, span),
-                value_span: None,
-                line_spans: Vec::new(),
-                overridden: Vec::new(),
-            })
+    fn fix(&mut self, name: &str, value: Value, span: Span) {
+        let Some((directive, name)) = self.deployment.lookup_directive(name) else { return };
+        self.fixed.push(Setting {
+            name: name.to_owned(),
+            directive: Some(directive),
+            value: SettingValue::Value(value),
+            origin: Origin::Derived(Derivation::Platform, span),
+            value_span: None,
+            line_spans: Vec::new(),
+            overridden: Vec::new(),
         });
-        self.fixed.extend(setting);
     }
 
-    fn parameters(&mut self) -> Vec<ParameterValue> {
-        let mut values: Vec<ParameterValue> = Vec::new();
+    fn add(&mut self, parameter: Parameter, value: Value, span: Option<Span>) {
+        let origin = span.map_or(ValueOrigin::Default, |span| ValueOrigin::Written(Some(span)));
+        self.values.set_parameter(&parameter.name, value, origin);
+        self.parameters.retain(|other| other.name != parameter.name);
+        self.parameters.push(parameter);
+    }
+
+    /// Gives each parameter in the service's table its value.
+    fn add_listed_parameters(&mut self) {
+        let target = self.deployment.target;
         for parameter in self.family.parameters.clone() {
             let directive = self.directive(&parameter.name);
             // A directive can be listed under its old and its new name.
-            let is_listed = |value: &ParameterValue| {
-                value.directive.zip(directive).is_some_and(|(a, b)| a.index == b.index)
+            let is_listed = |other: &Parameter| {
+                self.directive(&other.name).zip(directive).is_some_and(|(a, b)| a.index == b.index)
             };
-            if values.iter().any(is_listed) {
+            if self.parameters.iter().any(is_listed) {
                 continue;
             }
-            let declared = self.declared(&parameter, directive);
-            if let Some((name, value)) = &declared {
-                self.validate(Spanned::new(&parameter.name, *name), value.as_ref().map(String::as_str));
-            }
-            let span = declared.as_ref().map(|(_, value)| value.span);
-            let value =
-                declared.map(|(_, value)| value.value).or_else(|| self.default(&parameter, directive));
+            let (value, span) = match self.declared(&parameter) {
+                Some((name, value)) => {
+                    let text = print_parameter(&target, &parameter.name, &value);
+                    self.validate(Spanned::new(&parameter.name, name), Spanned::new(&text, value.span));
+                    (Some(value.value), Some(value.span))
+                }
+                None => (self.default(&parameter), None),
+            };
             let is_settable =
                 parameter.change != ParameterChange::Never && parameter.exists_in(self.version.version.first);
             if is_settable && let Some(value) = value {
-                values.push(ParameterValue { parameter, directive, value, span });
+                self.add(parameter, value, span);
             }
         }
-        values
     }
 
-    /// The span of the name, and the value, if the spec sets a parameter.
-    fn declared(
-        &self,
-        parameter: &Parameter,
-        directive: Option<&Directive>,
-    ) -> Option<(Span, Spanned<String>)> {
-        let (setting, text) = match (directive, parameter.name.strip_prefix("client-output-buffer-limit-")) {
-            (Some(directive), _) => {
-                (&*parameter.name, self.print(directive, self.config.value(&parameter.name)?))
-            }
-            (None, Some(part)) => (OUTPUT_LIMITS, self.output_limit(part)?),
-            (None, None) => return None,
+    /// The span of the name, and the value, if a setting sets a parameter.
+    fn declared(&self, parameter: &Parameter) -> Option<(Span, Spanned<Value>)> {
+        let (setting, value) = match self.directive(&parameter.name) {
+            Some(_) => (&*parameter.name, self.config.value(&parameter.name)?.clone()),
+            None => (OUTPUT_LIMITS, output_limit(self.config.value(OUTPUT_LIMITS)?, &parameter.name)?),
         };
         let span = self.config.span(setting)?;
-        Some((span, Spanned::new(text, self.config.value_span(setting).unwrap_or(span))))
+        Some((span, Spanned::new(value, self.config.value_span(setting).unwrap_or(span))))
     }
 
-    /// `part` is a class and a field, as in `pubsub-soft-seconds`.
-    fn output_limit(&self, part: &str) -> Option<String> {
-        let Value::OutputLimits(limits) = self.config.value(OUTPUT_LIMITS)? else { return None };
-        let (class, field) = part.split_once('-')?;
-        let limit = match class {
-            "normal" => limits.normal,
-            "pubsub" => limits.pubsub,
-            _ => None,
-        }?;
-        Some(match field {
-            "hard-limit" => limit.hard.to_string(),
-            "soft-limit" => limit.soft.to_string(),
-            _ => limit.soft_seconds.to_string(),
-        })
-    }
-
-    /// The server's default if the service accepts it, and otherwise its own.
-    fn default(&mut self, parameter: &Parameter, directive: Option<&Directive>) -> Option<String> {
-        let own = parameter.default.clone()?;
-        if parameter.needs_cluster() && !self.config.deployment.in_cluster() {
-            return Some(own);
+    /// The value of a parameter that is not set. Rules see it as a setting, unless it is the server's default.
+    fn default(&mut self, parameter: &Parameter) -> Option<Value> {
+        let (target, in_cluster) = (&self.deployment.target, self.deployment.in_cluster());
+        let server = self.directive(&parameter.name).and(self.config.value(&parameter.name));
+        let value = implied_value(parameter, target, in_cluster, server)?;
+        // A value that only the service accepts is no setting of a server.
+        let is_setting = self.directive(&parameter.name).is_some() && !matches!(value, Value::Text(_));
+        let has_effect = in_cluster || !parameter.needs_cluster();
+        let is_servers = server == Some(&value) && !parameter.keeps_default;
+        if is_setting && has_effect && !is_servers && !self.deployment.has_invalid(&[&parameter.name]) {
+            self.fix(&parameter.name, value.clone(), self.deployment.name.span);
         }
-        let server =
-            directive.and_then(|directive| Some(self.print(directive, self.config.value(&parameter.name)?)));
-        let server = server.filter(|value| !parameter.keeps_default && parameter.allows(value));
-        if server.is_none() && !self.deployment.invalid_settings.contains(&parameter.name) {
-            self.fix(&parameter.name, &own, self.deployment.name.span);
-        }
-        server.or(Some(own))
+        Some(value)
     }
 
     /// Reports the settings that are no parameters. Those that the table may just lack are passed on.
-    fn report_other_settings(&mut self, values: &mut Vec<ParameterValue>) {
+    fn add_other_parameters(&mut self, own: &[WrittenParameter]) {
         let deployment = self.deployment;
         let mut others = Vec::new();
         for setting in deployment.shared_settings.list().filter(|setting| !self.is_translated(setting)) {
-            let text = match (&setting.value, setting.directive) {
-                (SettingValue::Value(value), Some(directive)) => self.print(directive, value),
-                (value, _) => value.to_string(),
+            let value = match &setting.value {
+                SettingValue::Value(value) => value.clone(),
+                other => Value::Text(other.to_string().into()),
             };
             let span = setting.origin.span().unwrap_or(deployment.name.span);
-            let name = if setting.name == OUTPUT_LIMITS {
-                "client-output-buffer-limit replica"
-            } else {
-                &setting.name
-            };
-            others.push((Spanned::new(name, span), Spanned::new(text, span), setting.directive));
+            let name =
+                if setting.name == OUTPUT_LIMITS { REPLICA_OUTPUT_LIMITS } else { setting.name.as_str() };
+            others.push((Spanned::new(name, span), Spanned::new(value, span)));
+        }
+        for WrittenParameter { name, value } in own {
+            let typed = value.as_ref().map(|text| parse_parameter(&deployment.target, name, text));
+            others.push((name.as_ref().map(String::as_str), typed));
         }
 
-        // Other platforms ignore `managed.parameters`, so that one spec can serve all of them.
-        let declared = match &deployment.spec.managed {
-            Some(managed) if deployment.platform().capabilities().has_own_parameters => {
-                managed.parameters.as_ref()
-            }
-            _ => None,
-        };
-        for entry in declared.iter().flat_map(|table| &table.entries) {
-            let text = match &entry.value.value {
-                RawValue::Text(text) => text.clone(),
-                RawValue::Integer(number) => number.to_string(),
-                RawValue::Bool(flag) => if *flag { "yes" } else { "no" }.to_owned(),
-                other => {
-                    let title = format!("`{}` cannot be {}", entry.name.value, other.type_name());
-                    self.diagnostics.push(
-                        Diagnostic::new(builtin::WRONG_TYPE, entry.value.span, title)
-                            .help("write a string, a number or a boolean"),
-                    );
-                    continue;
-                }
-            };
-            if self.directive(&entry.name).is_some() {
-                let title = format!("`{}` is one of the server's own settings", entry.name.value);
-                self.diagnostics.push(
-                    Diagnostic::new(builtin::MISPLACED_KEY, entry.name.span, title)
-                        .help("write it under `config`"),
-                );
-            }
-            others.push((
-                entry.name.as_ref().map(String::as_str),
-                Spanned::new(text, entry.value.span),
-                None,
-            ));
-        }
-
-        for (name, value, directive) in others {
-            self.validate(name, value.as_ref().map(String::as_str));
+        for (name, value) in others {
+            let text = print_parameter(&deployment.target, name.value, &value);
+            self.validate(name, Spanned::new(&text, value.span));
             let unlisted = || Parameter { name: name.value.to_owned(), ..Parameter::default() };
             let parameter = self.family.get(name.value).cloned().unwrap_or_else(unlisted);
-            values.retain(|other| other.parameter.name != parameter.name);
-            values.push(ParameterValue { parameter, directive, span: Some(value.span), value: value.value });
+            self.add(parameter, value.value, Some(value.span));
         }
     }
 
@@ -384,58 +436,22 @@ impl Translation<'_> {
     }
 
     /// Replaces `maxmemory` with what the node type has. The spec's value is the least that it must have.
-    fn size_by_node_type(&mut self, parameters: &[ParameterValue], is_imported: bool) {
+    fn size_by_node_type(&mut self) {
         let (deployment, service) = (self.deployment, self.family.service);
-        let number = |name: &str| {
-            parameters
-                .iter()
-                .find(|value| value.parameter.name == name && value.parameter.allows(&value.value))?
-                .value
-                .parse::<u64>()
-                .ok()
-        };
-        let usable = |node_type: &NodeType| match number("reserved-memory").filter(|bytes| *bytes > 0) {
-            Some(reserved) => node_type.memory.saturating_sub(reserved),
-            None => {
-                node_type.memory / 100
-                    * 100_u64.saturating_sub(number("reserved-memory-percent").unwrap_or(0))
-            }
-        };
-        let wanted = self.config.bytes("maxmemory").unwrap_or(0);
-        let fitting = service
-            .node_types
-            .iter()
-            .filter(|known| known.engine.is_none() && known.policies.is_empty() && usable(known) >= wanted);
-        // Of equal sizes, the table has the newer generation last.
-        let smallest = fitting
-            .rev()
-            .filter(|known| ["t4g", "m7g", "r7g"].iter().any(|series| known.name.contains(series)))
-            .min_by_key(|known| known.memory);
-        let advice = smallest.map_or("use a cluster with more shards".to_owned(), |known| {
-            format!(
-                "write `managed.node-type = \"{}\"`, which has {}",
-                known.name,
-                format_size_rounded(usable(known))
-            )
-        });
-        let Some(name) = deployment.node_type() else {
-            if !is_imported {
-                let title = format!("`{}` needs a node type on {}", deployment.name.value, service.title);
-                self.diagnostics
-                    .push(Diagnostic::new(builtin::MISSING_KEY, deployment.name.span, title).help(advice));
-            }
-            return;
-        };
+        let Some(name) = deployment.node_type() else { return };
         let known =
             match node_type(service, name.as_ref().map(String::as_str), Some(deployment.target.engine)) {
                 Ok(known) => known,
                 Err(diagnostic) => return self.diagnostics.push(*diagnostic),
             };
-        if usable(known) < wanted {
+        let sizes = NodeSizes { service, parameters: &self.parameters, values: &self.values };
+        let (usable, wanted) = (sizes.usable(known), self.config.bytes("maxmemory").unwrap_or(0));
+        if usable < wanted {
+            let advice = sizes.advice(wanted);
             let title = format!(
                 "`{}` has {} for data, but `maxmemory` is {}",
                 known.name,
-                format_size_rounded(usable(known)),
+                format_size_rounded(usable),
                 format_size_rounded(wanted)
             );
             self.unsupported(name.span, title, advice);
@@ -454,9 +470,9 @@ impl Translation<'_> {
                 help,
             );
         }
-        self.fix("maxmemory", &usable(known).to_string(), name.span);
+        self.fix("maxmemory", Value::Bytes(usable), name.span);
         if let Some(clients) = known.max_clients {
-            self.fix("maxclients", &clients.to_string(), name.span);
+            self.fix("maxclients", Value::Integer(clients.into()), name.span);
         }
     }
 }

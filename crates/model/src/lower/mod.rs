@@ -2,6 +2,7 @@
 //! the topology. Each file lowers one part.
 
 mod artifacts;
+mod cache;
 mod cluster;
 mod config;
 mod derived;
@@ -28,6 +29,7 @@ mod user_line;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, Tag, builtin, closest_match};
 
+pub use self::cache::lower_cache;
 use self::derived::DerivedCache;
 pub use self::existing::{ReferencePassword, ServerInput, WrittenOption, lower_server};
 use self::facts::LearnedCatalogs;
@@ -82,7 +84,6 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
         sources: &layers.sources,
         diagnostics,
         has_parse_errors: layers.has_missing_layer,
-        is_imported: layers.is_imported,
         root: &layers.root,
         hosts,
         keyspaces: Vec::new(),
@@ -128,8 +129,6 @@ struct Lowering<'a> {
     diagnostics: &'a mut Diagnostics,
     /// Parts of the spec could not be parsed, so an entry that looks missing may not be.
     has_parse_errors: bool,
-    /// The spec describes an existing cache of a managed service.
-    is_imported: bool,
     root: &'a RawTable,
     facts: LearnedCatalogs,
     /// The hosts that have an address, sorted by name.

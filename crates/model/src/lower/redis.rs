@@ -138,7 +138,10 @@ fn deployment(
         ..Deployment::new(NodeKind::Server, name.clone(), target, version.span)
     };
     if let Some((service, version)) = platform.service().zip(offered) {
-        managed::lower(lowering, &mut deployment, service, version);
+        let family = lowering.facts.family(service, &version.family);
+        let own = managed::declared_parameters(&deployment, lowering.diagnostics);
+        managed::lower(&mut deployment, family, version, &own, lowering.diagnostics);
+        lowering.diagnostics.extend(managed::missing_node_type(&deployment));
     }
     Some(deployment)
 }
@@ -156,7 +159,7 @@ fn catalog_version(
     Some((Spanned::new(offered.catalog_version(), version.span), Some(offered)))
 }
 
-fn tls(spec: &DeploymentSpec, topology: Spanned<TopologyKind>, target: &Target) -> Option<Tls> {
+pub(super) fn tls(spec: &DeploymentSpec, topology: Spanned<TopologyKind>, target: &Target) -> Option<Tls> {
     // Ignore the `tls` table if the build lacks TLS. That is reported elsewhere, and must not cause follow-up errors.
     if !target.build.tls {
         return None;
@@ -183,14 +186,14 @@ fn needs_tls_table(
 }
 
 /// Whether `acl-pubsub-default` is `allchannels`; `None` if it is not set.
-fn pubsub_default_is_allchannels(settings: &Settings) -> Option<bool> {
+pub(super) fn pubsub_default_is_allchannels(settings: &Settings) -> Option<bool> {
     match &settings.get("acl-pubsub-default")?.value {
         SettingValue::Value(Value::Enum(word)) => Some(*word == "allchannels"),
         _ => None,
     }
 }
 
-fn has_aof(settings: &Settings) -> bool {
+pub(super) fn has_aof(settings: &Settings) -> bool {
     settings
         .get("appendonly")
         .is_some_and(|setting| matches!(setting.value, SettingValue::Value(Value::Bool(true))))

@@ -9,8 +9,8 @@ use super::defaults::{DETAIL_ENABLED, is_shorthand};
 use super::key::Definition;
 use super::modules::{LOADMODULE, ModuleDifference, compare_modules};
 use super::{ConfigEntry, ConfigValue, Rest, ServerConfig, SettingKey, ValueOrigin};
-use crate::NodeKind;
 use crate::users::{UserDifference, compare_users};
+use crate::{NodeKind, Property, PropertyEntry, PropertyValue};
 
 /// How two servers differ.
 #[derive(Debug, Clone)]
@@ -19,6 +19,24 @@ pub struct Differences<'c> {
     pub settings: Vec<SettingDifference>,
     pub modules: Vec<ModuleDifference>,
     pub users: Vec<UserDifference<'c>>,
+    /// Empty unless both are on a managed service.
+    pub properties: Vec<PropertyDifference<'c>>,
+}
+
+/// A property that the new cache has, and that the old one is not known to have with the same value.
+#[derive(Debug, Clone, Copy)]
+pub struct PropertyDifference<'c> {
+    pub property: Property,
+    /// `None` if it was left to the service.
+    pub old: Option<&'c PropertyValue>,
+    pub new: &'c PropertyEntry,
+}
+
+impl PropertyDifference<'_> {
+    /// False if a value is not known, so that the two may be the same after all.
+    pub fn is_certain(&self) -> bool {
+        self.old != Some(&PropertyValue::Unknown) && self.new.value != PropertyValue::Unknown
+    }
 }
 
 /// A setting that is not known to have the same effect on both servers.
@@ -52,7 +70,20 @@ pub fn compare<'c>(old: &'c ServerConfig, new: &'c ServerConfig) -> Differences<
         settings: keys.iter().filter_map(|key| old.difference(new, key)).collect(),
         modules: compare_modules(old, new),
         users: compare_users(&old.users, &new.users),
+        properties: compare_properties(old, new),
     }
+}
+
+fn compare_properties<'c>(old: &'c ServerConfig, new: &'c ServerConfig) -> Vec<PropertyDifference<'c>> {
+    if old.properties.is_empty() {
+        return Vec::new();
+    }
+    let pairs = new.properties.iter().map(|(&property, new)| PropertyDifference {
+        property,
+        old: old.properties.get(&property).map(|entry| &entry.value),
+        new,
+    });
+    pairs.filter(|pair| pair.old != Some(&pair.new.value)).collect()
 }
 
 /// The settings of the catalog, if both servers start with its defaults.

@@ -6,6 +6,7 @@ mod compare;
 mod defaults;
 mod entry;
 mod key;
+mod managed;
 mod modules;
 mod reported;
 mod spec;
@@ -18,14 +19,15 @@ use cachewright_servers::catalog::memcached::StatFormat;
 use cachewright_servers::catalog::{Target, VersionRange};
 use cachewright_servers::value::{Defaults, Value, option_value, runtime_value, sentinel_value};
 
-pub use self::compare::{Differences, SettingDifference, compare};
+pub use self::compare::{Differences, PropertyDifference, SettingDifference, compare};
 pub use self::entry::{ConfigEntry, ConfigValue, UnknownValue, ValueOrigin};
 use self::key::Definition;
 pub use self::key::SettingKey;
+pub use self::managed::NOT_REPORTED;
 pub use self::modules::{Module, ModuleDifference};
 pub use self::reported::{hidden_directives, is_reported};
 use crate::users::Users;
-use crate::{NodeKind, Secret};
+use crate::{NodeKind, Property, PropertyEntry, Secret};
 
 /// The settings, users and modules of a server, a sentinel or a memcached. `Debug` shows no passwords.
 #[derive(Debug, Clone)]
@@ -39,6 +41,8 @@ pub struct ServerConfig {
     running_modules: Option<BTreeSet<String>>,
     entries: BTreeMap<SettingKey, ConfigEntry>,
     rest: Rest,
+    /// What a cache on a managed service has besides its settings. Empty for other servers.
+    properties: BTreeMap<Property, PropertyEntry>,
 }
 
 /// What holds for the settings without an entry.
@@ -65,6 +69,7 @@ impl ServerConfig {
             running_modules: None,
             entries: BTreeMap::new(),
             rest: Rest::Defaults,
+            properties: BTreeMap::new(),
         }
     }
 

@@ -4,15 +4,13 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::Span;
 use cachewright_servers::catalog::{Feature, Target};
-use cachewright_servers::value::{BufferLimit, Value};
-use strum::VariantArray;
+use cachewright_servers::value::Value;
 
-use super::{ConfigEntry, ConfigValue, Rest, ServerConfig, SettingKey, ValueOrigin};
+use super::{ConfigEntry, ConfigValue, ServerConfig, SettingKey, ValueOrigin};
 use crate::spec::SecretRef;
 use crate::users::{AclDialect, Users};
 use crate::{
-    AnyNode, Deployment, Derivation, Managed, Model, Node, NodeKind, OUTPUT_LIMITS, Origin, Property,
-    SecretSource, Setting, SettingValue,
+    AnyNode, Deployment, Derivation, Model, Node, NodeKind, Origin, SecretSource, Setting, SettingValue,
 };
 
 /// The modules that `build.modules` can name.
@@ -43,17 +41,7 @@ impl ServerConfig {
         reader.config.with_users_and_modules(node, secrets)
     }
 
-    /// What a node on a managed service has: its parameters, with the service's defaults, and the settings that the service takes in another form.
-    /// `None` on other platforms.
-    pub fn from_managed(node: &AnyNode<'_>, target: Target, secrets: &dyn SecretSource) -> Option<Self> {
-        let mut config = ServerConfig::new(node.kind(), target);
-        config.add_parameters(node, node.deployment.managed.as_ref()?);
-        config.add_properties(node, secrets);
-        config.rest = Rest::ChosenByService;
-        Some(config.with_users_and_modules(node, secrets))
-    }
-
-    fn with_users_and_modules(mut self, node: &AnyNode<'_>, secrets: &dyn SecretSource) -> Self {
+    pub(super) fn with_users_and_modules(mut self, node: &AnyNode<'_>, secrets: &dyn SecretSource) -> Self {
         self.bundled_modules = named_modules(node.target());
         self.users = Users::from_spec(node, self.acl_dialect(), secrets);
         self
@@ -63,70 +51,6 @@ impl ServerConfig {
     pub fn acl_dialect(&self) -> AclDialect {
         let channels = self.value("acl-pubsub-default");
         AclDialect::new(self.target.catalog, self.target.versions.last, channels.as_ref())
-    }
-
-    /// Adds the parameters of a managed cache, under the names of the server's own settings.
-    fn add_parameters(&mut self, node: &AnyNode<'_>, managed: &Managed) {
-        let declared = node.deployment.config_for(node.node);
-        for parameter in &managed.parameters {
-            let (name, text) = (parameter.parameter.name.as_str(), &parameter.value);
-            let origin = parameter.span.map_or(ValueOrigin::Default, |span| ValueOrigin::Written(Some(span)));
-            if let Some(part) = name.strip_prefix(OUTPUT_LIMITS).and_then(|rest| rest.strip_prefix('-'))
-                && let Some(limits) = self.with_output_limit(part, text)
-            {
-                let key = SettingKey::setting(&self.target, OUTPUT_LIMITS);
-                let written =
-                    self.entry(&key).map(|entry| entry.origin).filter(|origin| origin.is_configured());
-                self.set(key, vec![limits], written.unwrap_or(origin));
-            } else if let Some(value) = parameter.directive.and_then(|_| declared.value(name)) {
-                self.set(SettingKey::setting(&self.target, name), vec![value.clone()], origin);
-            } else if let Some(directive) = parameter.directive {
-                // Our table of the service has its defaults as text.
-                self.set_printed(directive.name, text.as_bytes(), origin);
-            } else {
-                self.set(
-                    SettingKey::Setting(name.to_owned()),
-                    vec![Value::Text(text.clone().into())],
-                    origin,
-                );
-            }
-        }
-    }
-
-    /// Adds the settings that a service takes as properties of a cache, and the password of its default user.
-    fn add_properties(&mut self, node: &AnyNode<'_>, secrets: &dyn SecretSource) {
-        let declared = node.deployment.config_for(node.node);
-        let properties = Property::VARIANTS.iter().filter(|property| node.platform().has(**property));
-        for name in properties.flat_map(|property| property.settings()) {
-            let Some(value) = declared.value(name) else { continue };
-            let origin = node.setting(name).map_or(ValueOrigin::Default, origin_of);
-            self.set(SettingKey::setting(&self.target, name), vec![value.clone()], origin);
-        }
-        // With users, the service gets their passwords instead.
-        let requirepass = if node.deployment.users.is_empty() { node.setting("requirepass") } else { None };
-        let entry = match requirepass.and_then(|setting| Some((setting.secret()?, origin_of(setting)))) {
-            Some((reference, origin)) => ConfigEntry::new(resolve(reference, secrets), origin),
-            None => ConfigEntry::new(ConfigValue::Unset, ValueOrigin::Default),
-        };
-        self.insert(SettingKey::setting(&self.target, "requirepass"), entry);
-    }
-
-    /// ElastiCache has a parameter for each number of `client-output-buffer-limit`. `part` names one of them, as in
-    /// `pubsub-soft-seconds`.
-    fn with_output_limit(&self, part: &str, text: &str) -> Option<Value> {
-        let Value::OutputLimits(mut limits) = self.value(OUTPUT_LIMITS)? else { return None };
-        let (class, field) = part.split_once('-')?;
-        let BufferLimit { hard, soft, soft_seconds } = match class {
-            "normal" => limits.normal.as_mut()?,
-            "pubsub" => limits.pubsub.as_mut()?,
-            _ => return None,
-        };
-        match field {
-            "hard-limit" => *hard = text.parse().ok()?,
-            "soft-limit" => *soft = text.parse().ok()?,
-            _ => *soft_seconds = text.parse().ok()?,
-        }
-        Some(Value::OutputLimits(limits))
     }
 }
 
@@ -217,14 +141,14 @@ impl NodeReader<'_> {
     }
 }
 
-fn origin_of(setting: &Setting) -> ValueOrigin {
+pub(super) fn origin_of(setting: &Setting) -> ValueOrigin {
     match setting.origin {
         Origin::Derived(derivation, span) => ValueOrigin::Derived(derivation, span),
         other => ValueOrigin::Written(setting.value_span.or(other.span())),
     }
 }
 
-fn resolve(reference: &SecretRef, secrets: &dyn SecretSource) -> ConfigValue {
+pub(super) fn resolve(reference: &SecretRef, secrets: &dyn SecretSource) -> ConfigValue {
     let value = secrets.get(reference).filter(|secret| !secret.0.is_empty());
     ConfigValue::Secret { reference: Some(reference.clone()), value }
 }

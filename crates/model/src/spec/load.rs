@@ -101,8 +101,6 @@ pub struct Layers {
     pub has_syntax_error: bool,
     /// The main file itself could not be read.
     pub main_file_unreadable: bool,
-    /// The tree describes an existing cache of a managed service, from Terraform or the service's API.
-    pub is_imported: bool,
     /// The spec's custom templates; `read_templates` puts them here.
     pub templates: TemplateDir,
     /// The fact files that the spec names; `read_facts` puts them here.

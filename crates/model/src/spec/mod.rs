@@ -32,19 +32,19 @@ pub use self::load::{EXTENDS, FileReader, Layers, load, normalize};
 pub use self::memory_files::MemoryFiles;
 pub use self::merge::UNSET;
 pub(crate) use self::names::Account;
-pub use self::names::{NAME_PATTERN, is_env_var, is_name, is_plain_path};
+pub use self::names::{NAME_PATTERN, is_env_var, is_name, is_plain_path, sanitize_name};
 use self::raw::{RawNode, RawValue};
 pub use self::records::{
     AcceptSpec, ArtifactEngine, ArtifactScope, BaselineSpec, BuildSpec, CredentialsSpec, DataType,
-    DeploymentSpec, Disk, FactsSpec, HostSpec, HugePages, Lint, LintLevel, LintSpec, McpSpec, MemcachedSpec,
-    MonitorSpec, NodeSpec, PinSpec, Platform, ProfileSpec, Purpose, Replicas, SentinelsSpec, Spec, Strategy,
-    Survives, TlsSpec, TopologyKind, UserSpec,
+    DeploymentSpec, Disk, FactsSpec, HostSpec, HugePages, Lint, LintLevel, LintSpec, ManagedSpec, McpSpec,
+    MemcachedSpec, MonitorSpec, NodeSpec, PinSpec, Platform, ProfileSpec, Purpose, Replicas, SentinelsSpec,
+    Spec, Strategy, Survives, TlsSpec, TopologyKind, UserSpec,
 };
 pub(crate) use self::records::{
     Allocator, ArtifactSpec, AuthClients, ConfigEntry, ConfigTable, ContainerSpec, KeyspaceSpec, LibraryName,
     LoadedModules, ObserverSpec, PinRole, Scores, ServiceSpec, ValueEncoding,
 };
-pub(crate) use self::scalars::{ByteSize, literal_secret_error};
+pub(crate) use self::scalars::{ByteSize, OneOrMany, literal_secret_error};
 pub use self::scalars::{Date, Port, SecretRef, SecretTable, UserPassword, is_reserved_variable};
 pub(crate) use self::secrets::literal_secrets;
 pub use self::sizes::Sizes;

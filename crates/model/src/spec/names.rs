@@ -45,6 +45,16 @@ name_validator! {
 /// The pattern and length of a `Name` in one expression, for the JSON Schema.
 pub const NAME_PATTERN: &str = "^[A-Za-z0-9][A-Za-z0-9_.-]{0,127}$";
 
+/// Turns any string into a name that a spec accepts.
+pub fn sanitize_name(name: &str) -> String {
+    // Short enough to take a suffix.
+    const MAX_NAME_LENGTH: usize = 100;
+    let allowed = |c: char| if c.is_ascii_alphanumeric() || "._".contains(c) { c } else { '-' };
+    let name: String = name.chars().map(allowed).take(MAX_NAME_LENGTH).collect();
+    let name = name.trim_matches(|c: char| !c.is_ascii_alphanumeric());
+    if name.is_empty() { "server".to_owned() } else { name.to_owned() }
+}
+
 /// The name of a spec, host, deployment, user, etc. Names end up in paths, unit names, comments and Sentinel's
 /// configuration, where they cannot always be quoted.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,6 +1,7 @@
 //! Amazon ElastiCache, through Terraform. Its versions, node types and parameters are in `schemas/elasticache.toml`.
 
-mod terraform;
+mod read;
+mod render;
 
 use std::collections::BTreeSet;
 
@@ -9,10 +10,12 @@ use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, Deployment, Model, Property};
 use cachewright_render::{Artifact, Renderer, Template};
 use cachewright_servers::catalog::Engine;
+use cachewright_servers::catalog::managed::ManagedService;
 
-use crate::backend::{Backend, Cost, row};
+use crate::backend::{Backend, Cost, FamilyDefaults, FamilyError, row, table};
 use crate::check::unsupported;
 use crate::managed::{self, UserLimits};
+use crate::reader::CacheFiles;
 
 const USERS: UserLimits = UserLimits {
     max_passwords: 2,
@@ -22,9 +25,14 @@ const USERS: UserLimits = UserLimits {
 /// The first major version that can turn on TLS for an existing cache.
 const TLS_IN_PLACE_SINCE: u8 = 7;
 
-/// Its row in the table of platforms.
-pub fn platform() -> Platform {
-    row("elasticache")
+const NAME: &str = "elasticache";
+
+fn platform() -> Platform {
+    row(NAME)
+}
+
+fn service() -> &'static ManagedService {
+    table(NAME)
 }
 
 pub(crate) struct Elasticache;
@@ -39,7 +47,7 @@ impl Backend for Elasticache {
     }
 
     fn render(&self, renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
-        terraform::emit(renderer, deployments);
+        render::emit(renderer, deployments);
     }
 
     fn check(&self, model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
@@ -49,7 +57,7 @@ impl Backend for Elasticache {
     fn commands(&self, model: &Model, _: &[AnyNode<'_>], _: &[Artifact]) -> Vec<String> {
         let deployments = model.servers().filter(|deployment| deployment.platform() == platform());
         let passwords: BTreeSet<String> =
-            deployments.flat_map(Deployment::passwords).map(terraform::terraform_variable).collect();
+            deployments.flat_map(Deployment::passwords).map(render::terraform_variable).collect();
         let mut variables = vec!["subnet_group_name".to_owned(), "security_group_ids".to_owned()];
         variables.extend(passwords);
         vec![
@@ -75,6 +83,18 @@ impl Backend for Elasticache {
             }
             _ => Cost::InPlace { how, note },
         }
+    }
+
+    fn files(&self) -> Option<&'static dyn CacheFiles> {
+        Some(&read::Resources)
+    }
+
+    fn parameter_defaults(
+        &self,
+        text: &str,
+        family: Option<&str>,
+    ) -> Option<Result<FamilyDefaults, FamilyError>> {
+        read::engine_defaults(text, family)
     }
 }
 

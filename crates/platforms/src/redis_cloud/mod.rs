@@ -1,20 +1,29 @@
 //! Redis Cloud, through its REST API. Its versions and parameters are in `schemas/redis-cloud.toml`.
 
+mod account;
 mod limits;
+mod read;
 mod requests;
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, Deployment, Model, Property};
 use cachewright_render::{Artifact, Renderer};
+use cachewright_servers::catalog::managed::ManagedService;
 
 use self::requests::CLOUD_DIR;
-use crate::backend::{Backend, Cost, row};
+use crate::backend::{Backend, Cost, row, table};
 use crate::managed;
+use crate::reader::CacheApi;
 
-/// Its row in the table of platforms.
-pub fn platform() -> Platform {
-    row("redis-cloud")
+const NAME: &str = "redis-cloud";
+
+fn platform() -> Platform {
+    row(NAME)
+}
+
+fn service() -> &'static ManagedService {
+    table(NAME)
 }
 
 pub(crate) struct RedisCloud;
@@ -41,15 +50,19 @@ impl Backend for RedisCloud {
 
     fn cost(&self, property: Property, old: &Deployment, new: &Deployment) -> Cost {
         let Cost::InPlace { how, note } = managed::cost(property, old, new) else { return Cost::NewCache };
-        let table = old.spec.managed.as_ref();
+        let details = old.spec.managed.as_ref();
         match property {
             // A first ID only records where the database is. Another ID is another database.
-            Property::Subscription if table.is_some_and(|table| table.subscription.is_some()) => {
+            Property::Subscription if details.is_some_and(|details| details.subscription.is_some()) => {
                 Cost::NewCache
             }
-            Property::Database if table.is_some_and(|table| table.database.is_some()) => Cost::NewCache,
+            Property::Database if details.is_some_and(|details| details.database.is_some()) => Cost::NewCache,
             Property::Version => Cost::InPlace { how: "a separate upgrade request", note },
             _ => Cost::InPlace { how, note },
         }
+    }
+
+    fn api(&self) -> Option<&'static dyn CacheApi> {
+        Some(&read::Databases)
     }
 }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::managed::{caches, rules_text};
 
 pub(super) const CLOUD_DIR: &str = "redis-cloud";
-const POLICY: &str = "maxmemory-policy";
+pub(super) const POLICY: &str = "maxmemory-policy";
 
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
     let mut roles: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
@@ -23,14 +23,14 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
         add(renderer, &format!("databases/{name}.update"), Ok(update));
 
         // The policy is part of the request body. The other parameters are set with `CONFIG SET`.
-        let settings = managed.parameters.iter().filter(|value| value.parameter.name != POLICY);
+        let settings = managed.printed_parameters().filter(|(parameter, _)| parameter.name != POLICY);
         let commands: String = settings
-            .flat_map(|value| {
+            .flat_map(|(parameter, value)| {
                 [
                     "CONFIG SET ".to_owned(),
-                    value.parameter.name.clone(),
+                    parameter.name.clone(),
                     " ".to_owned(),
-                    escape::string_literal(&value.value),
+                    escape::string_literal(&value),
                     "\n".to_owned(),
                 ]
             })
@@ -76,16 +76,17 @@ fn add(renderer: &mut Renderer<'_>, name: &str, body: Result<Value, RenderErrorK
 /// The bodies that create and that update the database.
 fn database(deployment: &Deployment, managed: &Managed) -> (Value, Value) {
     let is_cluster = deployment.in_cluster();
+    let policy = managed.printed_parameters().find(|(parameter, _)| parameter.name == POLICY);
     let mut create = json!({
         "name": deployment.name,
-        "dataEvictionPolicy": managed.parameter(POLICY).map(|policy| &policy.value),
+        "dataEvictionPolicy": policy.map(|(_, value)| value),
         "dataPersistence": managed.persistence.map(|persistence| persistence.to_string()),
         "replication": managed.replicas > 0,
         "supportOSSClusterApi": is_cluster,
         "enableTls": deployment.tls.is_some(),
     });
-    if let Some(gigabytes) = deployment.dataset_gigabytes() {
-        create["datasetSizeInGb"] = gigabytes.into();
+    if let Some(tenths) = deployment.dataset_tenths() {
+        create["datasetSizeInGb"] = (f64::from(tenths) / 10.0).into();
     }
     let mut update = create.clone();
     update["enableDefaultUser"] =

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Sources, Span};
 use cachewright_lint::{CheckedServer, Compiled, Gap, gaps};
-use cachewright_model::{Deployment, Model, Property, UnknownScope};
+use cachewright_model::{Deployment, Model, UnknownScope};
 use cachewright_servers::catalog::Release;
 
 use super::CheckRun;
@@ -103,7 +103,7 @@ impl ServerRow {
         let unknown = server.unknowns.iter().map(|unknown| match &unknown.scope {
             // Any other name may be a secret.
             UnknownScope::Setting(name) if name.split(' ').all(is_setting_name) => name.as_str(),
-            UnknownScope::Setting(name) if name.parse::<Property>().is_ok() => name.as_str(),
+            UnknownScope::Property(property) => property.name(),
             UnknownScope::AnySetting | UnknownScope::AnyLine | UnknownScope::Setting(_) => "settings",
             UnknownScope::Version => "version",
             UnknownScope::Runtime => "runtime",

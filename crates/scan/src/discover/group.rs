@@ -63,8 +63,11 @@ impl Group {
                 server.may_be_outdated = true;
             }
         }
+        // The files of a service may have no cache, and still be complete: a parameter group, for example.
+        let is_empty =
+            stack.servers.is_empty() && stack.caches.is_empty() && self.format() != InputFormat::Managed;
         // No server was found, but a mistake may be what hides it. Keep the findings in files that suggest one.
-        if stack.servers.is_empty() && !self.is_named() && self.format() != InputFormat::Elasticache {
+        if is_empty && !self.is_named() {
             let is_relevant = self.inputs.iter().any(|input| mentions_server(&*input.text));
             let names_image =
                 |line: &str| (line.contains("image") || line.starts_with("FROM ")) && mentions_server(line);
@@ -74,8 +77,6 @@ impl Group {
                     || diagnostic.span().is_some_and(has_server)
             });
         }
-        // The caches of ElastiCache are not among the servers of a stack.
-        let is_empty = stack.servers.is_empty() && self.format() != InputFormat::Elasticache;
         if is_empty && stack.diagnostics.is_empty() {
             return None;
         }
@@ -113,7 +114,7 @@ pub(super) fn read_groups(
             let dirs = group_by(inputs, |input| parent(&input.path));
             dirs.iter().flat_map(projects).map(|project| with_base_above(project, &defaults)).collect()
         }
-        InputFormat::Kubernetes | InputFormat::Elasticache => group_by(inputs, |input| parent(&input.path)),
+        InputFormat::Kubernetes | InputFormat::Managed => group_by(inputs, |input| parent(&input.path)),
         InputFormat::Systemd => units(inputs).into_iter().map(|group| with_configs(group, all)).collect(),
         _ => inputs.map(|input| Group::new([input])).collect(),
     };

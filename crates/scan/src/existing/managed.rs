@@ -1,64 +1,33 @@
-//! Checks the caches of managed services, each as a spec in memory.
+//! Checks the caches of managed services, each alone.
 
-use std::collections::BTreeSet;
-
-use cachewright_diagnostic::{ArgLayout, Diagnostics, Fact, Notation, Sources, Syntax};
-use cachewright_lint::{CheckedServer, Compiled, Gap, apply_lints, gaps};
-use cachewright_model::spec::raw::{RawTable, RawValue};
-use cachewright_model::spec::{Date, Layers};
-use cachewright_model::{Knowledge, Model, Property, UnknownScope, spec};
+use cachewright_diagnostic::{ArgLayout, Diagnostics, Fact, Notation};
+use cachewright_lint::{CheckedServer, Compiled, apply_lints, gaps};
+use cachewright_model::spec::Date;
+use cachewright_model::{ExistingCache, Knowledge, Property, lower_cache};
+use cachewright_platforms::backend;
 
 use super::partial;
-use crate::{ManagedCache, Stack, set_path_with_span};
-
-/// The model has one deployment. It is `None` if the cache has mistakes that prevent one.
-pub fn lower(cache: &ManagedCache, sources: &Sources, diagnostics: &mut Diagnostics) -> Option<Model> {
-    let (mut root, span) = (RawTable::default(), cache.name.span);
-    root.set("format", RawValue::Integer(1), span);
-    root.set("name", RawValue::Text(cache.name.value.clone()), span);
-    set_path_with_span(
-        &mut root,
-        &[cache.release.engine.name(), &cache.name],
-        RawValue::Table(cache.table.clone()),
-        span,
-    );
-    let layers = Layers {
-        sources: sources.clone(),
-        root,
-        main_file_span: Some(span),
-        is_imported: true,
-        ..Layers::default()
-    };
-    let mut model = cachewright_model::lower(&spec::decode(&layers, diagnostics)?, &layers, diagnostics);
-    model.knowledge = knowledge(cache);
-    let deployment = model.deployments.first_mut()?;
-    deployment.invalid_settings.extend(cache.unknowns.iter().filter_map(|unknown| match &unknown.scope {
-        UnknownScope::Setting(name) if name == Property::Password.name() => Some("requirepass".to_owned()),
-        UnknownScope::Setting(name) => Some(name.clone()),
-        UnknownScope::AnySetting => Some(partial::ALL_SETTINGS.to_owned()),
-        _ => None,
-    }));
-    Some(model)
-}
+use crate::Stack;
 
 pub(super) fn check(stack: &Stack, today: Date, all: &mut Compiled) {
     for cache in &stack.caches {
         let mut found = Diagnostics::default();
-        let mut missing = BTreeSet::from([Gap::Fact(Fact::Settings)]);
-        if let Some(model) = lower(cache, &stack.sources, &mut found) {
-            missing =
-                model.deployments.iter().flat_map(|deployment| gaps(model.knowledge, deployment)).collect();
-            let mut of_rules = cachewright_lint::check(&model);
-            // A parameter group or a user alone can be invalid, but there is no server to give advice about.
-            of_rules.retain_mut(|diagnostic| cache.is_server || !diagnostic.rule.is_lint());
-            found.append(of_rules);
-            apply_lints(&model, today, &mut found);
-        }
-        let known = knowledge(cache).known;
+        let mut model = lower_cache(cache, &stack.sources, &mut found);
+        model.knowledge = knowledge(cache);
+        let missing =
+            model.deployments.iter().flat_map(|deployment| gaps(model.knowledge, deployment)).collect();
+        let mut of_rules = cachewright_lint::check(&model);
+        // A parameter group or a user alone can be invalid, but there is no server to give advice about.
+        of_rules.retain_mut(|diagnostic| cache.is_server || !diagnostic.rule.is_lint());
+        found.append(of_rules);
+        apply_lints(&model, today, &mut found);
+        let files = backend(cache.platform).files();
+        let notation =
+            files.map(|files| Notation { syntax: files.syntax(), layout: ArgLayout::Inline, place: None });
+        let known = model.knowledge.known;
         found.retain_mut(|diagnostic| {
-            // Fixes are edits of a spec, and cannot be applied to Terraform.
-            (diagnostic.fix, diagnostic.notation) =
-                (None, Some(Notation { syntax: Syntax::Terraform, layout: ArgLayout::Inline, place: None }));
+            // Fixes are edits of a spec, and cannot be applied to the files of a service.
+            (diagnostic.fix, diagnostic.notation) = (None, notation);
             diagnostic.rule.applies(known)
         });
         all.diagnostics.append(found);
@@ -66,7 +35,7 @@ pub(super) fn check(stack: &Stack, today: Date, all: &mut Compiled) {
             let row = CheckedServer {
                 name: cache.name.clone(),
                 copies: 1,
-                release: cache.release,
+                release: cache.release(),
                 is_release_assumed: !known.has(Fact::Version),
                 gaps: missing,
                 is_fork: false,
@@ -83,7 +52,7 @@ pub(super) fn check(stack: &Stack, today: Date, all: &mut Compiled) {
     }
 }
 
-fn knowledge(cache: &ManagedCache) -> Knowledge {
+fn knowledge(cache: &ExistingCache) -> Knowledge {
     let mut knowledge = Knowledge::of(&[
         Fact::Resource,
         Fact::Settings,
@@ -91,11 +60,11 @@ fn knowledge(cache: &ManagedCache) -> Knowledge {
         Fact::DefaultUserRules,
         Fact::ProtectedMode,
     ]);
-    if !cache.is_unknown(Property::Version.name()) {
+    if !cache.is_unknown(Property::Version) {
         knowledge.add(Fact::Version);
         knowledge.add(Fact::ChannelDefault);
     }
-    if [Property::Replicas, Property::Shards].iter().all(|count| !cache.is_unknown(count.name())) {
+    if [Property::Replicas, Property::Shards].iter().all(|count| !cache.is_unknown(*count)) {
         knowledge.add(Fact::Replicas);
         knowledge.add(Fact::Shards);
     }

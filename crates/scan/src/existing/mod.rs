@@ -4,7 +4,7 @@
 mod knowledge;
 mod lines;
 mod lower;
-pub mod managed;
+mod managed;
 mod partial;
 mod peers;
 mod release;

@@ -15,7 +15,7 @@ use super::server::{ServerCheck, ServerResult};
 use crate::ConfigKind;
 
 /// In `invalid_settings`, the name of the whole table.
-pub(super) const ALL_SETTINGS: &str = "config";
+const ALL_SETTINGS: &str = "config";
 /// More reasons than this make a finding hard to read.
 const MAX_REASONS: usize = 5;
 

@@ -23,12 +23,16 @@ pub(super) fn read(
 ) -> Vec<ExistingServer> {
     match format {
         InputFormat::Compose => compose::read(inputs, loader),
-        InputFormat::Kubernetes => kubernetes::read(inputs, loader),
+        InputFormat::Kubernetes => {
+            // A managed service may have a custom resource.
+            super::managed::read(inputs, loader);
+            kubernetes::read(inputs, loader)
+        }
         InputFormat::HelmValues => helm::read(inputs, loader),
         InputFormat::Ansible => ansible::read(inputs, loader),
         InputFormat::Dockerfile => dockerfile::read(inputs, loader),
         InputFormat::Systemd => systemd::read(inputs, loader),
-        InputFormat::Elasticache => {
+        InputFormat::Managed => {
             super::managed::read(inputs, loader);
             Vec::new()
         }

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{MappedText, SourceId, Span, Spanned, Syntax};
 use cachewright_model::runtime::Runtime;
+pub(super) use cachewright_model::spec::sanitize_name;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::image::Image;
 use cachewright_servers::catalog::{Engine, Release};
@@ -66,9 +67,6 @@ pub struct ExistingServer {
     /// Set once its whole stack is read.
     pub(super) public_words: PublicWords,
 }
-
-/// Keeps derived names below the length limit for names in a spec.
-const MAX_NAME_LENGTH: usize = 100;
 
 impl ExistingServer {
     /// A server without any configuration yet.
@@ -317,12 +315,4 @@ impl ExistingServer {
     pub fn name(&self) -> String {
         sanitize_name(&self.path().file_name().unwrap_or_default().to_string_lossy())
     }
-}
-
-/// Turns any string into a name that a spec accepts.
-pub(super) fn sanitize_name(name: &str) -> String {
-    let allowed = |c: char| if c.is_ascii_alphanumeric() || "._".contains(c) { c } else { '-' };
-    let name: String = name.chars().map(allowed).take(MAX_NAME_LENGTH).collect();
-    let name = name.trim_matches(|c: char| !c.is_ascii_alphanumeric());
-    if name.is_empty() { "server".to_owned() } else { name.to_owned() }
 }

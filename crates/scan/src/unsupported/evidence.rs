@@ -49,9 +49,8 @@ impl UnsupportedFormat {
         })
     }
 
-    /// The first server in a file with ElastiCache resources that is not one of those.
-    pub(crate) fn other_terraform_server(text: &str) -> Option<&str> {
-        let is_read = |line: &&str| TERRAFORM_RESOURCES[..2].iter().any(|kind| line.contains(kind));
+    /// The first server in a Terraform file that is declared on a line which no reader takes.
+    pub(crate) fn other_terraform_server(text: &str, is_read: impl Fn(&str) -> bool) -> Option<&str> {
         code_lines(text)
             .filter(|line| first_word(line) == "resource" && !is_read(line))
             .find(|line| line.split('"').any(|word| TERRAFORM_RESOURCES.contains(&word)))

@@ -2,16 +2,15 @@
 //! Unlike the catalog, it comes from documentation.
 
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
+use std::sync::OnceLock;
 
 use serde::{Deserialize, Serialize};
 
+use super::api::ServiceApi;
 use super::version::{Engine, Version, VersionRange};
 
-pub static ELASTICACHE: LazyLock<ManagedService> =
-    LazyLock::new(|| ManagedService::read(include_str!("../../../../schemas/elasticache.toml")));
-pub static REDIS_CLOUD: LazyLock<ManagedService> =
-    LazyLock::new(|| ManagedService::read(include_str!("../../../../schemas/redis-cloud.toml")));
+/// The text of each table, by the name of its platform. build.rs finds them.
+const TABLES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/services.rs"));
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -34,6 +33,28 @@ pub struct ManagedService {
     pub alternatives: BTreeMap<String, String>,
     #[serde(default)]
     pub node_types: Vec<NodeType>,
+    /// Set if it has node types.
+    pub node_sizing: Option<NodeSizing>,
+    /// The command that lists the parameters of a family, whose name follows it.
+    pub list_parameters: Option<String>,
+    /// Set if `import` and `drift` read it over HTTP.
+    pub api: Option<ServiceApi>,
+}
+
+/// How a service names its node types, and how much of their memory is for data.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct NodeSizing {
+    /// How all names begin. They end in a dot and the size.
+    pub prefix: String,
+    /// For a message about a name that resembles none.
+    pub example: String,
+    /// The series that we suggest a node type from.
+    pub recommended_series: Vec<String>,
+    /// The parameter with the bytes that are not for data.
+    pub reserved_bytes: String,
+    /// The parameter with that share in percent, which applies if the other one is 0.
+    pub reserved_percent: String,
 }
 
 #[derive(Debug, Deserialize)]
@@ -102,17 +123,16 @@ pub struct NodeType {
 }
 
 impl ManagedService {
-    fn read(text: &str) -> Self {
-        toml::from_str(text).unwrap_or_else(|error| panic!("invalid built-in catalog: {error}"))
-    }
-
     /// The table of the platform with this name in `schemas/platforms.toml`, if it is a managed service.
+    ///
+    /// # Panics
+    /// If a built-in table is invalid, which a test rules out.
     pub fn for_platform(name: &str) -> Option<&'static Self> {
-        match name {
-            "elasticache" => Some(&ELASTICACHE),
-            "redis-cloud" => Some(&REDIS_CLOUD),
-            _ => None,
-        }
+        static SERVICES: [OnceLock<ManagedService>; TABLES.len()] = [const { OnceLock::new() }; TABLES.len()];
+        let ((_, text), service) = TABLES.iter().zip(&SERVICES).find(|((other, _), _)| *other == name)?;
+        Some(service.get_or_init(|| {
+            toml::from_str(text).unwrap_or_else(|error| panic!("invalid built-in table of {name}: {error}"))
+        }))
     }
 
     pub fn version(&self, engine: Engine, version: Version) -> Option<&ServiceVersion> {
@@ -214,7 +234,9 @@ mod tests {
 
     #[test]
     fn every_version_is_in_the_catalog_and_accepts_its_defaults() {
-        for service in [&*ELASTICACHE, &*REDIS_CLOUD] {
+        for (name, _) in TABLES {
+            let service = ManagedService::for_platform(name).unwrap();
+            assert_eq!(service.node_types.is_empty(), service.node_sizing.is_none(), "{name}");
             for version in &service.versions {
                 assert!(minor(version.engine, version.catalog_version().first).is_some(), "{version:?}");
                 for parameter in service.family(&version.family) {

@@ -2,6 +2,7 @@
 //! supported version and patch. The data is in `schemas/`; this module has the types and lookups.
 
 pub mod acl;
+pub mod api;
 mod command_set;
 mod directive;
 mod directive_table;

@@ -3,6 +3,7 @@
 use cachewright_servers::catalog::VersionRange;
 
 use super::common::ConfigTable;
+use super::platform::Platform;
 use super::sentinels::SentinelEngine;
 use crate::spec::decode::record;
 use crate::spec::scalars::FormatVersion;
@@ -21,8 +22,10 @@ record! {
         settings: optional ConfigTable,
         /// Commands by name, with their ACL categories; `false` if the release does not have it.
         commands: optional ConfigTable,
-        /// The parameters of ElastiCache for the family of this version, with the fields of `schemas/elasticache.toml`.
-        /// They replace the built-in ones.
-        elasticache: optional ConfigTable,
+        /// The managed service that `parameters` are for.
+        platform: optional Platform,
+        /// Its parameters for the family of this version, with the fields of its table in `schemas/`. They replace the
+        /// built-in ones.
+        parameters: optional ConfigTable,
     }
 }

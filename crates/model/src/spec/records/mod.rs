@@ -32,7 +32,7 @@ pub use self::keyspace::{DataType, Strategy};
 pub(crate) use self::keyspace::{KeyspaceSpec, Scores, ValueEncoding};
 pub use self::memcached::MemcachedSpec;
 pub(crate) use self::platform::ContainerSpec;
-pub use self::platform::Platform;
+pub use self::platform::{ManagedSpec, Platform};
 pub use self::root::Spec;
 pub use self::sentinels::SentinelsSpec;
 pub(crate) use self::service::ServiceSpec;

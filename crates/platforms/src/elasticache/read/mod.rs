@@ -1,77 +1,100 @@
-//! Converts Terraform's ElastiCache resources into caches, and reports the mistakes that a spec could not express.
+//! Reads ElastiCache resources into caches, and reports the mistakes that a spec could not express.
 
+mod aws;
+mod files;
 mod parameters;
 mod users;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
-use cachewright_model::spec::raw::RawValue;
-use cachewright_model::{Unknown, UnknownScope, node_type, service_version};
-use cachewright_servers::catalog::managed::{ELASTICACHE, ServiceVersion};
-use cachewright_servers::catalog::{Engine, Release, VersionRange};
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+use std::path::Path;
 
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, Syntax, builtin};
+use cachewright_model::spec::Survives;
+use cachewright_model::{ExistingCache, Property, Unknown, UnknownScope, node_type, service_version};
+use cachewright_servers::catalog::managed::ServiceVersion;
+use cachewright_servers::catalog::{Engine, VersionRange};
+
+pub(super) use self::aws::engine_defaults;
+use self::files::{PREFIX, SECRET_ARGUMENTS};
 use self::parameters::ParameterGroup;
-use super::resources::{self, Argument, PREFIX, Resource, SECRET_ARGUMENTS, argument, blocks, text};
-use super::{ManagedCache, Property};
-use crate::Loader;
-use crate::loader::InputFile;
+use super::{platform, service};
+use crate::terraform::{Argument, Resource, argument, blocks, reference_path, text};
 use crate::yaml::Yaml;
+use crate::{CacheFiles, InputFile, Reading};
 
-const DEFAULT_PORT: i64 = 6379;
+const DEFAULT_PORT: u16 = 6379;
+/// These are the bounds in a spec. The narrower ones of the service are checked on the model.
+const SHARDS: RangeInclusive<u16> = 1..=1000;
+const REPLICAS: RangeInclusive<u16> = 0..=100;
+const SNAPSHOT_DAYS: RangeInclusive<u16> = 0..=35;
 const PLAN_HELP: &str = "a plan has the values: `terraform show -json PLAN | cachewright check -`";
 
 /// Resources that can refer to each other.
 struct Module<'a> {
     resources: &'a [Resource],
     diagnostics: &'a mut Diagnostics,
+    /// Where the users are declared that belong to a cache.
+    attached_users: BTreeSet<Span>,
 }
 
-pub(crate) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) {
-    for resources in resources::modules(inputs, loader) {
-        let blocks = resources.iter().flat_map(|resource| {
-            [&resource.body].into_iter().chain(blocks(&resource.body["authentication_mode"]))
-        });
-        let secrets =
-            blocks.flat_map(|block| SECRET_ARGUMENTS.into_iter().flat_map(|name| block[name].one_or_many()));
-        // An expression may contain a literal.
-        let secrets = secrets.filter(|secret| secret.as_str().and_then(reference_path).is_none());
-        loader.sources.mark_secrets(secrets.map(|secret| secret.span));
-        let rules = resources.iter().map(|resource| &resource.body["access_string"]);
-        let with_password = rules.filter(|rules| rules.as_str().is_some_and(users::has_password));
-        loader.sources.mark_secrets(with_password.map(|rules| rules.span));
-        let caches = Module { resources: &resources, diagnostics: &mut loader.diagnostics }.caches();
-        loader.caches.extend(caches);
+pub(super) struct Resources;
+
+impl CacheFiles for Resources {
+    fn recognizes(&self, path: &Path, text: &str) -> bool {
+        files::recognizes(path, text)
+    }
+
+    fn read(&self, files: &[&InputFile], reading: &mut Reading<'_>) -> Vec<ExistingCache> {
+        let mut caches = Vec::new();
+        for resources in files::modules(files, reading) {
+            mark_passwords(&resources, reading);
+            let mut module = Module {
+                resources: &resources,
+                diagnostics: reading.diagnostics,
+                attached_users: BTreeSet::new(),
+            };
+            caches.extend(module.caches());
+        }
+        caches
+    }
+
+    fn syntax(&self) -> Syntax {
+        Syntax::Terraform
     }
 }
 
-/// The path in an expression that only refers to something, such as `${var.name}`.
-fn reference_path(expression: &str) -> Option<&str> {
-    let path = expression.strip_prefix("${")?.strip_suffix('}')?;
-    path.chars().all(|c| c.is_alphanumeric() || "_-.[]".contains(c)).then_some(path)
+fn mark_passwords(resources: &[Resource], reading: &mut Reading<'_>) {
+    let blocks = resources.iter().flat_map(|resource| {
+        [&resource.body].into_iter().chain(blocks(&resource.body["authentication_mode"]))
+    });
+    let secrets =
+        blocks.flat_map(|block| SECRET_ARGUMENTS.into_iter().flat_map(|name| block[name].one_or_many()));
+    // An expression may contain a literal.
+    let secrets = secrets.filter(|secret| secret.as_str().and_then(reference_path).is_none());
+    reading.sources.mark_secrets(secrets.map(|secret| secret.span));
+    let rules = resources.iter().map(|resource| &resource.body["access_string"]);
+    let with_password = rules.filter(|rules| rules.as_str().is_some_and(users::has_password));
+    reading.sources.mark_secrets(with_password.map(|rules| rules.span));
 }
 
 fn mistake(span: Span, title: impl Into<String>, help: impl Into<String>) -> Diagnostic {
     Diagnostic::new(builtin::UNSUPPORTED_ON_PLATFORM, span, title)
         .help(help.into())
-        .note(ELASTICACHE.source_note())
+        .note(service().source_note())
 }
 
 fn newest(matches: impl Fn(&ServiceVersion) -> bool) -> Option<&'static ServiceVersion> {
-    ELASTICACHE.versions.iter().rfind(|version| matches(version))
+    service().versions.iter().rfind(|version| matches(version))
 }
 
-impl ManagedCache {
-    /// The value of an argument, if it has a literal one.
-    fn literal<T>(&mut self, argument: Argument<T>, property: Property) -> Option<Spanned<T>> {
-        if let Argument::Unknown(span) = argument {
-            let unknown = Unknown::new(
-                UnknownScope::Setting(property.name().to_owned()),
-                span,
-                format!("its {} is not known", property.noun()),
-            );
-            self.unknowns.push(unknown.help(PLAN_HELP));
-        }
-        argument.known()
+/// The value of an argument, if it has a literal one.
+fn literal<T>(cache: &mut ExistingCache, argument: Argument<T>, property: Property) -> Option<Spanned<T>> {
+    if let Argument::Unknown(span) = argument {
+        let reason = format!("its {} is not known", property.noun());
+        cache.unknowns.push(Unknown::new(UnknownScope::Property(property), span, reason).help(PLAN_HELP));
     }
+    argument.known()
 }
 
 impl<'a> Module<'a> {
@@ -91,23 +114,50 @@ impl<'a> Module<'a> {
         })
     }
 
-    fn caches(&mut self) -> Vec<ManagedCache> {
+    /// A literal that is within `bounds`. Another one is reported, and counts as unknown.
+    fn number(
+        &mut self,
+        cache: &mut ExistingCache,
+        argument: Argument<i64>,
+        property: Property,
+        bounds: RangeInclusive<u16>,
+    ) -> Option<Spanned<u16>> {
+        let written = literal(cache, argument, property)?;
+        if let Some(number) = u16::try_from(written.value).ok().filter(|number| bounds.contains(number)) {
+            return Some(Spanned::new(number, written.span));
+        }
+        self.diagnostics.push(if property == Property::Replicas && written.value < 0 {
+            mistake(written.span, "a cache needs at least its primary", "raise this number")
+        } else {
+            let title = format!("the {} cannot be {}", property.noun(), written.value);
+            let highest = match property {
+                Property::Shards => service().max_shards,
+                Property::Replicas => service().max_replicas,
+                _ => usize::from(*bounds.end()),
+            };
+            mistake(written.span, title, format!("it can be {} to {highest}", bounds.start()))
+        });
+        cache.add_unknown(property, written.span, String::new());
+        None
+    }
+
+    fn caches(&mut self) -> Vec<ExistingCache> {
         let groups: Vec<ParameterGroup<'a>> =
             self.all("parameter_group").map(|group| ParameterGroup::read(group, self.diagnostics)).collect();
         // The others are members of a replication group.
         let clusters = self.all("cluster").filter(|cluster| {
             cluster.body["replication_group_id"].is_null() || !cluster.body["engine"].is_null()
         });
-        let mut caches: Vec<ManagedCache> = self
+        let mut caches: Vec<ExistingCache> = self
             .all("replication_group")
             .chain(clusters)
             .filter_map(|resource| self.cache(resource, &groups))
             .collect();
-        caches.extend(self.unattached_users(&caches));
+        caches.extend(self.unattached_users());
         caches
     }
 
-    fn cache(&mut self, resource: &'a Resource, groups: &[ParameterGroup<'a>]) -> Option<ManagedCache> {
+    fn cache(&mut self, resource: &'a Resource, groups: &[ParameterGroup<'a>]) -> Option<ExistingCache> {
         let body = &resource.body;
         let id = text(&body["replication_group_id"]).or(text(&body["cluster_id"])).known();
         let name = Spanned::new(id.map_or(resource.name.as_str(), |id| id.value), resource.name.span());
@@ -122,21 +172,17 @@ impl<'a> Module<'a> {
         let group = declared.or(default.as_ref());
 
         let (version, is_stated) = self.version(name, body, group)?;
-        let mut cache = ManagedCache::new(
-            name,
-            cachewright_platforms::elasticache::platform(),
-            Release { engine: version.engine, versions: version.version },
-        );
-        cache.set_text(&["version"], &version.version.to_string(), is_stated.unwrap_or(name.span));
+        let stated = Spanned::new(version, is_stated.unwrap_or(name.span));
+        let mut cache = ExistingCache::new(name, platform(), service(), stated);
         if is_stated.is_none() {
             let span = Some(&body["engine_version"])
                 .filter(|version| !version.is_null())
                 .map_or(name.span, |version| version.span);
-            cache.unknowns.push(Unknown::new(UnknownScope::Version, span, "its version is not known"));
+            cache.add_unknown(Property::Version, span, "its version is not known");
         }
         self.topology(&mut cache, body, group);
         match group {
-            Some(group) => group.apply(&mut cache, version, is_stated, self.diagnostics),
+            Some(group) => group.apply(&mut cache, is_stated, self.diagnostics),
             None => {
                 let unknown = Unknown::new(
                     UnknownScope::AnySetting,
@@ -192,7 +238,7 @@ impl<'a> Module<'a> {
             _ if is_old => "versions before Redis 6",
             (_, Some(minor)) if Some(minor.first) > newest_known => "this version yet",
             (Some(engine), Some(minor)) => {
-                let version = service_version(&ELASTICACHE, engine, minor)
+                let version = service_version(service(), engine, minor)
                     .map_err(|error| self.diagnostics.push(*error))
                     .ok()?;
                 return Some((version, Some(minor.span)));
@@ -221,9 +267,7 @@ impl<'a> Module<'a> {
         None
     }
 
-    fn topology(&mut self, cache: &mut ManagedCache, body: &Yaml, group: Option<&ParameterGroup<'_>>) {
-        let at_name = |number| Spanned::new(number, cache.name.span);
-        let (zero, one) = (at_name(0), at_name(1));
+    fn topology(&mut self, cache: &mut ExistingCache, body: &Yaml, group: Option<&ParameterGroup<'_>>) {
         // Before version 5 of the provider, `cluster_mode` was a block with these numbers.
         let old_block = blocks(&body["cluster_mode"]).first().unwrap_or(body);
         let number = |name: &str| argument::<i64>(&body[name]).or(argument(&old_block[name]));
@@ -261,25 +305,20 @@ impl<'a> Module<'a> {
             None
         };
         if is_cluster.is_none() {
-            cache.unknown(Property::Topology.name(), cache.name.span, "it may be a cluster");
+            cache.add_unknown(Property::Topology, cache.name.span, "it may be a cluster");
         }
-        let shards = cache.literal(shards, Property::Shards).unwrap_or(one);
+        let shards = self.number(cache, shards, Property::Shards, SHARDS);
         let replicas = match (per_shard, nodes) {
             (Argument::Absent, Argument::Known(nodes)) => {
                 Argument::Known(nodes.map(|nodes| nodes.saturating_sub(1)))
             }
             _ => per_shard.or(nodes),
         };
-        let replicas = cache.literal(replicas, Property::Replicas);
-        if let Some(replicas) = replicas.filter(|replicas| replicas.value < 0) {
-            self.diagnostics.push(mistake(
-                replicas.span,
-                "a cache needs at least its primary",
-                "raise this number",
-            ));
+        let replicas = self.number(cache, replicas, Property::Replicas, REPLICAS);
+        if is_cluster == Some(true) {
+            cache.shards = shards.or(Some(Spanned::new(1, cache.name.span)));
         }
-        let shards = if is_cluster == Some(true) { Some(shards) } else { None };
-        cache.set_topology(shards, replicas.unwrap_or(zero));
+        cache.replicas = replicas.unwrap_or(cache.replicas);
         self.failover(cache, body, replicas, is_cluster);
     }
 
@@ -287,9 +326,9 @@ impl<'a> Module<'a> {
     /// if the resource does not show them.
     fn failover(
         &mut self,
-        cache: &mut ManagedCache,
+        cache: &mut ExistingCache,
         body: &Yaml,
-        replicas: Option<Spanned<i64>>,
+        replicas: Option<Spanned<u16>>,
         is_cluster: Option<bool>,
     ) {
         let [failover, multi_az] =
@@ -320,63 +359,61 @@ impl<'a> Module<'a> {
                 "set it to `true`",
             ));
         }
-        cache.literal(failover, Property::Failover);
-        cache.literal(multi_az, Property::MultiAz);
-        let survives =
-            is_on(multi_az).map(|span| ("zone", span)).or(is_on(failover).map(|span| ("host", span)));
+        literal(cache, failover, Property::Failover);
+        literal(cache, multi_az, Property::MultiAz);
         if replicas.is_some_and(|replicas| replicas.value > 0) {
-            let (survives, span) = survives.unwrap_or(("nothing", cache.name.span));
-            cache.set_text(&["survives"], survives, span);
+            cache.survives = Some(match (is_on(multi_az), is_on(failover)) {
+                (Some(span), _) => Spanned::new(Survives::Zone, span),
+                (None, Some(span)) => Spanned::new(Survives::Host, span),
+                (None, None) => Spanned::new(Survives::Nothing, cache.name.span),
+            });
         }
     }
 
     /// `engine` is `None` if it is a guess.
-    fn properties(&mut self, cache: &mut ManagedCache, body: &Yaml, engine: Option<Engine>) {
-        if let Some(name) = cache.literal(text(&body["node_type"]), Property::NodeType) {
-            match node_type(&ELASTICACHE, name, engine) {
+    fn properties(&mut self, cache: &mut ExistingCache, body: &Yaml, engine: Option<Engine>) {
+        if let Some(name) = literal(cache, text(&body["node_type"]), Property::NodeType) {
+            match node_type(service(), name, engine) {
                 Err(error) if !error.rule.is_lint() || engine.is_none() => self.diagnostics.push(*error),
-                Ok(known) if known.engine.is_some_and(|only| only != cache.release.engine) => {}
-                _ => cache.set_text(&["managed", "node-type"], name.value, name.span),
+                Ok(known) if known.engine.is_some_and(|only| only != cache.version.engine) => {}
+                _ => cache.details.node_type = Some(name.map(str::to_owned)),
             }
         }
-        if let Some(port) =
-            cache.literal(argument(&body["port"]), Property::Port).filter(|port| port.value != DEFAULT_PORT)
-        {
-            cache.set(&["port"], RawValue::Integer(port.value), port.span);
-        }
-        let days = cache
-            .literal(argument(&body["snapshot_retention_limit"]), Property::Snapshots)
-            .unwrap_or(Spanned::new(0, cache.name.span));
-        cache.set(&["managed", "snapshot-days"], RawValue::Integer(days.value), days.span);
+        let port = self.number(cache, argument(&body["port"]), Property::Port, 1..=u16::MAX);
+        cache.port = port.filter(|port| port.value != DEFAULT_PORT);
+        let days = self.number(
+            cache,
+            argument(&body["snapshot_retention_limit"]),
+            Property::Snapshots,
+            SNAPSHOT_DAYS,
+        );
+        cache.details.snapshot_days = Some(days.unwrap_or(Spanned::new(0, cache.name.span)).map(i64::from));
         let tls = argument::<bool>(&body["transit_encryption_enabled"])
             .or(Argument::Known(Spanned::new(false, cache.name.span)));
-        if let Some(tls) = cache.literal(tls, Property::Tls).filter(|tls| !tls.value) {
-            cache.set(&["managed", "tls"], RawValue::Bool(false), tls.span);
-        }
+        cache.details.tls = literal(cache, tls, Property::Tls).filter(|tls| !tls.value);
         let is_default_on =
-            Argument::Known(Spanned::new(cache.release.engine == Engine::Valkey, cache.name.span));
+            Argument::Known(Spanned::new(cache.version.engine == Engine::Valkey, cache.name.span));
         match (
             argument::<bool>(&body["at_rest_encryption_enabled"]).or(is_default_on),
             text(&body["kms_key_id"]),
         ) {
             // No rule depends on it.
             (Argument::Unknown(span), _) | (_, Argument::Unknown(span)) => {
-                cache.unknown(Property::EncryptionAtRest.name(), span, String::new());
+                cache.add_unknown(Property::EncryptionAtRest, span, String::new());
             }
             (_, Argument::Known(key)) if !key.is_empty() => {
-                cache.set_text(&["managed", "kms-key"], key.value, key.span);
+                cache.details.kms_key = Some(key.map(str::to_owned));
             }
             (Argument::Known(flag), _) if !flag.value => {
-                cache.set(&["managed", "encryption-at-rest"], RawValue::Bool(false), flag.span);
+                cache.details.encryption_at_rest = Some(flag);
             }
             _ => {}
         }
         if body["transit_encryption_mode"].as_str() == Some("preferred") {
             let reason = "it accepts clients with and without TLS, which a spec cannot express";
-            cache.unknown(Property::Tls.name(), body["transit_encryption_mode"].span, reason);
+            cache.add_unknown(Property::Tls, body["transit_encryption_mode"].span, reason);
         }
-        if let Some(address) = text(&body["primary_endpoint_address"]).known() {
-            cache.set_text(&["managed", "endpoint"], address.value, address.span);
-        }
+        cache.details.endpoint =
+            text(&body["primary_endpoint_address"]).known().map(|address| address.map(str::to_owned));
     }
 }

@@ -3,14 +3,15 @@
 use std::ops::RangeInclusive;
 
 use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
-use cachewright_model::spec::is_name;
+use cachewright_model::spec::{SecretRef, is_env_var, is_name, is_reserved_variable};
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_servers::catalog::{Engine, Release};
+use cachewright_model::{ExistingCache, Property, Secret};
+use cachewright_servers::catalog::Engine;
 use cachewright_servers::text::acl::read_rules;
 
-use super::{Module, mistake, newest, reference_path};
-use crate::managed::resources::{Argument, Resource, UNKNOWN, blocks, text};
-use crate::managed::{ManagedCache, Property};
+use super::{Module, mistake, newest};
+use crate::elasticache::{platform, service};
+use crate::terraform::{Argument, Resource, UNKNOWN, blocks, is_required_variable, reference_path, text};
 use crate::yaml::Yaml;
 
 const PASSWORD_LENGTH: RangeInclusive<usize> = 16..=128;
@@ -21,28 +22,52 @@ pub(super) fn has_password(rules: &str) -> bool {
     rules.split_whitespace().any(|rule| !is_pattern(rule) && rule.contains(['>', '<', '#', '!']))
 }
 
+/// The variable for a password of a user. If Terraform takes it from a variable or a resource, it is named after that, so
+/// that a comparison sees when it comes from another one.
+fn password_reference(cache: &mut ExistingCache, user: &str, index: usize, written: &Yaml) -> SecretRef {
+    let path = written.as_str().filter(|text| *text != UNKNOWN).and_then(reference_path);
+    let name = path.map(|path| match path.strip_prefix("var.") {
+        Some(variable) if is_env_var(variable) => variable.to_owned(),
+        _ => path.replace(|c: char| !c.is_ascii_alphanumeric(), "_").to_ascii_uppercase(),
+    });
+    if let Some(name) = name.filter(|name| is_env_var(name) && !is_reserved_variable(name)) {
+        return SecretRef::Env(name);
+    }
+    let reference = ExistingCache::password_variable(&cache.name, user, index);
+    if let Some(literal) = text(written).known() {
+        cache.literals.insert(reference.clone(), Secret(literal.value.as_bytes().to_vec()));
+    }
+    reference
+}
+
 impl<'a> Module<'a> {
-    pub(super) fn users(&mut self, cache: &mut ManagedCache, body: &Yaml) {
+    pub(super) fn users(&mut self, cache: &mut ExistingCache, body: &Yaml) {
         let token = [&body["auth_token"], &body["auth_token_wo"]]
             .into_iter()
             .find(|token| !token.is_null() && token.as_str() != Some(""));
         if let Some(token) = token {
             self.check_password(token);
             // Modules pass `null` if there is no TLS. A generated text only has this for a token that exists.
-            let is_generated =
-                token.as_str().and_then(reference_path).is_some_and(|path| path.starts_with("random_"));
-            let is_certain = text(token).known().is_some() || token.as_str() == Some(UNKNOWN) || is_generated;
-            if is_certain {
-                cache.set(&["config", "requirepass"], cache.password(DEFAULT_USER, 0), body.span);
+            let is_set =
+                token.as_str().and_then(reference_path).is_some_and(|path| match path.strip_prefix("var.") {
+                    Some(variable) => {
+                        body["transit_encryption_enabled"].is_true()
+                            && is_required_variable(self.resources, variable)
+                    }
+                    None => path.starts_with("random_"),
+                });
+            if text(token).known().is_some() || token.as_str() == Some(UNKNOWN) || is_set {
+                cache.password =
+                    Some(Spanned::new(password_reference(cache, DEFAULT_USER, 0, token), body.span));
             } else {
-                cache.unknown(Property::Password.name(), body.span, String::new());
+                cache.add_unknown(Property::Password, body.span, String::new());
             }
         }
         let groups = body["user_group_ids"].one_or_many();
         match groups.iter().map(|group| self.members(group)).collect::<Option<Vec<_>>>() {
             Some(users) => users.concat().into_iter().for_each(|user| self.add_user(cache, user)),
             None => {
-                cache.unknown(Property::Users.name(), body["user_group_ids"].span, "its users are not known");
+                cache.add_unknown(Property::Users, body["user_group_ids"].span, "its users are not known");
             }
         }
     }
@@ -58,29 +83,25 @@ impl<'a> Module<'a> {
     }
 
     /// A stand-in cache for each user of no known cache.
-    pub(super) fn unattached_users(&mut self, caches: &[ManagedCache]) -> Vec<ManagedCache> {
-        let attached: Vec<_> = caches.iter().flat_map(|cache| &cache.user_spans).collect();
-        let users = self.all("user").filter(|user| !attached.contains(&&user.name.span()));
-        let stand_in = |user: &'a Resource| {
-            // A Valkey cache also takes the users of Redis.
-            let version = newest(|version| version.engine == Engine::Valkey)?;
-            let name = Spanned::new(user.name.as_str(), user.name.span());
-            let mut cache = ManagedCache::new(
-                name,
-                cachewright_platforms::elasticache::platform(),
-                Release { engine: version.engine, versions: version.version },
-            );
-            cache.is_server = false;
-            cache.set_text(&["version"], &version.version.to_string(), name.span);
-            cache.set_topology(None, Spanned::new(0, name.span));
-            self.add_user(&mut cache, user);
-            Some(cache)
-        };
-        users.filter_map(stand_in).collect()
+    pub(super) fn unattached_users(&mut self) -> Vec<ExistingCache> {
+        // A Valkey cache also takes the users of Redis.
+        let Some(version) = newest(|version| version.engine == Engine::Valkey) else { return Vec::new() };
+        let mut caches = Vec::new();
+        for user in self.all("user") {
+            if !self.attached_users.contains(&user.name.span()) {
+                let name = Spanned::new(user.name.as_str(), user.name.span());
+                let mut cache =
+                    ExistingCache::new(name, platform(), service(), Spanned::new(version, name.span));
+                cache.is_server = false;
+                self.add_user(&mut cache, user);
+                caches.push(cache);
+            }
+        }
+        caches
     }
 
-    fn add_user(&mut self, cache: &mut ManagedCache, user: &Resource) {
-        cache.user_spans.push(user.name.span());
+    fn add_user(&mut self, cache: &mut ExistingCache, user: &Resource) {
+        self.attached_users.insert(user.name.span());
         let body = &user.body;
         let mode = blocks(&body["authentication_mode"]).first().unwrap_or(body);
         let passwords =
@@ -92,26 +113,26 @@ impl<'a> Module<'a> {
         let (Argument::Known(access), name) =
             (text(&body["access_string"]), text(&body["user_name"]).known())
         else {
-            return cache.unknown(
-                Property::Users.name(),
+            return cache.add_unknown(
+                Property::Users,
                 body["access_string"].span,
                 "the permissions of a user are not known",
             );
         };
         let name = name.filter(|name| is_name(name)).map_or_else(
             || {
-                cache.unknown(
-                    Property::Users.name(),
+                cache.add_unknown(
+                    Property::Users,
                     user.name.span(),
                     "the name of a user is not known, or is not valid in a spec",
                 );
-                format!("user-{}", cache.user_spans.len())
+                format!("user-{}", cache.users.entries().count() + 1)
             },
             |name| name.value.to_owned(),
         );
         if mode["type"].as_str() == Some("iam") {
-            cache.unknown(
-                Property::Users.name(),
+            cache.add_unknown(
+                Property::Users,
                 mode["type"].span,
                 format!("`{name}` logs in with IAM, which a spec cannot express"),
             );
@@ -138,12 +159,14 @@ impl<'a> Module<'a> {
             rules.push("nopass");
         }
         let rules = if rules.is_empty() { "-@all".to_owned() } else { rules.join(" ") };
-        cache.add_user(
-            &name,
-            Spanned::new(&rules, access.span),
-            is_enabled,
-            passwords.len() + inline_passwords,
-        );
+        let mut references = Vec::new();
+        for (index, password) in passwords.iter().enumerate() {
+            references.push(password_reference(cache, &name, index, password));
+        }
+        for index in passwords.len()..passwords.len() + inline_passwords {
+            references.push(ExistingCache::password_variable(&cache.name, &name, index));
+        }
+        cache.add_user(&name, Spanned::new(&rules, access.span), is_enabled, references);
     }
 
     fn check_password(&mut self, password: &Yaml) {

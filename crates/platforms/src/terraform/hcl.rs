@@ -5,7 +5,7 @@ use hcl_edit::Span as _;
 use hcl_edit::expr::Expression;
 use hcl_edit::structure::{Block, Body};
 
-use super::resources::Resource;
+use super::{Resource, VARIABLE};
 use crate::yaml::{Yaml, YamlValue};
 
 /// The parser recurses at each of these, and has no limit of its own.
@@ -21,7 +21,7 @@ pub(super) enum HclError {
     TooLarge,
 }
 
-/// The `resource` blocks of a file.
+/// The `resource` and `variable` blocks of a file.
 pub(super) fn resources(text: &MappedText) -> Result<Vec<Resource>, HclError> {
     let levels = text.bytes().filter(|byte| NESTING_CHARACTERS.contains(byte)).count();
     if levels > MAX_NESTING_CHARACTERS {
@@ -32,11 +32,15 @@ pub(super) fn resources(text: &MappedText) -> Result<Vec<Resource>, HclError> {
             offset: error.location().offset(),
         })?;
         let resource = |block: &Block| {
-            let [kind, name] = block.labels.as_slice() else { return None };
+            let (kind, name) = match (block.ident.as_str(), block.labels.as_slice()) {
+                ("resource", [kind, name]) => (kind.as_str(), name),
+                (VARIABLE, [name]) => (VARIABLE, name),
+                _ => return None,
+            };
             let name = text.slice(name.span()?).with_text(name.as_str());
-            Some(Resource { kind: kind.as_str().to_owned(), name, body: mapping(text, block, 0) })
+            Some(Resource { kind: kind.to_owned(), name, body: mapping(text, block, 0) })
         };
-        Ok(body.get_blocks("resource").filter_map(resource).collect())
+        Ok(body.blocks().filter_map(resource).collect())
     };
     // A stack overflow aborts the process, so the parser gets a thread with a stack for the worst case.
     std::thread::scope(|scope| {

@@ -1,10 +1,11 @@
 //! Reads the output of `aws elasticache describe-*`, as the Terraform resources that would create the same.
 
-use cachewright_servers::catalog::managed::{ELASTICACHE, Parameter, ParameterChange, ServiceVersion};
+use cachewright_servers::catalog::managed::{Parameter, ParameterChange};
 use serde_json::{Map, Value, json};
 
-use super::resources::UNKNOWN;
-use crate::loader::InputFile;
+use crate::elasticache::{platform, service};
+use crate::terraform::UNKNOWN;
+use crate::{FamilyDefaults, FamilyError, InputFile};
 
 /// The list in each kind of response, and a field of its items.
 const RESPONSES: [(&str, &str); 5] = [
@@ -153,41 +154,27 @@ fn parameters(response: &Value) -> Value {
             parameter["ParameterName"] == *known.name && known.change != ParameterChange::Never
         };
         parameter["ParameterValue"].is_string()
-            && (parameter["Source"] == "user" || ELASTICACHE.parameters.iter().any(is_settable))
+            && (parameter["Source"] == "user" || service().parameters.iter().any(is_settable))
     };
     let block = |parameter: &Value| json!({ "name": parameter["ParameterName"], "value": parameter["ParameterValue"] });
     items(&response["Parameters"]).filter(is_needed).map(block).collect()
 }
 
-/// Why a text has no default parameters. The parser's message is not kept, because it can quote the text.
-#[derive(Debug, thiserror::Error)]
-pub enum EngineDefaultsError {
-    #[error("it is not valid JSON at line {line}")]
-    InvalidJson { line: usize },
-    #[error("it is not the output of `aws elasticache describe-engine-default-parameters`")]
-    OtherResponse,
-    #[error("it does not name its family: add `--family`")]
-    NoFamily,
-    #[error("the family `{}` is not supported", .0.escape_debug())]
-    UnsupportedFamily(String),
-}
-
-/// Reads the output of `describe-engine-default-parameters`. The version is the newest one of its family.
-pub fn engine_defaults(
+/// Reads the output of `describe-engine-default-parameters`. `None` for any other text.
+pub(crate) fn engine_defaults(
     text: &str,
     family: Option<&str>,
-) -> Result<(&'static ServiceVersion, Vec<Parameter>), EngineDefaultsError> {
-    let response: Value = serde_json::from_str(text)
-        .map_err(|error| EngineDefaultsError::InvalidJson { line: error.line() })?;
+) -> Option<Result<FamilyDefaults, FamilyError>> {
+    let response: Value = serde_json::from_str(text).ok()?;
     let defaults = &response["EngineDefaults"];
-    if !defaults["Parameters"].is_array() {
-        return Err(EngineDefaultsError::OtherResponse);
-    }
-    let family =
-        family.or(defaults["CacheParameterGroupFamily"].as_str()).ok_or(EngineDefaultsError::NoFamily)?;
-    let version = ELASTICACHE.versions.iter().rfind(|version| version.family == family);
-    let version = version.ok_or_else(|| EngineDefaultsError::UnsupportedFamily(family.to_owned()))?;
-    let built_in = ELASTICACHE.family(family);
+    defaults["Parameters"].is_array().then(|| family_defaults(defaults, family))
+}
+
+fn family_defaults(defaults: &Value, family: Option<&str>) -> Result<FamilyDefaults, FamilyError> {
+    let family = family.or(defaults["CacheParameterGroupFamily"].as_str()).ok_or(FamilyError::Missing)?;
+    let version = service().versions.iter().rfind(|version| version.family == family);
+    let version = version.ok_or_else(|| FamilyError::Unsupported(family.to_owned()))?;
+    let built_in = service().family(family);
     let parameter = |item: &Value| {
         let name = item["ParameterName"].as_str()?;
         // The response does not show what can only be set at creation.
@@ -211,5 +198,6 @@ pub fn engine_defaults(
             ..Parameter::default()
         })
     };
-    Ok((version, items(&defaults["Parameters"]).filter_map(parameter).collect()))
+    let parameters = items(&defaults["Parameters"]).filter_map(parameter).collect();
+    Ok(FamilyDefaults { platform: platform(), version, parameters })
 }

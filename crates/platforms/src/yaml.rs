@@ -14,7 +14,7 @@ const MAX_REPAIRS: usize = 32;
 
 /// Cheap to clone. Indexing with a missing key gives null.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Yaml {
+pub struct Yaml {
     pub value: YamlValue,
     /// A scalar with its quotes, or the first token of a collection.
     pub span: Span,
@@ -23,7 +23,7 @@ pub(super) struct Yaml {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) enum YamlValue {
+pub enum YamlValue {
     #[default]
     Null,
     /// Numbers and booleans stay text.
@@ -35,7 +35,7 @@ pub(super) enum YamlValue {
 
 /// The parser's own messages are not used, because they quote text that may be a password.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
-pub(super) enum YamlError {
+pub enum YamlError {
     #[error("it is not valid YAML")]
     Syntax(Span),
     #[error("with its aliases expanded, it exceeds the limit of {MAX_NODES} values or {MAX_DEPTH} levels")]
@@ -44,7 +44,7 @@ pub(super) enum YamlError {
 
 impl Yaml {
     /// Parses every document of a stream.
-    pub(super) fn parse(text: &MappedText) -> Result<Vec<Yaml>, YamlError> {
+    pub fn parse(text: &MappedText) -> Result<Vec<Yaml>, YamlError> {
         let (mut text, mut repairs) = (text.clone(), 0);
         loop {
             match Self::parse_strictly(&text)? {
@@ -78,7 +78,7 @@ impl Yaml {
     }
 
     /// Like [`Self::parse`], but an error becomes a diagnostic.
-    pub(super) fn parse_or_report(text: &MappedText, diagnostics: &mut Diagnostics) -> Vec<Yaml> {
+    pub fn parse_or_report(text: &MappedText, diagnostics: &mut Diagnostics) -> Vec<Yaml> {
         Self::parse(text).unwrap_or_else(|error| {
             let (rule, span) = match error {
                 YamlError::Syntax(span) => (builtin::SYNTAX, span),
@@ -90,15 +90,13 @@ impl Yaml {
     }
 
     /// Another value with the same span and tag.
-    pub(super) fn with_value(&self, value: YamlValue) -> Yaml {
+    #[must_use]
+    pub fn with_value(&self, value: YamlValue) -> Yaml {
         Yaml { value, span: self.span, tag: self.tag.clone() }
     }
 
     /// Replaces every scalar except the keys.
-    pub(super) fn try_map_scalars<E>(
-        &self,
-        map: &impl Fn(&MappedText) -> Result<MappedText, E>,
-    ) -> Result<Yaml, E> {
+    pub fn try_map_scalars<E>(&self, map: &impl Fn(&MappedText) -> Result<MappedText, E>) -> Result<Yaml, E> {
         let map_entry = |(key, value): &(MappedText, Yaml)| Ok((key.clone(), value.try_map_scalars(map)?));
         Ok(self.with_value(match &self.value {
             YamlValue::Null => YamlValue::Null,
@@ -113,46 +111,46 @@ impl Yaml {
     }
 
     /// With aliases expanded.
-    pub(super) fn node_count(&self) -> usize {
+    pub fn node_count(&self) -> usize {
         let children = self.items().iter().chain(self.entries().iter().map(|(_, value)| value));
         1 + children.map(Yaml::node_count).sum::<usize>()
     }
 
     /// The value of `key`, where a scalar is short for a mapping with only this key.
-    pub(super) fn shorthand_for(&self, key: &str) -> &Yaml {
+    pub fn shorthand_for(&self, key: &str) -> &Yaml {
         if self.text().is_some() { self } else { &self[key] }
     }
 
     /// The items of a sequence, or a scalar alone.
-    pub(super) fn one_or_many(&self) -> &[Yaml] {
+    pub fn one_or_many(&self) -> &[Yaml] {
         if self.text().is_some() { std::slice::from_ref(self) } else { self.items() }
     }
 
-    pub(super) fn is_null(&self) -> bool {
+    pub fn is_null(&self) -> bool {
         matches!(self.value, YamlValue::Null)
     }
 
-    pub(super) fn text(&self) -> Option<&MappedText> {
+    pub fn text(&self) -> Option<&MappedText> {
         if let YamlValue::Scalar(text) = &self.value { Some(text) } else { None }
     }
 
-    pub(super) fn as_str(&self) -> Option<&str> {
+    pub fn as_str(&self) -> Option<&str> {
         self.text().map(MappedText::as_str)
     }
 
     /// Accepts the spellings of YAML 1.1.
-    pub(super) fn is_true(&self) -> bool {
+    pub fn is_true(&self) -> bool {
         self.as_str()
             .is_some_and(|text| ["true", "yes", "on"].iter().any(|word| text.eq_ignore_ascii_case(word)))
     }
 
     /// Empty unless it is a sequence.
-    pub(super) fn items(&self) -> &[Yaml] {
+    pub fn items(&self) -> &[Yaml] {
         if let YamlValue::Sequence(items) = &self.value { items } else { &[] }
     }
 
     /// Empty unless it is a mapping.
-    pub(super) fn entries(&self) -> &[(MappedText, Yaml)] {
+    pub fn entries(&self) -> &[(MappedText, Yaml)] {
         if let YamlValue::Mapping(entries) = &self.value { entries } else { &[] }
     }
 }

@@ -42,7 +42,7 @@ struct Cache<'a> {
     family: &'a str,
     parameter_group: String,
     /// Those that differ from the service's defaults.
-    parameters: Vec<(&'a str, &'a str)>,
+    parameters: Vec<(&'a str, String)>,
     node_type: &'a str,
     port: u16,
     is_cluster: bool,
@@ -114,7 +114,8 @@ fn name_conflict(names: &BTreeSet<(String, String)>) -> Option<RenderErrorKind> 
 fn cache<'a>(deployment: &'a Deployment, managed: &'a Managed) -> Result<Cache<'a>, RenderErrorKind> {
     let (id, family, spec) =
         (deployment.name.to_ascii_lowercase(), &managed.version.family, &deployment.spec);
-    let parameters = managed.parameters.iter().filter(|value| !value.is_service_default());
+    let parameters =
+        managed.printed_parameters().filter(|(parameter, value)| parameter.default.as_ref() != Some(value));
     // A user group of Valkey takes no user without a password, and turns the default user off by leaving it out.
     let is_needed = |user: &&User| deployment.target.engine == Engine::Redis || !user.passwords.is_empty();
     let user = |user: &'a User| {
@@ -136,7 +137,7 @@ fn cache<'a>(deployment: &'a Deployment, managed: &'a Managed) -> Result<Cache<'
         family,
         // A new family needs a new group.
         parameter_group: format!("{id}-{}", family.replace('.', "")),
-        parameters: parameters.map(|value| (value.parameter.name.as_str(), value.value.as_str())).collect(),
+        parameters: parameters.map(|(parameter, value)| (parameter.name.as_str(), value)).collect(),
         node_type: deployment.node_type().map_or("", |name| &name.value),
         port: deployment.nodes.first().map_or(0, |node| node.port),
         is_cluster: deployment.in_cluster(),

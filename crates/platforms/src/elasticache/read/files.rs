@@ -1,18 +1,18 @@
-//! Terraform resources, from any of the formats that describe ElastiCache.
+//! Turns each format that describes ElastiCache into Terraform resources: Terraform itself, its plans, and the responses
+//! of AWS.
 
+use std::ffi::OsStr;
 use std::path::Path;
 
-use cachewright_diagnostic::{Diagnostic, MappedText, Span, Spanned, builtin};
+use cachewright_diagnostic::{Diagnostic, Span, builtin};
 use serde_json::{Map, Value};
 
-use super::{aws, hcl};
-use crate::format::{extension, file_name};
-use crate::loader::InputFile;
-use crate::yaml::{Yaml, YamlValue};
-use crate::{Loader, UnsupportedFormat};
+use super::aws;
+use crate::terraform::{Resource, UNKNOWN, apply_override, from_hcl, from_json, generated};
+use crate::{InputFile, Reading};
 
 pub(super) const PREFIX: &str = "aws_elasticache_";
-/// What `elasticache` reads. The others are left out of the text that is generated from a plan.
+/// What is read. The others are left out of the text that is generated from a plan.
 const KINDS: [&str; 5] = ["cluster", "parameter_group", "replication_group", "user", "user_group"];
 const SERVERLESS: &str = "serverless_cache";
 const NOT_NODE_BASED: &str =
@@ -21,63 +21,17 @@ pub(super) const SECRET_ARGUMENTS: [&str; 4] = ["auth_token", "auth_token_wo", "
 /// A plan leaves out the arguments that are only known after `apply`.
 const DEFERRED_ARGUMENTS: [&str; 5] =
     ["engine_version", "node_type", "parameter_group_name", "user_group_ids", "user_ids"];
-pub(super) const UNKNOWN: &str = "${unknown}";
 
-pub(super) struct Resource {
-    pub kind: String,
-    pub name: MappedText,
-    pub body: Yaml,
+fn extension(path: &Path) -> &str {
+    path.extension().and_then(OsStr::to_str).unwrap_or_default()
 }
 
-/// An argument of a resource.
-#[derive(Clone, Copy)]
-pub(super) enum Argument<T> {
-    Absent,
-    /// It is not a literal.
-    Unknown(Span),
-    Known(Spanned<T>),
+/// In lower case.
+fn file_name(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase()
 }
 
-impl<T> Argument<T> {
-    pub(super) fn known(self) -> Option<Spanned<T>> {
-        if let Argument::Known(value) = self { Some(value) } else { None }
-    }
-
-    pub(super) fn is_absent(&self) -> bool {
-        matches!(self, Argument::Absent)
-    }
-
-    pub(super) fn or(self, other: Self) -> Self {
-        if self.is_absent() { other } else { self }
-    }
-}
-
-pub(super) fn argument<T: std::str::FromStr>(node: &Yaml) -> Argument<T> {
-    match text(node) {
-        Argument::Known(text) => text
-            .parse()
-            .map_or(Argument::Unknown(text.span), |value| Argument::Known(Spanned::new(value, text.span))),
-        Argument::Unknown(span) => Argument::Unknown(span),
-        Argument::Absent => Argument::Absent,
-    }
-}
-
-pub(super) fn text(node: &Yaml) -> Argument<&str> {
-    match node.as_str() {
-        _ if node.is_null() => Argument::Absent,
-        Some(text) if !text.contains("${") && !text.contains("%{") => {
-            Argument::Known(Spanned::new(text, node.span))
-        }
-        _ => Argument::Unknown(node.span),
-    }
-}
-
-/// The blocks of one type. In JSON, a single one needs no list.
-pub(super) fn blocks(node: &Yaml) -> &[Yaml] {
-    if node.entries().is_empty() { node.items() } else { std::slice::from_ref(node) }
-}
-
-pub(crate) fn is_elasticache_input(path: &Path, text: &str) -> bool {
+pub(super) fn recognizes(path: &Path, text: &str) -> bool {
     let is_read = |kind: &str| kind.strip_prefix(PREFIX).is_some_and(|kind| KINDS.contains(&kind));
     let declares = |line: &str| {
         let mut words = line.split([' ', '\t', '"']).filter(|word| !word.is_empty());
@@ -98,35 +52,35 @@ pub(crate) fn is_elasticache_input(path: &Path, text: &str) -> bool {
 }
 
 /// The resources that can refer to each other: those of the Terraform files, of each plan, and of AWS's responses.
-pub(super) fn modules(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Vec<Resource>> {
+pub(super) fn modules(inputs: &[&InputFile], reading: &mut Reading<'_>) -> Vec<Vec<Resource>> {
     let (mut declared, mut overrides, mut modules, mut responses) =
         (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-    for input in inputs {
+    for &input in inputs {
         let text = input.text.slice_ref(input.text.trim_start_matches('\u{feff}'));
         let name = file_name(&input.path);
         let stem = name.split('.').next().unwrap_or_default();
         let own = if stem.rsplit('_').next() == Some("override") { &mut overrides } else { &mut declared };
         if matches!(extension(&input.path), "tf" | "tofu") {
-            own.extend(from_hcl(&text, loader));
+            own.extend(from_hcl(&text, PREFIX, reading.diagnostics));
         } else {
             // JSON has passwords, often on one line with everything else, so no finding may point into such a line.
             match serde_json::from_str::<Value>(&text) {
                 Ok(file) if file_name(&input.path).ends_with(".tf.json") => {
                     own.extend(if text.trim().contains('\n') {
-                        from_json(&text, loader)
+                        from_json(&text, reading.diagnostics)
                     } else {
-                        generated(input, &file["resource"], loader)
+                        generated(input, &file["resource"], reading)
                     });
                 }
                 Ok(plan) if plan["planned_values"].is_object() || plan["terraform_version"].is_string() => {
-                    modules.push(from_plan(input, &plan, loader));
+                    modules.push(from_plan(input, &plan, reading));
                 }
                 Ok(response) => responses.push((input, response)),
                 Err(error) => {
                     let title =
                         format!("cannot check this file: it is not valid JSON at line {}", error.line());
-                    let empty = loader.sources.add(input.path.to_string_lossy(), "");
-                    loader.diagnostics.push(Diagnostic::new(
+                    let empty = reading.sources.add(input.path.to_string_lossy(), "");
+                    reading.diagnostics.push(Diagnostic::new(
                         builtin::SYNTAX,
                         Span { source: empty, start: 0, end: 0 },
                         title,
@@ -136,7 +90,7 @@ pub(super) fn modules(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Vec<
         }
     }
     if let Some((first, _)) = responses.first() {
-        modules.push(generated(first, &aws::to_terraform(&responses), loader));
+        modules.push(generated(first, &aws::to_terraform(&responses), reading));
     }
     for resource in overrides {
         apply_override(resource, &mut declared);
@@ -145,64 +99,8 @@ pub(super) fn modules(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Vec<
     modules
 }
 
-/// The arguments in an override file replace those of the resource with the same name.
-fn apply_override(resource: Resource, declared: &mut Vec<Resource>) {
-    let is_same =
-        |other: &&mut Resource| other.kind == resource.kind && other.name.as_str() == resource.name.as_str();
-    let Some(base) = declared.iter_mut().find(is_same) else { return declared.push(resource) };
-    let kept = base.body.entries().iter().filter(|(name, _)| resource.body[name.as_str()].is_null());
-    base.body.value = YamlValue::Mapping(kept.chain(resource.body.entries()).cloned().collect());
-}
-
-fn from_hcl(text: &MappedText, loader: &mut Loader<'_>) -> Vec<Resource> {
-    let mut report = |part: MappedText, title: &str| {
-        let help = "check the output of `terraform show -json PLAN`, or a running server with `cachewright analyze --url URL`";
-        loader.diagnostics.push(Diagnostic::new(builtin::PARTLY_CHECKED, part.span(), title).help(help));
-    };
-    if let Some(line) = UnsupportedFormat::other_terraform_server(text) {
-        report(text.slice_ref(line), NOT_NODE_BASED);
-    }
-    hcl::resources(text).unwrap_or_else(|error| {
-        let (reason, offset) = match error {
-            hcl::HclError::Syntax { offset } => ("it is not valid for Terraform 0.12 and later", offset),
-            hcl::HclError::TooLarge => ("it is too large", 0),
-        };
-        // The line may have a password.
-        let line = text[..text.floor_char_boundary(offset)].matches('\n').count() + 1;
-        let first = text.find(PREFIX).unwrap_or(0);
-        report(
-            text.slice(first..first + PREFIX.len()),
-            &format!("cannot check this file: {reason} (line {line})"),
-        );
-        Vec::new()
-    })
-}
-
-fn from_json(text: &MappedText, loader: &mut Loader<'_>) -> Vec<Resource> {
-    let mut resources = Vec::new();
-    for document in Yaml::parse_or_report(text, &mut loader.diagnostics) {
-        for (kind, named) in blocks(&document["resource"]).iter().flat_map(Yaml::entries) {
-            for (name, bodies) in blocks(named).iter().flat_map(Yaml::entries) {
-                let resource = |body: &Yaml| Resource {
-                    kind: kind.as_str().to_owned(),
-                    name: name.clone(),
-                    body: body.clone(),
-                };
-                resources.extend(blocks(bodies).iter().map(resource));
-            }
-        }
-    }
-    resources
-}
-
-fn generated(input: &InputFile, resources: &Value, loader: &mut Loader<'_>) -> Vec<Resource> {
-    let text = format!("{:#}\n", serde_json::json!({ "resource": resources }));
-    let file = loader.add(Path::new(&format!("{} (as resources)", input.path.display())), &text);
-    from_json(&file.text, loader)
-}
-
 /// Also reads a state.
-fn from_plan(input: &InputFile, plan: &Value, loader: &mut Loader<'_>) -> Vec<Resource> {
+fn from_plan(input: &InputFile, plan: &Value, reading: &mut Reading<'_>) -> Vec<Resource> {
     let mut resources = Value::Object(Map::new());
     let mut modules = vec![&plan["planned_values"]["root_module"], &plan["values"]["root_module"]];
     while let Some(module) = modules.pop() {
@@ -234,9 +132,9 @@ fn from_plan(input: &InputFile, plan: &Value, loader: &mut Loader<'_>) -> Vec<Re
             }
         }
     }
-    let resources = generated(input, &resources, loader);
+    let resources = generated(input, &resources, reading);
     for resource in resources.iter().filter(|resource| resource.kind.ends_with(SERVERLESS)) {
-        loader.diagnostics.push(Diagnostic::new(
+        reading.diagnostics.push(Diagnostic::new(
             builtin::PARTLY_CHECKED,
             resource.name.span(),
             NOT_NODE_BASED,

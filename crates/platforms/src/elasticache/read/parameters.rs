@@ -1,15 +1,11 @@
-//! Checks a parameter group, and turns it into the settings of a cache.
+//! Checks a parameter group, and gives a cache its parameters.
 
 use cachewright_diagnostic::{Diagnostics, Level, Span, Spanned, quoted_list};
-use cachewright_model::spec::raw::RawValue;
-use cachewright_model::{ParameterFamily, Unknown, UnknownScope};
-use cachewright_servers::catalog::managed::{ELASTICACHE, Parameter, ParameterChange, ServiceVersion};
-use cachewright_servers::catalog::{Directive, directive};
-use cachewright_servers::value::{Defaults, Value, parse_config_get};
+use cachewright_model::{ExistingCache, ParameterFamily, Unknown, UnknownScope};
 
 use super::mistake;
-use crate::managed::ManagedCache;
-use crate::managed::resources::{Argument, Resource, blocks, text};
+use crate::elasticache::service;
+use crate::terraform::{Argument, Resource, blocks, text};
 
 const CLUSTER_ENABLED: &str = "cluster-enabled";
 /// How the families begin that we have no table for.
@@ -48,10 +44,10 @@ impl<'a> ParameterGroup<'a> {
             && !group.is_for_old_version()
         {
             let mut known: Vec<&str> =
-                ELASTICACHE.versions.iter().map(|version| version.family.as_str()).collect();
+                service().versions.iter().map(|version| version.family.as_str()).collect();
             known.dedup();
             if known.contains(&name.value) {
-                let family = ParameterFamily::built_in(&ELASTICACHE, name.value);
+                let family = ParameterFamily::built_in(service(), name.value);
                 diagnostics.extend(
                     group
                         .parameters
@@ -118,17 +114,17 @@ impl<'a> ParameterGroup<'a> {
     /// `stated` is where the resource states its version.
     pub(super) fn apply(
         &self,
-        cache: &mut ManagedCache,
-        version: &'static ServiceVersion,
+        cache: &mut ExistingCache,
         stated: Option<Span>,
         diagnostics: &mut Diagnostics,
     ) {
+        let version = cache.version.value;
         if let (Some(family), Some(stated)) = (self.family, stated)
             && !self.has_family(&version.family)
         {
             let title = format!(
                 "{} needs the family `{}`, not `{}`",
-                cache.release,
+                cache.release(),
                 version.family,
                 family.value.escape_debug()
             );
@@ -137,7 +133,7 @@ impl<'a> ParameterGroup<'a> {
                     .related(stated, "the version is set here"),
             );
         }
-        let family = ParameterFamily::built_in(&ELASTICACHE, &version.family);
+        let family = ParameterFamily::built_in(service(), &version.family);
         // The others were checked when they were read, or cannot be.
         let is_checked_here = self.family.is_none() && stated.is_some();
         for (name, value) in self.parameters.iter().filter(|(name, _)| name.value != CLUSTER_ENABLED) {
@@ -155,10 +151,10 @@ impl<'a> ParameterGroup<'a> {
                 Argument::Known(value) if is_valid => {
                     // A warning about the name then has one place, and is shown once.
                     let span = if family.get(name.value).is_some() { value.span } else { name.span };
-                    set_parameter(cache, version, &family, Spanned::new(name.value, span), value.value);
+                    cache.set_parameter(name.value, value.value, span);
                 }
-                Argument::Known(_) => cache.unknown(name.value, name.span, String::new()),
-                Argument::Unknown(_) | Argument::Absent => cache.unknown(
+                Argument::Known(_) => cache.add_unknown_parameter(name.value, name.span, String::new()),
+                Argument::Unknown(_) | Argument::Absent => cache.add_unknown_parameter(
                     name.value,
                     name.span,
                     format!("the value of `{}` is not known", name.value.escape_debug()),
@@ -170,64 +166,6 @@ impl<'a> ParameterGroup<'a> {
                 Unknown::new(UnknownScope::AnySetting, span, "its parameter group has generated parameters")
                     .help(super::PLAN_HELP),
             );
-            return;
-        }
-        // The service's defaults are not always those of a spec, so the unset parameters count too.
-        let is_unset = |name: &str| {
-            name != CLUSTER_ENABLED && self.parameters.iter().all(|(other, _)| other.value != name)
-        };
-        for parameter in family
-            .parameters
-            .iter()
-            .filter(|parameter| is_unset(&parameter.name) && parameter.exists_in(version.version.first))
-        {
-            let name = Spanned::new(parameter.name.as_str(), cache.name.span);
-            set_parameter(cache, version, &family, name, parameter.default.as_deref().unwrap_or_default());
         }
     }
-}
-
-/// Writes a parameter into the cache's table, unless a spec without it has the same value.
-fn set_parameter(
-    cache: &mut ManagedCache,
-    version: &ServiceVersion,
-    family: &ParameterFamily,
-    name: Spanned<&str>,
-    value: &str,
-) {
-    let (engine, versions, parameter) = (version.engine, version.catalog_version(), family.get(name.value));
-    let has_name =
-        |directive: &&Directive| directive.at(versions.last).is_some_and(|facts| facts.has_name(name.value));
-    let directive = directive(engine, name.value).filter(has_name);
-    let is_service_default = parameter.is_some_and(|parameter| parameter.default.as_deref() == Some(value));
-    let is_implied = parameter
-        .is_some_and(|parameter| parameter.keeps_default || parameter.change == ParameterChange::Never);
-    let Some(directive) = directive else {
-        if !is_service_default {
-            cache.set_text(&["managed", "parameters", name.value], value, name.span);
-        }
-        return;
-    };
-    if is_service_default
-        && cache.table.get("shards").is_none()
-        && parameter.is_some_and(Parameter::needs_cluster)
-    {
-        return;
-    }
-    let parsed = parse_config_get(directive, engine, versions.last, value.as_bytes());
-    if is_service_default && is_implied
-        || !is_implied && parsed.as_ref() == Defaults::for_versions(engine, versions).get(directive)
-    {
-        return;
-    }
-    let raw = match parsed {
-        Some(Value::Bool(flag)) => RawValue::Bool(flag),
-        Some(bytes @ Value::Bytes(_)) => RawValue::Text(bytes.to_string()),
-        _ => value.parse().map_or_else(|_| RawValue::Text(value.to_owned()), RawValue::Integer),
-    };
-    cache.set(
-        &["config", directive.at(versions.last).map_or(name.value, |facts| facts.name)],
-        raw,
-        name.span,
-    );
 }

@@ -1,0 +1,140 @@
+//! A client for the HTTP API of a managed service. It only sends GET requests, and its platform says which.
+
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use cachewright_model::spec::Platform;
+use cachewright_model::{Secret, is_loopback};
+use cachewright_servers::catalog::api::{ApiError, ServiceApi};
+use serde_json::Value;
+use ureq::http::{StatusCode, Uri};
+use ureq::tls::{Certificate, RootCerts, TlsConfig, TlsProvider};
+
+/// For each request. An API is slower than a cache.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// Rate limits are for a minute, so these waits together outlast them.
+const RETRY_SECONDS: [u64; 6] = [1, 2, 4, 8, 16, 32];
+/// After a server error, only the first few apply.
+const MAX_ERROR_WAIT_SECONDS: u64 = 4;
+const MAX_RETRY_AFTER_SECONDS: u64 = 60;
+
+pub struct ApiClient {
+    pub platform: Platform,
+    api: &'static ServiceApi,
+    agent: ureq::Agent,
+    url: String,
+    /// The headers with the login.
+    login: Vec<(&'static str, Secret)>,
+}
+
+impl ApiClient {
+    /// `None` if the platform has no API, or if none of the variables of its login is set.
+    pub fn from_environment(platform: Platform) -> Result<Option<Self>, ApiError> {
+        let Some(api) = platform.service().and_then(|service| service.api.as_ref()) else { return Ok(None) };
+        let variable = |name: &String| std::env::var(name).ok().filter(|value| !value.is_empty());
+        let login = match api.login_variables.each_ref().map(variable) {
+            [None, None] => return Ok(None),
+            [Some(key), Some(secret)] => login_headers(api, key, secret),
+            _ => return Err(ApiError::MissingLogin(api)),
+        };
+        let url = variable(&api.url_variable).or_else(|| api.url.clone()).ok_or(ApiError::InvalidUrl(api))?;
+        let uri: Uri = url.parse().map_err(|_| ApiError::InvalidUrl(api))?;
+        if url.contains('@') {
+            return Err(ApiError::LoginInUrl(api));
+        }
+        let is_local = uri.host().is_some_and(is_loopback);
+        if uri.scheme_str() != Some("https") && !is_local {
+            return Err(ApiError::InsecureUrl(api));
+        }
+        let roots = rustls_native_certs::load_native_certs().certs;
+        let tls = TlsConfig::builder()
+            .provider(TlsProvider::Rustls)
+            .unversioned_rustls_crypto_provider(super::crypto_provider())
+            .root_certs(RootCerts::from(roots.iter().map(|root| Certificate::from_der(root).to_owned())));
+        // A local address may use plain HTTP, and a proxy would then see the keys.
+        let proxy = if is_local { None } else { ureq::Proxy::try_from_env() };
+        let config = ureq::Agent::config_builder()
+            .tls_config(tls.build())
+            .proxy(proxy)
+            .timeout_global(Some(TIMEOUT))
+            // A redirect would take the keys along.
+            .max_redirects(0)
+            .http_status_as_error(false)
+            .user_agent(concat!("cachewright/", env!("CARGO_PKG_VERSION")));
+        Ok(Some(ApiClient {
+            platform,
+            api,
+            agent: config.build().into(),
+            url: url.trim_end_matches('/').to_owned(),
+            login,
+        }))
+    }
+
+    /// The response may contain passwords, so no error quotes it.
+    pub fn get(&self, path: &str) -> Result<Value, ApiError> {
+        let url = format!("{}{path}", self.url);
+        let failed =
+            |error: ureq::Error| ApiError::Transport { url: url.clone(), message: error.to_string() };
+        let mut waits = RETRY_SECONDS.into_iter();
+        loop {
+            let mut request = self.agent.get(&url);
+            for (name, value) in &self.login {
+                request = request.header(*name, value.0.as_slice());
+            }
+            let start = std::time::Instant::now();
+            let response = request.header("accept", "application/json").call();
+            let code = response.as_ref().ok().map(|response| response.status().as_u16());
+            tracing::debug!(status = code, elapsed = ?start.elapsed(), "{}: GET {path}", self.platform.title());
+            let mut response = response.map_err(failed)?;
+            let status = response.status();
+            let is_limited = status == StatusCode::TOO_MANY_REQUESTS;
+            let is_retried =
+                |seconds: &u64| is_limited || status.is_server_error() && *seconds <= MAX_ERROR_WAIT_SECONDS;
+            if let Some(seconds) = waits.next().filter(is_retried) {
+                let retry_after = if is_limited { response.headers().get("retry-after") } else { None };
+                let asked = retry_after.and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
+                std::thread::sleep(Duration::from_secs(
+                    asked.unwrap_or(seconds).min(MAX_RETRY_AFTER_SECONDS),
+                ));
+                continue;
+            }
+            if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
+                return Err(ApiError::Unauthorized { url, status: status.to_string(), api: self.api });
+            } else if !status.is_success() {
+                return Err(ApiError::Status { url, status: status.to_string() });
+            }
+            let body = response.body_mut().read_to_vec().map_err(failed)?;
+            return serde_json::from_slice(&body).map_err(|_| ApiError::NotJson { url });
+        }
+    }
+}
+
+fn login_headers(api: &'static ServiceApi, key: String, secret: String) -> Vec<(&'static str, Secret)> {
+    match &api.login_headers {
+        Some([first, second]) => {
+            vec![(first, Secret(key.into_bytes())), (second, Secret(secret.into_bytes()))]
+        }
+        None => {
+            let login = BASE64_STANDARD.encode(format!("{key}:{secret}"));
+            vec![("authorization", Secret(format!("Basic {login}").into_bytes()))]
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_login_without_headers_of_its_own_is_basic_authentication() {
+        static API: ServiceApi = ServiceApi {
+            url: None,
+            url_variable: String::new(),
+            login_variables: [String::new(), String::new()],
+            login_headers: None,
+        };
+        // The example of RFC 7617.
+        let headers = login_headers(&API, "Aladdin".to_owned(), "open sesame".to_owned());
+        assert_eq!(headers, [("authorization", Secret(b"Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==".to_vec()))]);
+    }
+}

@@ -1,0 +1,226 @@
+//! Builds the model of one existing cache of a managed service. Values and rules go through the same parsers as those of
+//! a spec, and its nodes have the same names.
+
+use std::sync::Arc;
+
+use cachewright_diagnostic::{Diagnostics, Owner, Sources, Span, Spanned};
+use cachewright_servers::catalog::Target;
+use cachewright_servers::value::{SavePoint, SpecValue, Value};
+
+use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig};
+use super::resolve::resolve;
+use super::setting::{RawSetting, parse_value};
+use super::target::lower_build;
+use super::{hosts, managed, redis};
+use crate::placement::MAX_SHARDS;
+use crate::placement::slots::even_slots;
+use crate::spec::{DeploymentSpec, HostSpec, Port, Replicas, TlsSpec, TopologyKind};
+use crate::topology::NO_ADDRESS_SUFFIX;
+use crate::users::{UserInputs, users};
+use crate::{
+    Deployment, Derivation, ExistingCache, Host, HostId, Model, Node, NodeId, NodeKind, Origin,
+    ParameterFamily, Persistence, Property, Setting, SettingValue, Settings, Shard, ShardId, Topology,
+    WrittenParameter,
+};
+
+/// Returns a model with one deployment. The caller sets its [`Model::knowledge`].
+pub fn lower_cache(cache: &ExistingCache, sources: &Sources, diagnostics: &mut Diagnostics) -> Model {
+    let (name, version) = (&cache.name, cache.version);
+    let target = Target::new(version.engine, version.catalog_version(), lower_build(None));
+    let mut model = Model::new(name.value.clone(), name.span.shrink_to_start());
+    let mut deployment = Deployment::new(NodeKind::Server, name.clone(), target, version.span);
+    let declared = declaration(cache);
+    deployment.tls = declared.topology.and_then(|topology| redis::tls(&declared, topology, &target));
+    add_nodes(cache, &mut deployment, &mut model.hosts);
+    if let (Some(endpoint), Some(host)) = (&cache.details.endpoint, model.hosts.first_mut()) {
+        diagnostics.extend(hosts::check_address(endpoint));
+        host.address.clone_from(endpoint);
+    }
+
+    let context = ConfigContext {
+        owner: Owner::Deployment(name),
+        target: &target,
+        version_span: version.span,
+        sources,
+        scope: ConfigScope::Server,
+    };
+    let parameters = cache.stated_parameters(&target);
+    let mut config = MergedConfig::default();
+    for parameter in &parameters.settings {
+        add_parameter(&mut config, parameter, context, diagnostics);
+    }
+    add_properties(cache, &deployment, &mut config.settings);
+    let inputs = UserInputs {
+        declared_users: &cache.users,
+        keyspaces: &[],
+        replication: None,
+        sentinel_auth: None,
+        observer: None,
+        samples_keys: false,
+        platform: cache.platform,
+        in_cluster: deployment.in_cluster(),
+        has_aof: redis::has_aof(&config.settings),
+        target: &target,
+        all_channels_by_default: redis::pubsub_default_is_allchannels(&config.settings),
+        requirepass: cache.password.as_ref(),
+        deployment: name,
+        sources,
+    };
+    deployment.users = users(&inputs, diagnostics);
+    deployment.shared_settings = Arc::new(config.settings);
+    deployment.invalid_settings = config.invalid_settings;
+    deployment.spec = Arc::new(declared);
+
+    let family = ParameterFamily::built_in(cache.service, &version.family);
+    managed::lower(&mut deployment, family, version.value, &parameters.own, diagnostics);
+    mark_unknown(cache, &mut deployment);
+    model.deployments.push(deployment);
+    model
+}
+
+/// What rules read of a deployment besides its nodes and settings, and the places that they point at.
+fn declaration(cache: &ExistingCache) -> DeploymentSpec {
+    let span = cache.name.span;
+    let topology = match cache.shards {
+        Some(_) => TopologyKind::Cluster,
+        None if cache.replicas.value > 0 => TopologyKind::Replicated,
+        None => TopologyKind::Standalone,
+    };
+    let tls = cache.details.tls.unwrap_or(Spanned::new(true, span));
+    DeploymentSpec {
+        platform: Some(Spanned::new(cache.platform, span)),
+        topology: Some(Spanned::new(topology, span)),
+        shards: cache.shards.map(|shards| shards.map(i64::from)),
+        replicas: (cache.replicas.value > 0).then(|| cache.replicas.map(Replicas::PerShard)),
+        survives: cache.survives,
+        port: cache.port.map(|port| port.map(Port)),
+        tls: tls.value.then(|| Spanned::new(TlsSpec::default(), tls.span)),
+        managed: Some(Spanned::new(cache.details.clone(), span)),
+        users: cache.users.clone(),
+        ..DeploymentSpec::default()
+    }
+}
+
+/// Adds each node with a host of its own, and sets the topology.
+fn add_nodes(cache: &ExistingCache, deployment: &mut Deployment, hosts: &mut Vec<Host>) {
+    let port = cache.port.map_or(redis::DEFAULT_PORT, |port| port.value);
+    let mut nodes = Vec::new();
+    // Returns the index of the primary, which its replicas follow.
+    let mut add_shard = |prefix: &str, span: Span| {
+        let primary = nodes.len();
+        for index in 0..=cache.replicas.value {
+            let name = format!("{prefix}-{index}");
+            let (id, host) = (NodeId(name.clone()), HostId(hosts.len()));
+            nodes.push(Node { id, host, span, port, overrides: Settings::default() });
+            hosts.push(Host {
+                address: Spanned::new(format!("{name}{NO_ADDRESS_SUFFIX}"), span),
+                name: Spanned::new(name, span),
+                spec: HostSpec::default(),
+                platform: cache.platform,
+            });
+        }
+        primary
+    };
+    deployment.topology = match cache.shards {
+        Some(count) => {
+            let mut shards = Vec::new();
+            for (slots, number) in even_slots(count.value.clamp(1, MAX_SHARDS)).into_iter().zip(1..) {
+                let primary = add_shard(&format!("{}-{number}", cache.name.value), count.span);
+                let replicas = (primary + 1..=primary + usize::from(cache.replicas.value)).collect();
+                shards.push(Shard { id: ShardId(number), primary, replicas, slots, has_pinned_slots: false });
+            }
+            Topology::Cluster { shards }
+        }
+        None if cache.replicas.value > 0 => {
+            Topology::Replicated { primary: add_shard(&cache.name, cache.replicas.span) }
+        }
+        None => {
+            add_shard(&cache.name, cache.name.span);
+            Topology::Standalone
+        }
+    };
+    deployment.nodes = nodes;
+}
+
+fn add_parameter(
+    config: &mut MergedConfig,
+    WrittenParameter { name, value }: &WrittenParameter,
+    context: ConfigContext<'_>,
+    diagnostics: &mut Diagnostics,
+) {
+    let resolved = match resolve(name, context, diagnostics) {
+        Ok(resolved) => resolved,
+        Err(name) => {
+            config.invalid_settings.insert(name);
+            return;
+        }
+    };
+    let texts = std::slice::from_ref(&value.value);
+    let raw = RawSetting { name, span: value.span, line_spans: &[], texts, context };
+    // No service has a parameter for a password. The reader has reported it, and its value must go no further.
+    let parsed = if resolved.is_secret() {
+        None
+    } else {
+        parse_value(&raw, &resolved, &SpecValue::Text(value), diagnostics)
+    };
+    config.add(None, ConfigLevel::Deployment, &raw, &[], &resolved, parsed);
+}
+
+/// Adds the settings that the service has as properties.
+fn add_properties(cache: &ExistingCache, deployment: &Deployment, settings: &mut Settings) {
+    let mut set = |name: &str, value: SettingValue, origin: Origin| {
+        let Some((directive, name)) = deployment.lookup_directive(name) else { return };
+        settings.set(Setting {
+            name: name.to_owned(),
+            directive: Some(directive),
+            value,
+            origin,
+            value_span: if let Origin::Deployment(span) = origin { Some(span) } else { None },
+            line_spans: Vec::new(),
+            overridden: Vec::new(),
+        });
+    };
+    if deployment.in_cluster() {
+        let origin = Origin::Derived(Derivation::Topology, cache.name.span);
+        set("cluster-enabled", SettingValue::Value(Value::Bool(true)), origin);
+    }
+    if let Some(password) = &cache.password {
+        set("requirepass", SettingValue::Secret(password.value.clone()), Origin::Deployment(password.span));
+    }
+    if let Some(memory) = cache.memory {
+        set("maxmemory", SettingValue::Value(Value::Bytes(memory.value)), Origin::Deployment(memory.span));
+    }
+    let Some(Spanned { value: persistence, span }) = cache.persistence else { return };
+    let snapshots = Persistence::SNAPSHOTS.into_iter().filter(|(other, _)| *other == persistence);
+    let points = snapshots.map(|(_, seconds)| SavePoint { seconds, changes: 1 }).collect();
+    set("save", SettingValue::Value(Value::Save(points)), Origin::Deployment(span));
+    if matches!(persistence, Persistence::AofEverySecond | Persistence::AofEveryWrite) {
+        set("appendonly", SettingValue::Value(Value::Bool(true)), Origin::Deployment(span));
+    }
+    if persistence == Persistence::AofEveryWrite {
+        set("appendfsync", SettingValue::Value(Value::Enum("always")), Origin::Deployment(span));
+    }
+}
+
+/// Rules skip what is unknown as they skip what is invalid, and a comparison does not take it for a default.
+fn mark_unknown(cache: &ExistingCache, deployment: &mut Deployment) {
+    let Some(managed) = &mut deployment.managed else { return };
+    let invalid = &mut deployment.invalid_settings;
+    for property in cache.unknown_properties() {
+        managed.unknown.push(property);
+        match property {
+            // The rules that need it say so.
+            Property::Version => {}
+            Property::Password => _ = invalid.insert("requirepass".to_owned()),
+            _ => _ = invalid.insert(property.name().to_owned()),
+        }
+    }
+    for name in cache.unknown_parameters() {
+        managed.values.hide_parameter(name);
+        invalid.insert(name.to_owned());
+    }
+    if cache.may_have_other_parameters() {
+        managed.values.hide_unset_parameters();
+        invalid.insert("config".to_owned());
+    }
+}

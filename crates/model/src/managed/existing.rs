@@ -1,0 +1,219 @@
+//! A cache that exists on a managed service, or that the service's own files declare.
+
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::{Span, Spanned};
+use cachewright_servers::catalog::managed::{ManagedService, ServiceVersion};
+use cachewright_servers::catalog::{Release, Target};
+use cachewright_servers::value::Defaults;
+
+use super::{Persistence, Property, WrittenParameter, implied_value, parameter_directive, parse_parameter};
+use crate::spec::{ManagedSpec, NameMap, OneOrMany, Platform, SecretRef, Survives, UserSpec, sanitize_name};
+use crate::{Secret, SecretSource, Unknown, UnknownScope};
+
+/// It follows from the topology.
+const CLUSTER_ENABLED: &str = "cluster-enabled";
+
+/// What the reader of a platform has found out about a cache. [`lower_cache`](crate::lower_cache) builds its model.
+///
+/// What is not set has the value that it has in a spec. A reader adds an [`Unknown`] for whatever it could not read.
+#[derive(Debug, Clone)]
+pub struct ExistingCache {
+    /// Valid as a name in a spec.
+    pub name: Spanned<String>,
+    pub platform: Platform,
+    pub service: &'static ManagedService,
+    /// A guess if it is unknown.
+    pub version: Spanned<&'static ServiceVersion>,
+    /// `None` outside a cluster.
+    pub shards: Option<Spanned<u16>>,
+    /// For each shard.
+    pub replicas: Spanned<u16>,
+    /// What its failover covers.
+    pub survives: Option<Spanned<Survives>>,
+    pub port: Option<Spanned<u16>>,
+    /// `maxmemory` of each shard in bytes, on a service with [`Property::Size`].
+    pub memory: Option<Spanned<u64>>,
+    pub persistence: Option<Spanned<Persistence>>,
+    /// Its endpoint, node type and so on. `parameters` is not used.
+    pub details: ManagedSpec,
+    /// That of the default user, if there are no others.
+    pub password: Option<Spanned<SecretRef>>,
+    /// As in a spec, the default user is off if there are others and it is not among them.
+    pub users: NameMap<UserSpec>,
+    /// The passwords that its files contain, so that a comparison sees when they change.
+    pub literals: BTreeMap<SecretRef, Secret>,
+    /// False if it only holds users that belong to no known cache, so that their rules are checked.
+    pub is_server: bool,
+    /// One without a reason needs no message: it has its own finding, or only matters to a comparison.
+    pub unknowns: Vec<Unknown>,
+    parameters: Vec<WrittenParameter>,
+}
+
+/// The parameters of a cache, without those that a spec would give the same value.
+#[derive(Debug, Default)]
+pub struct StatedParameters {
+    /// Those that are settings of the server, under their names in its version.
+    pub settings: Vec<WrittenParameter>,
+    /// Those that only the service has.
+    pub own: Vec<WrittenParameter>,
+}
+
+impl ExistingCache {
+    /// One server without parameters or users.
+    pub fn new(
+        name: Spanned<&str>,
+        platform: Platform,
+        service: &'static ManagedService,
+        version: Spanned<&'static ServiceVersion>,
+    ) -> Self {
+        ExistingCache {
+            name: name.map(sanitize_name),
+            platform,
+            service,
+            version,
+            shards: None,
+            replicas: Spanned::new(0, name.span),
+            survives: None,
+            port: None,
+            memory: None,
+            persistence: None,
+            details: ManagedSpec::default(),
+            password: None,
+            users: NameMap::default(),
+            literals: BTreeMap::new(),
+            is_server: true,
+            unknowns: Vec::new(),
+            parameters: Vec::new(),
+        }
+    }
+
+    /// As the service names it.
+    pub fn release(&self) -> Release {
+        Release { engine: self.version.engine, versions: self.version.version }
+    }
+
+    /// A later value replaces an earlier one.
+    pub fn set_parameter(&mut self, name: &str, value: &str, span: Span) {
+        self.parameters.retain(|other| other.name.value != name);
+        let at = |text: &str| Spanned::new(text.to_owned(), span);
+        self.parameters.push(WrittenParameter { name: at(name), value: at(value) });
+    }
+
+    /// `rules` are those of `ACL SETUSER`, without passwords, `on` and `off`.
+    pub fn add_user(
+        &mut self,
+        name: &str,
+        rules: Spanned<&str>,
+        is_enabled: bool,
+        passwords: Vec<SecretRef>,
+    ) {
+        let span = rules.span;
+        let mut user = UserSpec {
+            rules: Some(Spanned::new(OneOrMany(vec![rules.map(str::to_owned)]), span)),
+            ..UserSpec::default()
+        };
+        if !is_enabled {
+            user.enabled = Some(Spanned::new(false, span));
+        }
+        if !passwords.is_empty() {
+            let passwords = passwords.into_iter().map(|secret| Spanned::new(secret.into(), span));
+            user.passwords = Some(Spanned::new(OneOrMany(passwords.collect()), span));
+        }
+        self.users.insert(Spanned::new(name.to_owned(), span), user);
+    }
+
+    /// A new variable for a password of a user, because services never show them. `owner` is the cache or the account
+    /// that has the user, and `index` counts its passwords from 0.
+    pub fn password_variable(owner: &str, user: &str, index: usize) -> SecretRef {
+        let suffix = if index == 0 { String::new() } else { format!("_{}", index + 1) };
+        let name =
+            format!("{owner}_{user}_password{suffix}").replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+        let prefix = if name.starts_with(|c: char| c.is_ascii_digit()) { "_" } else { "" };
+        SecretRef::Env(format!("{prefix}{}", name.to_ascii_uppercase()))
+    }
+
+    pub fn add_unknown(&mut self, property: Property, span: Span, reason: impl Into<String>) {
+        let scope = if property == Property::Version {
+            UnknownScope::Version
+        } else {
+            UnknownScope::Property(property)
+        };
+        self.unknowns.push(Unknown::new(scope, span, reason));
+    }
+
+    pub fn add_unknown_parameter(&mut self, name: &str, span: Span, reason: impl Into<String>) {
+        self.unknowns.push(Unknown::new(UnknownScope::Setting(name.to_owned()), span, reason));
+    }
+
+    pub fn unknown_properties(&self) -> impl Iterator<Item = Property> {
+        self.unknowns.iter().filter_map(|unknown| match unknown.scope {
+            UnknownScope::Version => Some(Property::Version),
+            UnknownScope::Property(property) => Some(property),
+            _ => None,
+        })
+    }
+
+    pub fn is_unknown(&self, property: Property) -> bool {
+        self.unknown_properties().any(|other| other == property)
+    }
+
+    pub fn unknown_parameters(&self) -> impl Iterator<Item = &str> {
+        self.unknowns.iter().filter_map(|unknown| match &unknown.scope {
+            UnknownScope::Setting(name) => Some(name.as_str()),
+            _ => None,
+        })
+    }
+
+    /// Whether it may have parameters whose names are not known.
+    pub fn may_have_other_parameters(&self) -> bool {
+        self.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnySetting)
+    }
+
+    /// The service's defaults are not always those of a spec, so the parameters that are not set count too.
+    pub fn stated_parameters(&self, target: &Target) -> StatedParameters {
+        let family = self.service.family(&self.version.family);
+        let is_complete =
+            self.platform.capabilities().reports_parameters && !self.may_have_other_parameters();
+        let mut all = self.parameters.clone();
+        for parameter in family.iter().filter(|parameter| parameter.exists_in(self.version.version.first)) {
+            let is_set = self.parameters.iter().any(|set| set.name.value == parameter.name)
+                || self.unknown_parameters().any(|name| name == parameter.name);
+            if is_complete
+                && !is_set
+                && let Some(default) = &parameter.default
+            {
+                let at = |text: &String| Spanned::new(text.clone(), self.name.span);
+                all.push(WrittenParameter { name: at(&parameter.name), value: at(default) });
+            }
+        }
+
+        let defaults = Defaults::for_versions(*target, target.versions);
+        let mut stated = StatedParameters::default();
+        for mut written in all.into_iter().filter(|written| written.name.value != CLUSTER_ENABLED) {
+            let directive = parameter_directive(target, &written.name);
+            let server_default = directive.and_then(|directive| defaults.get(directive));
+            let implied = match family.iter().find(|parameter| parameter.name == written.name.value) {
+                Some(parameter) => implied_value(parameter, target, self.shards.is_some(), server_default),
+                None => None,
+            };
+            if is_complete && implied == Some(parse_parameter(target, &written.name, &written.value)) {
+                continue;
+            }
+            match directive.and_then(|directive| directive.at(target.versions.last)) {
+                Some(facts) => {
+                    facts.name.clone_into(&mut written.name.value);
+                    stated.settings.push(written);
+                }
+                None => stated.own.push(written),
+            }
+        }
+        stated
+    }
+}
+
+impl SecretSource for ExistingCache {
+    fn get(&self, reference: &SecretRef) -> Option<Secret> {
+        self.literals.get(reference).cloned()
+    }
+}

@@ -1,0 +1,120 @@
+//! A deployment on a managed service: its properties, and the parameters that the service accepts. `existing` has a
+//! cache that is read from the service or from its files.
+
+mod existing;
+mod parameter;
+mod property;
+
+use cachewright_diagnostic::Spanned;
+use cachewright_servers::catalog::Directive;
+use cachewright_servers::catalog::managed::{ManagedService, Parameter, ServiceVersion};
+
+pub use self::existing::{ExistingCache, StatedParameters};
+pub use self::parameter::{ParameterFamily, WrittenParameter};
+pub(crate) use self::parameter::{
+    implied_value, output_limit, parameter_directive, parse_parameter, print_parameter, set_output_limit,
+};
+pub(crate) use self::property::is_database_property;
+pub use self::property::{Persistence, Property, PropertyEntry, PropertyValue};
+use crate::spec::SecretRef;
+use crate::{Deployment, OUTPUT_LIMITS, ServerConfig, Setting, SettingKey, User};
+
+#[derive(Debug, Clone)]
+pub struct Managed {
+    pub service: &'static ManagedService,
+    /// The version as the service names it. The deployment's target is the one in our catalog.
+    pub version: &'static ServiceVersion,
+    /// The parameters that can be set, and that have a value.
+    pub parameters: Vec<Parameter>,
+    /// Their values, under the names of the server's own settings. [`ServerConfig::from_managed`] adds the rest.
+    pub(crate) values: ServerConfig,
+    /// The properties of an existing cache that could not be read. The other fields have a guess for them.
+    pub(crate) unknown: Vec<Property>,
+    pub shards: usize,
+    /// For each shard.
+    pub replicas: usize,
+    pub has_failover: bool,
+    /// For how many days it keeps snapshots, if it has [`Property::Snapshots`].
+    pub snapshot_days: i64,
+    /// Set if it has [`Property::Persistence`].
+    pub persistence: Option<Persistence>,
+}
+
+impl Managed {
+    /// Each parameter with its value as the service writes it.
+    pub fn printed_parameters(&self) -> impl Iterator<Item = (&Parameter, String)> {
+        self.parameters.iter().filter_map(|parameter| {
+            let value = self.values.parameter(&parameter.name)?;
+            Some((parameter, print_parameter(&self.values.target, &parameter.name, &value)))
+        })
+    }
+
+    /// The parameter that sets a setting, or the first of those that set a part of it.
+    pub fn parameter_for(&self, key: &SettingKey) -> Option<&Parameter> {
+        self.parameters.iter().find(|parameter| self.values.parameter_key(&parameter.name) == *key)
+    }
+
+    /// Whether the server's default applies to a directive that the spec does not set. The service chooses the others,
+    /// and does not document them.
+    pub(crate) fn controls(&self, directive: &Directive) -> bool {
+        // The limits of replicas are the service's, even if those of the other clients are parameters.
+        let is_parameter = directive.name != OUTPUT_LIMITS
+            && self.values.entry(&SettingKey::Setting(directive.name.to_owned())).is_some();
+        is_parameter || self.persistence.is_some() && is_database_property(directive.name)
+    }
+}
+
+impl Deployment {
+    pub fn node_type(&self) -> Option<&Spanned<String>> {
+        self.spec.managed.as_ref()?.node_type.as_ref()
+    }
+
+    pub fn is_encrypted_at_rest(&self) -> bool {
+        self.spec
+            .managed
+            .as_ref()
+            .and_then(|managed| managed.encryption_at_rest)
+            .is_none_or(|flag| flag.value)
+    }
+
+    pub fn kms_key(&self) -> Option<&str> {
+        Some(self.spec.managed.as_ref()?.kms_key.as_ref()?.as_str())
+    }
+
+    /// Whether it is on an Essentials plan, which determines its size.
+    pub fn is_essentials(&self) -> bool {
+        self.spec.managed.as_ref().and_then(|managed| managed.essentials).is_some_and(|flag| flag.value)
+    }
+
+    /// `maxmemory` of all shards, in bytes.
+    pub fn total_memory(&self) -> Option<u64> {
+        let bytes = self.config_for(self.nodes.first()?).bytes("maxmemory")?;
+        Some(bytes.saturating_mul(self.primary_count() as u64))
+    }
+
+    /// `maxmemory` of all shards, rounded up to tenths of a gigabyte. `None` unless the size is chosen in such steps.
+    pub fn dataset_tenths(&self) -> Option<u32> {
+        if self.is_essentials() || !self.platform().capabilities().has_size_steps {
+            return None;
+        }
+        let bytes = self.config_for(self.nodes.first()?).bytes("maxmemory")?;
+        let total = u128::from(bytes) * self.primary_count() as u128;
+        // A reported size is rounded up to whole megabytes for each shard, which must not add a tenth.
+        let tenths =
+            (total.saturating_sub((self.primary_count() as u128) << 20) * 10).div_ceil(1 << 30).max(1);
+        Some(u32::try_from(tenths).unwrap_or(u32::MAX))
+    }
+
+    /// Those of its users, or else `requirepass`.
+    pub fn passwords(&self) -> impl Iterator<Item = &SecretRef> {
+        let requirepass = if self.users.is_empty() { self.shared_settings.get("requirepass") } else { None };
+        let of_users =
+            self.users.iter().flat_map(|user| &user.passwords).map(|password| &password.value.secret);
+        of_users.chain(requirepass.and_then(Setting::secret))
+    }
+
+    pub fn can_log_in(&self, user: &User) -> bool {
+        let permissions = self.permissions(user);
+        permissions.enabled && (permissions.nopass || !user.passwords.is_empty())
+    }
+}

@@ -1,0 +1,122 @@
+//! The configuration of a cache on a managed service: its parameters, its properties and its users.
+
+use cachewright_servers::catalog::{Target, directive};
+use cachewright_servers::value::{Defaults, Value};
+
+use super::spec::{origin_of, resolve};
+use super::{ConfigEntry, ConfigValue, Rest, ServerConfig, SettingKey, UnknownValue, ValueOrigin};
+use crate::managed::{output_limit, parameter_directive, set_output_limit};
+use crate::users::Users;
+use crate::{AnyNode, NodeKind, OUTPUT_LIMITS, Property, SecretSource};
+
+/// Why a part of an existing cache is unknown.
+pub const NOT_REPORTED: &str = "the service does not report it, or a spec cannot express it";
+
+fn hidden() -> ConfigEntry {
+    ConfigEntry::new(ConfigValue::Unknown(UnknownValue::Hidden), ValueOrigin::Reported)
+}
+
+impl ServerConfig {
+    /// What a node on a managed service has. `None` on other platforms.
+    pub fn from_managed(node: &AnyNode<'_>, target: Target, secrets: &dyn SecretSource) -> Option<Self> {
+        let (deployment, managed) = (node.deployment, node.deployment.managed.as_ref()?);
+        let mut config =
+            ServerConfig { rest: managed.values.rest.clone(), ..ServerConfig::on_service(target) };
+        for (key, entry) in managed.values.entries() {
+            config.insert(key.translate(&managed.values.target, &target), entry.clone());
+        }
+        config.add_properties(node, secrets);
+        let mut config = config.with_users_and_modules(node, secrets);
+
+        let hides_users = managed.unknown.contains(&Property::Users);
+        if hides_users && deployment.users.is_empty() {
+            config.users = Users::unknown(NOT_REPORTED);
+        } else if hides_users {
+            config.users.mark_incomplete(NOT_REPORTED);
+        } else if managed.unknown.contains(&Property::Password) && deployment.users.is_empty() {
+            // The property already says that the only user is unknown.
+            config.users = Users::default();
+            config.insert(SettingKey::setting(&target, "requirepass"), hidden());
+        }
+        Some(config)
+    }
+
+    /// A cache of which no parameter is known.
+    pub(crate) fn on_service(target: Target) -> Self {
+        ServerConfig { rest: Rest::ChosenByService, ..ServerConfig::new(NodeKind::Server, target) }
+    }
+
+    /// Adds the properties, the settings that they stand for, and the password of the default user.
+    fn add_properties(&mut self, node: &AnyNode<'_>, secrets: &dyn SecretSource) {
+        let declared = node.deployment.config_for(node.node);
+        for &property in node.platform().properties() {
+            self.properties.extend(node.deployment.property(property).map(|entry| (property, entry)));
+            for name in property.settings() {
+                let Some(value) = declared.value(name) else { continue };
+                let origin = node.setting(name).map_or(ValueOrigin::Default, origin_of);
+                self.set(SettingKey::setting(&self.target, name), vec![value.clone()], origin);
+            }
+        }
+        // With users, the service gets their passwords instead.
+        let requirepass = if node.deployment.users.is_empty() { node.setting("requirepass") } else { None };
+        let entry = match requirepass.and_then(|setting| Some((setting.secret()?, origin_of(setting)))) {
+            Some((reference, origin)) => ConfigEntry::new(resolve(reference, secrets), origin),
+            None => ConfigEntry::new(ConfigValue::Unset, ValueOrigin::Default),
+        };
+        self.insert(SettingKey::setting(&self.target, "requirepass"), entry);
+    }
+
+    /// The limits of the parameters so far, and the server's defaults for the others.
+    fn output_limits(&self) -> Option<&Value> {
+        match self.entry(&SettingKey::setting(&self.target, OUTPUT_LIMITS)) {
+            Some(entry) => entry.value.known(),
+            None => {
+                let defaults = Defaults::for_versions(self.target, self.target.versions);
+                defaults.get(directive(self.target, OUTPUT_LIMITS)?)
+            }
+        }
+    }
+
+    /// The setting that a parameter is, or is a part of.
+    pub(crate) fn parameter_key(&self, name: &str) -> SettingKey {
+        if name.starts_with(OUTPUT_LIMITS) {
+            return SettingKey::setting(&self.target, OUTPUT_LIMITS);
+        }
+        self.own_key(name)
+    }
+
+    fn own_key(&self, name: &str) -> SettingKey {
+        let directive = parameter_directive(&self.target, name);
+        SettingKey::Setting(directive.map_or(name, |directive| directive.name).to_owned())
+    }
+
+    pub(crate) fn set_parameter(&mut self, name: &str, value: Value, origin: ValueOrigin) {
+        let Some(limits) = self.output_limits().and_then(|limits| set_output_limit(limits, name, &value))
+        else {
+            return self.insert(self.own_key(name), ConfigEntry::new(ConfigValue::Known(value), origin));
+        };
+        let key = self.parameter_key(name);
+        let written = self.entry(&key).map(|entry| entry.origin).filter(|origin| origin.is_configured());
+        self.insert(key, ConfigEntry::new(ConfigValue::Known(limits), written.unwrap_or(origin)));
+    }
+
+    /// What [`Self::set_parameter`] has set.
+    pub(crate) fn parameter(&self, name: &str) -> Option<Value> {
+        match self.entry(&self.own_key(name)) {
+            Some(entry) => entry.value.known().cloned(),
+            None => output_limit(self.output_limits()?, name),
+        }
+    }
+
+    pub(crate) fn hide_parameter(&mut self, name: &str) {
+        self.insert(self.parameter_key(name), hidden());
+    }
+
+    /// For a cache that may have parameters besides those that were read.
+    pub(crate) fn hide_unset_parameters(&mut self) {
+        for entry in self.entries.values_mut().filter(|entry| !entry.origin.is_configured()) {
+            *entry = hidden();
+        }
+        self.rest = Rest::Hidden(NOT_REPORTED.to_owned());
+    }
+}

@@ -1,0 +1,152 @@
+//! Converts what the REST API reports into caches.
+
+use cachewright_diagnostic::{Span, Spanned};
+use cachewright_model::spec::is_name;
+use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{ExistingCache, Property};
+use cachewright_servers::catalog::api::ApiError;
+use cachewright_servers::catalog::{Engine, VersionRange};
+
+use super::account::{self, Account, Database};
+use super::requests::POLICY;
+use super::{NAME, platform, service};
+use crate::{CacheApi, Get};
+
+const MEGABYTES_PER_GIGABYTE: f64 = 1024.0;
+
+/// One cache for each database that speaks the Redis protocol.
+pub(super) struct Databases;
+
+impl CacheApi for Databases {
+    fn read(&self, get: &Get<'_>) -> Result<Vec<ExistingCache>, ApiError> {
+        let account = account::read(get)?;
+        let databases =
+            account.databases.iter().filter(|database| database.protocol.as_deref() != Some("memcached"));
+        Ok(databases.filter_map(|database| cache(&account, database)).collect())
+    }
+}
+
+fn nowhere<T>(value: T) -> Spanned<T> {
+    Spanned::new(value, Span::default())
+}
+
+/// Marks a property as unknown if it has no value.
+fn reported<T>(cache: &mut ExistingCache, value: Option<T>, property: Property) -> Option<T> {
+    if value.is_none() {
+        cache.add_unknown(
+            property,
+            Span::default(),
+            format!("the API does not report its {}", property.name()),
+        );
+    }
+    value
+}
+
+fn cache(account: &Account, database: &Database) -> Option<ExistingCache> {
+    let version: Option<VersionRange> = database
+        .redis_version
+        .as_ref()
+        .and_then(|version| version.split('.').take(2).collect::<Vec<_>>().join(".").parse().ok());
+    let known = version.and_then(|version| service().version(Engine::Redis, version.first));
+    let assumed = known.or(service().versions.last())?;
+    let mut cache = ExistingCache::new(nowhere(&database.name), platform(), service(), nowhere(assumed));
+    if known.is_none() {
+        let version = version.map_or("not reported".to_owned(), |version| {
+            format!("{version}, which cachewright does not know")
+        });
+        cache.add_unknown(Property::Version, Span::default(), format!("its version is {version}"));
+    }
+    if reported(&mut cache, database.support_oss_cluster_api, Property::Topology) == Some(true) {
+        let shards = database.clustering.as_ref().and_then(|clustering| clustering.number_of_shards);
+        cache.shards = Some(nowhere(shards.unwrap_or(1).max(1)));
+    }
+    let has_replica = reported(&mut cache, database.replication, Property::Replicas) == Some(true);
+    cache.replicas = nowhere(has_replica.into());
+
+    cache.details.subscription = Some(nowhere(database.subscription_id));
+    cache.details.database = Some(nowhere(database.id));
+    if database.is_essentials {
+        cache.details.essentials = Some(nowhere(true));
+    }
+    let endpoint = database.public_endpoint.as_ref().or(database.private_endpoint.as_ref());
+    let endpoint = endpoint.and_then(|endpoint| {
+        let (host, port) = endpoint.rsplit_once(':')?;
+        Some((host, port.parse::<u16>().ok()?))
+    });
+    if let Some((host, port)) = reported(&mut cache, endpoint, Property::Port) {
+        (cache.details.endpoint, cache.port) = (Some(nowhere(host.to_owned())), Some(nowhere(port)));
+    }
+    let security = database.security.as_ref();
+    if reported(&mut cache, security.and_then(|security| security.enable_tls), Property::Tls) == Some(false) {
+        cache.details.tls = Some(nowhere(false));
+    }
+    let shards = cache.shards.map_or(1, |shards| shards.value);
+    let memory =
+        dataset_megabytes(database).and_then(|megabytes| whole_megabytes(megabytes / f64::from(shards)));
+    cache.memory = reported(&mut cache, memory, Property::Size).map(nowhere);
+    match &database.data_eviction_policy {
+        Some(policy) => cache.set_parameter(POLICY, policy, Span::default()),
+        None => cache.add_unknown_parameter(
+            POLICY,
+            Span::default(),
+            format!("the API does not report its {POLICY}"),
+        ),
+    }
+    let persistence = database.data_persistence.as_ref().and_then(|word| word.parse().ok());
+    cache.persistence = reported(&mut cache, persistence, Property::Persistence).map(nowhere);
+    let has_default_user = security.and_then(|security| security.enable_default_user);
+    let has_default_user = reported(&mut cache, has_default_user, Property::Users) != Some(false);
+    add_users(&mut cache, account, database, has_default_user);
+    Some(cache)
+}
+
+fn dataset_megabytes(database: &Database) -> Option<f64> {
+    let copies = if database.replication? { 2.0 } else { 1.0 };
+    let unit = if database.memory_limit_measurement_unit.as_deref() == Some("MB") {
+        1.0
+    } else {
+        MEGABYTES_PER_GIGABYTE
+    };
+    let of_plan = database
+        .plan_dataset_size
+        .or(database.plan_memory_limit.map(|limit| limit / copies))
+        .map(|size| size * unit);
+    let own = database.dataset_size_in_gb.or(database.memory_limit_in_gb.map(|limit| limit / copies));
+    own.map(|gigabytes| gigabytes * MEGABYTES_PER_GIGABYTE).or(of_plan)
+}
+
+/// Rounds up, and returns bytes. `None` for a size that no database has.
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the range is checked")]
+fn whole_megabytes(megabytes: f64) -> Option<u64> {
+    (0.0..=f64::from(u32::MAX)).contains(&megabytes).then(|| (megabytes.ceil() as u64) << 20)
+}
+
+/// A user has a role, which has a rule for each of its databases.
+fn add_users(cache: &mut ExistingCache, account: &Account, database: &Database, has_default_user: bool) {
+    for user in &account.users {
+        let roles = account.roles.iter().filter(|role| role.name == user.role);
+        let mut grants = roles
+            .flat_map(|role| &role.redis_rules)
+            .filter(|grant| grant.databases.iter().any(|other| other.database_id == database.id));
+        let Some(grant) = grants.next() else { continue };
+        let has_one_grant = grants.next().is_none();
+        match account.rules.iter().find(|rule| rule.name == grant.rule_name) {
+            Some(rule) if has_one_grant && is_name(&user.name) => {
+                // It is the same for all databases of the account.
+                let password = ExistingCache::password_variable(NAME, &user.name, 0);
+                cache.add_user(&user.name, nowhere(&rule.acl), true, vec![password]);
+            }
+            _ => {
+                let reason = format!("cannot express the user `{}`", user.name.escape_debug());
+                cache.add_unknown(Property::Users, Span::default(), reason);
+            }
+        }
+    }
+    let password = ExistingCache::password_variable(&cache.name, DEFAULT_USER, 0);
+    match (has_default_user, cache.users.is_empty()) {
+        (true, true) => cache.password = Some(nowhere(password)),
+        (true, false) => cache.add_user(DEFAULT_USER, nowhere("~* &* +@all"), true, vec![password]),
+        (false, true) => cache.add_user(DEFAULT_USER, nowhere("-@all"), false, Vec::new()),
+        (false, false) => {}
+    }
+}

@@ -1,0 +1,51 @@
+//! How to reach the HTTP API of a managed service. Its platform knows what to ask, and `cachewright-live` sends the
+//! requests.
+
+use serde::Deserialize;
+
+/// The table `api` of a service.
+#[derive(Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct ServiceApi {
+    /// What the paths of all requests follow. `None` if each installation has its own.
+    pub url: Option<String>,
+    /// The environment variable that replaces `url`.
+    pub url_variable: String,
+    /// The environment variables with the two parts of the login, such as a key and its secret.
+    pub login_variables: [String; 2],
+    /// The header for each of the two parts. Without them, they are the user and the password of Basic authentication.
+    pub login_headers: Option<[String; 2]>,
+}
+
+impl ServiceApi {
+    /// For messages.
+    pub fn both_login_variables(&self) -> String {
+        self.login_variables.join(" and ")
+    }
+}
+
+/// Why an API could not be read. Responses contain passwords and a rejected URL may too, so neither is kept.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ApiError {
+    #[error("set both {}", .0.both_login_variables())]
+    MissingLogin(&'static ServiceApi),
+    #[error("{} is not a URL", .0.url_variable)]
+    InvalidUrl(&'static ServiceApi),
+    #[error("{} must not contain a login", .0.url_variable)]
+    LoginInUrl(&'static ServiceApi),
+    #[error("{} must begin with https://, because the requests contain the keys", .0.url_variable)]
+    InsecureUrl(&'static ServiceApi),
+    /// `message` comes from the HTTP client.
+    #[error("GET {url}: {message}")]
+    Transport { url: String, message: String },
+    #[error("GET {url}: {status}; check {}", .api.both_login_variables())]
+    Unauthorized { url: String, status: String, api: &'static ServiceApi },
+    #[error("GET {url}: {status}")]
+    Status { url: String, status: String },
+    #[error("GET {url}: the response is not JSON")]
+    NotJson { url: String },
+    #[error("GET {path}: the response does not have the documented form")]
+    UnexpectedResponse { path: String },
+    #[error("GET {path}: it lists more than {limit} databases")]
+    TooManyDatabases { path: String, limit: usize },
+}
