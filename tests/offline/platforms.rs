@@ -323,3 +323,59 @@ fn deeply_nested_terraform_is_no_crash() {
         );
     }
 }
+
+/// The changes of whole deployments in the JSON of `diff`, without their places.
+fn deployment_changes(dir: &Path, old: &str, new: &str) -> Value {
+    fn remove_places(value: &mut Value) {
+        match value {
+            Value::Object(fields) => {
+                fields.remove("place");
+                fields.values_mut().for_each(remove_places);
+            }
+            Value::Array(items) => items.iter_mut().for_each(remove_places),
+            _ => {}
+        }
+    }
+    let run = run_in(dir, &["diff", old, new, "--format", "json"]);
+    assert_eq!(run.code, Some(1), "{run:?}");
+    let mut changes = serde_json::from_str::<Value>(&run.out).unwrap()["deployments"].take();
+    remove_places(&mut changes);
+    changes
+}
+
+#[test]
+fn terraform_has_the_diff_of_its_specs() {
+    let dir = examples();
+    let render = |spec: &str, out: &str| {
+        assert_eq!(run_in(dir.path(), &["render", spec, "-o", out]).code, Some(0));
+        format!("{out}/elasticache.tf")
+    };
+    let old = render("elasticache.toml", "old");
+    for layer in [
+        "[redis.sessions]\nmanaged = { node-type = 'cache.t4g.medium', snapshot-days = 1 }\nconfig.timeout = 300\n\
+         users.app.passwords.env = 'ROTATED'\n[redis.catalog]\nport = 6380\nusers.app.rules = '~product:* +@read'",
+        "[redis.sessions]\nversion = '7.0'\nmanaged.parameters.reserved-memory-percent = 40\n\
+         config.client-output-buffer-limit = 'pubsub 64mb 16mb 60'",
+    ] {
+        add_layer(dir.path(), "elasticache", layer);
+        let of_specs = deployment_changes(dir.path(), "elasticache.toml", "edited.toml");
+        assert!(of_specs.as_array().is_some_and(|changes| !changes.is_empty()), "{of_specs}");
+        assert_eq!(deployment_changes(dir.path(), &old, &render("edited.toml", "new")), of_specs, "{layer}");
+    }
+}
+
+#[test]
+fn an_edit_of_terraform_shows_without_its_passwords() {
+    let group = |name: &str, arguments: &str| {
+        format!(
+            "resource \"aws_elasticache_replication_group\" \"{name}\" {{\n  engine_version = \"7.1\"\n  \
+             node_type = \"cache.m7g.large\"\n  transit_encryption_enabled = true\n  {arguments}\n}}\n"
+        )
+    };
+    let old = group("a", "auth_token = \"hunter2-hunter2-first\"") + &group("b", "") + &group("c", "");
+    let new = group("a", "auth_token = \"hunter2-hunter2-second\"") + &group("b", "kms_key_id = var.key");
+    let dir = cachewright_test_servers::files::temp_dir_with(&[("old.tf", &old), ("new.tf", &new)]);
+    let output = transcript(dir.path(), &["diff", "old.tf", "new.tf"]);
+    assert!(!output.contains("hunter2"), "{output}");
+    insta::assert_snapshot!(output, @"");
+}
