@@ -12,8 +12,7 @@ use super::blocking::{BlockingConnection, runtime};
 use super::query::{ConnectOptions, log_in_and_query};
 use super::request::{HELLO_CHANNEL, Request};
 use super::{
-    Address, ClusterNodes, Error, NodeState, Protocol, Timeouts, observe_memcached, observe_sentinel,
-    observe_server,
+    Address, Error, NodeState, Protocol, Timeouts, observe_memcached, observe_sentinel, observe_server,
 };
 
 /// Detects the kind of server, then reads its full state.
@@ -126,14 +125,18 @@ pub fn reported_peers(address: &Address, state: &NodeState) -> Vec<(Address, boo
             found.push((Address { protocol: Protocol::Redis, host: peer.host, port }, shares_login));
         }
     };
-    if let Some(upstream) = observed.upstream() {
-        add(&upstream.host, upstream.port, true);
-    }
-    for replica in observed.replicas() {
-        add(&replica.host, replica.port, true);
-    }
-    for node in observed.cluster_nodes().into_iter().flat_map(ClusterNodes::others) {
-        add(&node.host, node.port, true);
+    if let Some(nodes) = observed.cluster_nodes() {
+        // `INFO` lists the same replicas by the address that they connect from, which may be that of a gateway.
+        for node in nodes.others() {
+            add(&node.host, node.port, true);
+        }
+    } else {
+        if let Some(upstream) = observed.upstream() {
+            add(&upstream.host, upstream.port, true);
+        }
+        for replica in observed.replicas() {
+            add(&replica.host, replica.port, true);
+        }
     }
     for (_, monitored) in observed.monitors() {
         add(&monitored.primary.host, monitored.primary.port, false);
