@@ -23,7 +23,7 @@ impl Service {
     pub const MIN_OPEN_FILES: u64 = 1024;
 
     /// The defaults of the engine's Debian package. `dir` is the deployment's output directory.
-    pub fn package_defaults(engine: Engine, dir: &str) -> Self {
+    pub(crate) fn package_defaults(engine: Engine, dir: &str) -> Self {
         let (user, binary) = match engine {
             Engine::Redis => ("redis", "/usr/bin/redis-server"),
             Engine::Valkey => ("valkey", "/usr/bin/valkey-server"),

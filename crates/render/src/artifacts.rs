@@ -1,7 +1,7 @@
 //! Renders the `[artifacts]` of a spec from custom templates: for each node, for each deployment, or once.
 
-use cachewright_model::spec::{ArtifactEngine, ArtifactScope};
-use cachewright_model::{CustomArtifact, Model};
+use cachewright_model::CustomArtifact;
+use cachewright_model::spec::ArtifactScope;
 use minijinja::Value;
 use minijinja::value::Serde;
 
@@ -39,14 +39,6 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, is_selected: impl Fn(&str) -> bo
             }
         }
     }
-}
-
-/// Every deployment and sentinel set, with the kind of its servers.
-pub(super) fn engines_and_names(model: &Model) -> Vec<(ArtifactEngine, &str)> {
-    let redis = model.servers().map(|d| (super::data::artifact_engine(d), d.name.value.as_str()));
-    let memcached = model.memcached().map(|d| (ArtifactEngine::Memcached, d.name.value.as_str()));
-    let sentinels = model.sentinel_sets().map(|set| (ArtifactEngine::Sentinel, set.name.value.as_str()));
-    redis.chain(memcached).chain(sentinels).collect()
 }
 
 fn emit_for_architecture(renderer: &mut Renderer<'_>, artifact: &CustomArtifact, architecture: &FleetData) {

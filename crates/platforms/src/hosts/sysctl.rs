@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::{Host, HostId, Model, Node, NodeId};
+use cachewright_model::{AnyNode, Host, HostId, Model, Node, NodeId};
 use cachewright_render::memcached::option_value;
 use cachewright_render::{
     FileLocation, InstallPolicy, RenderErrorKind, Renderer, WORLD_READABLE_MODE, number_setting,
@@ -66,30 +66,18 @@ impl<'m> SysctlFiles<'m> {
     /// Hosts with the same address are one machine.
     pub(super) fn new(model: &'m Model) -> Self {
         let mut needs: BTreeMap<&str, KernelRequirements<'_>> = BTreeMap::new();
-        for deployment in model.servers() {
-            let name = deployment.name.value.as_str();
-            for node in &deployment.nodes {
-                let server = deployment.config_for(node);
-                let machine = needs.entry(model.machine_address(node.host)).or_default();
-                machine.require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), name);
+        for node in AnyNode::all(model) {
+            let name = node.deployment.name.as_str();
+            let machine = needs.entry(model.machine_address(node.host())).or_default();
+            let Some(server) = node.config() else {
+                machine.require_backlog(backlog(node.node), name);
+                continue;
+            };
+            machine.require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), name);
+            // Sentinels have no data, so they never fork.
+            if node.deployment.is_server() {
                 machine.require_overcommit(name);
                 machine.huge_pages |= !server.bool_equals("disable-thp", true);
-            }
-        }
-        for set in model.sentinel_sets() {
-            for sentinel in &set.nodes {
-                let server = set.config_for(sentinel);
-                let machine = needs.entry(model.machine_address(sentinel.host)).or_default();
-                machine
-                    .require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), &set.name);
-            }
-        }
-        for deployment in model.memcached() {
-            for node in &deployment.nodes {
-                needs
-                    .entry(model.machine_address(node.host))
-                    .or_default()
-                    .require_backlog(backlog(node), &deployment.name);
             }
         }
         SysctlFiles { model, needs }

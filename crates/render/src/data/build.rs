@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_model::spec::ArtifactEngine;
-use cachewright_model::{
-    Deployment, Host, HostId, Model, Monitor, Node, NodeId, Setting, SettingValue, Topology,
-};
+use cachewright_model::{Deployment, Host, Model, Monitor, NodeId, Setting, SettingValue, Topology};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::value::Value;
 
@@ -35,12 +33,12 @@ pub(crate) struct GroupData {
 impl FleetData {
     /// `is_selected` filters deployments and Sentinel sets by their directory.
     pub(crate) fn new(model: &Model, is_selected: impl Fn(&str) -> bool) -> Self {
-        let redis = model.servers().filter(|d| is_selected(&d.name)).map(|d| from_deployment(model, d));
-        let memcached = model.memcached().filter(|d| is_selected(&d.name)).map(|d| from_memcached(model, d));
-        let sets = model.sentinel_sets().filter(|set| is_selected(&set.dir_name()));
-        let mut deployments: Vec<GroupData> = redis.chain(memcached).collect();
+        let selected = model.deployments.iter().filter(|deployment| is_selected(&deployment.dir_name()));
+        let (sentinels, mut deployments): (Vec<_>, Vec<_>) = selected
+            .map(|deployment| group_data(model, deployment))
+            .partition(|group| group.kind == ArtifactEngine::Sentinel);
         deployments.sort_by(|a, b| a.name.cmp(&b.name));
-        FleetData { deployments, sentinels: sets.map(|set| from_sentinels(model, set)).collect() }
+        FleetData { deployments, sentinels }
     }
 
     pub(crate) fn groups(&self) -> impl Iterator<Item = &GroupData> {
@@ -50,8 +48,10 @@ impl FleetData {
 
 pub(crate) fn artifact_engine(deployment: &Deployment) -> ArtifactEngine {
     match deployment.target.engine {
+        _ if deployment.is_sentinel() => ArtifactEngine::Sentinel,
         Engine::Valkey => ArtifactEngine::Valkey,
-        Engine::Redis | Engine::Memcached => ArtifactEngine::Redis,
+        Engine::Redis => ArtifactEngine::Redis,
+        Engine::Memcached => ArtifactEngine::Memcached,
     }
 }
 
@@ -65,19 +65,11 @@ impl From<&Host> for HostData {
     }
 }
 
-fn group_data(kind: ArtifactEngine, mut record: DeploymentData, nodes: Vec<NodeData>) -> GroupData {
-    let shared = |node: NodeData| (NodeId(node.name.clone()), SharedValue::new(&node));
-    let nodes: Vec<(NodeId, SharedValue<NodeData>)> = nodes.into_iter().map(shared).collect();
-    record.nodes = nodes.iter().map(|(_, node)| node.clone()).collect();
-    let (name, folder) = (record.name.clone(), record.folder.clone());
-    GroupData { kind, name, folder, record: SharedValue::new(&record), nodes }
-}
-
-fn from_deployment(model: &Model, deployment: &Deployment) -> GroupData {
+fn group_data(model: &Model, deployment: &Deployment) -> GroupData {
     let kind = artifact_engine(deployment);
-    let record = DeploymentData {
+    let mut record = DeploymentData {
         name: deployment.name.value.clone(),
-        folder: deployment.name.value.clone(),
+        folder: deployment.dir_name(),
         kind: kind.name(),
         engine: deployment.target.engine.name(),
         version: deployment.target.versions.to_string(),
@@ -89,35 +81,26 @@ fn from_deployment(model: &Model, deployment: &Deployment) -> GroupData {
         },
         watches: match &deployment.topology {
             Topology::Sentinel { monitor, .. } => vec![monitor_data(deployment, monitor)],
-            _ => Vec::new(),
+            _ => model
+                .monitored_deployments(deployment)
+                .map(|(monitored, _, monitor)| monitor_data(monitored, monitor))
+                .collect(),
         },
-        users: deployment.users.iter().map(|user| user.name.value.clone()).collect(),
+        users: Vec::new(),
         nodes: Vec::new(),
     };
-    let nodes = deployment.nodes.iter().enumerate().map(|(index, node)| {
-        let mut data = server_node(model, &record, node);
-        let settings = deployment.settings(node);
-        fill_settings(&mut data, settings, deployment);
-        let tls_port = setting_port(&data, "tls-port");
-        data.tls = deployment.tls.map(|tls| TlsData {
-            port: tls_port.unwrap_or(node.port),
-            plain_too: tls.has_plain_port,
-            replication: tls.replication,
-            cluster_bus: tls.cluster_bus,
-        });
-        let (primary, shard) = deployment.topology.primary_and_shard(index);
-        if primary == index {
-            data.role = Some("primary");
-        } else {
-            data.role = Some("replica");
-            data.primary = deployment.nodes.get(primary).map(|primary| primary.id.0.clone());
-        }
-        data.shard = shard.map(|shard| shard.id.0);
-        data.slots = shard.map(|shard| shard.slots.to_string());
-        data
-    });
-    let nodes = nodes.collect();
-    group_data(kind, record, nodes)
+    // The users of sentinels are derived, and not for applications.
+    if deployment.is_server() {
+        record.users = deployment.users.iter().map(|user| user.name.value.clone()).collect();
+    }
+    let nodes: Vec<(NodeId, SharedValue<NodeData>)> = (deployment.nodes.iter().enumerate())
+        .map(|(index, node)| {
+            (node.id.clone(), SharedValue::new(&node_data(model, deployment, &record, index)))
+        })
+        .collect();
+    record.nodes = nodes.iter().map(|(_, node)| node.clone()).collect();
+    let (name, folder) = (record.name.clone(), record.folder.clone());
+    GroupData { kind, name, folder, record: SharedValue::new(&record), nodes }
 }
 
 fn monitor_data(deployment: &Deployment, monitor: &Monitor) -> WatchData {
@@ -129,22 +112,19 @@ fn monitor_data(deployment: &Deployment, monitor: &Monitor) -> WatchData {
     }
 }
 
-/// A node with the fields that all engines share.
-fn server_node(model: &Model, deployment: &DeploymentData, node: &Node) -> NodeData {
-    base_node(model, deployment, &node.id, node.host, node.port)
-}
-
-fn base_node(model: &Model, deployment: &DeploymentData, id: &NodeId, host: HostId, port: u16) -> NodeData {
-    NodeData {
-        name: id.0.clone(),
-        deployment: deployment.name.clone(),
-        folder: deployment.folder.clone(),
-        kind: deployment.kind,
-        engine: deployment.engine,
-        version: deployment.version.clone(),
-        topology: deployment.topology,
-        host: HostData::from(model.host(host)),
-        port,
+/// The node with this index. `record` is the data of its deployment.
+fn node_data(model: &Model, deployment: &Deployment, record: &DeploymentData, index: usize) -> NodeData {
+    let node = &deployment.nodes[index];
+    let mut data = NodeData {
+        name: node.id.0.clone(),
+        deployment: record.name.clone(),
+        folder: record.folder.clone(),
+        kind: record.kind,
+        engine: record.engine,
+        version: record.version.clone(),
+        topology: record.topology,
+        host: HostData::from(model.host(node.host)),
+        port: node.port,
         tls: None,
         role: None,
         primary: None,
@@ -153,25 +133,34 @@ fn base_node(model: &Model, deployment: &DeploymentData, id: &NodeId, host: Host
         data_dir: None,
         settings: BTreeMap::new(),
         secrets: BTreeMap::new(),
+    };
+    let is_server = deployment.is_server();
+    let settings = deployment.settings(node).filter(|setting| !(is_server && is_server_managed(setting)));
+    for setting in settings.chain(deployment.global_directives_for(node)) {
+        fill_setting(&mut data, setting, deployment.target.versions.last);
     }
-}
-
-fn setting_port(node: &NodeData, name: &str) -> Option<u16> {
-    node.settings.get(name)?.parse().ok().filter(|port| *port != 0)
-}
-
-/// Copies settings into `node`. Secrets are stored as references.
-fn fill_settings<'s>(
-    node: &mut NodeData,
-    settings: impl Iterator<Item = &'s Setting>,
-    deployment: &Deployment,
-) {
-    for setting in settings.filter(|setting| !is_server_managed(setting)) {
-        fill_setting(node, setting, deployment.target.versions.last);
+    data.data_dir = data.settings.get("dir").cloned();
+    data.tls = deployment.tls.map(|tls| TlsData {
+        port: deployment.setting(node, "tls-port").and_then(Setting::port).unwrap_or(node.port),
+        plain_too: tls.has_plain_port,
+        replication: tls.replication,
+        cluster_bus: tls.cluster_bus,
+    });
+    if is_server {
+        let (primary, shard) = deployment.topology.primary_and_shard(index);
+        if primary == index {
+            data.role = Some("primary");
+        } else {
+            data.role = Some("replica");
+            data.primary = deployment.nodes.get(primary).map(|primary| primary.id.0.clone());
+        }
+        data.shard = shard.map(|shard| shard.id.0);
+        data.slots = shard.map(|shard| shard.slots.to_string());
     }
-    node.data_dir = node.settings.get("dir").cloned();
+    data
 }
 
+/// Copies a setting into `node`. A secret is stored as its reference.
 fn fill_setting(node: &mut NodeData, setting: &Setting, version: Version) {
     let printed = |value: &Value| match setting.directive {
         Some(directive) => value.to_config_get(directive, version),
@@ -193,68 +182,4 @@ fn fill_setting(node: &mut NodeData, setting: &Setting, version: Version) {
         }
     };
     node.settings.insert(setting.name.clone(), String::from_utf8_lossy(&text).into_owned());
-}
-
-fn from_memcached(model: &Model, deployment: &Deployment) -> GroupData {
-    let record = DeploymentData {
-        name: deployment.name.value.clone(),
-        folder: deployment.name.value.clone(),
-        kind: ArtifactEngine::Memcached.name(),
-        engine: Engine::Memcached.name(),
-        version: deployment.target.versions.to_string(),
-        topology: "standalone",
-        tls: false,
-        shards: 0,
-        watches: Vec::new(),
-        users: Vec::new(),
-        nodes: Vec::new(),
-    };
-    let nodes = deployment.nodes.iter().map(|node| {
-        let mut data = base_node(model, &record, &node.id, node.host, node.port);
-        for option in node.overrides.list() {
-            fill_setting(&mut data, option, deployment.target.versions.last);
-        }
-        data
-    });
-    let nodes = nodes.collect();
-    group_data(ArtifactEngine::Memcached, record, nodes)
-}
-
-fn from_sentinels(model: &Model, set: &Deployment) -> GroupData {
-    let watches = model.servers().filter_map(|deployment| match &deployment.topology {
-        Topology::Sentinel { monitor, .. } if monitor.sentinel_set.value == set.name.value => {
-            Some(monitor_data(deployment, monitor))
-        }
-        _ => None,
-    });
-    let record = DeploymentData {
-        name: set.name.value.clone(),
-        folder: set.dir_name(),
-        kind: ArtifactEngine::Sentinel.name(),
-        engine: set.target.engine.name(),
-        version: set.target.versions.to_string(),
-        topology: "standalone",
-        tls: set.tls.is_some(),
-        shards: 0,
-        watches: watches.collect(),
-        users: Vec::new(),
-        nodes: Vec::new(),
-    };
-    let nodes = set.nodes.iter().map(|node| {
-        let mut data = server_node(model, &record, node);
-        for setting in set.settings(node).chain(set.global_directives_for(node)) {
-            fill_setting(&mut data, setting, set.target.versions.last);
-        }
-        data.data_dir = data.settings.get("dir").cloned();
-        let tls_port = setting_port(&data, "tls-port");
-        data.tls = set.tls.map(|tls| TlsData {
-            port: tls_port.unwrap_or(node.port),
-            plain_too: tls.has_plain_port,
-            replication: tls.replication,
-            cluster_bus: tls.cluster_bus,
-        });
-        data
-    });
-    let nodes = nodes.collect();
-    group_data(ArtifactEngine::Sentinel, record, nodes)
 }

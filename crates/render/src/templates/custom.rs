@@ -11,6 +11,7 @@ use minijinja::{Environment, ErrorKind, Value, context};
 
 use super::uses::{MAX_ELIF, MAX_TOKENS_PER_TAG, TemplateUses};
 use super::{BUILT_IN, RenderErrorKind, Template, failure, filters, forbidden};
+use crate::data::artifact_engine;
 
 /// The instruction limit for one file: about a second and 600 MB.
 const FUEL: u64 = 10_000_000;
@@ -181,12 +182,12 @@ fn unused_templates(
 
 /// Artifacts that match no deployment.
 fn unused_artifacts(model: &Model) -> Vec<Diagnostic> {
-    use crate::artifacts::engines_and_names;
-
-    let all = engines_and_names(model);
+    let all = &model.deployments;
     let unused = model.templates.artifacts.iter().filter(|artifact| {
         artifact.scope != ArtifactScope::Architecture
-            && !all.iter().any(|(kind, name)| artifact.applies_to(*kind, name))
+            && !all
+                .iter()
+                .any(|deployment| artifact.applies_to(artifact_engine(deployment), &deployment.name))
     });
     let diagnostic = |artifact: &CustomArtifact| {
         let title = format!("`{}` matches no deployment", artifact.name.value);
