@@ -6,7 +6,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use cachewright_analyze::measure::{
-    DEFAULT_KEYS_PER_SECOND, Endpoint, MeasureOptions, check_configurations, endpoints, measure, scan_all,
+    DEFAULT_KEYS_PER_SECOND, MeasureOptions, MeasureTarget, check_configurations, endpoints, measure,
+    scan_all,
 };
 use cachewright_analyze::report::{AnalyzeReport, emit};
 use cachewright_analyze::{analyze, sampling};
@@ -98,7 +99,7 @@ pub(super) fn selected_endpoints<'m>(
     spec: &'m LoadedSpec,
     selectors: &[String],
     args: &ConnectionArgs,
-) -> anyhow::Result<Vec<Endpoint<'m>>> {
+) -> anyhow::Result<Vec<MeasureTarget<'m>>> {
     let model = &spec.model;
     let (nodes, secrets) = (select::nodes_with_sentinels(model, selectors)?, spec.secrets()?);
     Ok(endpoints(model, &nodes, &access::access(args, spec, &nodes, &secrets)?))

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use cachewright_analyze::measure::Endpoint;
+use cachewright_analyze::measure::MeasureTarget;
 use cachewright_live::{Address, ConnectOptions, Credentials, TlsClient};
 
 use super::args::ConnectionArgs;
@@ -16,8 +16,11 @@ pub(super) struct ServerUrl {
 }
 
 /// Builds one endpoint per URL. They are treated as a single deployment, named after the first address.
-pub(super) fn endpoints(urls: &[ServerUrl], args: &ConnectionArgs) -> anyhow::Result<Vec<Endpoint<'static>>> {
-    let mut endpoints: Vec<Endpoint<'_>> = Vec::new();
+pub(super) fn endpoints(
+    urls: &[ServerUrl],
+    args: &ConnectionArgs,
+) -> anyhow::Result<Vec<MeasureTarget<'static>>> {
+    let mut endpoints: Vec<MeasureTarget<'_>> = Vec::new();
     for ServerUrl { address, user, has_tls } in urls.iter().cloned() {
         let user = user.or(args.user.clone());
         let server = ConnectOptions {
@@ -25,7 +28,7 @@ pub(super) fn endpoints(urls: &[ServerUrl], args: &ConnectionArgs) -> anyhow::Re
             tls: if has_tls { Some(TlsClient::new(&read_tls_settings(&args.tls)?)?) } else { None },
             ..ConnectOptions::new(&address)
         };
-        endpoints.push(Endpoint::without_spec(urls[0].address.to_string(), server, user));
+        endpoints.push(MeasureTarget::without_spec(urls[0].address.to_string(), server, user));
     }
     Ok(endpoints)
 }

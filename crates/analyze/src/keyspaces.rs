@@ -7,12 +7,12 @@ use std::time::Duration;
 use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_lint::example::compile_example;
 use cachewright_live::{ConnectOptions, Error, KeyType, Timeouts};
-use cachewright_model::peers::{self, Address};
+use cachewright_model::peers::{Address, Endpoint};
 use cachewright_model::spec::KeyTemplate;
 use cachewright_model::{AnyNode, Deployment, Model, NodeKind, identifier};
 use cachewright_servers::value::format_bytes;
 
-use super::measure::{DEFAULT_KEYS_PER_SECOND, Endpoint, MeasureOptions, measure, scan_all};
+use super::measure::{DEFAULT_KEYS_PER_SECOND, MeasureOptions, MeasureTarget, measure, scan_all};
 use crate::{KeyUsage, MIN_KEYS_OF_PATTERN, MeasuredNode, UsageRow};
 
 /// Patterns with a smaller share of both the keys and the memory are left out.
@@ -30,7 +30,7 @@ pub fn propose(spec: &str, servers: Vec<ConnectOptions>) -> (String, Vec<String>
         return (String::new(), vec!["proposed no keyspaces, because the spec has errors".to_owned()]);
     };
     let endpoints: Vec<_> =
-        servers.into_iter().map(|server| Endpoint::without_spec(String::new(), server, None)).collect();
+        servers.into_iter().map(|server| MeasureTarget::without_spec(String::new(), server, None)).collect();
     let options = MeasureOptions {
         duration: Duration::ZERO,
         sample_keys: true,
@@ -110,9 +110,9 @@ fn tables(model: &Model, nodes: &[MeasuredNode<'_>]) -> String {
 fn contains(model: &Model, deployment: &Deployment, measured: &MeasuredNode<'_>) -> bool {
     let address = Address::new(&measured.connection.address.host, measured.connection.address.port);
     // The URL is seen from this machine.
-    let here = peers::Endpoint::at(NodeKind::Server, "localhost", Vec::new());
+    let here = Endpoint::at(NodeKind::Server, "localhost", Vec::new());
     let mut nodes = deployment.nodes.iter().map(|node| AnyNode::new(deployment, node));
-    nodes.any(|node| peers::Endpoint::from_node(model, &node).is_at(&here, &address))
+    nodes.any(|node| Endpoint::from_node(model, &node).is_at(&here, &address))
 }
 
 /// `user:{*}:*` becomes `user:{{id}}:{id2}`, and `{mail}` becomes `{'mail'}`.

@@ -10,8 +10,9 @@ use cachewright_live::{
     SampledKey, ServerState, Timeouts, detect_and_observe, run_concurrently, running_endpoint,
     start_hot_key_tracking,
 };
+use cachewright_model::peers::Endpoint;
 use cachewright_model::spec::Date;
-use cachewright_model::{AnyNode, Keyspace, Model, peers};
+use cachewright_model::{AnyNode, Keyspace, Model};
 use cachewright_scan::existing::check_stack;
 use cachewright_scan::{Stack, server_from_state};
 
@@ -23,21 +24,21 @@ pub const DEFAULT_KEYS_PER_SECOND: u32 = 20_000;
 const TICK: Duration = Duration::from_secs(1);
 
 /// A server to measure.
-pub struct Endpoint<'m> {
+pub struct MeasureTarget<'m> {
     pub group: String,
     pub name: String,
     pub spec_node: Option<AnyNode<'m>>,
     pub keyspaces: Vec<&'m Keyspace>,
     pub connection_details: ConnectionDetails,
     /// Where its peers reach it, according to the spec.
-    pub declared: Option<peers::Endpoint>,
+    pub declared: Option<Endpoint>,
     pub connect_options: Result<ConnectOptions, Error>,
 }
 
-impl Endpoint<'_> {
+impl MeasureTarget<'_> {
     /// `user` is the one that the command line names, also if there is no password for it.
     pub fn without_spec(group: String, server: ConnectOptions, user: Option<String>) -> Self {
-        Endpoint {
+        MeasureTarget {
             group,
             name: server.address.to_string(),
             spec_node: None,
@@ -54,10 +55,14 @@ impl Endpoint<'_> {
     }
 }
 
-pub fn endpoints<'m>(model: &'m Model, nodes: &[AnyNode<'m>], access: &FleetAccess<'_>) -> Vec<Endpoint<'m>> {
+pub fn endpoints<'m>(
+    model: &'m Model,
+    nodes: &[AnyNode<'m>],
+    access: &FleetAccess<'_>,
+) -> Vec<MeasureTarget<'m>> {
     let endpoints =
         nodes.iter().zip(cachewright_live::connect_options(model, nodes, access)).map(|(node, server)| {
-            Endpoint {
+            MeasureTarget {
                 group: node.group_dir(),
                 name: node.id().to_string(),
                 spec_node: Some(*node),
@@ -67,7 +72,7 @@ pub fn endpoints<'m>(model: &'m Model, nodes: &[AnyNode<'m>], access: &FleetAcce
                     Vec::new()
                 },
                 connection_details: ConnectionDetails::new(model, node, access),
-                declared: Some(peers::Endpoint::from_node(model, node)),
+                declared: Some(Endpoint::from_node(model, node)),
                 connect_options: server,
             }
         });
@@ -85,7 +90,7 @@ pub struct MeasureOptions {
 
 /// Blocks for `options.duration`, and calls `on_tick` about once per second.
 pub fn measure<'m>(
-    endpoints: &[Endpoint<'m>],
+    endpoints: &[MeasureTarget<'m>],
     options: MeasureOptions,
     on_tick: impl Fn(),
 ) -> Vec<MeasuredNode<'m>> {
@@ -166,7 +171,7 @@ pub fn measure<'m>(
 
 /// Replaces the sampled key usage with that of all keys. Calls `on_keys` with the size of each batch.
 pub fn scan_all<'m>(
-    endpoints: &[Endpoint<'m>],
+    endpoints: &[MeasureTarget<'m>],
     nodes: &mut [MeasuredNode<'m>],
     keys_per_second: Option<NonZeroU32>,
     options: MeasureOptions,
@@ -203,7 +208,7 @@ pub fn scan_all<'m>(
 
 /// Reads the keys of `nodes[index]`. It tries the node with the index `replica` first, to take load off the primary.
 async fn read_keys<T>(
-    endpoints: &[Endpoint<'_>],
+    endpoints: &[MeasureTarget<'_>],
     nodes: &[MeasuredNode<'_>],
     index: usize,
     replica: Option<usize>,
@@ -222,7 +227,7 @@ async fn read_keys<T>(
 
 /// Runs the rules of `check` on the configuration of each Redis or Valkey server, and keeps the errors and warnings.
 pub fn check_configurations(
-    endpoints: &[Endpoint<'_>],
+    endpoints: &[MeasureTarget<'_>],
     nodes: &mut [MeasuredNode<'_>],
     timeouts: Timeouts,
     today: Date,
@@ -255,7 +260,7 @@ fn reading_or_unknown(reading: Result<Reading, Error>) -> Reading {
 }
 
 struct Measurement<'r, 'm> {
-    endpoints: &'r [Endpoint<'m>],
+    endpoints: &'r [MeasureTarget<'m>],
     options: MeasureOptions,
     nodes: Vec<MeasuredNode<'m>>,
     /// For each node, when a repeated sample last failed.
