@@ -58,8 +58,9 @@
 //! 3. `lower/config.rs` merges profiles, deployment and node.
 //! 4. `lower/derived/` adds what follows from hosts, topology and users.
 //!
-//! An existing server has no spec. [`lower_server`] builds its model from its own lines, with the parsers of step 2.
-//! [`lower_cache`] does the same for an [`ExistingCache`] of a managed service.
+//! An existing server has no spec. [`lower_server`] is the one reader of its lines. It uses the parsers of step 2, and
+//! gives both a model and a [`ServerConfig`]. [`lower_reported`] gives the same for a running server, and
+//! [`lower_cache`] the model of an [`ExistingCache`] of a managed service.
 //!
 //! Once the files parse, one run reports all mistakes. A setting with an error goes into `invalid_settings`, and rules
 //! skip what depends on it. What could not be read of an existing server is an [`Unknown`].
@@ -117,8 +118,9 @@ pub use self::keyspace::{Application, Grant, Keyspace, Tag, identifier};
 pub use self::knowledge::Knowledge;
 pub use self::library::{Library, LibraryData};
 pub use self::lower::{
-    ReferencePassword, ServerInput, WrittenOption, lower, lower_cache, lower_layers, lower_server, node_type,
-    service_version,
+    DecidingLines, FoundPassword, LineKey, LoweredServer, ReadLines, ReferencePassword, Refusal,
+    ReportedServer, ServerInput, SkipReason, SkippedLine, WrittenOption, lower, lower_cache, lower_layers,
+    lower_reported, lower_server, node_type, service_version,
 };
 pub use self::managed::{
     ExistingCache, Managed, ParameterFamily, Persistence, Property, PropertyEntry, PropertyValue,

@@ -23,6 +23,21 @@ pub enum SettingValue {
     Secret(SecretRef),
 }
 
+impl SettingValue {
+    /// One value for each line, as [`ServerConfig::set`](crate::ServerConfig::set) takes them. Empty for a secret.
+    pub(crate) fn values(&self) -> Vec<Value> {
+        match self {
+            SettingValue::Value(value) => vec![value.clone()],
+            SettingValue::Values(values) => values.clone(),
+            SettingValue::Lines(lines) => {
+                let words = |line: &Vec<String>| line.iter().map(|word| word.clone().into_bytes()).collect();
+                lines.iter().map(|line| Value::Args(words(line))).collect()
+            }
+            SettingValue::Secret(_) => Vec::new(),
+        }
+    }
+}
+
 /// Shows a secret as its reference, never its value.
 impl fmt::Display for SettingValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

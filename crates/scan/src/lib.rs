@@ -105,7 +105,7 @@ pub use self::readers::live::server_from_state;
 pub use self::server::ExistingServer;
 pub use self::to_spec::ImportedSecrets;
 pub(crate) use self::to_spec::{
-    ImportedInstance, SpecDraft, as_text, build_skeleton, cluster_name, read_memcached_options, same_value,
-    set_path, set_path_with_span, source_span, written_options,
+    ImportedInstance, SpecDraft, build_skeleton, cluster_name, same_value, set_path, set_path_with_span,
+    source_span, user_record,
 };
 pub use self::unsupported::UnsupportedFormat;

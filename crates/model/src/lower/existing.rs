@@ -1,5 +1,6 @@
-//! Builds the model of one existing server from what it reads at startup. Values go through the same parsers as those
-//! of a spec, but nothing is derived: the server has exactly the settings and users that it is given.
+//! The one reader of an existing server's lines. It gives the model for the rules, and the [`ServerConfig`] that `diff`
+//! and `import` compare. Values go through the same parsers as those of a spec, but nothing is derived: the server has
+//! exactly the settings and users that it is given.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,18 +11,22 @@ use cachewright_servers::catalog::sentinel::{SentinelRepeat, SentinelScope};
 use cachewright_servers::catalog::{Directive, RepeatBehavior, SettingOwner, Target};
 use cachewright_servers::text::acl::{AclFile, AclUser, read_conf_user};
 use cachewright_servers::text::conf::{Arg, ConfDirective};
-use cachewright_servers::value::{SpecValue, takes_list, validate_directive};
+use cachewright_servers::value::{
+    HostnamePolicy, SpecValue, Value, takes_list, validate_directive, validate_sentinel,
+};
 use cachewright_servers::{catalog, text};
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig};
+use super::read_lines::{DecidingLines, LineKey, ReadLines, Refusal, SkipReason, SkippedLine};
 use super::resolve::resolve;
 use super::setting::{ParsedEntry, RawSetting, parse_lines, parse_value};
 use super::{memcached, memcached_option, redis, sentinels};
 use crate::spec::secrets::may_hold_secret;
 use crate::spec::{HostSpec, Platform, SecretRef};
-use crate::users::existing_users;
+use crate::users::{Users, UsersOrigin, existing_users};
 use crate::{
-    Deployment, Host, HostId, Model, Monitor, Node, NodeId, NodeKind, Origin, Setting, SettingValue, Topology,
+    ConfigEntry, ConfigValue, Deployment, Host, HostId, Model, Monitor, Node, NodeId, NodeKind, Origin,
+    Secret, ServerConfig, Setting, SettingKey, SettingValue, Settings, Topology, UnknownValue, ValueOrigin,
 };
 
 /// The name and address of the host. A configuration file does not say where it runs.
@@ -53,23 +58,41 @@ pub struct WrittenOption {
     pub value: Spanned<Option<String>>,
 }
 
-/// Replaces a password with a reference. It gets the password, the user or directive that has it, and its span. Equal
-/// passwords must get equal references.
-pub type ReferencePassword<'a> = dyn FnMut(&[u8], &str, Span) -> SecretRef + 'a;
+/// A password in the configuration of an existing server.
+#[derive(Clone, Copy)]
+pub struct FoundPassword<'a> {
+    pub value: &'a [u8],
+    /// Whether the value is the SHA-256 of the password.
+    pub is_hash: bool,
+    /// The user or directive that has it.
+    pub owner: &'a str,
+    pub span: Span,
+}
 
-/// Returns a model with one deployment of one node. That of a sentinel also has a deployment for each primary that it
-/// monitors, of which only the address is known.
-///
-/// The caller sets its [`Model::knowledge`] and [`Model::runtime`].
-///
+/// Replaces a password with a reference. Equal passwords must get equal references.
+pub type ReferencePassword<'a> = dyn FnMut(FoundPassword<'_>) -> SecretRef + 'a;
+
+/// One existing server, from its files or from its own report.
+#[derive(Debug, Clone)]
+pub struct LoweredServer {
+    /// Its last deployment has the server as its one node. That of a sentinel also has a deployment for each primary
+    /// that it monitors, of which only the address is known.
+    ///
+    /// The caller sets its [`Model::knowledge`] and [`Model::runtime`].
+    pub model: Model,
+    /// The origin of each setting is its last line. Lines that the server refuses are [`UnknownValue::NotUnderstood`].
+    pub config: ServerConfig,
+    pub lines: ReadLines,
+}
+
 /// Reports mistakes in the values that take effect. Lines that are overridden or have the wrong number of arguments are
-/// skipped: `cachewright-lint` validates whole files.
+/// not reported: `cachewright-lint` validates whole files.
 pub fn lower_server(
     input: &ServerInput<'_>,
     sources: &Sources,
     reference: &mut ReferencePassword<'_>,
     diagnostics: &mut Diagnostics,
-) -> Model {
+) -> LoweredServer {
     let mut deployment = Deployment::new(input.kind, input.name.clone(), input.target, input.version_span);
     let name = input.name.as_str();
     let context = ConfigContext {
@@ -80,68 +103,103 @@ pub fn lower_server(
         scope: if deployment.is_memcached() { ConfigScope::Memcached } else { ConfigScope::Server },
     };
     let mut model = Model::new("existing".to_owned(), input.start);
-    let own = Spanned::new(HOST.to_owned(), input.start);
-    let mut reader = Reader { input, reference, diagnostics };
-    let config = match input.kind {
+    let config = ServerConfig::new(input.kind, input.target);
+    let mut reader = Reader { input, reference, diagnostics, config, lines: ReadLines::default() };
+    let merged = match input.kind {
         NodeKind::Server | NodeKind::Sentinel => reader.directives(context),
         NodeKind::Memcached => reader.options(context),
     };
-    let port = match input.kind {
-        NodeKind::Server => redis::DEFAULT_PORT,
-        NodeKind::Sentinel => sentinels::DEFAULT_PORT,
-        NodeKind::Memcached => {
-            let written = config.settings.get("port").and_then(|port| port.first_arg()?.parse().ok());
-            written.unwrap_or(memcached::DEFAULT_PORT)
-        }
-    };
-    let mut node = add_node(&mut model, own.clone(), own, port);
-    let requirepass = config.requirepass();
-    deployment.invalid_settings = config.invalid_settings;
+    let requirepass = merged.requirepass();
+    deployment.invalid_settings = merged.invalid_settings;
     if deployment.is_memcached() {
-        deployment.misread_options = config.misread_options.into_keys().collect();
-        node.overrides = config.settings;
-    } else {
-        deployment.shared_settings = Arc::new(config.settings);
+        deployment.misread_options = merged.misread_options.into_keys().collect();
     }
-    deployment.nodes.push(node);
+    add_own_node(&mut model, &mut deployment, merged.settings, input.start);
     match input.kind {
-        NodeKind::Server => reader.add_users(&mut deployment, requirepass.as_ref()),
-        NodeKind::Sentinel => reader.add_sentinel_lines(&mut deployment, &mut model, context),
+        NodeKind::Server => {
+            let declared = reader.read_users();
+            reader.add_users(&mut deployment, &declared, requirepass.as_ref());
+        }
+        NodeKind::Sentinel => {
+            reader.read_users();
+            reader.add_sentinel_lines(&mut deployment, &mut model, context);
+        }
         NodeKind::Memcached => {}
     }
     model.deployments.push(deployment);
-    model
+    LoweredServer { model, config: reader.config, lines: reader.lines }
+}
+
+/// Gives the deployment of an existing server its one node, with these settings.
+pub(super) fn add_own_node(model: &mut Model, deployment: &mut Deployment, settings: Settings, start: Span) {
+    let port = match deployment.kind {
+        NodeKind::Server => redis::DEFAULT_PORT,
+        NodeKind::Sentinel => sentinels::DEFAULT_PORT,
+        NodeKind::Memcached => {
+            let written = settings.get("port").and_then(|port| port.first_arg()?.parse().ok());
+            written.unwrap_or(memcached::DEFAULT_PORT)
+        }
+    };
+    let own = Spanned::new(HOST.to_owned(), start);
+    let mut node = add_node(model, own.clone(), own, port);
+    if deployment.is_memcached() {
+        node.overrides = settings;
+    } else {
+        deployment.shared_settings = Arc::new(settings);
+    }
+    deployment.nodes.push(node);
+}
+
+/// The deployment that stands for a primary which a sentinel monitors. Its host is added to `model`.
+pub(super) fn monitored_primary(
+    model: &mut Model,
+    target: Target,
+    address: Spanned<String>,
+    port: u16,
+    monitor: Monitor,
+) -> Deployment {
+    let start = monitor.sentinel_set.span;
+    let name = Spanned::new(monitor.master_name.clone(), start);
+    Deployment {
+        nodes: vec![add_node(model, name.clone(), address, port)],
+        topology: Topology::Sentinel { primary: 0, monitor },
+        ..Deployment::new(NodeKind::Server, name, target, start)
+    }
 }
 
 /// Adds a host, and returns a node on it that has its name.
 fn add_node(model: &mut Model, name: Spanned<String>, address: Spanned<String>, port: u16) -> Node {
     let (id, host, span) = (NodeId(name.value.clone()), HostId(model.hosts.len()), name.span);
     model.hosts.push(Host { name, address, spec: HostSpec::default(), platform: Platform::default() });
-    Node { id, host, span, port, overrides: crate::Settings::default() }
+    Node { id, host, span, port, overrides: Settings::default() }
 }
 
 /// One line that sets a setting. In `sentinel NAME PRIMARY VALUE`, the name is `NAME`, and the arguments are `VALUE`.
 struct Line<'a> {
-    source: SourceId,
+    /// The whole line.
+    span: Span,
     /// In lower case.
     name: Spanned<String>,
     args: &'a [Arg],
+    /// All words after the name, so also `PRIMARY`.
+    words: &'a [Arg],
 }
 
 impl<'a> Line<'a> {
-    fn new(source: SourceId, name: &Arg, args: &'a [Arg]) -> Self {
-        let span = Sources::span(source, name.span.range());
-        Line { source, name: Spanned::new(name.to_string_lossy().to_ascii_lowercase(), span), args }
+    fn new(source: SourceId, line: &ConfDirective, name: &Arg, args: &'a [Arg]) -> Self {
+        let name_span = Sources::span(source, name.span.range());
+        let name = Spanned::new(name.to_string_lossy().to_ascii_lowercase(), name_span);
+        Line { span: Sources::span(source, line.span().range()), name, args, words: args }
     }
 
     /// The span of the arguments, or of the name if there are none.
     fn value_span(&self) -> Span {
         let all = self.args.iter().map(|arg| arg.span).reduce(text::ByteRange::to);
-        all.map_or(self.name.span, |all| Sources::span(self.source, all.range()))
+        all.map_or(self.name.span, |all| Sources::span(self.span.source, all.range()))
     }
 
     fn arg(&self, arg: &Arg) -> Spanned<String> {
-        Spanned::new(arg.to_string_lossy().into_owned(), Sources::span(self.source, arg.span.range()))
+        Spanned::new(arg.to_string_lossy().into_owned(), Sources::span(self.span.source, arg.span.range()))
     }
 
     /// A line without arguments counts as an empty value, as `save` does.
@@ -163,66 +221,103 @@ type LinesByName<'a> = BTreeMap<String, Vec<Line<'a>>>;
 /// The `sentinel` lines about one primary.
 #[derive(Default)]
 struct PrimaryLines<'a> {
-    monitor: Option<Line<'a>>,
+    monitor: Vec<Line<'a>>,
     settings: LinesByName<'a>,
+}
+
+/// How the lines of a setting combine.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Repeat {
+    LastWins,
+    AddUp,
+}
+
+impl Repeat {
+    /// The lines that are overridden, and those that are in effect. There must be at least one.
+    fn split<T>(self, lines: &[T]) -> (&[T], &[T]) {
+        lines.split_at(if self == Repeat::AddUp { 0 } else { lines.len() - 1 })
+    }
+}
+
+/// What the lines of a setting mean to the server.
+enum Meaning {
+    /// One value for each line.
+    Values(Vec<Value>),
+    /// The same, but the lines have a finding.
+    Suspect(Vec<Value>),
+    Password(SecretRef, Secret),
+    Refused(Refusal),
 }
 
 struct Reader<'a, 'r> {
     input: &'a ServerInput<'a>,
     reference: &'a mut ReferencePassword<'r>,
     diagnostics: &'a mut Diagnostics,
+    config: ServerConfig,
+    lines: ReadLines,
 }
 
-impl Reader<'_, '_> {
+impl<'a> Reader<'a, '_> {
     /// The directives of redis.conf, without `user` and `sentinel`.
     fn directives(&mut self, context: ConfigContext<'_>) -> MergedConfig {
-        let target = context.target;
+        let (input, target) = (self.input, context.target);
         let mut by_name = LinesByName::new();
-        for (source, line) in &self.input.lines {
-            if !line.has_name("user") && !line.has_name("sentinel") {
-                let line = Line::new(*source, &line.name, &line.args);
+        for (source, line) in &input.lines {
+            // Without arguments, it is the flag that starts a sentinel.
+            let is_for_sentinel =
+                line.has_name("sentinel") && (input.kind == NodeKind::Sentinel || line.args.is_empty());
+            if !line.has_name("user") && !is_for_sentinel {
+                let line = Line::new(*source, line, &line.name, &line.args);
                 let name =
                     catalog::directive(target, &line.name).map_or(line.name.as_str(), |known| known.name);
                 by_name.entry(name.to_owned()).or_default().push(line);
             }
         }
-        let mut config = MergedConfig::default();
+        let mut merged = MergedConfig::default();
         for (name, lines) in &by_name {
             let Some(last) = lines.last() else { continue };
             let directive = catalog::directive(target, name);
             let facts = directive.and_then(|directive| directive.revisions_in(target.versions).last());
-            let Some((directive, facts)) = directive.zip(facts) else {
-                // A message about a misspelled password directive, or about a word that is no name, could show a password.
-                let is_name = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
-                if is_name && !may_hold_secret(name) {
-                    self.add_setting(&mut config, lines, false, context);
+            let adds_up = facts.is_some_and(|facts| facts.repeat != RepeatBehavior::LastWins);
+            let repeat = if adds_up { Repeat::AddUp } else { Repeat::LastWins };
+            // A message about a misspelled password directive, or about a word that is no name, could show a password.
+            let is_name = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+            let meaning = match directive.zip(facts) {
+                _ if name == "sentinel" => Meaning::Refused(Refusal::Value),
+                None if !is_name || may_hold_secret(name) => Meaning::Refused(Refusal::Name),
+                Some((directive, _)) if directive.owner == SettingOwner::Server => {
+                    add_role(&mut merged, directive, last, target)
                 }
-                continue;
+                Some((_, facts)) if !takes_list(facts) && lines.iter().any(|line| line.args.len() != 1) => {
+                    Meaning::Refused(Refusal::Value)
+                }
+                _ => self.add_setting(&mut merged, lines, repeat, context),
             };
-            if directive.owner == SettingOwner::Server {
-                add_role(&mut config, directive, last, target);
-            } else if takes_list(facts) || lines.iter().all(|line| line.args.len() == 1) {
-                self.add_setting(&mut config, lines, facts.repeat != RepeatBehavior::LastWins, context);
+            if directive.is_none() && last.args.is_empty() {
+                // It may be a password that slipped onto its own line.
+                self.skip(lines.iter().map(|line| line.span), None, SkipReason::Unparsable);
+            } else {
+                self.record_lines(SettingKey::setting(target, name), lines, repeat, meaning);
             }
         }
-        config
+        merged
     }
 
-    /// `lines` are all occurrences of one setting. Unless they are `combined`, the last one overrides the others.
+    /// Adds a setting to the model. `lines` are all of its occurrences.
     fn add_setting(
         &mut self,
-        config: &mut MergedConfig,
+        merged: &mut MergedConfig,
         lines: &[Line<'_>],
-        combined: bool,
+        repeat: Repeat,
         context: ConfigContext<'_>,
-    ) {
-        let Some(last) = lines.last() else { return };
-        let (overridden, effective) = lines.split_at(if combined { 0 } else { lines.len() - 1 });
+    ) -> Meaning {
+        let (overridden, effective) = repeat.split(lines);
+        let last = &lines[lines.len() - 1];
         let resolved = match resolve(&last.name, context, self.diagnostics) {
             Ok(resolved) => resolved,
             Err(name) => {
-                config.invalid_settings.insert(name);
-                return;
+                merged.invalid_settings.insert(name);
+                return Meaning::Refused(Refusal::Name);
             }
         };
         let line_spans: Vec<Span> = effective.iter().map(Line::value_span).collect();
@@ -234,118 +329,287 @@ impl Reader<'_, '_> {
             texts: &texts,
             context,
         };
-        let parsed = match last.args {
+        let (parsed, meaning) = match last.args {
             [password] if resolved.is_secret() && !password.value.is_empty() => {
-                let secret = (self.reference)(&password.value, resolved.name(), raw.span);
-                Some(ParsedEntry::new(SettingValue::Secret(secret)))
+                let (value, owner) = (password.value.as_slice(), resolved.name());
+                let secret = (self.reference)(FoundPassword { value, is_hash: false, owner, span: raw.span });
+                let parsed = ParsedEntry::new(SettingValue::Secret(secret.clone()));
+                (Some(parsed), Meaning::Password(secret, Secret(value.to_vec())))
             }
             _ => {
                 let values: Vec<_> = effective.iter().map(Line::values).collect();
-                parse_lines(&raw, &resolved, &values, self.diagnostics)
+                let reported = self.diagnostics.len();
+                let parsed = parse_lines(&raw, &resolved, &values, self.diagnostics);
+                let meaning = match &parsed {
+                    None => Meaning::Refused(Refusal::Value),
+                    Some(parsed) if self.diagnostics.len() > reported => {
+                        Meaning::Suspect(parsed.value.values())
+                    }
+                    Some(parsed) => Meaning::Values(parsed.value.values()),
+                };
+                (parsed, meaning)
             }
         };
         let overridden: Vec<Span> = overridden.iter().map(|line| line.name.span).collect();
-        config.add(None, ConfigLevel::Deployment, &raw, &overridden, &resolved, parsed);
+        merged.add(None, ConfigLevel::Deployment, &raw, &overridden, &resolved, parsed);
+        meaning
     }
 
-    /// The users of the ACL file, then those of `user` lines.
-    fn add_users(&mut self, deployment: &mut Deployment, requirepass: Option<&Spanned<SecretRef>>) {
+    fn skip(&mut self, spans: impl Iterator<Item = Span>, key: Option<&SettingKey>, reason: SkipReason) {
+        self.lines.skipped.extend(spans.map(|span| SkippedLine { span, key: key.cloned(), reason }));
+    }
+
+    /// Adds a setting to the [`ServerConfig`]. `lines` are all of its occurrences.
+    fn record_lines(&mut self, key: SettingKey, lines: &[Line<'_>], repeat: Repeat, meaning: Meaning) {
+        let (overridden, effective) = repeat.split(lines);
+        self.skip(overridden.iter().map(|line| line.span), Some(&key), SkipReason::Replaced);
+        let words = |line: &Line<'_>| {
+            let args = if key.primary().is_some() { line.args } else { line.words };
+            Value::Args(args.iter().map(|arg| arg.value.clone()).collect())
+        };
+        let (spans, words) = effective.iter().map(|line| (line.span, words(line))).unzip();
+        self.record(key, spans, words, meaning);
+    }
+
+    /// `spans` and `words` are those of the lines that are in effect.
+    fn record(&mut self, key: SettingKey, spans: Vec<Span>, words: Vec<Value>, meaning: Meaning) {
+        let origin = ValueOrigin::Written(spans.last().copied());
+        let mut lines = DecidingLines { literal_spans: spans.clone(), spans, ..DecidingLines::default() };
+        match meaning {
+            Meaning::Values(values) => self.config.set(key.clone(), values, origin),
+            Meaning::Suspect(values) => {
+                lines.suspect_words = Some(words);
+                self.config.set(key.clone(), values, origin);
+            }
+            Meaning::Password(reference, password) => {
+                let value = ConfigValue::Secret { reference: Some(reference), value: Some(password) };
+                self.config.insert(key.clone(), ConfigEntry::new(value, origin));
+            }
+            Meaning::Refused(refusal) => {
+                lines.refusal = Some(refusal);
+                let value = ConfigValue::Unknown(UnknownValue::NotUnderstood(words));
+                self.config.insert(key.clone(), ConfigEntry::new(value, origin));
+            }
+        }
+        if key.is_secret() && lines.refusal.is_none() {
+            lines.literal_spans.clear();
+        }
+        self.lines.deciding.insert(LineKey::Setting(key), lines);
+    }
+
+    /// Adds the users to the [`ServerConfig`], and returns their declarations: those of the ACL file, then those of
+    /// `user` lines.
+    fn read_users(&mut self) -> Vec<(SourceId, AclUser)> {
+        let input = self.input;
         let mut declared: Vec<(SourceId, AclUser)> = Vec::new();
-        if let Some((source, file)) = self.input.acl_file {
+        if let Some((source, file)) = input.acl_file {
             declared.extend(file.users().map(|(_, user)| (source, user.clone())));
         }
-        for (source, line) in self.input.lines.iter().filter(|(_, line)| line.has_name("user")) {
-            declared.extend(read_conf_user(line).ok().map(|user| (*source, user)));
+        for (source, line) in input.lines.iter().filter(|(_, line)| line.has_name("user")) {
+            if let Ok(user) = read_conf_user(line) {
+                declared.push((*source, user));
+            } else {
+                let span = Sources::span(*source, line.span().range());
+                let key = SettingKey::setting(&input.target, "user");
+                self.skip(std::iter::once(span), Some(&key), SkipReason::Unparsable);
+            }
         }
-        // With an ACL file, `requirepass` has no effect.
-        let requirepass = if self.input.acl_file.is_some() { None } else { requirepass };
-        deployment.users = existing_users(
-            deployment,
-            &declared,
-            requirepass,
-            self.input.start,
-            self.reference,
-            self.diagnostics,
-        );
+
+        let mut rules = BTreeMap::new();
+        for (source, user) in &declared {
+            let name = user.name.to_string_lossy().into_owned();
+            let lines = self.lines.deciding.entry(LineKey::User(name.clone())).or_default();
+            let literals = user.rules.rules.iter().filter(|rule| !rule.rule.has_password());
+            let errors = user.rules.errors.iter().map(|error| error.span);
+            let literals = literals.map(|rule| rule.span).chain(errors).chain([user.name.span]);
+            lines.literal_spans.extend(literals.map(|range| Sources::span(*source, range.range())));
+            lines.spans.push(Sources::span(*source, user.name.span.range()));
+            if !user.rules.errors.is_empty() {
+                lines.refusal = Some(Refusal::Value);
+            }
+            rules.insert(name, user.rules.without_spans());
+        }
+        self.config.users = if input.acl_file.is_some() {
+            // With an ACL file, `requirepass` has no effect.
+            Users::from_rules(rules, None, self.config.acl_dialect())
+        } else if self.config.text("aclfile").is_some() {
+            let mut users = Users::unknown("its ACL file could not be read");
+            users.origin = UsersOrigin::Declared(None);
+            users
+        } else {
+            let requirepass = self.config.setting("requirepass").value;
+            Users::from_rules(rules, requirepass.password(), self.config.acl_dialect())
+        };
+        declared
+    }
+
+    /// Adds the users to the model.
+    fn add_users(
+        &mut self,
+        deployment: &mut Deployment,
+        declared: &[(SourceId, AclUser)],
+        requirepass: Option<&Spanned<SecretRef>>,
+    ) {
+        let input = self.input;
+        let requirepass = if input.acl_file.is_some() { None } else { requirepass };
+        deployment.users =
+            existing_users(deployment, declared, requirepass, input.start, self.reference, self.diagnostics);
+        // A newer version may have commands that the catalog lacks.
+        if !input.target.is_newer_than_catalog() {
+            for user in deployment.users.iter().filter(|user| !user.rules_valid) {
+                let key = LineKey::User(user.name.value.clone());
+                self.lines.deciding.entry(key).or_default().refusal = Some(Refusal::Value);
+            }
+        }
     }
 
     /// Adds the global `sentinel` directives to `set`, and a deployment for each monitored primary to `model`.
     fn add_sentinel_lines(&mut self, set: &mut Deployment, model: &mut Model, context: ConfigContext<'_>) {
         let input = self.input;
-        let (globals, primaries) = group_sentinel_lines(input);
+        let (globals, primaries) = self.group_sentinel_lines();
         let in_scope = |scope| ConfigContext { scope: ConfigScope::Sentinel(&input.name, scope), ..context };
-        let globals = self.sentinel_settings(&globals, in_scope(SentinelScope::Global));
+        let globals = self.sentinel_settings(&globals, None, in_scope(SentinelScope::Global));
         set.global_directives = globals.settings;
         set.invalid_settings.extend(globals.invalid_settings);
 
         for (name, lines) in &primaries {
-            let Some(line) = &lines.monitor else { continue };
-            let [address, port, quorum] = line.args else { continue };
-            let quorum = line.arg(quorum);
-            let (Ok(port), Ok(count)) = (port.to_string_lossy().parse(), quorum.parse()) else { continue };
             let context =
                 ConfigContext { owner: Owner::Deployment(name), ..in_scope(SentinelScope::Primary) };
-            let config = self.sentinel_settings(&lines.settings, context);
+            let Some((address, port, quorum)) = self.read_monitor(name, &lines.monitor) else {
+                // The `monitor` line is the one mistake to report.
+                let reported = std::mem::take(self.diagnostics);
+                self.sentinel_settings(&lines.settings, Some(name), context);
+                *self.diagnostics = reported;
+                continue;
+            };
+            let merged = self.sentinel_settings(&lines.settings, Some(name), context);
             let monitor = Monitor {
                 sentinel_set: Spanned::new(input.name.value.clone(), input.start),
-                quorum: Spanned::new(count, quorum.span),
+                quorum,
                 master_name: name.clone(),
-                settings: config.settings,
-                misread_settings: config.misread_options.into_keys().collect(),
+                settings: merged.settings,
+                misread_settings: merged.misread_options.into_keys().collect(),
             };
-            let name = Spanned::new(name.clone(), input.start);
-            let node = add_node(model, name.clone(), line.arg(address), port);
-            model.deployments.push(Deployment {
-                topology: Topology::Sentinel { primary: 0, monitor },
-                nodes: vec![node],
-                invalid_settings: config.invalid_settings,
-                ..Deployment::new(NodeKind::Server, name, input.target, input.start)
-            });
+            let primary = monitored_primary(model, input.target, address, port, monitor);
+            model.deployments.push(Deployment { invalid_settings: merged.invalid_settings, ..primary });
         }
     }
 
-    fn sentinel_settings(&mut self, by_name: &LinesByName<'_>, context: ConfigContext<'_>) -> MergedConfig {
+    /// Returns the primary's address and port, and the quorum.
+    fn read_monitor(
+        &mut self,
+        primary: &str,
+        lines: &[Line<'_>],
+    ) -> Option<(Spanned<String>, u16, Spanned<i64>)> {
+        let (target, last) = (self.input.target, lines.last()?);
+        let directive = catalog::sentinel::directive(target, "monitor")?;
+        let validation = validate_sentinel(directive, &last.values(), HostnamePolicy::Resolved, &target);
+        let meaning = match validation.value() {
+            Some(value) => Meaning::Values(vec![value.clone()]),
+            None => Meaning::Refused(Refusal::Value),
+        };
+        self.record_lines(
+            SettingKey::sentinel(&target, "monitor", Some(primary)),
+            lines,
+            Repeat::LastWins,
+            meaning,
+        );
+        let [address, port, quorum] = last.args else { return None };
+        let quorum = last.arg(quorum);
+        let quorum = Spanned::new(quorum.parse().ok()?, quorum.span);
+        Some((last.arg(address), port.to_string_lossy().parse().ok()?, quorum))
+    }
+
+    fn sentinel_settings(
+        &mut self,
+        by_name: &LinesByName<'_>,
+        primary: Option<&String>,
+        context: ConfigContext<'_>,
+    ) -> MergedConfig {
         let target = context.target;
-        let mut config = MergedConfig::default();
+        let mut merged = MergedConfig::default();
         for (name, lines) in by_name {
             let directive = catalog::sentinel::directive(target, name);
             let facts = directive.and_then(|directive| directive.revisions_in(target.versions).last());
-            let combined = facts.is_some_and(|facts| facts.repeat == SentinelRepeat::Accumulate);
-            self.add_setting(&mut config, lines, combined, context);
+            let adds_up = facts.is_some_and(|facts| facts.repeat == SentinelRepeat::Accumulate);
+            let repeat = if adds_up { Repeat::AddUp } else { Repeat::LastWins };
+            let meaning = self.add_setting(&mut merged, lines, repeat, context);
+            if directive.is_some() {
+                let key = SettingKey::sentinel(target, name, primary.map(String::as_str));
+                self.record_lines(key, lines, repeat, meaning);
+            } else {
+                // What was taken for the name of a primary may be a password.
+                let key = SettingKey::sentinel(target, name, None);
+                self.record_lines(key, lines, repeat, Meaning::Refused(Refusal::Name));
+            }
         }
-        config
+        merged
+    }
+
+    /// The global `sentinel` lines, and those of each primary.
+    fn group_sentinel_lines(&mut self) -> (LinesByName<'a>, BTreeMap<String, PrimaryLines<'a>>) {
+        let input = self.input;
+        let target = &input.target;
+        let mut globals = LinesByName::new();
+        let mut primaries: BTreeMap<String, PrimaryLines<'a>> = BTreeMap::new();
+        for (source, whole) in input.lines.iter().filter(|(_, line)| line.has_name("sentinel")) {
+            let Some((name, args)) = whole.args.split_first() else { continue };
+            let mut line = Line::new(*source, whole, name, args);
+            let known = catalog::sentinel::directive(target, &line.name);
+            let mut primary = None;
+            // Most directives are about a primary, so an unknown one probably is too.
+            if known.is_none_or(|known| known.scope == SentinelScope::Primary)
+                && let Some((name, rest)) = args.split_first()
+            {
+                primary = Some(name.to_string_lossy().into_owned());
+                line.args = rest;
+            }
+            let facts = known.and_then(|known| known.revisions_in(target.versions).last());
+            let key = SettingKey::sentinel(target, &line.name, None);
+            if known.is_some_and(|known| known.owner == SettingOwner::Server) {
+                self.skip(std::iter::once(line.span), Some(&key), SkipReason::State);
+                continue;
+            }
+            if facts.is_some_and(|facts| line.args.is_empty() || line.args.len() > facts.args.len()) {
+                self.skip(std::iter::once(line.span), Some(&key), SkipReason::Unparsable);
+                continue;
+            }
+            let settings = match primary.map(|name| primaries.entry(name).or_default()) {
+                Some(primary) if line.name.value == "monitor" => {
+                    primary.monitor.push(line);
+                    continue;
+                }
+                Some(primary) => &mut primary.settings,
+                None => &mut globals,
+            };
+            settings.entry(key.name().to_owned()).or_default().push(line);
+        }
+        (globals, primaries)
     }
 
     fn options(&mut self, context: ConfigContext<'_>) -> MergedConfig {
+        let input = self.input;
         let mut by_name: BTreeMap<&str, Vec<&WrittenOption>> = BTreeMap::new();
-        for option in &self.input.options {
+        for option in &input.options {
             let name =
                 catalog::memcached::option(&option.name).map_or(option.name.as_str(), |known| known.name);
             by_name.entry(name).or_default().push(option);
         }
-        let mut config = MergedConfig::default();
-        for occurrences in by_name.values() {
-            let Some(last) = occurrences.last() else { continue };
-            let resolved = match resolve(&last.name, context, self.diagnostics) {
-                Ok(resolved) => resolved,
-                Err(name) => {
-                    config.invalid_settings.insert(name);
-                    continue;
-                }
-            };
-            let known = catalog::memcached::option(&last.name);
-            let facts = known.and_then(|option| option.revisions.last());
-            let mut texts: Vec<String> =
-                occurrences.iter().filter_map(|option| option.value.value.clone()).collect();
+        let mut merged = MergedConfig::default();
+        for (name, occurrences) in &by_name {
+            let known = catalog::memcached::option(name);
+            let is_counter = known
+                .and_then(|option| option.revisions.last())
+                .is_some_and(|facts| facts.value == OptionValue::Counter);
             let accumulates = known.is_some_and(|option| option.accumulates);
-            if !accumulates {
-                texts = last.value.value.iter().cloned().collect();
-            }
+            let repeat = if accumulates || is_counter { Repeat::AddUp } else { Repeat::LastWins };
+            let (overridden, effective) = repeat.split(occurrences);
+            let texts: Vec<String> =
+                effective.iter().filter_map(|option| option.value.value.clone()).collect();
+            let last = occurrences[occurrences.len() - 1];
             let value = match &last.value.value {
                 // `-vv`
-                None if facts.is_some_and(|facts| facts.value == OptionValue::Counter) => {
-                    SpecValue::Integer(i64::try_from(occurrences.len()).unwrap_or(i64::MAX))
-                }
+                None if is_counter => SpecValue::Integer(i64::try_from(effective.len()).unwrap_or(i64::MAX)),
                 None => SpecValue::Bool(true),
                 Some(_) if accumulates => {
                     SpecValue::List(texts.iter().map(|text| SpecValue::Text(text)).collect())
@@ -359,69 +623,69 @@ impl Reader<'_, '_> {
                 texts: &texts,
                 context,
             };
-            let parsed = parse_value(&raw, &resolved, &value, self.diagnostics);
-            config.add(None, ConfigLevel::Deployment, &raw, &[], &resolved, parsed);
+            let meaning = match self.add_option(&mut merged, &raw, &value) {
+                // Only the catalog could tell whether its value is a password.
+                Meaning::Values(_) if known.is_none() => Meaning::Refused(Refusal::Name),
+                meaning => meaning,
+            };
+            let key = SettingKey::setting(context.target, name);
+            self.skip(overridden.iter().map(|option| option.value.span), Some(&key), SkipReason::Replaced);
+            let words = |option: &WrittenOption| {
+                Value::Args(option.value.value.iter().map(|text| text.clone().into_bytes()).collect())
+            };
+            let (spans, words) = effective.iter().map(|option| (option.value.span, words(option))).unzip();
+            self.record(key, spans, words, meaning);
         }
-        memcached_option::report_conflicts(&config, context, self.diagnostics);
-        config
+        memcached_option::report_conflicts(&merged, context, self.diagnostics);
+        merged
+    }
+
+    /// Adds an option of memcached to the model.
+    fn add_option(
+        &mut self,
+        merged: &mut MergedConfig,
+        raw: &RawSetting<'_>,
+        value: &SpecValue<'_>,
+    ) -> Meaning {
+        let resolved = match resolve(raw.name, raw.context, self.diagnostics) {
+            Ok(resolved) => resolved,
+            Err(name) => {
+                merged.invalid_settings.insert(name);
+                return Meaning::Refused(Refusal::Name);
+            }
+        };
+        let parsed = parse_value(raw, &resolved, value, self.diagnostics);
+        let meaning = match &parsed {
+            Some(parsed) => Meaning::Values(parsed.value.values()),
+            None => Meaning::Refused(Refusal::Value),
+        };
+        merged.add(None, ConfigLevel::Deployment, raw, &[], &resolved, parsed);
+        meaning
     }
 }
 
 /// Adds `replicaof`, which a spec cannot set, because servers change it at every failover.
-fn add_role(config: &mut MergedConfig, directive: &'static Directive, line: &Line<'_>, target: &Target) {
+fn add_role(
+    merged: &mut MergedConfig,
+    directive: &'static Directive,
+    line: &Line<'_>,
+    target: &Target,
+) -> Meaning {
     let args: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
     let validation = validate_directive(directive, &args, target);
     let Some(value) = validation.value() else {
-        config.invalid_settings.insert(directive.name.to_owned());
-        return;
+        merged.invalid_settings.insert(directive.name.to_owned());
+        return Meaning::Refused(Refusal::Value);
     };
-    config.settings.set(Setting {
+    merged.settings.set(Setting {
         name: directive.name.to_owned(),
         directive: Some(directive),
         value: SettingValue::Value(value.clone()),
         // Findings about it are about the address, so they show the whole line.
-        origin: Origin::Deployment(Span { end: line.value_span().end, ..line.name.span }),
+        origin: Origin::Deployment(line.span),
         value_span: None,
         line_spans: Vec::new(),
         overridden: Vec::new(),
     });
-}
-
-/// The global `sentinel` lines, and those of each primary. Leaves out the state that Sentinel writes itself.
-fn group_sentinel_lines<'a>(
-    input: &ServerInput<'a>,
-) -> (LinesByName<'a>, BTreeMap<String, PrimaryLines<'a>>) {
-    let target = &input.target;
-    let mut globals = LinesByName::new();
-    let mut primaries: BTreeMap<String, PrimaryLines<'a>> = BTreeMap::new();
-    for (source, line) in input.lines.iter().filter(|(_, line)| line.has_name("sentinel")) {
-        let Some((name, args)) = line.args.split_first() else { continue };
-        let mut line = Line::new(*source, name, args);
-        let known = catalog::sentinel::directive(target, &line.name);
-        let mut primary = None;
-        // Most directives are about a primary, so an unknown one probably is too.
-        if known.is_none_or(|known| known.scope == SentinelScope::Primary)
-            && let Some((name, rest)) = args.split_first()
-        {
-            primary = Some(primaries.entry(name.to_string_lossy().into_owned()).or_default());
-            line.args = rest;
-        }
-        let facts = known.and_then(|known| known.revisions_in(target.versions).last());
-        let has_wrong_args =
-            facts.is_some_and(|facts| line.args.is_empty() || line.args.len() > facts.args.len());
-        if has_wrong_args || known.is_some_and(|known| known.owner == SettingOwner::Server) {
-            continue;
-        }
-        let settings = match primary {
-            Some(primary) if line.name.value == "monitor" => {
-                primary.monitor = Some(line);
-                continue;
-            }
-            Some(primary) => &mut primary.settings,
-            None => &mut globals,
-        };
-        let name = known.map_or(line.name.as_str(), |known| known.name);
-        settings.entry(name.to_owned()).or_default().push(line);
-    }
-    (globals, primaries)
+    Meaning::Values(vec![value.clone()])
 }

@@ -17,8 +17,10 @@ mod memcached_option;
 mod nodes;
 mod platform;
 mod profiles;
+mod read_lines;
 mod redis;
 mod references;
+mod reported;
 mod resolve;
 mod sentinel_setting;
 mod sentinels;
@@ -31,11 +33,15 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, Ta
 
 pub use self::cache::lower_cache;
 use self::derived::DerivedCache;
-pub use self::existing::{ReferencePassword, ServerInput, WrittenOption, lower_server};
+pub use self::existing::{
+    FoundPassword, LoweredServer, ReferencePassword, ServerInput, WrittenOption, lower_server,
+};
 use self::facts::LearnedCatalogs;
 pub use self::managed::{node_type, service_version};
 use self::profiles::ProfileCache;
+pub use self::read_lines::{DecidingLines, LineKey, ReadLines, Refusal, SkipReason, SkippedLine};
 use self::references::{ReferenceKind, References};
+pub use self::reported::{ReportedServer, lower_reported};
 pub(super) use self::resolve::{last_known_version, unverified_name};
 use super::keyspace::Keyspace;
 use super::peers::Peers;

@@ -36,7 +36,7 @@ pub enum ConfigValue {
     Repeated(Vec<Value>),
     /// A password. At least one of the fields is set.
     Secret {
-        /// Only a spec has references.
+        /// Where a spec says that it is, or where an import will.
         reference: Option<SecretRef>,
         /// `None` if the reference cannot be resolved here.
         value: Option<Secret>,
@@ -64,6 +64,16 @@ impl ConfigValue {
             ConfigValue::Repeated(values) => values,
             _ => &[],
         }
+    }
+
+    /// The words of its last line, also of one that is not understood. Empty for a password.
+    pub fn words(&self) -> Vec<String> {
+        let lines = match self {
+            ConfigValue::Unknown(UnknownValue::NotUnderstood(lines)) => lines.as_slice(),
+            other => other.lines(),
+        };
+        let args = lines.last().map(Value::to_args).unwrap_or_default();
+        args.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect()
     }
 
     pub fn known(&self) -> Option<&Value> {

@@ -9,9 +9,7 @@ use cachewright_servers::value::Value;
 use super::{ConfigEntry, ConfigValue, ServerConfig, SettingKey, ValueOrigin};
 use crate::spec::SecretRef;
 use crate::users::{AclDialect, Users};
-use crate::{
-    AnyNode, Deployment, Derivation, Model, Node, NodeKind, Origin, SecretSource, Setting, SettingValue,
-};
+use crate::{AnyNode, Deployment, Derivation, Model, Node, NodeKind, Origin, SecretSource, Setting};
 
 /// The modules that `build.modules` can name.
 const NAMED_MODULES: [(Feature, &str); 4] = [
@@ -72,12 +70,10 @@ struct NodeReader<'a> {
 impl NodeReader<'_> {
     fn add(&mut self, key: SettingKey, setting: &Setting) {
         let origin = origin_of(setting);
-        let lines = match &setting.value {
-            SettingValue::Secret(reference) => return self.add_secret(key, reference, origin),
-            SettingValue::Value(value) => vec![value.clone()],
-            SettingValue::Values(values) => values.clone(),
-            SettingValue::Lines(lines) => lines.iter().map(|line| words(line)).collect(),
-        };
+        if let Some(reference) = setting.secret() {
+            return self.add_secret(key, reference, origin);
+        }
+        let lines = setting.value.values();
         // An empty list renders no line, so the default applies.
         if lines.is_empty() {
             return;

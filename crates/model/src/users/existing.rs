@@ -1,15 +1,15 @@
-//! The users of an existing server, from its `user` lines or its ACL file.
+//! The users of an existing server, from its `user` lines, its ACL file or its reply to `ACL LIST`.
 
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostics, SourceId, Sources, Span, Spanned};
 use cachewright_servers::text::ByteRange;
-use cachewright_servers::text::acl::{AclRule, AclUser};
+use cachewright_servers::text::acl::{AclRule, AclUser, Sensitive};
 
 use super::rules::{RuleContext, keep_valid};
-use super::{DEFAULT_USER, builtin_default_user};
+use super::{DEFAULT_USER, builtin_default_user, password_hash};
 use crate::spec::{SecretRef, UserPassword};
-use crate::{Deployment, ReferencePassword, User};
+use crate::{Deployment, FoundPassword, ReferencePassword, ServerConfig, User};
 
 /// The users by name, including `default`; empty if none are declared. `start` is the span of a default user that is
 /// not declared. Rules that the server rejects are reported and left out.
@@ -45,6 +45,29 @@ pub(crate) fn existing_users(
     users
 }
 
+/// The users of a running server that have these names.
+pub(crate) fn reported_users(
+    config: &ServerConfig,
+    names: &[Spanned<String>],
+    reference: &mut ReferencePassword<'_>,
+) -> Vec<User> {
+    let requirepass = config.setting("requirepass").value;
+    // `ACL LIST` only has hashes. That of `requirepass` stands for the password, so that both get one reference.
+    let with_password = |rule: &AclRule| match (rule, requirepass.password()) {
+        (AclRule::AddHash(hash), Some(password)) if hash.0 == password_hash(password) => {
+            AclRule::AddPassword(Sensitive(password.to_vec()))
+        }
+        _ => rule.clone(),
+    };
+    let mut users = Vec::new();
+    for name in names {
+        let Some(account) = config.users.get(name) else { continue };
+        let rules = account.rules.iter().map(|rule| Spanned::new(with_password(rule), name.span));
+        users.push(user_from_rules(name.clone(), rules, reference));
+    }
+    users
+}
+
 fn read_user(
     source: SourceId,
     declaration: &AclUser,
@@ -54,22 +77,37 @@ fn read_user(
 ) -> User {
     let to_span = |range: ByteRange| Sources::span(source, range.range());
     let name = Spanned::new(declaration.name.to_string_lossy().into_owned(), to_span(declaration.name.span));
+    let reported = diagnostics.len();
+    let rules = keep_valid(declaration.rules.rules.clone(), &name, context, to_span, diagnostics);
+    let mut user = user_from_rules(name, rules.into_iter(), reference);
+    user.rules_valid = diagnostics.len() == reported;
+    user
+}
+
+/// Takes the state and the passwords out of the rules, as a model has them.
+fn user_from_rules(
+    name: Spanned<String>,
+    all_rules: impl Iterator<Item = Spanned<AclRule>>,
+    reference: &mut ReferencePassword<'_>,
+) -> User {
     // A user is disabled unless it has the rule `on`.
     let mut state = Spanned::new(AclRule::Off, name.span);
     let mut passwords: Vec<Spanned<UserPassword>> = Vec::new();
     let mut rules = Vec::new();
     let mut was_reset = false;
-    for rule in &declaration.rules.rules {
-        let span = to_span(rule.span);
-        let mut password =
-            |value: &[u8], hashed| UserPassword { secret: reference(value, &name, span), hashed };
-        match &rule.rule {
+    for rule in all_rules {
+        let span = rule.span;
+        let mut password = |value: &[u8], is_hash| UserPassword {
+            secret: reference(FoundPassword { value, is_hash, owner: &name, span }),
+            hashed: is_hash,
+        };
+        match &rule.value {
             AclRule::On | AclRule::Off => {
-                state = Spanned::new(rule.rule.clone(), span);
                 // The state comes first in the model, where a `reset` would undo it.
                 if was_reset {
                     rules.push(rule.clone());
                 }
+                state = rule;
             }
             AclRule::AddPassword(plain) => passwords.push(Spanned::new(password(&plain.0, false), span)),
             AclRule::AddHash(hash) => passwords.push(Spanned::new(password(hash.0.as_bytes(), true), span)),
@@ -77,18 +115,18 @@ fn read_user(
                 let removed = password(&plain.0, false);
                 passwords.retain(|other| other.value != removed);
             }
+            AclRule::RemoveHash(hash) => {
+                let removed = password(hash.0.as_bytes(), true);
+                passwords.retain(|other| other.value != removed);
+            }
             other => {
                 if matches!(other, AclRule::ResetPass | AclRule::Reset | AclRule::NoPass) {
                     passwords.clear();
                 }
                 was_reset |= *other == AclRule::Reset;
-                rules.push(rule.clone());
+                rules.push(rule);
             }
         }
     }
-    let reported = diagnostics.len();
-    let rules = keep_valid(rules, &name, context, to_span, diagnostics);
-    let mut user = User::new(name, passwords, std::iter::once(state).chain(rules).collect(), None);
-    user.rules_valid = diagnostics.len() == reported;
-    user
+    User::new(name, passwords, std::iter::once(state).chain(rules).collect(), None)
 }

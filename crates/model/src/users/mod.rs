@@ -24,7 +24,7 @@ pub(crate) use self::derived::{observer_rules, sentinel_observer_rules};
 pub use self::derived::{replication_rules, sentinel_rules};
 pub use self::dialect::AclDialect;
 pub use self::difference::{AccessDifference, UserDifference, compare_users};
-pub(crate) use self::existing::existing_users;
+pub(crate) use self::existing::{existing_users, reported_users};
 pub use self::keyspaces::RequiredPermissions;
 pub use self::permissions::{AclSelector, Permissions, evaluate_rules};
 pub use self::problem::AclRuleError;

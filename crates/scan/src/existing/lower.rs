@@ -1,15 +1,23 @@
-//! Builds the model of one existing server.
+//! Hands the lines or the report of one existing server to the model's reader. `check`, `diff` and `import` all
+//! start here.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Span, Spanned, builtin};
-use cachewright_model::{Model, NodeKind, ServerInput, lower_server};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Sources, Span, Spanned, builtin};
+use cachewright_model::{
+    FoundPassword, LoweredServer, Model, NodeKind, ReadLines, ServerConfig, ServerInput, SkipReason,
+    SkippedLine, lower_reported, lower_server,
+};
 use cachewright_servers::catalog::{Build, Engine, Feature, Modules, Release, Target, Version};
 use cachewright_servers::text::SyntaxErrorKind;
 
 use super::server::ServerCheck;
-use crate::{ConfigKind, ImportedSecrets, source_span, written_options};
+use crate::server::written_options;
+use crate::{ConfigKind, ExistingServer, ImportedSecrets, source_span};
 
-pub(super) struct Lowered {
+pub(crate) struct Lowered {
     pub model: Model,
+    /// Nothing in it is marked as confidential yet.
+    pub config: ServerConfig,
+    pub lines: ReadLines,
     /// What is wrong with single settings.
     pub diagnostics: Diagnostics,
 }
@@ -32,56 +40,99 @@ impl ServerCheck<'_> {
         Target::new(engine, versions, Build { tls: true, defrag: true, systemd: true, modules })
     }
 
-    /// Reads the server as one of this kind. A sentinel's users are only in its model as a [`ConfigKind::Server`].
     pub(super) fn lower(&self, kind: ConfigKind, target: &Target) -> Lowered {
-        let (server, start) = (self.server, self.server.start_span());
-        let mut input = ServerInput {
-            kind: NodeKind::Server,
-            name: Spanned::new(server.name(), server.declaration.span),
-            target: *target,
-            version_span: server.release.map_or(start, |release| release.span),
-            start,
-            // The lines of an ACL file are also in `acl_file`, and are read from there.
-            lines: if kind == ConfigKind::Acl { Vec::new() } else { server.lines().collect() },
-            acl_file: server.acl_file.as_ref().map(|(source, file)| (*source, file)),
-            options: Vec::new(),
-        };
-        let mut syntax_errors = Vec::new();
-        match kind {
-            ConfigKind::Server | ConfigKind::Acl => syntax_errors = self.acl_file_errors(target),
-            ConfigKind::Sentinel => input.kind = NodeKind::Sentinel,
-            ConfigKind::Memcached => {
-                input.kind = NodeKind::Memcached;
-                (input.options, syntax_errors) = written_options(start.source, server.text());
-            }
-        }
-        let (mut secrets, mut diagnostics) =
-            (ImportedSecrets::default().for_sources(self.sources), Diagnostics::default());
-        let mut reference =
-            |password: &[u8], owner: &str, span: Span| secrets.secret_ref(password, owner, span);
-        let mut model = lower_server(&input, self.sources, &mut reference, &mut diagnostics);
-        model.runtime.clone_from(&server.runtime);
-        // The other findings are advice on how to write a setting in a spec.
-        diagnostics.retain_mut(|diagnostic| {
-            diagnostic.rule.applies(Facts::of(&[Fact::Lines, Fact::Settings, Fact::Version]))
-        });
-        diagnostics.extend(
-            syntax_errors
-                .into_iter()
-                .map(|(span, error)| Diagnostic::new(builtin::SYNTAX, span, error.to_string())),
-        );
-        Lowered { model, diagnostics }
+        let mut secrets = ImportedSecrets::default().for_sources(self.sources);
+        read_server(self.server, kind, target, self.sources, &mut secrets)
+    }
+}
+
+/// Reads the server as one of this kind. A sentinel's users are only in its model as a [`ConfigKind::Server`].
+pub(crate) fn read_server(
+    server: &ExistingServer,
+    kind: ConfigKind,
+    target: &Target,
+    sources: &Sources,
+    secrets: &mut ImportedSecrets,
+) -> Lowered {
+    let (name, start) = (Spanned::new(server.name(), server.declaration.span), server.start_span());
+    let node_kind = match kind {
+        ConfigKind::Server | ConfigKind::Acl => NodeKind::Server,
+        ConfigKind::Sentinel => NodeKind::Sentinel,
+        ConfigKind::Memcached => NodeKind::Memcached,
+    };
+    let mut reference = |password: FoundPassword<'_>| secrets.reference(password);
+    let mut diagnostics = Diagnostics::default();
+    if let Some(live) = &server.live {
+        let mut reported = live.reported.clone();
+        reported.config.kind = node_kind;
+        let LoweredServer { model, config, lines } =
+            lower_reported(&reported, name, *target, start, &mut reference);
+        return Lowered { model, config, lines, diagnostics };
     }
 
-    fn acl_file_errors(&self, target: &Target) -> Vec<(Span, SyntaxErrorKind)> {
-        let Some((source, file)) = &self.server.acl_file else { return Vec::new() };
-        // Assume that ACL files can have comments since Redis 8.8 (8.6.2 refuses them, 8.10.2 does not).
-        let allows_comments =
-            target.engine == Engine::Redis && target.versions.first >= Version::new(8, 8, 0);
-        let errors =
-            file.errors().filter(|error| !allows_comments || error.kind != SyntaxErrorKind::AclComment);
-        errors.map(|error| (source_span(*source, error.span), error.kind)).collect()
+    let mut input = ServerInput {
+        kind: node_kind,
+        name,
+        target: *target,
+        version_span: server.release.map_or(start, |release| release.span),
+        start,
+        // The lines of an ACL file are also in `acl_file`, and are read from there.
+        lines: if kind == ConfigKind::Acl { Vec::new() } else { server.lines().collect() },
+        acl_file: server.acl_file.as_ref().map(|(source, file)| (*source, file)),
+        options: Vec::new(),
+    };
+    let mut syntax_errors = Vec::new();
+    match node_kind {
+        NodeKind::Server => syntax_errors = acl_file_errors(server, target),
+        NodeKind::Sentinel => {}
+        NodeKind::Memcached => (input.options, syntax_errors) = written_options(start.source, server.text()),
     }
+    let LoweredServer { mut model, config, mut lines } =
+        lower_server(&input, sources, &mut reference, &mut diagnostics);
+    model.runtime.clone_from(&server.runtime);
+    let mut unparsable = unparsable_lines(server);
+    if node_kind == NodeKind::Memcached {
+        unparsable.extend(syntax_errors.iter().map(|(span, _)| *span));
+    }
+    let skipped = |span| SkippedLine { span, key: None, reason: SkipReason::Unparsable };
+    lines.skipped.extend(unparsable.into_iter().map(skipped));
+
+    // The other findings are advice on how to write a setting in a spec.
+    diagnostics.retain_mut(|diagnostic| {
+        diagnostic.rule.applies(Facts::of(&[Fact::Lines, Fact::Settings, Fact::Version]))
+    });
+    diagnostics.extend(
+        syntax_errors
+            .into_iter()
+            .map(|(span, error)| Diagnostic::new(builtin::SYNTAX, span, error.to_string())),
+    );
+    Lowered { model, config, lines, diagnostics }
+}
+
+fn acl_file_errors(server: &ExistingServer, target: &Target) -> Vec<(Span, SyntaxErrorKind)> {
+    let Some((source, file)) = &server.acl_file else { return Vec::new() };
+    // Assume that ACL files can have comments since Redis 8.8 (8.6.2 refuses them, 8.10.2 does not).
+    let allows_comments = target.engine == Engine::Redis && target.versions.first >= Version::new(8, 8, 0);
+    let errors = file.errors().filter(|error| !allows_comments || error.kind != SyntaxErrorKind::AclComment);
+    errors.map(|error| (source_span(*source, error.span), error.kind)).collect()
+}
+
+/// The lines of its configuration and ACL files that do not even have the form of a directive or a user.
+fn unparsable_lines(server: &ExistingServer) -> Vec<Span> {
+    let mut spans = Vec::new();
+    if matches!(server.kind, ConfigKind::Server | ConfigKind::Sentinel) {
+        for (source, doc) in &server.docs {
+            spans.extend(doc.errors().map(|error| source_span(*source, error.span)));
+        }
+    }
+    if let Some((source, file)) = &server.acl_file {
+        let in_rules: Vec<_> =
+            file.users().flat_map(|(_, user)| &user.rules.errors).map(|error| error.span).collect();
+        let errors = file.errors().filter(|error| error.kind != SyntaxErrorKind::AclComment);
+        let errors = errors.filter(|error| !in_rules.contains(&error.span));
+        spans.extend(errors.map(|error| source_span(*source, error.span)));
+    }
+    spans
 }
 
 #[cfg(test)]

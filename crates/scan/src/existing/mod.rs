@@ -1,6 +1,7 @@
 //! Checks existing servers: each one alone, and then those that work together. Reading their files is left to
 //! `readers`.
 
+mod config;
 mod knowledge;
 mod lines;
 mod lower;
@@ -20,6 +21,9 @@ use cachewright_model::spec::Date;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::Release;
 
+pub use self::config::server_config;
+pub(crate) use self::config::{Restriction, absolute_dir, restrict};
+pub(crate) use self::lower::{Lowered, read_server};
 pub use self::release::stated_release;
 pub(crate) use self::release::target_for_import;
 pub(crate) use self::server::STOCK_LINES;

@@ -82,7 +82,7 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
     };
     let hash = |span: Span| Some((span, hash_at(&stack.sources, span)?));
     let deployment = result.known_config.clone().filter(|config| config.nodes.len() == 1)?;
-    let mut endpoint = server.endpoint();
+    let mut endpoint = server.endpoint(&result.config);
     endpoint.addresses = indexes.iter().flat_map(|index| stack.servers[*index].addresses.clone()).collect();
     // `replicas` counts all servers of the declaration, so it only applies if they are all identical.
     let is_whole_declaration = siblings.count() == indexes.len();

@@ -138,6 +138,10 @@ impl ServerCheck<'_> {
     /// Checks the server against its own release, else the requested one, else a current one.
     pub(super) fn run_with_default(&self, requested: Option<Release>) -> ServerResult {
         let stated = |release| self.run(ReleaseChoice { release, certainty: Certainty::Stated });
+        if let Some(live) = &self.server.live {
+            let release = live.target().release();
+            return stated(substitute(release).unwrap_or(release));
+        }
         match (self.server.release, stated_release(self.server, requested)) {
             (Some(tag), _) => {
                 let Some(release) = substitute(tag.value) else { return stated(newest_patches(tag.value)) };

@@ -6,7 +6,7 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Location, Owner, Sou
 
 use cachewright_lint::{CheckedServer, Gap, apply_lints, check, gaps};
 use cachewright_model::spec::Date;
-use cachewright_model::{Deployment, Knowledge, Model, Unknown, UnknownScope};
+use cachewright_model::{Deployment, Knowledge, Model, ServerConfig, Unknown, UnknownScope};
 use cachewright_servers::catalog::Target;
 
 use super::lower::Lowered;
@@ -29,6 +29,8 @@ pub(super) struct ServerResult {
     pub choice: ReleaseChoice,
     /// With every value as it was read, even if it may be overridden.
     pub model: Option<Model>,
+    /// The same as typed settings.
+    pub config: ServerConfig,
     /// The settings and users that are certain. `None` for memcached.
     pub known_config: Option<Deployment>,
     /// For a sentinel: its model, with only the settings that are certain.
@@ -70,10 +72,11 @@ impl<'s> ServerCheck<'s> {
 
     pub(super) fn run(&self, choice: ReleaseChoice) -> ServerResult {
         let target = self.target(choice.release);
-        let Lowered { model, diagnostics } = self.lower(self.server.kind, &target);
+        let Lowered { model, config, diagnostics, .. } = self.lower(self.server.kind, &target);
         let mut result = ServerResult {
             choice,
             model: Some(model),
+            config,
             known_config: None,
             known_sentinel: None,
             diagnostics,

@@ -1,8 +1,6 @@
 //! What became of each input line.
 
-use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{Derivation, SettingKey};
-use cachewright_servers::catalog::Target;
+use cachewright_model::{Derivation, LineKey};
 
 use super::Severity;
 
@@ -18,39 +16,9 @@ const LOGIN_SETTINGS: [&str; 8] = [
     "ssl_verify_mode",
 ];
 
-/// What a line sets.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
-pub(super) enum LineKey {
-    #[strum(to_string = "{0}")]
-    Setting(SettingKey),
-    #[strum(to_string = "user {0}")]
-    User(String),
-}
-
-impl LineKey {
-    /// The name of its directive or option.
-    pub(super) fn name(&self) -> &str {
-        match self {
-            LineKey::Setting(key) => key.name(),
-            LineKey::User(_) => "user",
-        }
-    }
-
-    /// Whether its name is from the catalog, rather than arbitrary text.
-    pub(super) fn is_known(&self, target: &Target) -> bool {
-        match self {
-            LineKey::Setting(key) => key.is_known(target),
-            LineKey::User(name) => name == DEFAULT_USER,
-        }
-    }
-
-    pub(super) fn is_secret(&self) -> bool {
-        matches!(self, LineKey::Setting(key) if key.is_secret())
-    }
-
-    pub(super) fn is_login(&self) -> bool {
-        matches!(self, LineKey::User(_)) || self.is_secret() || LOGIN_SETTINGS.contains(&self.name())
-    }
+/// Whether the setting or user decides who can log in.
+pub(super) fn is_login(key: &LineKey) -> bool {
+    matches!(key, LineKey::User(_)) || key.is_secret() || LOGIN_SETTINGS.contains(&key.name())
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

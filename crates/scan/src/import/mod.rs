@@ -9,7 +9,6 @@ mod lines;
 pub mod live;
 mod managed;
 mod notes;
-mod original;
 mod platform;
 mod rendered;
 mod repair;
@@ -28,14 +27,12 @@ use cachewright_model::spec::raw::RawTable;
 use cachewright_model::spec::{Date, Layers, MemoryFiles};
 use cachewright_servers::catalog::{Modules, Release, Target, directive};
 
-use self::lines::LineOutcome;
-pub(crate) use self::lines::LineReport;
+pub(crate) use self::lines::{LineOutcome, LineReport};
 pub use self::managed::import_caches;
 pub use self::notes::{Note, Severity};
-use self::original::Original;
 use self::platform::Obstacles;
 use self::rendered::rendered_nodes;
-use super::existing::{STOCK_LINES, check_stack, stated_release, target_for_import};
+use super::existing::{STOCK_LINES, check_stack, server_config, stated_release, target_for_import};
 use crate::{ConfigKind, ExistingServer, ImportedInstance, ImportedSecrets, Stack, build_skeleton};
 
 /// Why no spec can be generated for the server in a file.
@@ -152,6 +149,7 @@ fn generate(
         instances.push(ImportedInstance::read(
             server,
             target(sources, server, release, today)?,
+            sources,
             &mut secrets,
         ));
     }
@@ -163,20 +161,15 @@ fn generate(
             notes.push(Note::at(Severity::Warning, sources, servers[index].declaration.span, &message));
         }
     }
-    // Each server is read twice: into the tables for the spec, and into the values that the spec must reproduce.
-    let (mut originals, mut configs) = (Vec::new(), BTreeMap::new());
+    let mut configs = BTreeMap::new();
     for (instance, index) in instances.iter_mut().zip(&stack_indexes) {
-        let mut original = Original::read(instance, sources);
-        platform::withhold_provided(instance, &mut original);
+        platform::withhold_provided(instance);
         if obstacles.is_some() {
-            withhold_stock_lines(&mut original);
+            withhold_stock_lines(instance, sources);
+        } else {
+            configs.insert(*index, server_config(sources, instance.server, instance.target));
         }
-        let withheld: Vec<Span> =
-            original.withheld.keys().flat_map(|key| original.spans[key].clone()).collect();
-        instance.withhold(&withheld, sources);
-        configs.insert(*index, implied::with_data_dir(instance, &original));
-        implied::make_explicit(instance, &mut original);
-        originals.push(original);
+        implied::make_explicit(instance);
     }
     notes.extend(notes::from_readers(stack));
     for cache in stack.caches.iter().filter(|cache| cache.is_server) {
@@ -198,7 +191,7 @@ fn generate(
     let mut draft = build_skeleton(name, &instances, &resolver);
     if let Some(model) = compile_table(&draft.root, sources, today).model {
         let skeleton = rendered_nodes(&model, &draft, &secrets);
-        settings::add_settings(&mut draft, &instances, &originals, &skeleton);
+        settings::add_settings(&mut draft, &instances, &skeleton);
     }
     notes.extend(platform::notes(&instances, &draft, sources));
     notes.extend(draft.assumptions.iter().map(Note::warning));
@@ -212,7 +205,7 @@ fn generate(
     let compiled = compile(Path::new("spec.toml"), &MemoryFiles::new(&[("spec.toml", &body)]), today);
     let nodes =
         compiled.model.as_ref().map(|model| rendered_nodes(model, &draft, &secrets)).unwrap_or_default();
-    let lines = verify::compare(&instances, &resolver, originals, &nodes, sources);
+    let lines = verify::compare(&mut instances, &resolver, &nodes, sources);
     for (index, instance) in instances.iter().enumerate() {
         notes.extend(notes::about_server(instance, &instances, &resolver, nodes.get(&index), sources));
     }
@@ -237,10 +230,10 @@ fn link(instances: &mut [ImportedInstance<'_>], sources: &Sources, notes: &mut V
 }
 
 /// They change nothing, and `check` only overlooks them in a server's own file.
-fn withhold_stock_lines(original: &mut Original<'_>) {
-    for (key, spans) in &original.spans {
-        if spans.iter().all(|span| STOCK_LINES.contains(&original.sources.line(*span))) {
-            original.withheld.insert(key.clone(), LineOutcome::Redundant);
+fn withhold_stock_lines(instance: &mut ImportedInstance<'_>, sources: &Sources) {
+    for (key, lines) in &instance.lines.deciding {
+        if lines.spans.iter().all(|span| STOCK_LINES.contains(&sources.line(*span))) {
+            instance.withheld.insert(key.clone(), LineOutcome::Redundant);
         }
     }
 }
@@ -252,7 +245,7 @@ fn target(
     today: Date,
 ) -> Result<Target, ImportError> {
     if let Some(running) = &server.live {
-        return Ok(running.target);
+        return Ok(running.target());
     }
     let mut target = target_for_import(sources, server, release, today)?;
     // `check` also allows for modules that a server may have, but does not use.

@@ -180,35 +180,33 @@ pub(super) fn about_server(
         }
         Some(_) => {}
     }
-    if server.kind == ConfigKind::Server
-        && instance.platform.has_hosts()
-        && !instance.text_setting(&["dir"]).is_some_and(|dir| dir.starts_with('/'))
-    {
+    if server.kind == ConfigKind::Server && instance.platform.has_hosts() && instance.data_dir().is_none() {
         add(
             Severity::Warning,
             "set `data-dir` to what `CONFIG GET dir` shows, or the server starts without its data",
         );
     }
     let is_expanded = |span| sources.line(sources.resolve(span)).contains('$');
-    if instance.text_setting(&["requirepass"]).as_deref() == Some("")
-        && instance.config.get("requirepass").is_some_and(|password| is_expanded(password.span))
+    if let Some(password) = instance.deployment.shared_settings.get("requirepass")
+        && password.secret().is_none()
+        && password.value_span.is_some_and(is_expanded)
     {
         add(
             Severity::Unknown,
             "its password variable is empty here, so the spec has no login: add one if you set it",
         );
     }
-    if instance.config.get("enable-sasl").is_some() {
+    if instance.value("enable-sasl").is_some() {
         add(
             Severity::Unknown,
             "the spec requires a SASL login, but has no accounts: set them up on the host",
         );
     }
-    if instance.config.get("auth-file").is_some() {
+    if instance.value("auth-file").is_some() {
         add(Severity::Warning, "the spec refers to the `auth-file`, but does not create it");
     }
-    let mut renames = server.lines().filter(|(_, line)| line.has_name("rename-command"));
-    if renames.any(|(_, line)| line.args.get(1).is_some_and(|name| !name.value.is_empty())) {
+    let renames = instance.config.setting("rename-command").value;
+    if renames.lines().iter().any(|line| line.to_args().get(1).is_some_and(|name| !name.is_empty())) {
         add(Severity::Warning, "everyone who can read the spec knows the new names in `rename-command`");
     }
     if let Some(runtime) = &server.runtime {

@@ -7,10 +7,10 @@ use cachewright_diagnostic::{Sources, Tag};
 use cachewright_model::peers::{Endpoint, Resolver};
 use cachewright_model::runtime::{NetworkMode, PortScope};
 use cachewright_model::spec::Platform;
-use cachewright_model::{AnyNode, is_loopback};
+use cachewright_model::{AnyNode, LineKey, is_loopback};
+use cachewright_servers::value::Value;
 
-use super::lines::{LineKey, LineOutcome};
-use super::original::Original;
+use super::lines::LineOutcome;
 use super::{ImportedSpec, Note, Severity};
 use crate::{ConfigKind, ExistingServer, ImportedInstance, SpecDraft};
 
@@ -120,13 +120,14 @@ fn own_obstacle(server: &ExistingServer, endpoint: &Endpoint) -> Option<&'static
 }
 
 /// Keeps the settings that the platform provides out of the spec.
-pub(super) fn withhold_provided(instance: &ImportedInstance<'_>, original: &mut Original<'_>) {
-    for key in original.spans.keys().filter(|key| provides(instance, key)) {
+pub(super) fn withhold_provided(instance: &mut ImportedInstance<'_>) {
+    let provided: Vec<LineKey> =
+        instance.lines.deciding.keys().filter(|key| provides(instance, key)).cloned().collect();
+    for key in provided {
         // Addresses that could not be read may be narrower than the platform's, so they keep their own note.
-        let is_address =
-            matches!(key, LineKey::Setting(setting) if matches!(setting.name(), "bind" | "listen"));
-        if !(is_address && original.withheld.contains_key(key)) {
-            original.withheld.insert(key.clone(), LineOutcome::Provided);
+        let is_address = matches!(key.name(), "bind" | "listen");
+        if !(is_address && instance.withheld.contains_key(&key)) {
+            instance.withheld.insert(key, LineOutcome::Provided);
         }
     }
 }
@@ -139,8 +140,7 @@ pub(super) fn provides(instance: &ImportedInstance<'_>, key: &LineKey) -> bool {
             "user" => instance.server.kind == ConfigKind::Memcached,
             // All containers of a cluster have the same port.
             "port" => {
-                instance.endpoint.cluster.is_some()
-                    && instance.text_setting(&["port"]).as_deref() != Some("0")
+                instance.endpoint.cluster.is_some() && instance.value("port") != Some(&Value::Integer(0))
             }
             name => PROVIDED_SETTINGS.contains(&name),
         }

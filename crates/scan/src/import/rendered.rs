@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_model::{AnyNode, Derivation, Model, ServerConfig, SettingKey, ValueOrigin};
+use cachewright_model::{AnyNode, Derivation, LineKey, Model, ServerConfig, SettingKey, ValueOrigin};
 
-use super::lines::LineKey;
 use crate::{ImportedSecrets, SpecDraft};
 
 pub(super) struct Rendered<'m> {

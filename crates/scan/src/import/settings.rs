@@ -3,15 +3,11 @@
 use std::collections::BTreeMap;
 
 use cachewright_model::peers::Network;
-use cachewright_model::spec::raw::{RawEntry, RawTable, RawValue};
-use cachewright_model::{Derivation, SettingKey, UnknownScope};
-use cachewright_servers::catalog;
-use cachewright_servers::catalog::Target;
+use cachewright_model::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
+use cachewright_model::{Derivation, LineKey, UnknownScope};
 
-use super::lines::LineKey;
-use super::original::Original;
 use super::rendered::Rendered;
-use crate::{ConfigKind, ImportedInstance, SpecDraft, as_text, same_value, set_path, set_path_with_span};
+use crate::{ConfigKind, ImportedInstance, SpecDraft, same_value, set_path, set_path_with_span, user_record};
 
 const REPLICA_PASSWORD: [&str; 2] = ["masterauth", "primaryauth"];
 const REPLICA_USER: [&str; 2] = ["masteruser", "primaryuser"];
@@ -32,17 +28,16 @@ struct RecordNodes {
 pub(super) fn add_settings(
     draft: &mut SpecDraft,
     instances: &[ImportedInstance<'_>],
-    originals: &[Original<'_>],
     skeleton: &BTreeMap<usize, Rendered<'_>>,
 ) {
     let mut records: BTreeMap<[&str; 2], RecordNodes> = BTreeMap::new();
     for ((section, name, id), index) in &draft.nodes {
         let Some(node) = skeleton.get(index) else { continue };
         let record = records.entry([section, name]).or_default();
-        record.nodes.push((id.clone(), differing_settings(&instances[*index], &originals[*index], node)));
+        record.nodes.push((id.clone(), differing_settings(&instances[*index], node)));
         if node.node.deployment.is_server() {
             record.has_replicas = node.node.deployment.has_replicas();
-            match (instances[*index].users.entries.is_empty(), node.is_primary()) {
+            match (instances[*index].users().next().is_none(), node.is_primary()) {
                 (true, _) => {}
                 (false, true) => record.primaries_with_users.push(*index),
                 (false, false) => record.replicas_with_users.push(*index),
@@ -54,9 +49,10 @@ pub(super) fn add_settings(
         // A deployment has the same users on all nodes, so a user of a replica would be able to write.
         let with_users =
             if primaries_with_users.is_empty() { replicas_with_users } else { primaries_with_users };
-        for (user, entry) in with_users.into_iter().flat_map(|index| &instances[index].users.entries) {
-            let record = with_joined_rules(entry.value.value.clone());
-            set_path_with_span(&mut draft.root, &[section, name, "users", user], record, entry.key_span);
+        for user in with_users.into_iter().flat_map(|index| instances[index].users()) {
+            let (path, record) =
+                ([section, name, "users", user.name.as_str()], RawValue::Table(user_record(user)));
+            set_path_with_span(&mut draft.root, &path, record, user.name.span);
         }
         if has_replicas {
             share_replica_login(&mut nodes);
@@ -68,24 +64,17 @@ pub(super) fn add_settings(
     }
 }
 
-fn differing_settings(
-    instance: &ImportedInstance<'_>,
-    original: &Original<'_>,
-    node: &Rendered<'_>,
-) -> RawTable {
+fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> RawTable {
     let (server, mut settings) = (instance.server, RawTable::default());
-    for (written, entry) in &instance.config.entries {
-        let mut key = SettingKey::setting(&instance.target, written);
-        if server.kind == ConfigKind::Sentinel && original.config.entry(&key).is_none() {
-            key = SettingKey::sentinel(&instance.target, written, None);
-        }
+    // The settings for a monitored primary are in the table of its deployment.
+    for (key, _) in instance.config.entries().filter(|(key, _)| key.primary().is_none()) {
         let line = LineKey::Setting(key.clone());
         // Options of memcached change each other's defaults, so one that repeats a default is kept.
         let may_be_left_out = server.kind != ConfigKind::Memcached || node.has(&line);
-        if !original.has(&line) || may_be_left_out && original.agrees_with(&node.config, &line) {
+        if may_be_left_out && instance.agrees_with(&node.config, &line) {
             continue;
         }
-        let (mut value, span) = (entry.value.value.clone(), entry.value.span);
+        let Some(RawNode { mut value, span }) = instance.spec_value(key) else { continue };
         match key.name() {
             "replicaof" => continue,
             // References to files stay only if we could not read them.
@@ -98,7 +87,7 @@ fn differing_settings(
                 // Containers on the host's network become neighbors on one host, but each had a file system of its own.
                 if server.kind != ConfigKind::Sentinel
                     && instance.endpoint.network != Network::DockerHost
-                    && as_text(&value).is_some_and(|dir| dir.starts_with('/'))
+                    && instance.data_dir().is_some()
                 {
                     settings.set("data-dir", value, span);
                 }
@@ -106,33 +95,16 @@ fn differing_settings(
             }
             _ => {}
         }
-        // memcached reads `256M` as 256, and a spec has to say so.
-        if server.kind == ConfigKind::Memcached
-            && let RawValue::Text(_) = value
-            && let Some(number) = original.value(written).and_then(|read| read.to_string().parse().ok())
-        {
-            value = RawValue::Integer(number);
-        }
         // A spec can only change a derived setting with `{ override = … }`. A platform only has defaults.
-        let is_derived = node.derivation(&key).is_some_and(|from| from != Derivation::Platform);
+        let is_derived = node.derivation(key).is_some_and(|from| from != Derivation::Platform);
         if is_derived || key.name() == "cluster-enabled" {
             let mut table = RawTable::default();
             table.set("override", value, span);
             value = RawValue::Table(table);
         }
-        let name = if server.kind == ConfigKind::Memcached {
-            written
-        } else {
-            current_name(node.config.target, written)
-        };
-        settings.set(name, value, span);
+        settings.set(key.name_in(&node.config.target), value, span);
     }
     settings
-}
-
-fn current_name(target: Target, name: &str) -> &str {
-    let facts = catalog::directive(target, name).and_then(|directive| directive.at(target.versions.last));
-    facts.map_or(name, |facts| facts.name)
 }
 
 /// Writes shared settings to the deployment, and the others to their nodes.
@@ -207,18 +179,4 @@ fn take_replication_password(nodes: &mut [NodeSettings]) -> Option<RawValue> {
         settings.entries.retain(|key, _| key != "requirepass" && !REPLICA_PASSWORD.contains(&key.as_str()));
     }
     Some(password)
-}
-
-/// Joins a user's rules into one string, without those that `enabled` and `passwords` already reflect.
-fn with_joined_rules(mut user: RawValue) -> RawValue {
-    if let RawValue::Table(record) = &mut user
-        && let Some(rules) = record.entries.get_mut("rules")
-        && let RawValue::List(items) = &rules.value.value
-    {
-        let words = items.iter().filter_map(|item| as_text(&item.value));
-        let words: Vec<String> = words.filter(|word| !word.starts_with(['<', '!'])).collect();
-        rules.value.value =
-            RawValue::Text(words.rsplit(|word| word == "reset").next().unwrap_or_default().join(" "));
-    }
-    user
 }

@@ -5,29 +5,29 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::{Provenance, Sources, Span};
 use cachewright_model::peers::{Address, Resolver};
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{SettingKey, UnknownScope, compare as compare_configs};
+use cachewright_model::{
+    LineKey, ServerConfig, SettingKey, SkipReason, SkippedLine, UnknownScope, compare as compare_configs,
+};
 use cachewright_servers::value::Value;
 
-use super::lines::{LineKey, LineOutcome, LineReport};
-use super::original::{Original, untyped};
+use super::lines::{LineOutcome, LineReport, is_login};
 use super::platform;
 use super::rendered::Rendered;
-use crate::ImportedInstance;
+use crate::{ConfigKind, ImportedInstance, source_span};
 
 /// Stands for a name that must not be printed.
 const HIDDEN_NAME: &str = "…";
 
 /// One report for each line, and for each setting that only the spec has. Copies of a server share their reports.
 pub(super) fn compare(
-    instances: &[ImportedInstance<'_>],
+    instances: &mut [ImportedInstance<'_>],
     resolver: &Resolver,
-    originals: Vec<Original<'_>>,
     nodes: &BTreeMap<usize, Rendered<'_>>,
     sources: &Sources,
 ) -> Vec<LineReport> {
     let mut reports = BTreeSet::new();
-    for (index, (instance, mut original)) in instances.iter().zip(originals).enumerate() {
-        translate_primaries(&mut original, |host, port| {
+    for (index, instance) in instances.iter_mut().enumerate() {
+        translate_primaries(&mut instance.config, |host, port| {
             let address = Address { host: host.to_owned(), port };
             nodes.get(&resolver.resolve(&instance.endpoint, &address)?)?.own_address()
         });
@@ -47,25 +47,29 @@ pub(super) fn compare(
                 _ => HIDDEN_NAME.to_owned(),
             };
             let (file, line) = (position.file.to_owned(), position.start.line);
-            reports.insert(LineReport {
-                file,
-                line,
-                name,
-                outcome,
-                is_login: key.is_some_and(LineKey::is_login),
-            });
+            reports.insert(LineReport { file, line, name, outcome, is_login: key.is_some_and(is_login) });
         };
-        for (span, key, outcome) in &original.skipped {
-            report(*span, key.as_ref(), *outcome);
+        for line in &instance.lines.skipped {
+            report(
+                line.span,
+                line.key.clone().map(LineKey::Setting).as_ref(),
+                skipped_outcome(line, sources),
+            );
+        }
+        if instance.server.kind == ConfigKind::Memcached {
+            let key = LineKey::Setting(SettingKey::Setting("logfile".to_owned()));
+            for (source, line) in instance.server.lines().filter(|(_, line)| line.has_name("logfile")) {
+                report(source_span(source, line.span()), Some(&key), LineOutcome::WrapperOnly);
+            }
         }
         let node = nodes.get(&index);
-        for (key, spans) in &original.spans {
-            let outcome = node.map_or(LineOutcome::Unsupported, |node| line_outcome(key, &original, node));
-            for span in spans {
+        for (key, lines) in &instance.lines.deciding {
+            let outcome = node.map_or(LineOutcome::Unsupported, |node| line_outcome(key, instance, node));
+            for span in &lines.spans {
                 report(*span, Some(key), outcome);
             }
         }
-        for (key, outcome) in node.iter().flat_map(|node| other_differences(&original, node)) {
+        for (key, outcome) in node.iter().flat_map(|node| other_differences(instance, node)) {
             if !platform::provides(instance, &key) {
                 report(instance.server.declaration.span, Some(&key), outcome);
             }
@@ -76,38 +80,48 @@ pub(super) fn compare(
 
 /// A server has many names. Replaces the one in `replicaof` and `sentinel monitor` with the one that the spec uses.
 fn translate_primaries(
-    original: &mut Original<'_>,
+    config: &mut ServerConfig,
     address_in_spec: impl Fn(&str, u16) -> Option<[String; 2]>,
 ) {
-    let entries = original.config.entries().filter(|(key, _)| matches!(key.name(), "replicaof" | "monitor"));
+    let entries = config.entries().filter(|(key, _)| matches!(key.name(), "replicaof" | "monitor"));
     let entries: Vec<_> = entries.map(|(key, entry)| (key.clone(), entry.clone())).collect();
     for (key, entry) in entries {
-        let Some(value) = entry.value.known().filter(|value| **value != Value::ReplicaOf(None)) else {
+        if entry.value.known().is_none_or(|value| *value == Value::ReplicaOf(None)) {
             continue;
-        };
-        let mut args: Vec<String> =
-            value.to_args().iter().map(|arg| String::from_utf8_lossy(arg).into()).collect();
+        }
+        let mut args = entry.value.words();
         if let [host, port, ..] = args.as_slice()
             && let Some(address) = port.parse().ok().and_then(|port| address_in_spec(host, port))
         {
             args.splice(..2, address);
         }
-        original.config.set(key, vec![untyped(args)], entry.origin);
+        config.set(key, vec![Value::Args(args.into_iter().map(String::into_bytes).collect())], entry.origin);
     }
 }
 
-fn line_outcome(key: &LineKey, original: &Original<'_>, node: &Rendered<'_>) -> LineOutcome {
+fn skipped_outcome(line: &SkippedLine, sources: &Sources) -> LineOutcome {
+    match line.reason {
+        SkipReason::Replaced => LineOutcome::Replaced,
+        SkipReason::State => LineOutcome::Generated,
+        SkipReason::Unparsable if sources.mapped(line.span).has(Provenance::Unknown) => {
+            LineOutcome::Unreadable
+        }
+        SkipReason::Unparsable => LineOutcome::Rejected,
+    }
+}
+
+fn line_outcome(key: &LineKey, instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> LineOutcome {
     let derivation = if let LineKey::Setting(key) = key { node.derivation(key) } else { None };
     let is_equal = match key.name() {
         // The lines of the files that they name are compared instead.
         "include" | "aclfile" if !node.has(key) => return LineOutcome::Redundant,
         // Declared users carry the password.
         "requirepass" if node.node.deployment.is_server() && !node.node.deployment.users.is_empty() => {
-            original.agrees_with(&node.config, &LineKey::User(DEFAULT_USER.to_owned()))
+            instance.agrees_with(&node.config, &LineKey::User(DEFAULT_USER.to_owned()))
         }
-        _ => original.agrees_with(&node.config, key),
+        _ => instance.agrees_with(&node.config, key),
     };
-    match (original.has(key) && is_equal, original.withheld.get(key), derivation) {
+    match (instance.has(key) && is_equal, instance.withheld.get(key), derivation) {
         (_, Some(reason @ (LineOutcome::Unreadable | LineOutcome::Rejected)), _)
         | (false, Some(reason), _) => *reason,
         (true, ..) if key.is_secret() => LineOutcome::Secret,
@@ -121,16 +135,16 @@ fn line_outcome(key: &LineKey, original: &Original<'_>, node: &Rendered<'_>) -> 
 }
 
 /// The differences in settings and users for which the input has no line.
-fn other_differences(original: &Original<'_>, node: &Rendered<'_>) -> Vec<(LineKey, LineOutcome)> {
-    let differences = compare_configs(&original.config, &node.config);
+fn other_differences(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> Vec<(LineKey, LineOutcome)> {
+    let differences = compare_configs(&instance.config, &node.config);
     // A default that differs comes from another version, which has a note of its own.
     let settings = differences.settings.into_iter().map(|difference| difference.key);
-    let settings = settings.filter(|key| original.config.entry(key).or(node.config.entry(key)).is_some());
+    let settings = settings.filter(|key| instance.config.entry(key).or(node.config.entry(key)).is_some());
     let mut keys: BTreeSet<LineKey> = settings.map(LineKey::Setting).collect();
     keys.extend(differences.users.iter().filter_map(|user| Some(LineKey::User(user.name()?.to_owned()))));
     // It only holds the users.
     keys.remove(&LineKey::Setting(SettingKey::Setting("aclfile".to_owned())));
-    keys.retain(|key| !original.spans.contains_key(key));
+    keys.retain(|key| !instance.lines.deciding.contains_key(key));
     let default_user = LineKey::User(DEFAULT_USER.to_owned());
     let outcome = |key: &LineKey| match key {
         _ if *key == default_user || !node.has(key) => LineOutcome::Different,

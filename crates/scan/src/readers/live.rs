@@ -1,28 +1,21 @@
-//! Reconstructs a configuration file from what a running server reports.
+//! Makes a running server one of a stack. Its configuration stays typed: only what it has by default is left out.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
-use std::path::Path;
 
-use cachewright_diagnostic::Span;
+use cachewright_diagnostic::{MappedText, SourceId, Sources, Span, Spanned, Syntax};
 use cachewright_live::{Address, NodeState, Observed, RequestError, SentinelState};
-use cachewright_model::spec::MemoryFiles;
-use cachewright_model::users::{DEFAULT_USER, Users, compare_users, password_hash};
-use cachewright_model::{ConfigEntry, ServerConfig, SettingKey, Unknown, UnknownScope};
+use cachewright_model::users::{DEFAULT_USER, Users, compare_users};
+use cachewright_model::{
+    ConfigEntry, ConfigValue, ReportedServer, ServerConfig, SettingKey, Unknown, UnknownScope, ValueOrigin,
+};
 use cachewright_servers::catalog;
-use cachewright_servers::catalog::memcached::OptionSyntax;
 use cachewright_servers::catalog::{
     Modules, SettingOwner, SpecialSyntax, Target, ValueKind, memcached, sentinel,
 };
-use cachewright_servers::text::acl::{AclRule, Sensitive, write_rule};
-use cachewright_servers::text::conf::write_directive;
-use cachewright_servers::value::Value;
+use cachewright_servers::value::{PrimaryAddress, Value};
 
 use crate::import::live::LiveImportError;
-use crate::{ConfigKind, ExistingServer, Loader, Stack};
-
-/// `-vvv` logs all that memcached can.
-const MAX_VERBOSITY: usize = 3;
+use crate::{ConfigKind, ExistingServer, Stack};
 
 /// Fails if the server could not be reached. A command that it refuses becomes an [`Unknown`].
 pub fn server_from_state(
@@ -30,26 +23,26 @@ pub fn server_from_state(
     address: &Address,
     state: &NodeState,
 ) -> Result<ExistingServer, LiveImportError> {
-    let (kind, identity, text) = match state {
+    let (kind, config, mut settings) = match state {
         NodeState::Server(state) => {
-            (ConfigKind::Server, &state.identity, server_conf(address, &state.config, &state.observed))
+            (ConfigKind::Server, &state.config, server_settings(&state.config, &state.observed))
         }
-        NodeState::Sentinel(state) => (ConfigKind::Sentinel, &state.identity, sentinel_conf(address, state)?),
+        NodeState::Sentinel(state) => (ConfigKind::Sentinel, &state.config, sentinel_settings(state)?),
         NodeState::Memcached(state) => {
-            (ConfigKind::Memcached, &state.identity, memcached_options(address, &state.config)?)
+            (ConfigKind::Memcached, &state.config, memcached_settings(&state.config)?)
         }
         NodeState::Unknown(error) => return Err(LiveImportError::Observe(error.clone())),
     };
-    let no_files = MemoryFiles::new(&[]);
-    let mut loader = Loader::new(&no_files);
-    loader.sources = std::mem::take(&mut stack.sources);
-    let file = loader.add(Path::new(&address.to_string()), &text);
-    let mut server = ExistingServer::from_report(kind, &file, &mut loader);
-    stack.sources = loader.sources;
-    let observed = state.observed().cloned().unwrap_or_default();
-    server.unknowns.extend(refused_commands(state, server.declaration.span));
+    let port = ConfigValue::Known(Value::Integer(address.port.into()));
+    settings.entry(SettingKey::setting(&config.target, "port")).or_insert(port);
+    let (source, reported) = with_places(address, config, settings, &mut stack.sources);
+
+    let start = Sources::span(source, 0..0);
+    let mut server = ExistingServer::new(kind, &MappedText::derived(address.to_string(), start));
+    server.unknowns = refused_commands(state, start);
     server.addresses.push(address.host.clone());
-    server.live = Some(LiveServerInfo { target: identity.target(), port: address.port, observed });
+    let observed = state.observed().cloned().unwrap_or_default();
+    server.live = Some(LiveServerInfo { reported, port: address.port, observed });
     Ok(server)
 }
 
@@ -94,29 +87,28 @@ fn refused_commands(state: &NodeState, span: Span) -> Vec<Unknown> {
     settings.into_iter().chain(users).chain(modules).collect()
 }
 
-/// What a running server reports besides its settings.
+/// What is known about a server that runs.
 #[derive(Debug, Clone)]
 pub struct LiveServerInfo {
-    pub target: Target,
+    pub reported: ReportedServer,
     /// The one that it was read at.
     pub port: u16,
     pub observed: Observed,
 }
 
 impl LiveServerInfo {
+    pub fn target(&self) -> Target {
+        self.reported.config.target
+    }
+
     /// The lowest node ID in its cluster, which tells clusters apart.
     pub fn cluster_id(&self) -> Option<&String> {
         self.observed.cluster_nodes()?.all().iter().map(|node| &node.id).min()
     }
 }
 
-fn push_directive(text: &mut String, name: &str, args: &[Vec<u8>]) {
-    // A value that cannot be written to a configuration file did not come from one, so skip it.
-    if let Ok(line) = write_directive(name, args) {
-        text.push_str(&line);
-        text.push('\n');
-    }
-}
+/// The settings that a server needs in order to start as it runs now.
+type NeededSettings = BTreeMap<SettingKey, ConfigValue>;
 
 /// Whether the server would have the same value without a line for it.
 fn is_default(config: &ServerConfig, key: &SettingKey) -> bool {
@@ -126,97 +118,53 @@ fn is_default(config: &ServerConfig, key: &SettingKey) -> bool {
     config.difference(&ServerConfig::new(config.kind, target), key).is_none()
 }
 
-/// The arguments of each line that gives a setting its value.
-fn lines(entry: &ConfigEntry) -> Vec<Vec<Vec<u8>>> {
-    match entry.value.password() {
-        Some(password) => vec![vec![password.to_vec()]],
-        None => entry.value.lines().iter().flat_map(Value::to_lines).collect(),
-    }
+/// The settings that have a value, and for which `is_needed` holds.
+fn select(config: &ServerConfig, is_needed: impl Fn(&SettingKey) -> bool) -> NeededSettings {
+    let has_value = |value: &ConfigValue| !value.lines().is_empty() || value.password().is_some();
+    let entries = config.entries().filter(|(key, entry)| has_value(&entry.value) && is_needed(key));
+    entries.map(|(key, entry)| (key.clone(), entry.value.clone())).collect()
 }
 
-fn server_conf(address: &Address, config: &ServerConfig, observed: &Observed) -> String {
-    let mut text =
-        if config.value("port").is_some() { String::new() } else { format!("port {}\n", address.port) };
-    for (key, entry) in config.entries() {
-        let Some(directive) = catalog::directive(config.target, key.name()) else { continue };
-        let Some(facts) = directive.at(config.target.versions.last) else { continue };
-        // We cannot read the server's ACL file. Its users come from `ACL LIST` instead.
-        if facts.name == "aclfile" || facts.kind == ValueKind::Special(SpecialSyntax::NotInFiles) {
-            continue;
+fn server_settings(config: &ServerConfig, observed: &Observed) -> NeededSettings {
+    let target = config.target;
+    let mut settings = select(config, |key| {
+        let Some(directive) = catalog::directive(target, key.name()) else { return false };
+        let Some(facts) = directive.at(target.versions.last) else { return false };
+        match (facts.name, facts.kind) {
+            // We cannot read the server's ACL file. Its users come from `ACL LIST` instead.
+            ("aclfile", _) | (_, ValueKind::Ignored | ValueKind::Special(SpecialSyntax::NotInFiles)) => false,
+            // A cluster node shows its role here, but has no such line. Its role comes from `CLUSTER NODES`.
+            ("replicaof", _) if observed.is_cluster_enabled => false,
+            // A spec derives these, and the derived value may differ from the default.
+            _ => directive.owner == SettingOwner::Ours || !is_default(config, key),
         }
-        // A cluster node shows its role here, but has no such line. Its role comes from `CLUSTER NODES`.
-        if facts.name == "replicaof" && observed.is_cluster_enabled {
-            continue;
-        }
-        // Keep defaults of settings that the spec derives: the derived value may differ from the default.
-        if directive.owner == SettingOwner::Ours || !is_default(config, key) {
-            for args in lines(entry) {
-                push_directive(&mut text, facts.name, &args);
-            }
-        }
+    });
+    // A replica that hides its settings still shows its primary.
+    if let Some(primary) = observed.upstream()
+        && !observed.is_cluster_enabled
+    {
+        let address = PrimaryAddress { host: primary.host.clone().into(), port: primary.port };
+        let key = SettingKey::setting(&target, "replicaof");
+        settings.entry(key).or_insert(ConfigValue::Known(Value::ReplicaOf(Some(address))));
     }
-    push_users(&mut text, &config.users, config.setting("requirepass").value.password());
-    text
+    settings
 }
 
-fn push_users(text: &mut String, users: &Users, password: Option<&[u8]>) {
-    let Some(default_user) = users.get(DEFAULT_USER) else { return };
-    // A server has the default user without a line for it.
-    if compare_users(users, &Users::from_rules(BTreeMap::new(), password, default_user.dialect)).is_empty() {
-        return;
-    }
-    // `ACL LIST` shows only hashes. Replace the hash of `requirepass` with the password, so both share one variable.
-    let write = |rule: &AclRule| match (rule, password) {
-        (AclRule::AddHash(hash), Some(password)) if hash.0 == password_hash(password) => {
-            write_rule(&AclRule::AddPassword(Sensitive(password.to_vec()))).or_else(|_| write_rule(rule))
-        }
-        _ => write_rule(rule),
-    };
-    for (name, account) in users.iter() {
-        let Ok(account) = account else { continue };
-        let mut args = vec![name.as_bytes().to_vec()];
-        args.extend(account.rules.iter().flat_map(write));
-        push_directive(text, "user", &args);
-    }
-}
-
-fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, LiveImportError> {
+fn sentinel_settings(state: &SentinelState) -> Result<NeededSettings, LiveImportError> {
     if let Some(Err(error)) = &state.observed.monitored {
         return Err(LiveImportError::SentinelMasters(error.clone()));
     }
     let config = &state.config;
-    let mut text = format!("port {}\n", address.port);
-    // Sentinel 6.0 needs `monitor` before the options of its primary.
-    let (monitors, others): (Vec<_>, Vec<_>) = config.entries().partition(|(key, _)| key.name() == "monitor");
-    if monitors.iter().any(|(_, entry)| entry.value.known().is_none()) {
+    if config.entries().any(|(key, entry)| key.name() == "monitor" && entry.value.known().is_none()) {
         return Err(LiveImportError::SentinelMasters(RequestError::Malformed));
     }
-    for (key, entry) in monitors.into_iter().chain(others) {
-        // A spec derives `announce-ip`, so even an empty one matters.
-        if !key.is_known(&config.target) || key.name() != "announce-ip" && is_default(config, key) {
-            continue;
-        }
-        let name = key.name_in(&config.target);
-        for args in lines(entry) {
-            if let SettingKey::Setting(_) = key {
-                push_directive(&mut text, name, &args);
-            } else {
-                let words = [name].into_iter().chain(key.primary()).map(Vec::from);
-                push_directive(&mut text, "sentinel", &words.chain(args).collect::<Vec<_>>());
-            }
-        }
-    }
-    for (name, monitored) in state.observed.monitors() {
-        for replica in monitored.replicas() {
-            let words = ["known-replica", name, &replica.host, &replica.port.to_string()].map(Vec::from);
-            push_directive(&mut text, "sentinel", &words);
-        }
-    }
-    push_users(&mut text, &config.users, None);
-    Ok(text)
+    // A spec derives `announce-ip`, so even an empty one matters.
+    Ok(select(config, |key| {
+        key.is_known(&config.target) && (key.name() == "announce-ip" || !is_default(config, key))
+    }))
 }
 
-fn memcached_options(address: &Address, config: &ServerConfig) -> Result<String, LiveImportError> {
+fn memcached_settings(config: &ServerConfig) -> Result<NeededSettings, LiveImportError> {
     if config.hidden_reason().is_some() {
         return Err(LiveImportError::MayCrashMemcached);
     }
@@ -224,28 +172,67 @@ fn memcached_options(address: &Address, config: &ServerConfig) -> Result<String,
         let negates = |facts: &memcached::OptionFacts| facts.negates == Some(name);
         memcached::options().iter().find(|option| option.at(config.target.versions.last).is_some_and(negates))
     };
-    let mut text = format!("--port={}\n", address.port);
-    for (key, entry) in config.entries().filter(|(key, _)| key.name() != "port" && !is_default(config, key)) {
-        let (option, value) = match entry.value.known() {
-            Some(Value::Bool(true)) => (memcached::option(key.name()), None),
-            Some(Value::Bool(false)) => (negation(key.name()), None),
-            Some(value) => (memcached::option(key.name()), Some(value)),
-            None => continue,
-        };
-        // Only commands can change the rows that have no option.
-        let Some(option) = option else { continue };
-        let argument = |separator: char| value.map(|value| format!("{separator}{value}")).unwrap_or_default();
-        // Writing to a String cannot fail.
-        let _ = match option.syntax {
-            // A counter has no argument: it is given several times.
-            OptionSyntax::Flag { short, .. } if option.name == "verbose" => {
-                let count = config.number(option.name).unwrap_or(1_usize).min(MAX_VERBOSITY);
-                writeln!(text, "-{}", short.to_string().repeat(count))
+    let mut settings = NeededSettings::new();
+    // Only commands can change the rows that have no option. The port is the one that it was read at.
+    let is_needed =
+        |key: &SettingKey| key.is_known(&config.target) && key.name() != "port" && !is_default(config, key);
+    for (key, value) in select(config, is_needed) {
+        match value {
+            // A switch is turned off by another one.
+            ConfigValue::Known(Value::Bool(false)) => {
+                let Some(option) = negation(key.name()) else { continue };
+                settings.insert(
+                    SettingKey::Setting(option.name.to_owned()),
+                    ConfigValue::Known(Value::Bool(true)),
+                );
             }
-            OptionSyntax::Flag { long: Some(long), .. } => writeln!(text, "--{long}{}", argument('=')),
-            OptionSyntax::Flag { short, long: None } => writeln!(text, "-{short}{}", argument(' ')),
-            OptionSyntax::Extended => writeln!(text, "-o {}{}", option.name, argument('=')),
-        };
+            _ => {
+                settings.insert(key, value);
+            }
+        }
     }
-    Ok(text)
+    Ok(settings)
+}
+
+/// The names of the users, unless it only has the default user that every server starts with.
+fn declared_users(config: &ServerConfig) -> Vec<&str> {
+    let Some(default_user) = config.users.get(DEFAULT_USER) else { return Vec::new() };
+    let requirepass = config.setting("requirepass").value;
+    let built_in = Users::from_rules(BTreeMap::new(), requirepass.password(), default_user.dialect);
+    if compare_users(&config.users, &built_in).is_empty() {
+        return Vec::new();
+    }
+    config.users.iter().filter(|(_, account)| account.is_ok()).map(|(name, _)| name).collect()
+}
+
+/// Findings and notes need places. A server has no file, so its source is a list of the names of its settings and
+/// users. Nothing reads that list, and it has no values.
+fn with_places(
+    address: &Address,
+    running: &ServerConfig,
+    settings: NeededSettings,
+    sources: &mut Sources,
+) -> (SourceId, ReportedServer) {
+    let users = declared_users(running);
+    let mut text = String::new();
+    let mut add_line = |name: &str| {
+        let start = text.len();
+        text.push_str(name);
+        text.push('\n');
+        start..start + name.len()
+    };
+    let setting_ranges: Vec<_> = settings.keys().map(|key| add_line(&key.to_string())).collect();
+    let user_ranges: Vec<_> = users.iter().map(|_| add_line("user")).collect();
+    let source = sources.add_with_syntax(address.to_string(), text, Syntax::RedisConf);
+
+    let mut config = ServerConfig::new(running.kind, running.target);
+    config.users = running.users.clone();
+    for ((key, value), range) in settings.into_iter().zip(setting_ranges) {
+        config.insert(key, ConfigEntry::new(value, ValueOrigin::Written(Some(Sources::span(source, range)))));
+    }
+    let user = |(name, range): (&str, _)| Spanned::new(name.to_owned(), Sources::span(source, range));
+    (
+        source,
+        ReportedServer { config, declared_users: users.into_iter().zip(user_ranges).map(user).collect() },
+    )
 }

@@ -3,6 +3,7 @@
 mod argv;
 mod config;
 mod endpoint;
+mod memcached;
 mod start_vars;
 mod template;
 #[cfg(test)]
@@ -11,7 +12,7 @@ mod tests;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use cachewright_diagnostic::{MappedText, SourceId, Span, Spanned, Syntax};
+use cachewright_diagnostic::{MappedText, SourceId, Sources, Span, Spanned, Syntax};
 use cachewright_model::runtime::Runtime;
 pub(super) use cachewright_model::spec::sanitize_name;
 use cachewright_model::{Unknown, UnknownScope};
@@ -24,6 +25,7 @@ use self::argv::CommandLine;
 pub(super) use self::argv::{exits_immediately, server_binary};
 use self::config::ConfigReader;
 pub(super) use self::config::{UnreadConfig, describe_file, path_suffixes};
+pub(super) use self::memcached::written_options;
 pub(super) use self::start_vars::StartVars;
 pub(super) use self::template::mark_placeholders;
 use super::conceal::PublicWords;
@@ -58,7 +60,7 @@ pub struct ExistingServer {
     pub(super) order: Vec<(usize, usize)>,
     /// The file that `aclfile` names, or the main file if it is an ACL file.
     pub acl_file: Option<(SourceId, AclFile)>,
-    /// Set if the configuration was read from a running server.
+    /// Set for a running server, which has no `docs`.
     pub live: Option<LiveServerInfo>,
     /// The variables that it starts with.
     pub(super) env: Environment,
@@ -105,18 +107,9 @@ impl ExistingServer {
             working_dir: file.dir().into(),
             ..Process::default()
         };
-        Self::from_file_in(kind, file, &process, loader)
-    }
-
-    /// The server that a running one reports. Its values are final, whatever they look like.
-    pub(super) fn from_report(kind: ConfigKind, file: &InputFile, loader: &mut Loader<'_>) -> Self {
-        Self::from_file_in(kind, file, &Process::default(), loader)
-    }
-
-    fn from_file_in(kind: ConfigKind, file: &InputFile, process: &Process, loader: &mut Loader<'_>) -> Self {
         let start = file.text.span().shrink_to_start();
         let mut server = Self::new(kind, &MappedText::derived(file.path.to_string_lossy(), start));
-        let mut reader = ConfigReader::new(&mut server, process, loader);
+        let mut reader = ConfigReader::new(&mut server, &process, loader);
         reader.add_file(&file.path, &file.text);
         reader.finish();
         server
@@ -290,20 +283,23 @@ impl ExistingServer {
 
     /// Whether the default user comes from a `user` line or an ACL file, and not from `requirepass`.
     pub fn declares_default_user(&self) -> bool {
+        if let Some(live) = &self.live {
+            return !live.reported.declared_users.is_empty();
+        }
         let is_default = |line: &ConfDirective| {
             line.has_name("user") && line.args.first().is_some_and(|name| name.value == b"default")
         };
         self.lines().any(|(_, line)| line.has_name("aclfile") || is_default(line))
     }
 
-    /// The text of the main file, or its command line with each option on its own line.
+    /// The text of the main file, or its command line with each option on its own line. Empty for a running server.
     pub fn text(&self) -> &[u8] {
-        self.docs[0].1.to_bytes()
+        self.docs.first().map_or(&[], |(_, doc)| doc.to_bytes())
     }
 
     /// The beginning of the main file.
     pub fn start_span(&self) -> Span {
-        Span { source: self.docs[0].0, start: 0, end: 0 }
+        Sources::span(self.docs.first().map_or(self.declaration.span.source, |(source, _)| *source), 0..0)
     }
 
     /// The name in its declaration. It is only a real path for a configuration file or a Dockerfile.

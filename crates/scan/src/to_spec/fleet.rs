@@ -14,10 +14,9 @@ use cachewright_servers::value::format_size;
 use super::ConfigKind;
 use super::groups::{ServerGroup, group_sentinels, group_servers};
 use super::hosts::Hosts;
-use super::instance::ImportedInstance;
+use super::instance::{ImportedInstance, MonitoredPrimary};
 use super::names::{deployment_name, name_on, unique_name};
 use super::pins::{guessed_pins, observed_layout};
-use super::sentinel::MonitoredPrimary;
 use super::tables::{same_value, set_path, text_node};
 use crate::server::sanitize_name;
 
@@ -93,8 +92,8 @@ impl<'i> SkeletonBuilder<'i, '_> {
     }
 
     /// What the first of the group's sentinels knows about it.
-    fn monitor(&self, group: &ServerGroup) -> Option<&'i MonitoredPrimary> {
-        self.instances[*group.sentinels.first()?].monitored.get(group.master_name.as_ref()?)
+    fn monitor(&self, group: &ServerGroup) -> Option<MonitoredPrimary> {
+        Some(self.instances[*group.sentinels.first()?].monitor(group.master_name.as_ref()?))
     }
 
     /// The platform of the whole spec, if all servers have the same one.
@@ -436,7 +435,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
             self.set(deployment, &["sentinel"], RawValue::Table(table));
             // Servers without a file must require the password that their sentinels use.
             if group.members.is_empty()
-                && let Some(password) = shared_password(&[*monitor])
+                && let Some(password) = shared_password(std::slice::from_ref(monitor))
             {
                 self.set(deployment, &["replication", "password"], password.clone());
             }
@@ -454,7 +453,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
     ) {
         let first = &self.instances[members[0]];
         let all_from = if first.platform.has_hosts() { 3 } else { 2 };
-        let quorum = monitored.iter().filter_map(|group| Some(self.monitor(group)?.quorum?.value)).max();
+        let quorum = monitored.iter().filter_map(|group| self.monitor(group)?.quorum).max();
         let needed = usize::try_from(quorum.unwrap_or(0).min(MAX_SENTINELS)).unwrap_or(0);
         if needed <= hosts.len() || (members.len() >= all_from && first.server.live.is_none()) {
             return;
@@ -483,7 +482,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
         let (mut table, span) = (monitor.settings.clone(), Span::default());
         let majority = (group.sentinels.len() / 2 + 1).try_into().unwrap_or(1);
         table.set("set", text(set), span);
-        table.set("quorum", RawValue::Integer(monitor.quorum.map_or(majority, |quorum| quorum.value)), span);
+        table.set("quorum", RawValue::Integer(monitor.quorum.unwrap_or(majority)), span);
         let withheld = &self.instances[group.sentinels[0]].withheld_words;
         if let Some(name) =
             group.master_name.as_ref().filter(|name| **name != group.name && !withheld.contains(*name))
@@ -519,7 +518,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
 
 /// The password for a set's `auth`, which applies to every primary. A user there would get derived permissions instead
 /// of its own.
-fn shared_password<'m>(monitors: &[&'m MonitoredPrimary]) -> Option<&'m RawValue> {
+fn shared_password(monitors: &[MonitoredPrimary]) -> Option<&RawValue> {
     let password = &monitors.first()?.settings.get("auth-pass")?.value;
     let is_shared = monitors.iter().map(|monitor| &monitor.settings).all(|settings| {
         settings.get("auth-user").is_none()

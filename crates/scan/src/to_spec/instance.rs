@@ -1,19 +1,25 @@
-//! Extracts a server's address, role and settings from its files.
+//! One server of an import: its configuration, its place among the others, and what must stay out of the spec.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Provenance, Sources, Span};
+use cachewright_live::Monitored;
 use cachewright_model::peers::{Endpoint, Resolver};
 use cachewright_model::runtime::{PortScope, PublishedPort};
 use cachewright_model::spec::Platform;
-use cachewright_model::spec::raw::{RawTable, RawValue};
+use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
+use cachewright_model::users::compare_users;
+use cachewright_model::{
+    ConfigValue, Deployment, LineKey, ReadLines, Refusal, ServerConfig, SettingKey, User,
+};
 use cachewright_servers::catalog::Target;
+use cachewright_servers::value::Value;
 
 use super::secrets::ImportedSecrets;
-use super::sentinel::{MonitoredPrimary, read_sentinel};
-use super::server::{ServerTables, read_server};
-use super::tables::as_text;
-use super::{ConfigKind, ExistingServer, memcached, source_span};
+use super::values::{lines_value, setting_value};
+use super::{ConfigKind, ExistingServer};
+use crate::existing::{Lowered, Restriction, read_server, restrict};
+use crate::import::LineOutcome;
 
 #[derive(Debug)]
 pub(crate) struct ImportedInstance<'s> {
@@ -25,80 +31,142 @@ pub(crate) struct ImportedInstance<'s> {
     /// The address of its host. `None` if the input neither states nor suggests one.
     pub address: Option<String>,
     pub(super) port: u16,
-    pub config: RawTable,
-    pub users: RawTable,
-    pub(super) monitored: BTreeMap<String, MonitoredPrimary>,
+    /// What the spec is written from, and what it must reproduce.
+    pub config: ServerConfig,
+    pub lines: ReadLines,
+    /// The server as `check` sees it. Its users have references in place of their passwords.
+    pub deployment: Deployment,
+    /// What must not be copied into the spec, and why.
+    pub withheld: BTreeMap<LineKey, LineOutcome>,
     /// Host and master names that identify servers, but must not be written into the spec.
     pub(super) withheld_words: BTreeSet<String>,
+}
+
+/// What a sentinel has about one primary.
+#[derive(Debug)]
+pub(super) struct MonitoredPrimary {
+    /// How many sentinels must agree that it is down.
+    pub quorum: Option<i64>,
+    /// The replicas that Sentinel found.
+    pub replicas: Vec<(String, u16)>,
+    /// Per-primary settings, such as `down-after-milliseconds`.
+    pub settings: RawTable,
 }
 
 const USUAL_MASTER_NAME: &str = "mymaster";
 
 impl<'s> ImportedInstance<'s> {
-    pub(crate) fn read(server: &'s ExistingServer, target: Target, secrets: &mut ImportedSecrets) -> Self {
+    pub(crate) fn read(
+        server: &'s ExistingServer,
+        target: Target,
+        sources: &Sources,
+        secrets: &mut ImportedSecrets,
+    ) -> Self {
         secrets.begin_server(server);
-        let lines: Vec<_> = server.lines().collect();
-        let ServerTables { mut config, users } = if server.kind == ConfigKind::Memcached {
-            let (config, _) = memcached::read_options(server.start_span().source, server.text());
-            ServerTables { config, users: RawTable::default() }
-        } else {
-            read_server(server, &target, secrets)
-        };
-        let mut monitored = match server.kind {
-            ConfigKind::Sentinel => read_sentinel(&lines, &target, &mut config, secrets),
-            _ => BTreeMap::new(),
-        };
-        if server.kind == ConfigKind::Sentinel && monitored.is_empty() && !server.unknowns.is_empty() {
+        let Lowered { mut model, mut config, lines, .. } =
+            read_server(server, server.kind, &target, sources, secrets);
+        let mut endpoint = server.endpoint(&config);
+        if server.kind == ConfigKind::Sentinel && endpoint.monitored.is_empty() {
             // It may still be matched with the server in its pod.
-            monitored.insert(USUAL_MASTER_NAME.to_owned(), MonitoredPrimary::default());
+            let named = config.entries().find_map(|(key, _)| key.primary());
+            let usual = (!server.unknowns.is_empty()).then_some(USUAL_MASTER_NAME);
+            endpoint.unlocated_primary = named.or(usual).map(str::to_owned);
         }
-        let text = |names: &[&str]| names.iter().find_map(|name| as_text(&config.get(name)?.value));
-        let mut endpoint = server.endpoint();
-        if endpoint.monitored.is_empty() {
-            endpoint.unlocated_primary = monitored.keys().next().cloned();
-        }
-        let default_port = match server.kind {
-            ConfigKind::Sentinel => 26379,
-            ConfigKind::Memcached => 11211,
-            ConfigKind::Server | ConfigKind::Acl => 6379,
-        };
-        // `port 0` disables plain TCP, so use the TLS port.
-        let number = |name| text(&[name]).and_then(|port| port.parse::<u16>().ok());
-        let port = match number("port") {
-            Some(0) => number("tls-port").filter(|port| *port != 0),
-            port => port,
-        };
+        let withheld = withheld(&lines, &restrict(&mut config, &lines, sources));
         ImportedInstance {
             address: endpoint.own_host().map(str::to_owned),
             endpoint,
             platform: Platform::default(),
-            port: port.unwrap_or(default_port),
+            port: port(&config),
+            deployment: model.deployments.pop().expect("the last deployment is the server itself"),
+            withheld_words: withheld_words(server, sources),
             server,
             target,
             config,
-            users,
-            monitored,
-            withheld_words: BTreeSet::new(),
+            lines,
+            withheld,
         }
     }
 
-    /// Keeps the settings and users on these lines out of the spec, and any name that is confidential or unknown.
-    pub(crate) fn withhold(&mut self, lines: &[Span], sources: &Sources) {
-        let is_withheld = |span: Span| {
-            lines
-                .iter()
-                .any(|line| line.source == span.source && line.start < span.end && span.start < line.end)
+    pub(crate) fn is_withheld(&self, key: &SettingKey) -> bool {
+        self.withheld.contains_key(&LineKey::Setting(key.clone()))
+    }
+
+    /// The last value of a directive or option, if a line sets it and the spec may have it.
+    pub(crate) fn value(&self, name: &str) -> Option<&Value> {
+        let key = SettingKey::setting(&self.target, name);
+        if self.is_withheld(&key) { None } else { self.config.entry(&key)?.value.lines().last() }
+    }
+
+    /// A setting as the spec would have it, with the span of its line. `None` if no line sets it, or if it is withheld.
+    pub(crate) fn spec_value(&self, key: &SettingKey) -> Option<RawNode> {
+        if self.is_withheld(key) {
+            return None;
+        }
+        let entry = self.config.entry(key)?;
+        let lines = self.lines.deciding.get(&LineKey::Setting(key.clone()));
+        let value = match lines.and_then(|lines| lines.suspect_words.as_ref()) {
+            // So that `check` finds the same mistake in the spec.
+            Some(words) => lines_value(&self.target, key, words),
+            None => setting_value(&self.target, key, &entry.value)?,
         };
-        let per_primary = self.monitored.values_mut().map(|monitored| &mut monitored.settings);
-        for table in per_primary.chain([&mut self.config, &mut self.users]) {
-            table.entries.retain(|_, entry| !is_withheld(entry.value.span));
+        Some(RawNode { value, span: entry.origin.span().unwrap_or_default() })
+    }
+
+    /// The users that the spec may have. Empty if it declares none.
+    pub(crate) fn users(&self) -> impl Iterator<Item = &User> {
+        let users = self.deployment.users.iter();
+        users.filter(|user| !self.withheld.contains_key(&LineKey::User(user.name.value.clone())))
+    }
+
+    /// Whether a line that we understand sets the setting or user.
+    pub(crate) fn has(&self, key: &LineKey) -> bool {
+        match key {
+            LineKey::Setting(key) => {
+                self.config.entry(key).is_some_and(|entry| !matches!(entry.value, ConfigValue::Unknown(_)))
+            }
+            LineKey::User(_) => self.lines.deciding.contains_key(key),
         }
-        for (source, line) in self.server.lines() {
-            let restricted = line.args.iter().filter(|arg| {
-                sources.mapped(source_span(source, arg.span)).provenance() >= Provenance::Confidential
-            });
-            self.withheld_words.extend(restricted.map(|arg| arg.to_string_lossy().into_owned()));
+    }
+
+    /// Whether the setting or user has the same effect on another server.
+    pub(crate) fn agrees_with(&self, other: &ServerConfig, key: &LineKey) -> bool {
+        match key {
+            LineKey::Setting(key) => other.difference(&self.config, key).is_none(),
+            LineKey::User(name) => compare_users(&self.config.users, &other.users)
+                .iter()
+                .all(|difference| difference.name() != Some(name.as_str())),
         }
+    }
+
+    /// What this sentinel has about the primary of this name.
+    pub(super) fn monitor(&self, name: &str) -> MonitoredPrimary {
+        let (mut settings, mut quorum) = (RawTable::default(), None);
+        for (key, entry) in self.config.entries().filter(|(key, _)| key.primary() == Some(name)) {
+            if key.name() == "monitor" {
+                quorum = entry.value.words().get(2).and_then(|quorum| quorum.parse().ok());
+            } else if let Some(RawNode { value, span }) = self.spec_value(key) {
+                settings.set(key.name_in(&self.target), value, span);
+            }
+        }
+        MonitoredPrimary { quorum, replicas: self.known_replicas(name), settings }
+    }
+
+    /// They are Sentinel's state, and not its configuration.
+    fn known_replicas(&self, primary: &str) -> Vec<(String, u16)> {
+        if let Some(live) = &self.server.live {
+            let replicas = live.observed.monitor(primary).into_iter().flat_map(Monitored::replicas);
+            return replicas.map(|replica| (replica.host.clone(), replica.port)).collect();
+        }
+        let lines =
+            ["known-replica", "known-slave"].into_iter().flat_map(|name| self.server.sentinel_lines(name));
+        let replicas = lines.filter_map(|(_, args)| match args {
+            [name, host, port] if name.to_string_lossy() == primary => {
+                Some((host.to_string_lossy().into_owned(), port.to_string_lossy().parse().ok()?))
+            }
+            _ => None,
+        });
+        replicas.collect()
     }
 
     /// The spec's `tls` table. `None` if TLS is off, or the certificate or key is missing.
@@ -111,16 +179,14 @@ impl<'s> ImportedInstance<'s> {
             ("tls-ca-cert-dir", "ca-cert-dir"),
             ("tls-auth-clients", "auth-clients"),
         ];
-        let number = |name| as_text(&self.config.get(name)?.value)?.parse::<i64>().ok();
+        let number = |name| i64::try_from(self.value(name)?.as_number()?).ok();
         let tls_port = number("tls-port").filter(|port| *port != 0)?;
         let mut tls = RawTable::default();
         for (name, key) in KEYS {
-            let Some(node) = self.config.get(name) else { continue };
-            let value = match (&node.value, name) {
-                (RawValue::Text(word), "tls-auth-clients") if word == "yes" => {
-                    RawValue::Text("required".to_owned())
-                }
-                (value, _) => value.clone(),
+            let Some(node) = self.spec_value(&SettingKey::setting(&self.target, name)) else { continue };
+            let value = match (name, self.value(name)) {
+                ("tls-auth-clients", Some(Value::Enum("yes"))) => RawValue::Text("required".to_owned()),
+                _ => node.value,
             };
             if value != RawValue::Text(String::new()) {
                 tls.set(key, value, Span::default());
@@ -129,8 +195,7 @@ impl<'s> ImportedInstance<'s> {
         if number("port") != Some(0) {
             tls.set("port", RawValue::Integer(tls_port), Span::default());
         }
-        let is_on =
-            |name| matches!(self.config.get(name).map(|node| &node.value), Some(RawValue::Bool(true)));
+        let is_on = |name| self.value(name) == Some(&Value::Bool(true));
         if has_peers {
             tls.set("replication", RawValue::Bool(is_on("tls-replication")), Span::default());
         }
@@ -141,9 +206,9 @@ impl<'s> ImportedInstance<'s> {
         complete.then_some(tls)
     }
 
-    /// The value under the first of these names that is set.
-    pub(crate) fn text_setting(&self, names: &[&str]) -> Option<String> {
-        names.iter().find_map(|name| as_text(&self.config.get(name)?.value))
+    /// Its data directory, if a line has it as an absolute path.
+    pub(crate) fn data_dir(&self) -> Option<String> {
+        self.value("dir").map(Value::to_string).filter(|dir| dir.starts_with('/'))
     }
 
     /// The port under which its machine publishes it on all addresses, which is the only way that a spec has.
@@ -162,7 +227,8 @@ impl<'s> ImportedInstance<'s> {
     pub(crate) fn may_need_login(&self, instances: &[ImportedInstance<'_>], resolver: &Resolver) -> bool {
         self.endpoint.primaries().any(|address| {
             resolver.resolve(&self.endpoint, address).map(|index| &instances[index]).is_none_or(|primary| {
-                primary.config.get("requirepass").is_some() || !primary.users.entries.is_empty()
+                primary.config.setting("requirepass").value != ConfigValue::Unset
+                    || !primary.deployment.users.is_empty()
             })
         })
     }
@@ -173,4 +239,41 @@ impl<'s> ImportedInstance<'s> {
         let is_pod = self.server.runtime.iter().any(|runtime| runtime.workload.is_some());
         env.unread_source.is_some() || (is_pod && env.names_with_value(&placeholder).count() == 0)
     }
+}
+
+/// `port 0` disables plain TCP, and the TLS port is then the server's.
+fn port(config: &ServerConfig) -> u16 {
+    let open = |config: &ServerConfig, name| config.number::<u16>(name).filter(|port| *port != 0);
+    let own =
+        if config.number::<u16>("port") == Some(0) { open(config, "tls-port") } else { open(config, "port") };
+    own.or_else(|| open(&ServerConfig::new(config.kind, config.target), "port")).unwrap_or(6379)
+}
+
+fn withheld(
+    lines: &ReadLines,
+    restrictions: &BTreeMap<LineKey, Restriction>,
+) -> BTreeMap<LineKey, LineOutcome> {
+    let mut withheld = BTreeMap::new();
+    for (key, lines) in &lines.deciding {
+        let outcome = match (restrictions.get(key), lines.refusal) {
+            // The real value may be valid.
+            (Some(Restriction::Unreadable), _) => LineOutcome::Unreadable,
+            (Some(Restriction::MayBeSecret), _) => LineOutcome::MayBeSecret,
+            (_, Some(Refusal::Name)) => LineOutcome::Unknown,
+            (_, Some(Refusal::Value)) => LineOutcome::Rejected,
+            (Some(Restriction::Confidential), None) => LineOutcome::Confidential,
+            (None, None) => continue,
+        };
+        withheld.insert(key.clone(), outcome);
+    }
+    withheld
+}
+
+/// The words of its lines that are confidential or unknown.
+fn withheld_words(server: &ExistingServer, sources: &Sources) -> BTreeSet<String> {
+    let args = server.lines().flat_map(|(source, line)| line.args.iter().map(move |arg| (source, arg)));
+    let restricted = args.filter(|(source, arg)| {
+        sources.mapped(Sources::span(*source, arg.span.range())).provenance() >= Provenance::Confidential
+    });
+    restricted.map(|(_, arg)| arg.to_string_lossy().into_owned()).collect()
 }

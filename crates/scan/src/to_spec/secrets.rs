@@ -5,13 +5,11 @@ use std::fmt;
 use std::sync::LazyLock;
 
 use cachewright_diagnostic::{Provenance, Sources, Span};
-use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_model::spec::secrets::may_hold_secret;
 use cachewright_model::spec::{SecretRef, is_env_var, is_reserved_variable};
-use cachewright_model::{Secret, SecretSource, UnknownScope};
+use cachewright_model::{FoundPassword, Secret, SecretSource, UnknownScope};
 use regex::Regex;
 
-use super::server::password_variable;
 use crate::ExistingServer;
 use crate::conceal::PublicWords;
 use crate::process::Environment;
@@ -55,16 +53,11 @@ impl ImportedSecrets {
         self.may_be_edited = server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnyLine);
     }
 
-    /// A reference to a password: `{ env = "NAME" }`. The first use of a password names its variable.
-    pub(super) fn reference(&mut self, password: &[u8], name: &str, span: Span) -> RawNode {
-        let mut table = RawTable::default();
-        table.set("env", RawValue::Text(self.variable(password, name, span)), span);
-        RawNode { value: RawValue::Table(table), span }
-    }
-
-    /// Like [`Self::reference`], for a model. `owner` is the user or directive that has the password.
-    pub(crate) fn secret_ref(&mut self, password: &[u8], owner: &str, span: Span) -> SecretRef {
-        SecretRef::Env(self.variable(password, &password_variable(owner), span))
+    /// The reference that replaces a password. The first use of a password names its variable.
+    pub(crate) fn reference(&mut self, password: FoundPassword<'_>) -> SecretRef {
+        let suffix = if password.is_hash { "_SHA256" } else { "" };
+        let name = password_variable(password.owner) + suffix;
+        SecretRef::Env(self.variable(password.value, &name, password.span))
     }
 
     fn variable(&mut self, password: &[u8], name: &str, span: Span) -> String {
@@ -127,6 +120,18 @@ impl SecretSource for ImportedSecrets {
         let SecretRef::Env(name) = reference else { return None };
         let ((password, _), _) = self.variables.iter().find(|(_, variable)| variable.name == *name)?;
         Some(Secret(password.clone()))
+    }
+}
+
+/// The name of the environment variable that replaces a password.
+fn password_variable(user_or_directive: &str) -> String {
+    let name: String = user_or_directive
+        .chars()
+        .map(|c| if c.is_ascii_alphanumeric() { c.to_ascii_uppercase() } else { '_' })
+        .collect();
+    match name.as_str() {
+        "REQUIREPASS" | "MASTERAUTH" | "PRIMARYAUTH" | "AUTH_PASS" | "DEFAULT" => "REDIS_PASSWORD".to_owned(),
+        _ => format!("{name}_PASSWORD"),
     }
 }
 

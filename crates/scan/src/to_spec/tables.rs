@@ -31,21 +31,6 @@ pub(super) fn text_node(text: &str) -> RawNode {
     RawNode { value: RawValue::Text(text.to_owned()), span: Span::default() }
 }
 
-/// A single value, or the words of a list, as text.
-pub(crate) fn as_text(value: &RawValue) -> Option<String> {
-    match value {
-        RawValue::Text(text) => Some(text.clone()),
-        RawValue::Integer(number) => Some(number.to_string()),
-        RawValue::Bool(flag) => Some(if *flag { "yes" } else { "no" }.to_owned()),
-        RawValue::List(items) => items
-            .iter()
-            .map(|item| as_text(&item.value))
-            .collect::<Option<Vec<_>>>()
-            .map(|items| items.join(" ")),
-        _ => None,
-    }
-}
-
 /// Equality without regard to spans.
 pub(crate) fn same_value(a: &RawValue, b: &RawValue) -> bool {
     match (a, b) {

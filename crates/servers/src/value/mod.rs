@@ -66,4 +66,4 @@ pub use self::units::{
 };
 pub use self::unknown::{UnknownDirectiveOutcome, unknown_directive_outcome};
 pub use self::validate::{Validation, Verdict, validate_directive};
-pub use self::value::Value;
+pub use self::value::{PrimaryAddress, Value};

@@ -2,9 +2,8 @@
 
 use cachewright_diagnostic::{SourceId, Span, Spanned};
 use cachewright_model::WrittenOption;
-use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_servers::catalog::memcached;
-use cachewright_servers::catalog::memcached::{MemcachedOption, OptionFacts, OptionSyntax, OptionValue};
+use cachewright_servers::catalog::memcached::{MemcachedOption, OptionFacts, OptionSyntax};
 use cachewright_servers::text::argv::{
     ArgLocation, ArgvItem, OptionSpec, TakesValue, read_argv, read_sub_options,
 };
@@ -12,21 +11,11 @@ use cachewright_servers::text::env_file::EnvFile;
 use cachewright_servers::text::memcached_conf::MemcachedConfFile;
 use cachewright_servers::text::{ByteRange, SyntaxErrorKind, Word};
 
-use super::source_span;
+use crate::source_span;
 
 /// Sysconfig variables, and the options that the systemd unit passes them to.
 const VARIABLES: [(&str, &str); 4] =
     [("USER", "--user"), ("PORT", "--port"), ("MAXCONN", "--conn-limit"), ("CACHESIZE", "--memory-limit")];
-
-/// Returns the `config` table, and the arguments that memcached would reject.
-pub(crate) fn read_options(source: SourceId, text: &[u8]) -> (RawTable, Vec<(Span, SyntaxErrorKind)>) {
-    let (options, errors) = written_options(source, text);
-    let mut table = RawTable::default();
-    for WrittenOption { name, value } in options {
-        add_option(&mut table, &name, value.value, value.span, name.span);
-    }
-    (table, errors)
-}
 
 /// Returns the options in order, and the arguments that memcached would reject.
 pub(crate) fn written_options(
@@ -101,29 +90,4 @@ fn option_spec(option: &'static MemcachedOption) -> Option<OptionSpec<'static>> 
 
 fn newest_facts(option: &MemcachedOption) -> Option<&'static OptionFacts> {
     option.revisions.last()
-}
-
-/// Adds an option, which may be given several times.
-fn add_option(options: &mut RawTable, name: &str, value: Option<String>, span: Span, key: Span) {
-    let known = memcached::option(name);
-    let previous = options.get(name).map(|node| node.value.clone());
-    let is_counter = known.and_then(newest_facts).is_some_and(|facts| facts.value == OptionValue::Counter);
-    let value = match (value, previous) {
-        (None, Some(RawValue::Integer(times))) if is_counter => RawValue::Integer(times + 1),
-        (None, _) if is_counter => RawValue::Integer(1),
-        (None, _) => RawValue::Bool(true),
-        (Some(text), Some(RawValue::List(mut items))) => {
-            items.push(RawNode { value: RawValue::Text(text), span });
-            RawValue::List(items)
-        }
-        (Some(text), _) if known.is_some_and(|known| known.accumulates) => {
-            RawValue::List(vec![RawNode { value: RawValue::Text(text), span }])
-        }
-        (Some(text), _) => match text.parse::<i64>() {
-            // `0700` must keep its zero, so it stays text.
-            Ok(number) if number.to_string() == text => RawValue::Integer(number),
-            _ => RawValue::Text(text),
-        },
-    };
-    options.set_with_key_span(name, key, value, span);
 }

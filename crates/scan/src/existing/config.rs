@@ -1,0 +1,158 @@
+//! The [`ServerConfig`] of an existing server, with the marks on what is secret or only known at run time.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::{Provenance, Sources};
+use cachewright_model::spec::secrets::may_hold_secret;
+use cachewright_model::{
+    ConfigEntry, ConfigValue, DecidingLines, LineKey, NodeKind, ReadLines, ServerConfig, SettingKey,
+    UnknownScope, UnknownValue, ValueOrigin,
+};
+use cachewright_servers::catalog::{Modules, Target};
+use cachewright_servers::value::Value;
+
+use super::lower::{Lowered, read_server};
+use crate::{ExistingServer, ImportedSecrets};
+
+/// Why the lines of a setting or user must not be shown or copied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Restriction {
+    /// A part of them is only known at run time.
+    Unreadable,
+    /// A part of them is from an env file or a Secret.
+    Confidential,
+    /// They may have a password in a place where we cannot recognize one.
+    MayBeSecret,
+}
+
+/// The configuration for comparing a server with another version of itself: with the lines of its included files, its
+/// data directory as an absolute path, and the modules of its image.
+pub fn server_config(sources: &Sources, server: &ExistingServer, target: Target) -> ServerConfig {
+    let mut secrets = ImportedSecrets::default().for_sources(sources);
+    let Lowered { mut config, lines, .. } = read_server(server, server.kind, &target, sources, &mut secrets);
+    let restrictions = restrict(&mut config, &lines, sources);
+
+    // Only an import has these references. The user's files do not.
+    for (key, entry) in config.clone().entries() {
+        if let ConfigValue::Secret { value, .. } = &entry.value {
+            let value = ConfigValue::Secret { reference: None, value: value.clone() };
+            config.insert(key.clone(), ConfigEntry { value, ..entry.clone() });
+        }
+    }
+    if server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnySetting) {
+        config.bundled_modules = None;
+    } else {
+        config.remove(&SettingKey::setting(&target, "include"));
+    }
+    // After an `upgrade` to another engine, the image is another one.
+    if let Some(image) = server.module_image.filter(|image| image.engine == target.engine) {
+        let names = image.modules(Some(target.versions.first));
+        config.bundled_modules = Some(names.map(str::to_owned).collect());
+    }
+    let key = SettingKey::setting(&target, "dir");
+    if config.kind == NodeKind::Server
+        && !restrictions.contains_key(&LineKey::Setting(key.clone()))
+        && let Some(dir) = absolute_dir(server, &config)
+    {
+        let (is_public, span) = (server.is_public(&dir), config.get(&key).origin.span());
+        config.set(key.clone(), vec![Value::Text(dir.into())], ValueOrigin::Written(span));
+        if !is_public {
+            config.mark_confidential(&key);
+        }
+    }
+    config
+}
+
+/// The data directory, if it is relative to a known working directory.
+pub(crate) fn absolute_dir(server: &ExistingServer, config: &ServerConfig) -> Option<String> {
+    let working_dir = server.runtime.as_ref()?.working_dir.as_ref()?;
+    let dir = match config.entry(&SettingKey::setting(&config.target, "dir")) {
+        Some(entry) => entry.value.known()?.to_string(),
+        None => String::new(),
+    };
+    let absolute: PathBuf = working_dir.join(&dir).components().collect();
+    let is_usable = Path::new(&dir).is_relative() && absolute.has_root() && absolute.parent().is_some();
+    absolute.to_str().filter(|path| is_usable && !path.contains('$')).map(str::to_owned)
+}
+
+/// Marks the settings of `config` by where the text of their lines comes from.
+pub(crate) fn restrict(
+    config: &mut ServerConfig,
+    lines: &ReadLines,
+    sources: &Sources,
+) -> BTreeMap<LineKey, Restriction> {
+    let mut restrictions = BTreeMap::new();
+    for (line_key, lines) in &lines.deciding {
+        let provenance = lines.literal_spans.iter().map(|span| sources.mapped(*span).provenance()).max();
+        let restriction = match (provenance, line_key) {
+            (Some(Provenance::Unknown), _) => Some(Restriction::Unreadable),
+            (Some(Provenance::Confidential), _) => Some(Restriction::Confidential),
+            (_, LineKey::Setting(key)) if may_have_password(config, key) => Some(Restriction::MayBeSecret),
+            _ => None,
+        };
+        if let LineKey::Setting(key) = line_key {
+            mark(config, key, lines, restriction, sources);
+        }
+        restrictions.extend(restriction.map(|restriction| (line_key.clone(), restriction)));
+    }
+    restrictions
+}
+
+fn mark(
+    config: &mut ServerConfig,
+    key: &SettingKey,
+    lines: &DecidingLines,
+    restriction: Option<Restriction>,
+    sources: &Sources,
+) {
+    let Some(mut entry) = config.entry(key).cloned() else { return };
+    let is_known = key.is_known(&config.target);
+    // A placeholder may be a valid value, but it is not the one that the server gets.
+    let is_opaque = match restriction {
+        Some(Restriction::Unreadable) => true,
+        Some(Restriction::Confidential | Restriction::MayBeSecret) => !is_known,
+        None => false,
+    };
+    if is_opaque && lines.refusal.is_none() {
+        let words = entry.value.lines().iter().flat_map(Value::to_lines).map(Value::Args).collect();
+        entry.value = ConfigValue::Unknown(UnknownValue::NotUnderstood(words));
+    }
+    let has_confidential_text =
+        lines.literal_spans.iter().any(|span| sources.mapped(*span).has(Provenance::Confidential));
+    entry.is_confidential = match key.name() {
+        // The new name of a command is a kind of password. A server refuses `sentinel` lines, which may have one.
+        "rename-command" | "sentinel" => true,
+        // Reports only show the names of modules, and of the settings that are not in the catalog.
+        name if name == "loadmodule" || !is_known => has_confidential_text,
+        _ => matches!(restriction, Some(Restriction::Confidential | Restriction::MayBeSecret)),
+    };
+    config.insert(key.clone(), entry);
+}
+
+/// True for a URL with credentials, and for what a module gets, unless that is a number as in `THREADS 4`.
+fn may_have_password(config: &ServerConfig, key: &SettingKey) -> bool {
+    let (target, values) = (&config.target, config.entry(key).map(|entry| entry.value.lines()));
+    let mut values = values.into_iter().flatten();
+    if !key.is_known(target) {
+        let may_exist = target.build.modules != Modules::NONE || target.is_newer_than_catalog();
+        let has_text = values.flat_map(Value::to_args).any(|word| !is_number_or_boolean(&word));
+        return has_text || may_exist && may_hold_secret(key.name());
+    }
+    let is_tuning = |pair: &[Vec<u8>]| match pair {
+        [name, value] => !may_hold_secret(&String::from_utf8_lossy(name)) && is_number_or_boolean(value),
+        _ => false,
+    };
+    values.any(|value| match value {
+        Value::Args(args) if key.name() == "loadmodule" => {
+            !args.get(1..).unwrap_or_default().chunks(2).all(is_tuning)
+        }
+        _ => value.to_string().split_once(':').is_some_and(|(_, rest)| rest.contains('@')),
+    })
+}
+
+fn is_number_or_boolean(word: &[u8]) -> bool {
+    let word = String::from_utf8_lossy(word).to_ascii_lowercase();
+    matches!(word.as_str(), "yes" | "no" | "true" | "false")
+        || word.trim_end_matches(['k', 'm', 'g', 'b']).parse::<f64>().is_ok()
+}

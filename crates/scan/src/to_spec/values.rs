@@ -1,0 +1,117 @@
+//! Writes typed settings and users in the form that a spec has for them.
+
+use cachewright_diagnostic::Span;
+use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
+use cachewright_model::spec::{SecretRef, UserPassword};
+use cachewright_model::{ConfigValue, SettingKey, User};
+use cachewright_servers::catalog::{self, Engine, Target, ValueKind};
+use cachewright_servers::text::acl::{AclRule, write_rule};
+use cachewright_servers::text::conf::quote_conf;
+use cachewright_servers::value::{Defaults, Value, args_to_spec_string};
+
+/// `None` if the value is not known.
+pub(super) fn setting_value(target: &Target, key: &SettingKey, value: &ConfigValue) -> Option<RawValue> {
+    match value {
+        ConfigValue::Secret { reference, .. } => Some(RawValue::Table(reference_table(reference.as_ref()?))),
+        ConfigValue::Unset => Some(RawValue::Text(String::new())),
+        ConfigValue::Known(_) | ConfigValue::Repeated(_) => Some(lines_value(target, key, value.lines())),
+        ConfigValue::Unsupported | ConfigValue::Unknown(_) => None,
+    }
+}
+
+/// `values` has one for each line of the setting.
+pub(super) fn lines_value(target: &Target, key: &SettingKey, values: &[Value]) -> RawValue {
+    let mut items: Vec<RawValue> = values.iter().flat_map(|value| items(target, key, value)).collect();
+    if items.len() == 1 {
+        return items.swap_remove(0);
+    }
+    RawValue::List(items.into_iter().map(|value| RawNode { value, span: Span::default() }).collect())
+}
+
+/// One item for each line that a value takes.
+fn items(target: &Target, key: &SettingKey, value: &Value) -> Vec<RawValue> {
+    let text = |word: &Vec<u8>| RawValue::Text(String::from_utf8_lossy(word).into_owned());
+    let number = value.as_number().and_then(|number| i64::try_from(number).ok());
+    match (value, number) {
+        (Value::Bool(flag), _) => return vec![RawValue::Bool(*flag)],
+        (Value::Integer(_) | Value::Bytes(0), Some(number)) => return vec![RawValue::Integer(number)],
+        _ => {}
+    }
+    let mut lines = value.to_lines();
+    let directive = match key {
+        SettingKey::Setting(name) if target.engine != Engine::Memcached => catalog::directive(target, name),
+        SettingKey::Sentinel { .. } if lines.iter().any(|words| words.len() > 1) => {
+            let quoted = lines.iter().flatten().filter_map(|word| quote_conf(word).ok());
+            return vec![RawValue::Text(quoted.collect::<Vec<_>>().join(" "))];
+        }
+        _ => None,
+    };
+    let facts = directive.and_then(|directive| directive.revisions_in(target.versions).last());
+    let Some((directive, facts)) = directive.zip(facts) else {
+        // For the setting of a module, a list is the words of one line.
+        return lines.iter().flatten().map(text).collect();
+    };
+    // The classes of clients that no line names keep their limits.
+    if let Some(default @ Value::OutputLimits(_)) =
+        Defaults::for_versions(*target, target.versions).get(directive)
+        && matches!(value, Value::OutputLimits(_))
+        && value != default
+    {
+        let default = default.to_lines();
+        lines.retain(|line| !default.contains(line));
+    }
+    let item = |words: &Vec<Vec<u8>>| {
+        let text = args_to_spec_string(facts, &words.iter().map(Vec::as_slice).collect::<Vec<_>>());
+        // A size without a unit, or a number that the server does not take as written.
+        match (facts.kind, text.parse::<i64>()) {
+            (ValueKind::Integer(_) | ValueKind::Memory(_), Ok(number)) if number.to_string() == text => {
+                RawValue::Integer(number)
+            }
+            _ => RawValue::Text(text),
+        }
+    };
+    lines.iter().map(item).collect()
+}
+
+/// The record of a user under `users`.
+pub(crate) fn user_record(user: &User) -> RawTable {
+    let (mut is_enabled, mut rules) = (false, Vec::new());
+    for rule in &user.rules {
+        match &rule.value {
+            AclRule::On | AclRule::Off => is_enabled = rule.value == AclRule::On,
+            AclRule::Reset => (is_enabled, rules) = (false, Vec::new()),
+            // A rule that cannot be written shows in the comparison with the input.
+            other => rules.extend(write_rule(other).ok()),
+        }
+    }
+    let (mut record, span) = (RawTable::default(), user.name.span);
+    if !is_enabled {
+        record.set("enabled", RawValue::Bool(false), span);
+    }
+    if !user.passwords.is_empty() {
+        let passwords = user.passwords.iter().map(|password| password_node(&password.value, password.span));
+        record.set("passwords", RawValue::List(passwords.collect()), span);
+    }
+    if !rules.is_empty() {
+        record.set("rules", RawValue::Text(String::from_utf8_lossy(&rules.join(&b' ')).into_owned()), span);
+    }
+    record
+}
+
+fn password_node(password: &UserPassword, span: Span) -> RawNode {
+    let mut table = reference_table(&password.secret);
+    if password.hashed {
+        table.set("hashed", RawValue::Bool(true), Span::default());
+    }
+    RawNode { value: RawValue::Table(table), span }
+}
+
+fn reference_table(reference: &SecretRef) -> RawTable {
+    let (key, name) = match reference {
+        SecretRef::Env(name) => ("env", name),
+        SecretRef::File(path) => ("file", path),
+    };
+    let mut table = RawTable::default();
+    table.set(key, RawValue::Text(name.clone()), Span::default());
+    table
+}
