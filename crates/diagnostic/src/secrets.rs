@@ -4,10 +4,9 @@
 
 use std::ops::Range;
 
-use crate::{Source, Sources, Span, clamp_span};
+pub use cachewright_servers::secret::MASK;
 
-/// Replaces every secret, whatever its length.
-pub const MASK: &str = "•••";
+use crate::{Source, Sources, Span, clamp_span};
 
 impl Source {
     /// The byte ranges of its secrets: sorted, and neither empty nor adjacent.

@@ -6,7 +6,7 @@ use std::path::Path;
 use cachewright_diagnostic::Spanned;
 use cachewright_model::spec::TlsSpec;
 use cachewright_model::{AnyNode, Model, Node, NodeKind, SecretSource, Setting, SettingValue};
-use cachewright_servers::text::acl::Sensitive;
+use cachewright_servers::secret::Secret;
 use cachewright_servers::value::Value;
 use futures_util::future::join_all;
 use tokio::sync::Semaphore;
@@ -90,13 +90,13 @@ pub struct FleetAccess<'a> {
 pub struct LoginOverride {
     /// `None` for the user that the spec names.
     pub user: Option<String>,
-    pub password: Option<Sensitive<Vec<u8>>>,
+    pub password: Option<Secret>,
     /// Whether to send the password to sentinels too. They usually have a different one.
     pub for_sentinels: bool,
 }
 
 impl LoginOverride {
-    pub fn password_for(&self, node: &AnyNode<'_>) -> Option<&Sensitive<Vec<u8>>> {
+    pub fn password_for(&self, node: &AnyNode<'_>) -> Option<&Secret> {
         if node.deployment.is_sentinel() && !self.for_sentinels {
             return None;
         }

@@ -4,7 +4,6 @@ use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Deployment, Login, Node, NodeKind, Setting, SettingValue, User};
 use cachewright_servers::catalog::sentinel::behaviour;
-use cachewright_servers::text::acl::Sensitive;
 
 use super::fleet::{FleetAccess, LoginOverride};
 use super::query::Credentials;
@@ -45,7 +44,7 @@ impl LoginSource {
     pub(super) fn resolve_credentials(&self, access: &FleetAccess<'_>) -> Option<Credentials> {
         let password = match &self.password {
             PasswordSource::Override => access.login.as_ref()?.password.clone()?,
-            PasswordSource::Spec(reference) => Sensitive(access.secrets.get(reference)?.0),
+            PasswordSource::Spec(reference) => access.secrets.get(reference)?,
             PasswordSource::Missing(_) | PasswordSource::Undeclared => return None,
         };
         Some(Credentials { user: self.user.clone(), password })

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use ::redis::{Cmd, FromRedisValue, Pipeline, Value, from_redis_value};
-use cachewright_servers::text::acl::Sensitive;
+use cachewright_servers::secret::Secret;
 
 use super::connection::{Connection, Timeouts};
 use super::observed::{ClusterView, Rows};
@@ -16,7 +16,7 @@ use super::{Address, Error};
 pub struct Credentials {
     /// `None` for the default user.
     pub user: Option<String>,
-    pub password: Sensitive<Vec<u8>>,
+    pub password: Secret,
 }
 
 /// Everything needed to connect and log in to a server.

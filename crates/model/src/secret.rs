@@ -1,18 +1,8 @@
 //! The values of secrets. A spec only has references to them.
 
-use std::fmt;
+pub use cachewright_servers::secret::Secret;
 
 use crate::spec::SecretRef;
-
-/// The value of a secret. `Debug` does not show it, and there is no `Display`.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Secret(pub Vec<u8>);
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Secret(***)")
-    }
-}
 
 /// Resolves references to secrets.
 pub trait SecretSource: Sync {

@@ -2,7 +2,8 @@
 
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, User};
-use cachewright_servers::text::acl::{AclRule, Sensitive, write_acl_line};
+use cachewright_servers::secret::Secret;
+use cachewright_servers::text::acl::{AclRule, write_acl_line};
 
 use super::artifact::{GROUP_READABLE_MODE, InstallPolicy, SecretLocation, SecretSlot};
 use super::bytes::Bytes;
@@ -50,7 +51,7 @@ fn line(user: &User, resolver: SecretResolver<'_>) -> Result<(Vec<u8>, Vec<Secre
             let hash = password
                 .sha256(&secret)
                 .ok_or_else(|| RenderErrorKind::InvalidHash { secret: password.secret.clone() })?;
-            hashes.push(AclRule::AddHash(Sensitive(hash)));
+            hashes.push(AclRule::AddHash(Secret(hash)));
         }
         slots.push(slot);
     }

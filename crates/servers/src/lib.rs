@@ -27,6 +27,7 @@
 //!   managed services and vulnerabilities.
 //! - [`value`]: parses arguments as the servers do, including their quirks.
 //! - [`text`]: lossless readers and writers for redis.conf, ACL files, command lines, units and other formats.
+//! - [`secret`]: the type that keeps a password out of `Debug` output.
 //! - [`errors`]: finds the page that explains an error reply or a log line.
 //!
 //! # Facts are data
@@ -46,5 +47,6 @@
 
 pub mod catalog;
 pub mod errors;
+pub mod secret;
 pub mod text;
 pub mod value;

@@ -5,16 +5,16 @@ use std::path::{Path, PathBuf};
 use cachewright_live::{FleetAccess, LoginOverride, Timeouts, TlsSettings};
 use cachewright_model::AnyNode;
 use cachewright_scan::files::{LocalSecrets, read_cli_file, read_unconfined};
-use cachewright_servers::text::acl::Sensitive;
+use cachewright_servers::secret::Secret;
 
 use super::super::args::{ConnectionArgs, TlsArgs, Via};
 use super::super::spec::LoadedSpec;
 use super::via;
 
 /// The password in `REDISCLI_AUTH`, the variable that redis-cli uses. An empty value counts as unset.
-pub(in crate::cli) fn password_from_env() -> Option<Sensitive<Vec<u8>>> {
+pub(in crate::cli) fn password_from_env() -> Option<Secret> {
     let password = std::env::var_os("REDISCLI_AUTH").filter(|value| !value.is_empty())?;
-    Some(Sensitive(password.into_encoded_bytes()))
+    Some(Secret(password.into_encoded_bytes()))
 }
 
 impl ConnectionArgs {

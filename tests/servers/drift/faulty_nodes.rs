@@ -6,7 +6,7 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
 use cachewright_live::{ConnectOptions, Credentials, Error, ServerState, Timeouts};
-use cachewright_servers::text::acl::Sensitive;
+use cachewright_servers::secret::Secret;
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::servers::{Engine, Servers};
 use cachewright_test_servers::wait;
@@ -130,7 +130,7 @@ fn errors_of_real_servers() {
         // A server that requires authentication.
         let locked = server.launch().line("requirepass right").login(None, "right").start();
         assert_eq!(observe_error(locked.port()), Error::NoAuth, "{server}");
-        let password = |text: &str| Some(Credentials { user: None, password: Sensitive(text.into()) });
+        let password = |text: &str| Some(Credentials { user: None, password: Secret(text.into()) });
         let wrong = ConnectOptions { login: password("wrong"), ..connect_options_for_port(locked.port()) };
         let reported = observe(&wrong, LONG_TIMEOUTS).map(|state| state.identity);
         assert!(matches!(reported, Err(Error::WrongPass(_))), "{server}: {reported:?}");

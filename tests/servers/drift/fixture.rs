@@ -7,7 +7,7 @@ use cachewright_deploy::change;
 use cachewright_deploy::change::{Change, DriftContext};
 use cachewright_live::{Address, FleetAccess, LoginOverride, Timeouts, TlsSettings};
 use cachewright_model::AnyNode;
-use cachewright_servers::text::acl::Sensitive;
+use cachewright_servers::secret::Secret;
 use cachewright_test_fleets::local_fleet::LocalFleet;
 use cachewright_test_fleets::passwords::Passwords;
 use cachewright_test_fleets::spec_files::SpecFiles;
@@ -59,7 +59,7 @@ pub(crate) fn drift(
     let secrets = Passwords::default();
     let login = options.login.as_ref().map(|(user, password)| LoginOverride {
         user: Some(user.as_deref().unwrap_or("default").to_owned()),
-        password: Some(Sensitive(password.clone().into_bytes())),
+        password: Some(Secret(password.clone().into_bytes())),
         for_sentinels: false,
     });
     let access = FleetAccess {

@@ -13,7 +13,6 @@ use cachewright_model::peers::{self, Endpoint};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, NodeKind, SecretSource, is_loopback};
 use cachewright_render::NodeLayout;
-use cachewright_servers::text::acl::Sensitive;
 
 use super::Error;
 use super::fleet::{Fleet, in_parallel, related_groups};
@@ -179,7 +178,7 @@ impl<'a> Fleet<'a> {
             .iter()
             .map(|login| login.password.clone())
             .chain(self.access.login.as_ref().and_then(|login| login.password_for(&node.node)).cloned())
-            .chain(node.secrets.previous().map(|secret| Sensitive(secret.0.clone())));
+            .chain(node.secrets.previous().cloned());
         let users = [admin, None].into_iter().chain(node.secrets.saved_admins.iter().cloned().map(Some));
         let others = passwords.flat_map(|password| {
             users.clone().map(move |user| Credentials { user, password: password.clone() })

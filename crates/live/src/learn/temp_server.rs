@@ -9,7 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use cachewright_servers::text::acl::Sensitive;
+use cachewright_servers::secret::Secret;
 use tempfile::TempDir;
 
 use crate::memcached::MemcachedClient;
@@ -54,7 +54,7 @@ impl TempServer {
             .tempdir()?;
         let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
         let address = Address { protocol, host: "127.0.0.1".to_owned(), port };
-        let login = Credentials { user: None, password: Sensitive(password.into()) };
+        let login = Credentials { user: None, password: Secret(password.into()) };
         Ok(TempServer { dir, server: None, address, login })
     }
 

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use cachewright_diagnostic::{Span, pluralize};
 use cachewright_servers::catalog::managed::ManagedService;
 use cachewright_servers::catalog::sentinel;
-use cachewright_servers::text::acl::{AclFile, AclRule, Sensitive};
+use cachewright_servers::secret::Secret;
+use cachewright_servers::text::acl::{AclFile, AclRule};
 
 use super::{AclDialect, DEFAULT_USER, Permissions, evaluate_rules, password_hash};
 use crate::spec::UserPassword;
@@ -55,7 +56,7 @@ pub struct Password {
     /// Where a spec says that it is.
     pub reference: Option<UserPassword>,
     /// Its SHA-256. `None` if the secret is not available here.
-    pub hash: Option<Sensitive<String>>,
+    pub hash: Option<Secret<String>>,
 }
 
 impl Users {
@@ -104,7 +105,7 @@ impl Users {
         dialect: AclDialect,
     ) -> Self {
         let login = match requirepass {
-            Some(password) if !password.is_empty() => AclRule::AddPassword(Sensitive(password.to_vec())),
+            Some(password) if !password.is_empty() => AclRule::AddPassword(Secret(password.to_vec())),
             _ => AclRule::NoPass,
         };
         users.entry(DEFAULT_USER.to_owned()).or_insert_with(|| Account::built_in(Some(login), dialect).rules);
@@ -196,8 +197,7 @@ impl Account {
         hashes.dedup();
         let mut permissions = evaluate_rules(&rules, dialect.catalog, dialect.version, dialect.channels_open);
         permissions.has_password = !hashes.is_empty();
-        let passwords =
-            hashes.into_iter().map(|hash| Password { reference: None, hash: Some(Sensitive(hash)) });
+        let passwords = hashes.into_iter().map(|hash| Password { reference: None, hash: Some(Secret(hash)) });
         Account { rules, passwords: passwords.collect(), permissions, skips_sanitizing, dialect, span: None }
     }
 
@@ -216,7 +216,7 @@ impl Account {
     /// Rendered files have the passwords after any rule that would remove them, so they always count.
     fn add_password(&mut self, reference: UserPassword, secrets: &dyn SecretSource) {
         let secret = secrets.get(&reference.secret).filter(|secret| !secret.0.is_empty());
-        let hash = secret.and_then(|secret| reference.sha256(&secret)).map(Sensitive);
+        let hash = secret.and_then(|secret| reference.sha256(&secret)).map(Secret);
         self.passwords.push(Password { reference: Some(reference), hash });
         (self.permissions.nopass, self.permissions.has_password) = (false, true);
     }
@@ -237,7 +237,7 @@ impl Account {
 
     /// Whether this is one of its passwords. False for a user that accepts any.
     pub fn has_password(&self, password: &[u8]) -> bool {
-        let hash = Some(Sensitive(password_hash(password)));
+        let hash = Some(Secret(password_hash(password)));
         self.passwords.iter().any(|own| own.hash == hash)
     }
 }

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostics, SourceId, Sources, Span, Spanned};
+use cachewright_servers::secret::Secret;
 use cachewright_servers::text::ByteRange;
-use cachewright_servers::text::acl::{AclRule, AclUser, Sensitive};
+use cachewright_servers::text::acl::{AclRule, AclUser};
 
 use super::rules::{RuleContext, keep_valid};
 use super::{DEFAULT_USER, builtin_default_user, password_hash};
@@ -55,7 +56,7 @@ pub(crate) fn reported_users(
     // `ACL LIST` only has hashes. That of `requirepass` stands for the password, so that both get one reference.
     let with_password = |rule: &AclRule| match (rule, requirepass.password()) {
         (AclRule::AddHash(hash), Some(password)) if hash.0 == password_hash(password) => {
-            AclRule::AddPassword(Sensitive(password.to_vec()))
+            AclRule::AddPassword(Secret(password.to_vec()))
         }
         _ => rule.clone(),
     };

@@ -3,14 +3,15 @@
 
 use cachewright_model::users::{replication_rules, sentinel_rules};
 use cachewright_servers::catalog;
-use cachewright_servers::text::acl::{AclRule, Sensitive, write_acl_line};
+use cachewright_servers::secret::Secret;
+use cachewright_servers::text::acl::{AclRule, write_acl_line};
 use cachewright_test_servers::fleet::{sentinel_master_field, wait_for_replica};
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Engine, Server, Servers, in_parallel};
 use cachewright_test_servers::wait;
 
 fn acl_user_line(name: &str, rules: Vec<AclRule>) -> String {
-    let password = AclRule::AddPassword(Sensitive(format!("{name}-pw").into_bytes()));
+    let password = AclRule::AddPassword(Secret(format!("{name}-pw").into_bytes()));
     let rules: Vec<AclRule> = [AclRule::On, password].into_iter().chain(rules).collect();
     String::from_utf8(write_acl_line(name, &rules).unwrap()).unwrap()
 }

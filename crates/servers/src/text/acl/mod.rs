@@ -12,5 +12,5 @@ mod write;
 
 pub use self::file::{AclFile, AclLineKind, AclUser, read_conf_user};
 pub use self::read::{SpannedRule, read_rules, read_words};
-pub use self::rule::{AclRule, Sensitive};
+pub use self::rule::AclRule;
 pub use self::write::{write_acl_line, write_rule};

@@ -113,7 +113,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::text::acl::Sensitive;
+    use crate::secret::Secret;
 
     fn syntax_errors(text: &str) -> Vec<(SyntaxErrorKind, &str)> {
         let errors = read_rules(text).errors;
@@ -180,7 +180,7 @@ mod tests {
             Word { value: b"(~a +get)".to_vec(), span: ByteRange::new(13, 24) },
         ];
         let read = read_words(&words);
-        assert_eq!(read.rules[0].rule, AclRule::AddPassword(Sensitive(b"two words".to_vec())));
+        assert_eq!(read.rules[0].rule, AclRule::AddPassword(Secret(b"two words".to_vec())));
         assert_eq!(read.rules[1].selector_rule_spans, [ByteRange::new(13, 24); 2]);
     }
 

@@ -1,17 +1,6 @@
-use std::fmt;
-
+use crate::secret::Secret;
 use crate::text::SyntaxErrorKind;
 use crate::text::lines::is_space;
-
-/// A value that `Debug` does not show.
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub struct Sensitive<T>(pub T);
-
-impl<T> fmt::Debug for Sensitive<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("***")
-    }
-}
 
 /// One ACL rule.
 ///
@@ -27,13 +16,13 @@ pub enum AclRule {
     /// `reset`: back to the state of a new user.
     Reset,
     /// `>password`
-    AddPassword(Sensitive<Vec<u8>>),
+    AddPassword(Secret),
     /// `<password`
-    RemovePassword(Sensitive<Vec<u8>>),
+    RemovePassword(Secret),
     /// `#hash`: SHA-256, 64 lower-case hexadecimal digits.
-    AddHash(Sensitive<String>),
+    AddHash(Secret<String>),
     /// `!hash`
-    RemoveHash(Sensitive<String>),
+    RemoveHash(Secret<String>),
     /// `~pattern`, `%R~pattern`, `%W~pattern`; at least one of `read` and `write` is true. `%` needs Redis 7.0.
     KeyPattern {
         read: bool,
@@ -122,8 +111,8 @@ impl AclRule {
             return Ok(rule);
         }
         match word {
-            [b'>', password @ ..] => Ok(Self::AddPassword(Sensitive(password.to_vec()))),
-            [b'<', password @ ..] => Ok(Self::RemovePassword(Sensitive(password.to_vec()))),
+            [b'>', password @ ..] => Ok(Self::AddPassword(Secret(password.to_vec()))),
+            [b'<', password @ ..] => Ok(Self::RemovePassword(Secret(password.to_vec()))),
             [b'#', hash @ ..] => read_hash(hash).map(Self::AddHash),
             [b'!', hash @ ..] => read_hash(hash).map(Self::RemoveHash),
             [b'~', pattern @ ..] => {
@@ -173,9 +162,9 @@ pub(super) fn is_hash(hash: &[u8]) -> bool {
     hash.len() == 64 && hash.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
-fn read_hash(hash: &[u8]) -> Result<Sensitive<String>, SyntaxErrorKind> {
+fn read_hash(hash: &[u8]) -> Result<Secret<String>, SyntaxErrorKind> {
     match std::str::from_utf8(hash) {
-        Ok(text) if is_hash(hash) => Ok(Sensitive(text.to_owned())),
+        Ok(text) if is_hash(hash) => Ok(Secret(text.to_owned())),
         _ => Err(SyntaxErrorKind::AclHash),
     }
 }
@@ -280,10 +269,10 @@ mod tests {
 
     #[test]
     fn passwords_and_hashes() {
-        assert_eq!(read(">"), Ok(AclRule::AddPassword(Sensitive(vec![]))));
-        assert_eq!(read("<p w"), Ok(AclRule::RemovePassword(Sensitive(b"p w".to_vec()))));
+        assert_eq!(read(">"), Ok(AclRule::AddPassword(Secret(vec![]))));
+        assert_eq!(read("<p w"), Ok(AclRule::RemovePassword(Secret(b"p w".to_vec()))));
         let hash = "0123456789abcdef".repeat(4);
-        assert_eq!(read(&format!("#{hash}")), Ok(AclRule::AddHash(Sensitive(hash.clone()))));
+        assert_eq!(read(&format!("#{hash}")), Ok(AclRule::AddHash(Secret(hash.clone()))));
         assert_eq!(read(&format!("!{}", hash.to_uppercase())), Err(SyntaxErrorKind::AclHash));
         assert_eq!(read("# comment"), Err(SyntaxErrorKind::AclHash));
     }
@@ -298,6 +287,6 @@ mod tests {
 
     #[test]
     fn debug_hides_secrets() {
-        assert_eq!(format!("{:?}", read(">secret").unwrap()), "AddPassword(***)");
+        assert_eq!(format!("{:?}", read(">secret").unwrap()), "AddPassword(•••)");
     }
 }

@@ -177,11 +177,12 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::text::acl::{AclFile, Sensitive, read_conf_user, read_rules};
+    use crate::secret::Secret;
+    use crate::text::acl::{AclFile, read_conf_user, read_rules};
     use crate::text::conf::ConfDoc;
 
     fn password(text: &str) -> AclRule {
-        AclRule::AddPassword(Sensitive(text.as_bytes().to_vec()))
+        AclRule::AddPassword(Secret(text.as_bytes().to_vec()))
     }
 
     fn line(name: &str, rules: &[AclRule]) -> Result<String, Unrepresentable> {
@@ -218,7 +219,7 @@ mod tests {
             named(""),
             named("@read"),
             named("a b"),
-            AclRule::AddHash(Sensitive("abc".into())),
+            AclRule::AddHash(Secret("abc".into())),
             AclRule::Databases(vec![]),
             AclRule::Selector(vec![AclRule::On]),
             AclRule::Selector(vec![AclRule::Selector(vec![])]),
@@ -255,7 +256,7 @@ mod tests {
             6 => selector_rule(),
             1 => Just(AclRule::On),
             1 => Just(AclRule::ClearSelectors),
-            1 => "[0-9a-f]{64}".prop_map(|hash| AclRule::RemoveHash(Sensitive(hash))),
+            1 => "[0-9a-f]{64}".prop_map(|hash| AclRule::RemoveHash(Secret(hash))),
             2 => "[ -~ä]{0,8}".prop_map(|text| password(&text)),
             2 => proptest::collection::vec(selector_rule(), 0..4).prop_map(AclRule::Selector),
         ]
