@@ -7,7 +7,7 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::secrets::merge;
+use super::secrets::{MASK, merge};
 use super::{Sources, Span};
 
 /// What may be done with a piece of text, from least to most restricted.
@@ -23,14 +23,23 @@ pub enum Provenance {
     Unknown,
 }
 
+/// Whether text was written where a password goes. That does not keep a fix or `import` from using it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Mark {
+    None,
+    /// It may still turn out to be a size or a keyword.
+    MaybePassword,
+    /// It stays secret, whatever it looks like.
+    Password,
+}
+
 #[derive(Debug, Clone)]
 struct Segment {
     range: Range<usize>,
     /// Always in a real file.
     origin: Span,
     provenance: Provenance,
-    /// Whether it was written where a password goes. That does not keep a fix or `import` from using it.
-    is_marked: bool,
+    mark: Mark,
 }
 
 /// A string with a source map. Cheap to clone, and dereferences to `str`.
@@ -44,7 +53,7 @@ pub struct MappedText {
 impl MappedText {
     pub fn new(text: impl Into<String>, origin: Span, provenance: Provenance) -> Self {
         let text = text.into();
-        let segment = Segment { range: 0..text.len(), origin, provenance, is_marked: false };
+        let segment = Segment { range: 0..text.len(), origin, provenance, mark: Mark::None };
         MappedText { text: Arc::new(text), segments: Arc::new(vec![segment]) }
     }
 
@@ -91,24 +100,47 @@ impl MappedText {
 
     /// Whether a part of it must not be printed: it is confidential, or marked as a password.
     pub fn is_secret(&self) -> bool {
-        self.segments
-            .iter()
-            .any(|segment| segment.is_marked || segment.provenance == Provenance::Confidential)
+        self.segments.iter().any(Segment::is_secret)
     }
 
-    /// Marks these byte ranges as passwords. A placeholder only names one, so it gets no mark.
+    /// The text for a message: each secret in it is [`MASK`].
+    pub fn masked(&self) -> String {
+        let mut masked = String::new();
+        for run in self.segments.chunk_by(|a, b| a.is_secret() && b.is_secret()) {
+            masked.push_str(if run[0].is_secret() { MASK } else { &self.text[run[0].range.clone()] });
+        }
+        masked
+    }
+
+    /// Marks these byte ranges as possible passwords.
     #[must_use]
     pub fn with_secrets(&self, ranges: impl IntoIterator<Item = Range<usize>>) -> Self {
+        self.with_mark(ranges, Mark::MaybePassword)
+    }
+
+    /// Marks these byte ranges as passwords, which [`Self::with_public`] cannot undo.
+    #[must_use]
+    pub fn with_passwords(&self, ranges: impl IntoIterator<Item = Range<usize>>) -> Self {
+        self.with_mark(ranges, Mark::Password)
+    }
+
+    fn with_mark(&self, ranges: impl IntoIterator<Item = Range<usize>>, mark: Mark) -> Self {
         self.with_changed_segments(ranges, |segment| {
-            segment.is_marked |= segment.provenance != Provenance::Unknown;
+            // A placeholder only names a password.
+            if segment.provenance != Provenance::Unknown {
+                segment.mark = segment.mark.max(mark);
+            }
         })
     }
 
-    /// Declares that these byte ranges are no secrets, wherever they come from.
+    /// Declares that these byte ranges are no secrets, wherever they come from, unless they are known to be passwords.
     #[must_use]
     pub fn with_public(&self, ranges: impl IntoIterator<Item = Range<usize>>) -> Self {
         self.with_changed_segments(ranges, |segment| {
-            segment.is_marked = false;
+            if segment.mark == Mark::Password {
+                return;
+            }
+            segment.mark = Mark::None;
             if segment.provenance == Provenance::Confidential {
                 segment.provenance = Provenance::Derived;
             }
@@ -210,7 +242,14 @@ impl MappedText {
             range: 0..text.len(),
             origin: self.span(),
             provenance: self.provenance().max(Provenance::Derived),
-            is_marked: self.segments.iter().any(|segment| segment.is_marked),
+            // It may be other text altogether, such as the name of the setting that a password is for.
+            mark: self
+                .segments
+                .iter()
+                .map(|segment| segment.mark)
+                .max()
+                .unwrap_or(Mark::None)
+                .min(Mark::MaybePassword),
         };
         MappedText { text: Arc::new(text), segments: Arc::new(vec![segment]) }
     }
@@ -222,7 +261,7 @@ impl MappedText {
             range: part.range.clone(),
             origin,
             provenance: part.provenance.max(Provenance::Derived),
-            is_marked: part.is_marked,
+            mark: part.mark,
         };
         MappedText {
             text: self.text.clone(),
@@ -263,9 +302,13 @@ impl MappedText {
 }
 
 impl Segment {
+    fn is_secret(&self) -> bool {
+        self.mark != Mark::None || self.provenance == Provenance::Confidential
+    }
+
     fn is_continued_by(&self, next: &Segment) -> bool {
         let is_adjacent = self.origin.source == next.origin.source && self.origin.end == next.origin.start;
-        (self.provenance, self.is_marked) == (next.provenance, next.is_marked)
+        (self.provenance, self.mark) == (next.provenance, next.mark)
             && if self.provenance == Provenance::Verbatim { is_adjacent } else { self.origin == next.origin }
     }
 
@@ -279,8 +322,8 @@ impl Segment {
         };
         let provenance =
             if start == end { self.provenance.min(Provenance::Derived) } else { self.provenance };
-        let is_marked = self.is_marked && start < end;
-        Segment { range: start - window.start..end - window.start, origin, provenance, is_marked }
+        let mark = if start < end { self.mark } else { Mark::None };
+        Segment { range: start - window.start..end - window.start, origin, provenance, mark }
     }
 }
 

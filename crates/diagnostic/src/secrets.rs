@@ -46,16 +46,7 @@ impl Sources {
     /// The text at a span, for a message: each secret in it is [`MASK`].
     pub fn quote(&self, span: Span) -> String {
         let span = Sources::span(span.source, clamp_span(self.get(span.source), span));
-        let (mut quoted, mut is_in_secret) = (String::new(), false);
-        for part in self.mapped(span).parts() {
-            if !part.is_secret() {
-                quoted.push_str(&part);
-            } else if !is_in_secret {
-                quoted.push_str(MASK);
-            }
-            is_in_secret = part.is_secret();
-        }
-        quoted
+        self.mapped(span).masked()
     }
 }
 

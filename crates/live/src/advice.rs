@@ -25,8 +25,9 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
         Error::Timeout => {
             "it hangs, runs a long command, or the network drops its answers. To wait longer, use `--timeout`"
         }
-        Error::Tls(message) if message.contains("--") => DEFAULT_TLS_FILES,
-        Error::TlsConfig(TlsConfigError::NameCheckRequired | TlsConfigError::NoAuthorities) => {
+        Error::UntrustedAuthority
+        | Error::ClientCertificateRequired
+        | Error::TlsConfig(TlsConfigError::NameCheckRequired | TlsConfigError::NoAuthorities) => {
             DEFAULT_TLS_FILES
         }
         Error::Tls(_) | Error::TlsConfig(_) => {
@@ -38,7 +39,7 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
              your own authority"
         }
         Error::Busy(_) => "try again when it is done",
-        Error::ConnectionRejected(message) if message.starts_with("DENIED") => {
+        Error::ProtectedMode(_) => {
             "in protected mode, it accepts only connections from its own machine: run this there, or use a tunnel"
         }
         Error::ConnectionRejected(_) => "all `maxclients` connections are in use: close some",

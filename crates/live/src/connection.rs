@@ -8,6 +8,7 @@ use std::time::Duration;
 use ::redis::aio::AsyncStream;
 use ::redis::{Pipeline, RedisError, Value, parse_redis_value_async};
 use cachewright_diagnostic::io_error_message;
+use cachewright_model::Secret;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHalf, Take, WriteHalf, split};
 use tokio::net::{TcpStream, UnixStream, lookup_host};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -15,8 +16,9 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::command_log::CommandLog;
+use super::error::ErrorReply;
 use super::tls::{self, PeerCertificate, TlsClient};
-use super::{Address, ConnectOptions, Error};
+use super::{Address, ConnectOptions, Error, KnownSecrets};
 
 /// Far more than `CONFIG GET *`, thousands of users and a cluster of a thousand nodes need.
 const MAX_REPLY_BYTES: u64 = 32 << 20;
@@ -25,10 +27,6 @@ const MAX_REPLY_BYTES: u64 = 32 << 20;
 const MAX_QUOTED_CHARS: usize = 60;
 
 const RETRY_DELAY: Duration = Duration::from_millis(100);
-
-/// After this text, an "unknown command" error echoes the arguments (`commandCheckExistence`, server.c). They are
-/// truncated, so searching for the whole password would miss it.
-const ARGUMENT_ECHO: &str = "with args beginning with";
 
 /// Timeouts and retries for one server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,14 +45,17 @@ impl Default for Timeouts {
     }
 }
 
+/// The answer to one command.
+pub(super) type Reply = Result<Value, ErrorReply>;
+
 type Stream = Box<dyn AsyncStream + Send + Unpin>;
 
 pub(super) struct Connection {
     reader: BufReader<Take<ReadHalf<Stream>>>,
     writer: WriteHalf<Stream>,
     reply_timeout: Duration,
-    /// Kept so that it can be redacted if the server echoes it.
-    password: String,
+    /// The server may echo them.
+    pub(super) known_secrets: KnownSecrets,
     pub(super) certificate: Option<PeerCertificate>,
     pub(super) log: CommandLog,
 }
@@ -95,12 +96,19 @@ impl Connection {
             }
         };
         let (reader, writer) = split(stream);
-        let password = server.login.as_ref().map(|login| String::from_utf8_lossy(&login.password.0));
+        let known_secrets = server.known_secrets.clone();
+        if let Some(login) = &server.login {
+            known_secrets.add(&login.password);
+        }
+        // The new name of a command is a secret: that is the point of renaming it.
+        for name in server.renamed_commands.values() {
+            known_secrets.add(&Secret(name.as_bytes().to_vec()));
+        }
         Ok(Connection {
             reader: BufReader::new(reader.take(MAX_REPLY_BYTES)),
             writer,
             reply_timeout: timeouts.reply,
-            password: password.unwrap_or_default().into_owned(),
+            known_secrets,
             certificate,
             log: CommandLog::new(server),
         })
@@ -109,7 +117,7 @@ impl Connection {
     /// Sends a pipeline and reads replies up to the first connection error. The redis crate's connections are not used
     /// because they drop a reply that precedes the first command, which is how servers report `maxclients` and
     /// protected mode.
-    pub(super) async fn query(&mut self, commands: &Pipeline) -> Vec<Result<Value, Error>> {
+    pub(super) async fn query(&mut self, commands: &Pipeline) -> Vec<Result<Reply, Error>> {
         let mut replies = Vec::with_capacity(commands.len());
         let limit = self.reply_timeout;
         let read = timeout(limit, self.read_replies(commands, &mut replies)).await;
@@ -120,7 +128,7 @@ impl Connection {
     async fn read_replies(
         &mut self,
         commands: &Pipeline,
-        replies: &mut Vec<Result<Value, Error>>,
+        replies: &mut Vec<Result<Reply, Error>>,
     ) -> Result<(), Error> {
         if commands.is_empty() {
             return Ok(());
@@ -133,14 +141,15 @@ impl Connection {
         let mut decoder = <_>::default();
         for _ in commands.cmd_iter() {
             let reply = parse_redis_value_async(&mut decoder, &mut self.reader).await;
-            let reply = reply.map_err(|error| self.read_error(&error, &line))?;
-            match &reply {
-                Value::ServerError(error) => {
-                    let code = self.redact_password(error.code());
-                    self.log.answered(Some(&code));
-                }
-                _ => self.log.answered(None),
-            }
+            let reply = match reply.map_err(|error| self.read_error(&error, &line))? {
+                Value::ServerError(error) => Err(ErrorReply::new(
+                    error.code(),
+                    error.details().unwrap_or_default(),
+                    &self.known_secrets,
+                )),
+                value => Ok(value),
+            };
+            self.log.answered(reply.as_ref().err().map(ErrorReply::code));
             replies.push(Ok(reply));
         }
         Ok(())
@@ -189,24 +198,9 @@ impl Connection {
     }
 
     pub(super) fn unknown_server_error(&self, line: &str) -> Error {
-        let start: String = self.redact_password(line).chars().take(MAX_QUOTED_CHARS).collect();
+        let start: String = self.known_secrets.mask(line).chars().take(MAX_QUOTED_CHARS).collect();
         Error::UnknownServer(format!("it says `{}`", start.trim_end()))
     }
-
-    /// Servers that do not know AUTH (it was renamed, or they are not Redis) echo its arguments in their error.
-    pub(super) fn redact_password(&self, message: &str) -> String {
-        let message = without_echo(message);
-        if self.password.is_empty() {
-            message.to_owned()
-        } else {
-            message.replace(&self.password, "•••")
-        }
-    }
-}
-
-/// An error reply without the arguments that it repeats.
-pub(super) fn without_echo(message: &str) -> &str {
-    message.split(ARGUMENT_ECHO).next().unwrap_or_default().trim_end_matches([' ', ','])
 }
 
 async fn open_stream(server: &ConnectOptions, deadline: Instant) -> io::Result<Stream> {

@@ -4,7 +4,7 @@ use cachewright_model::spec::Platform;
 use cachewright_servers::catalog::api::ApiError;
 use cachewright_servers::errors;
 
-use crate::TlsConfigError;
+use crate::{KnownSecrets, Masked, TlsConfigError};
 
 /// A failure that affects the whole server, not just one request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -19,6 +19,10 @@ pub enum Error {
     Tls(String),
     #[error("TLS failed: {0}")]
     TlsConfig(TlsConfigError),
+    #[error("TLS failed: its certificate authority is not trusted: name the right one with --cacert")]
+    UntrustedAuthority,
+    #[error("TLS failed: it requires a client certificate: name one with --cert and --key")]
+    ClientCertificateRequired,
     #[error("its certificate is not valid for {expected}{}", describe_names(.names))]
     NameMismatch { expected: String, names: Vec<String> },
     #[error("it requires a login, and none is known")]
@@ -28,9 +32,11 @@ pub enum Error {
     /// `BUSY`, `LOADING` or `MASTERDOWN`.
     #[error("it cannot answer now: {0}")]
     Busy(String),
-    /// The client limit is reached, or the server is in protected mode.
+    /// The client limit is reached.
     #[error("it refuses the connection: {0}")]
     ConnectionRejected(String),
+    #[error("it refuses the connection: {0}")]
+    ProtectedMode(String),
     #[error("the user lacks a permission: {0}")]
     NoPerm(String),
     #[error("another kind of server answered: {0}")]
@@ -96,10 +102,12 @@ impl Error {
             | Error::Service(_)
             | Error::Tls(_)
             | Error::TlsConfig(_)
+            | Error::UntrustedAuthority
+            | Error::ClientCertificateRequired
             | Error::NameMismatch { .. } => ErrorKind::Unreachable,
             Error::Timeout => ErrorKind::Timeout,
             Error::NoAuth | Error::WrongPass(_) => ErrorKind::WrongPassword,
-            Error::Busy(_) | Error::ConnectionRejected(_) => ErrorKind::Occupied,
+            Error::Busy(_) | Error::ConnectionRejected(_) | Error::ProtectedMode(_) => ErrorKind::Occupied,
             Error::NoPerm(_) => ErrorKind::Forbidden,
             Error::UnknownServer(_) => ErrorKind::UnknownServer,
             Error::Unsupported(_) => ErrorKind::Unsupported,
@@ -110,7 +118,7 @@ impl Error {
     pub fn code(&self) -> Option<&'static str> {
         match self {
             Error::NoAuth => Some("NOAUTH"),
-            Error::ConnectionRejected(message) if !message.starts_with("DENIED") => Some("max-clients"),
+            Error::ConnectionRejected(_) => Some("max-clients"),
             Error::WrongPass(message) | Error::Busy(message) | Error::NoPerm(message) => {
                 errors::find(message).map(|(name, _)| name)
             }
@@ -122,18 +130,85 @@ impl Error {
     pub fn explain_hint(&self) -> String {
         self.code().map(errors::explain_hint).unwrap_or_default()
     }
+}
 
-    /// Classifies an error reply by its code, which is its first word.
-    pub(super) fn from_reply(code: &str, message: &str) -> Option<Self> {
-        let reply = format!("{code} {message}");
-        match code {
-            "NOAUTH" => Some(Error::NoAuth),
-            "WRONGPASS" => Some(Error::WrongPass(reply)),
-            "BUSY" | "LOADING" | "MASTERDOWN" => Some(Error::Busy(reply)),
-            "DENIED" => Some(Error::ConnectionRejected(reply)),
-            "NOPERM" => Some(Error::NoPerm(reply)),
-            _ if message.contains("max number of clients") => Some(Error::ConnectionRejected(reply)),
-            _ => None,
+/// After this text, an "unknown command" error echoes the arguments (`commandCheckExistence`, server.c). They can be
+/// anything, such as the name of a key, and are cut off at any point.
+const ARGUMENT_ECHO: &str = "with args beginning with";
+
+/// An error reply. It is classified before it is masked, because a password can be one of its words.
+pub(super) struct ErrorReply {
+    pub(super) kind: ReplyKind,
+    pub(super) text: Masked,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReplyKind {
+    NoAuth,
+    WrongPass,
+    /// The reply to a login if the default user has no password.
+    NeedlessLogin,
+    Busy,
+    ConnectionRejected,
+    ProtectedMode,
+    Other,
+}
+
+impl ErrorReply {
+    pub(super) fn new(code: &str, message: &str, known_secrets: &KnownSecrets) -> Self {
+        let message = message.split(ARGUMENT_ECHO).next().unwrap_or_default().trim_end_matches([' ', ',']);
+        let kind = match code {
+            "NOAUTH" => ReplyKind::NoAuth,
+            "WRONGPASS" => ReplyKind::WrongPass,
+            "BUSY" | "LOADING" | "MASTERDOWN" => ReplyKind::Busy,
+            "DENIED" => ReplyKind::ProtectedMode,
+            _ if message.contains("max number of clients") => ReplyKind::ConnectionRejected,
+            _ if message.contains("without any password configured") => ReplyKind::NeedlessLogin,
+            _ => ReplyKind::Other,
+        };
+        ErrorReply { kind, text: known_secrets.mask(format!("{code} {message}")) }
+    }
+
+    /// Its first word.
+    pub(super) fn code(&self) -> &str {
+        self.text.split(' ').next().unwrap_or_default()
+    }
+
+    /// The error, if it affects the whole server and not just one request.
+    pub(super) fn server_error(&self) -> Option<Error> {
+        let text = self.text.to_string();
+        match self.kind {
+            ReplyKind::NoAuth => Some(Error::NoAuth),
+            ReplyKind::WrongPass => Some(Error::WrongPass(text)),
+            ReplyKind::Busy => Some(Error::Busy(text)),
+            ReplyKind::ConnectionRejected => Some(Error::ConnectionRejected(text)),
+            ReplyKind::ProtectedMode => Some(Error::ProtectedMode(text)),
+            ReplyKind::NeedlessLogin | ReplyKind::Other => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_model::Secret;
+
+    use super::*;
+
+    #[test]
+    fn a_password_does_not_change_what_a_reply_means() {
+        let known = KnownSecrets::default();
+        known.add(&Secret(b"password".to_vec()));
+        let reply = ErrorReply::new("ERR", "AUTH called without any password configured", &known);
+        assert_eq!(reply.kind, ReplyKind::NeedlessLogin);
+    }
+
+    #[test]
+    fn no_part_of_a_reply_shows_an_echoed_password() {
+        let known = KnownSecrets::default();
+        known.add(&Secret(b"two words".to_vec()));
+        assert_eq!(&*ErrorReply::new("two", "words is wrong", &known).text, "••• is wrong");
+        let unknown =
+            ErrorReply::new("ERR", "unknown command 'AUTH', with args beginning with: 'two w", &known);
+        assert_eq!(&*unknown.text, "ERR unknown command 'AUTH'");
     }
 }

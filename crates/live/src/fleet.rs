@@ -20,7 +20,7 @@ use super::route::ConnectionDetails;
 use super::sentinel::{SentinelState, observe_sentinel};
 use super::server_state::{ServerState, observe_server};
 use super::tls::{PeerCertificate, TlsClient, TlsSettings};
-use super::{Address, Error, Identity, Protocol};
+use super::{Address, Error, Identity, KnownSecrets, Protocol};
 
 /// The observed state of a node.
 #[derive(Debug, Clone)]
@@ -152,6 +152,7 @@ pub fn connect_options(
             // Verify the certificate against the server's address, not the tunnel's.
             tls: clients.get(node)?.map(|client| client.with_default_name(&route.address.host)),
             renamed_commands: renamed_commands(node.setting("rename-command")),
+            known_secrets: KnownSecrets::default(),
         })
     };
     nodes.iter().map(server).collect()

@@ -288,7 +288,7 @@ impl<'s> Session<'s> {
         }
         let replies = self.connection.query(&commands).await.into_iter().zip(command_lines.iter().cycle());
         let has_moved = |message: &str| message.starts_with("ASK ") || message.starts_with("MOVED ");
-        let values = replies.map(|(reply, command_line)| match classify_reply(reply?, &self.connection)? {
+        let values = replies.map(|(reply, command_line)| match classify_reply(reply?)? {
             Err(RequestError::ErrorReply(message)) if has_moved(&message) => Ok(Value::Nil),
             reply => reply.map_err(|error| command_error(command_line, &error)),
         });

@@ -16,12 +16,13 @@
 //! [`ObservedSet`] combines those of a deployment, and says who is primary and who is in sync.
 //!
 //! [`Request`] lists the read-only commands for this. A server is not trusted: replies are limited in time
-//! and size, and passwords are removed from its errors.
+//! and size, and its errors are [`Masked`] as they are read.
 //!
 //! # Modules
 //!
 //! - [`select`], `fleet`, `login`, `route`: which nodes to query, at which address, and as which user.
 //! - `connection`, `tls`, `query`: one connection, and a pipeline of requests on it. `command_log` logs them for `-v`.
+//! - `masking`: removes [`KnownSecrets`] from what a server or a host prints.
 //! - `server_state`, `sentinel`, [`memcached`]: what each kind of server is asked.
 //! - `config`: turns their replies into a [`ServerConfig`](cachewright_model::ServerConfig).
 //! - `observed`, `identity`, `refusals`: the parsed replies.
@@ -57,6 +58,7 @@ mod identity;
 mod keys;
 pub mod learn;
 mod login;
+mod masking;
 pub mod memcached;
 mod observed;
 mod query;
@@ -85,6 +87,7 @@ pub use self::fleet::{
 pub use self::identity::Identity;
 pub use self::keys::{KeySample, KeyType, SampledKey, hot_keys, sample, scan_all, start_hot_key_tracking};
 pub use self::login::{LoginSource, PasswordSource};
+pub use self::masking::{KnownSecrets, Masked};
 pub use self::memcached::MemcachedState;
 pub(crate) use self::memcached::observe_memcached;
 pub use self::observed::{

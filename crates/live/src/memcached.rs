@@ -86,7 +86,7 @@ impl MemcachedClient {
             connection.send_lines(&[line]).await;
             let reply = connection.read_line().await?;
             connection.log.answered(None);
-            Ok(reply)
+            Ok(connection.known_secrets.mask(reply).to_string())
         })?;
         let is_error = ["ERROR", "CLIENT_ERROR", "SERVER_ERROR"].iter().any(|word| reply.starts_with(word));
         if is_error { Err(ClientError::Rejected(reply)) } else { Ok(reply) }
@@ -145,9 +145,9 @@ fn classify_error(connection: &Connection, line: &str) -> Error {
     if line.starts_with("CLIENT_ERROR unauthenticated") {
         Error::NoAuth
     } else if line.contains("Too many open connections") {
-        Error::ConnectionRejected(line.to_owned())
+        Error::ConnectionRejected(connection.known_secrets.mask(line).to_string())
     } else if line.starts_with("SERVER_ERROR") {
-        Error::Busy(line.to_owned())
+        Error::Busy(connection.known_secrets.mask(line).to_string())
     } else {
         connection.unknown_server_error(line)
     }

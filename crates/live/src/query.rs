@@ -6,11 +6,12 @@ use std::path::PathBuf;
 use ::redis::{Cmd, FromRedisValue, Pipeline, Value, from_redis_value};
 use cachewright_servers::secret::Secret;
 
-use super::connection::{Connection, Timeouts};
+use super::connection::{Connection, Reply, Timeouts};
+use super::error::ReplyKind;
 use super::observed::{ClusterView, Rows};
 use super::request::Request;
 use super::tls::{PeerCertificate, TlsClient};
-use super::{Address, Error};
+use super::{Address, Error, KnownSecrets, Masked};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Credentials {
@@ -29,6 +30,8 @@ pub struct ConnectOptions {
     pub tls: Option<TlsClient>,
     /// The `rename-command` map, keyed by the lowercase original name. An empty value means disabled.
     pub renamed_commands: BTreeMap<String, String>,
+    /// What to mask in its errors. A connection adds the password of `login`.
+    pub known_secrets: KnownSecrets,
 }
 
 /// Why a single request failed on an otherwise working connection.
@@ -36,9 +39,8 @@ pub struct ConnectOptions {
 pub enum RequestError {
     #[error("the command was renamed or disabled")]
     Disabled,
-    /// The server's error reply, with any password removed.
     #[error("{0}")]
-    ErrorReply(String),
+    ErrorReply(Masked),
     #[error("the answer could not be parsed")]
     Malformed,
     /// The caller did not need this data.
@@ -108,33 +110,32 @@ pub(super) async fn log_in_and_query(
         commands.add_command(command.clone());
     }
     let mut replies = connection.query(&commands).await.into_iter();
-    let mut next = || classify_reply(replies.next().unwrap_or(Err(Error::Timeout))?, connection);
-    if login.is_some() {
-        match next()? {
-            // The server requires no password. Continue: `drift` reports this when it compares the ACL users.
-            Err(RequestError::ErrorReply(message)) if message.contains("without any password configured") => {
-            }
-            Err(error) => return Err(Error::WrongPass(error.to_string())),
-            Ok(_) => {}
-        }
+    let mut next = || replies.next().unwrap_or(Err(Error::Timeout));
+    if login.is_some()
+        && let Err(refusal) = next()?
+        // If the server requires no password, `drift` reports that when it compares the ACL users.
+        && refusal.kind != ReplyKind::NeedlessLogin
+    {
+        return Err(refusal.server_error().unwrap_or_else(|| Error::WrongPass(refusal.text.to_string())));
     }
     enabled
         .iter()
-        .map(|command| if command.is_some() { next() } else { Ok(Err(RequestError::Disabled)) })
+        .map(
+            |command| {
+                if command.is_some() { classify_reply(next()?) } else { Ok(Err(RequestError::Disabled)) }
+            },
+        )
         .collect()
 }
 
 /// Separates errors that affect the whole server (outer) from those that affect only this request (inner).
-pub(super) fn classify_reply(
-    reply: Value,
-    connection: &Connection,
-) -> Result<Result<Value, RequestError>, Error> {
-    let Value::ServerError(error) = reply else { return Ok(Ok(reply)) };
-    let message = connection.redact_password(error.details().unwrap_or_default());
-    match Error::from_reply(error.code(), &message) {
-        // A missing permission affects only this request.
-        Some(error) if !matches!(error, Error::NoPerm(_)) => Err(error),
-        _ => Ok(Err(RequestError::ErrorReply(format!("{} {message}", error.code()).trim_end().to_owned()))),
+pub(super) fn classify_reply(reply: Reply) -> Result<Result<Value, RequestError>, Error> {
+    match reply {
+        Ok(value) => Ok(Ok(value)),
+        Err(error) => match error.server_error() {
+            Some(error) => Err(error),
+            None => Ok(Err(RequestError::ErrorReply(error.text))),
+        },
     }
 }
 
@@ -147,6 +148,7 @@ impl ConnectOptions {
             login: None,
             tls: None,
             renamed_commands: BTreeMap::new(),
+            known_secrets: KnownSecrets::default(),
         }
     }
 

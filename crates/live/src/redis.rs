@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ::redis::{Pipeline, Value};
 
 use super::blocking::BlockingConnection;
-use super::connection::without_echo;
+use super::connection::Reply;
 use super::observed::{ClusterNodes, Replication, Rows};
 pub use super::query::Credentials;
 use super::query::{ConnectOptions, log_in_and_query};
@@ -50,16 +50,9 @@ impl RedisClient {
             pipeline.add_command(command);
         }
         let replies = self.connection.block_on(async |connection| Ok(connection.query(&pipeline).await))?;
-        let check = |reply: Result<Value, Error>| match reply? {
-            Value::ServerError(error) => {
-                let message = without_echo(error.details().unwrap_or_default());
-                // The generic `ERR` prefix adds no information.
-                let code = Some(error.code()).filter(|code| *code != "ERR");
-                Err(ClientError::Rejected(
-                    code.map_or(message.to_owned(), |code| format!("{code} {message}")),
-                ))
-            }
-            value => Ok(value),
+        let check = |reply: Result<Reply, Error>| {
+            // The generic `ERR` prefix adds no information.
+            reply?.map_err(|error| ClientError::Rejected(error.text.trim_start_matches("ERR ").to_owned()))
         };
         replies.into_iter().map(check).collect()
     }

@@ -60,7 +60,7 @@ pub(super) fn identify(info: Result<Rows, RequestError>) -> Result<(Identity, Ob
             None => Err(Error::UnknownServer("its INFO names no version of Redis or Valkey".to_owned())),
         },
         Err(RequestError::ErrorReply(message)) if message.starts_with("NOPERM") => {
-            Err(Error::NoPerm(message))
+            Err(Error::NoPerm(message.to_string()))
         }
         Err(error) => Err(Error::UnknownServer(format!("INFO: {error}"))),
     }

@@ -197,7 +197,20 @@ pub(super) fn error(error: &rustls::Error) -> Error {
             let names = presented.iter().map(|name| strip_name_type(name).to_owned()).collect();
             Error::NameMismatch { expected: expected.to_str().into_owned(), names }
         }
-        other => Error::Tls(reason(other)),
+        // A bad signature usually means that the CA was recreated with the same name.
+        InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
+            Error::UntrustedAuthority
+        }
+        InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. }) => {
+            Error::Tls("its certificate has expired".to_owned())
+        }
+        InvalidCertificate(CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. }) => {
+            Error::Tls("its certificate is not valid yet".to_owned())
+        }
+        rustls::Error::AlertReceived(rustls::AlertDescription::CertificateRequired) => {
+            Error::ClientCertificateRequired
+        }
+        other => Error::Tls(other.to_string()),
     }
 }
 
@@ -205,26 +218,6 @@ pub(super) fn error(error: &rustls::Error) -> Error {
 fn strip_name_type(name: &str) -> &str {
     let inner = name.split_once('(').and_then(|(_, rest)| rest.strip_suffix(')'));
     inner.unwrap_or(name).trim_matches('"')
-}
-
-fn reason(error: &rustls::Error) -> String {
-    use rustls::Error::InvalidCertificate;
-    match error {
-        // A bad signature usually means that the CA was recreated with the same name.
-        InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
-            "its certificate authority is not trusted: name the right one with --cacert".to_owned()
-        }
-        InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. }) => {
-            "its certificate has expired".to_owned()
-        }
-        InvalidCertificate(CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. }) => {
-            "its certificate is not valid yet".to_owned()
-        }
-        rustls::Error::AlertReceived(rustls::AlertDescription::CertificateRequired) => {
-            "it requires a client certificate: name one with --cert and --key".to_owned()
-        }
-        other => other.to_string(),
-    }
 }
 
 /// The standard verifier, with support for `--insecure` and `--no-verify-name`.

@@ -95,6 +95,7 @@ mod unsupported;
 
 use cachewright_platforms::yaml;
 
+pub use self::conceal::{read_edited, read_rendered};
 pub(crate) use self::format::InputFormat;
 pub use self::kind::ConfigKind;
 pub use self::loader::Stack;

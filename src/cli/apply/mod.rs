@@ -13,7 +13,7 @@ use cachewright_deploy::change::Risk;
 use cachewright_deploy::plan::{self, Goal, Operation};
 use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::pluralize;
-use cachewright_live::select;
+use cachewright_live::{KnownSecrets, select};
 use cachewright_model::AnyNode;
 use cachewright_render::Artifact;
 use cachewright_servers::value::parse_duration;
@@ -244,9 +244,9 @@ fn run_on_hosts(
         _ => None,
     };
     let ssh = Ssh { spec: &model.name, config: job.hosts.ssh_config.as_deref(), takes_lock };
-    let connect = |name: &str, address: &str, may_prompt: bool| match &spec.local {
-        Some(local) => Ok(local.host(address)),
-        None => ssh.connect(name, address, may_prompt).map(|host| Box::new(host) as Box<dyn Host>),
+    let connect = |name: &str, address: &str, may_prompt: bool, secrets: &KnownSecrets| match &spec.local {
+        Some(local) => Ok(local.host(address, secrets)),
+        None => ssh.connect(name, address, may_prompt, secrets).map(|host| Box::new(host) as Box<dyn Host>),
     };
     let connector = if job.hosts.no_ssh { None } else { Some(&connect as &Connector<'_>) };
     let mut fleet = match Fleet::open(model, rendered, selected, &access, connector) {

@@ -197,7 +197,8 @@ fn secrets_are_not_shown_however_they_are_written() {
     let run = workspace.render_check(&spec_path);
     assert_eq!(run.code, Some(1), "{run:?}");
     assert!(!run.out.contains("hunter"), "{}", run.out);
-    for shown in ["-maxclients 7", "-masterauth •••", "-•••", "s/a-6379/x: differs; not shown"] {
+    for shown in ["-maxclients 7", "-\"masterauth\" •••", "-•••", "s/a-6379/x: differs; not shown"]
+    {
         assert!(run.out.contains(shown), "no {shown}: {}", run.out);
     }
 }

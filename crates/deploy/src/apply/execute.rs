@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use cachewright_live::memcached::MemcachedClient;
 use cachewright_live::redis::RedisClient;
-use cachewright_live::{ClientError, Timeouts};
+use cachewright_live::{ClientError, Masked, Timeouts};
 use cachewright_model::peers::Address;
+use cachewright_model::users::password_hash;
 use cachewright_model::{AnyNode, Deployment, NodeKind, Topology};
-use cachewright_render::{meet_address, sha256_hex};
+use cachewright_render::meet_address;
 use cachewright_servers::text::conf::write_directive;
 
 use super::fleet::{Fleet, in_parallel};
@@ -321,10 +322,10 @@ impl<'a> Fleet<'a> {
         }
     }
 
-    pub(super) fn log(&self, group: &str, name: &str) -> String {
+    pub(super) fn log(&self, group: &str, name: &str) -> Masked {
         let log =
             self.declared(group, name).and_then(|node| Some(node.host.as_ref()?.log(&node.layout.unit)));
-        self.redact(&log.unwrap_or_default())
+        log.unwrap_or_default()
     }
 
     /// All sentinels forget the old address first. Otherwise one with a higher epoch would spread it again.
@@ -456,7 +457,7 @@ fn with_password(node: &DeclaredNode<'_>, command: &ServerCommand) -> Result<Wor
             .get(&password.reference)
             .ok_or_else(|| StepError::MissingSecret(password.reference.to_string()))?;
         words.push(match password.prefix {
-            ">" => format!("#{}", sha256_hex(&secret.0)).into_bytes(),
+            ">" => format!("#{}", password_hash(&secret.0)).into_bytes(),
             prefix => [prefix.as_bytes(), &secret.0].concat(),
         });
     }

@@ -5,7 +5,7 @@ use std::net::{IpAddr, ToSocketAddrs};
 use std::sync::Arc;
 
 use cachewright_live::redis::RedisClient;
-use cachewright_live::{ConnectOptions, FleetAccess};
+use cachewright_live::{ConnectOptions, FleetAccess, KnownSecrets};
 use cachewright_model::{AnyNode, Checked, Model};
 use cachewright_render::Artifact;
 
@@ -30,6 +30,8 @@ pub struct Fleet<'a> {
     pub(super) hosts: BTreeMap<String, Option<Arc<dyn Host>>>,
     /// The IP addresses of the host names in the spec.
     pub(super) addresses: BTreeMap<String, Vec<String>>,
+    /// Shared with every host and connection, which mask them in what they read.
+    pub(super) known_secrets: KnownSecrets,
     /// What keeps a selected node from getting its secrets.
     pub(super) secret_problems: Vec<HostProblem>,
     /// The ways to connect to each of `nodes`, the most likely first.
@@ -69,6 +71,7 @@ impl<'a> Fleet<'a> {
                 .collect(),
             hosts: BTreeMap::new(),
             addresses: BTreeMap::new(),
+            known_secrets: KnownSecrets::default(),
             secret_problems: Vec::new(),
             logins: Vec::new(),
             observed: Vec::new(),
@@ -96,6 +99,11 @@ impl<'a> Fleet<'a> {
             .filter(|(node, _)| node.is_selected)
             .map(|(node, text)| fleet.problem(node, text))
             .collect();
+        for node in &fleet.nodes {
+            for secret in node.secrets.wanted.values().chain(node.secrets.previous()) {
+                fleet.known_secrets.add(secret);
+            }
+        }
         fleet.logins = fleet.nodes.iter().map(|node| fleet.logins_for(node)).collect();
         fleet.observe(None)?;
         Ok(fleet)
@@ -119,17 +127,18 @@ impl<'a> Fleet<'a> {
                 continue;
             }
             let is_required = nodes.iter().any(|node| node.is_selected);
-            let opened: Option<Arc<dyn Host>> = match connect(name, address, !nodes.is_empty()) {
-                Ok(opened) => Some(opened.into()),
-                Err(HostError::Locked(holder)) => return Err(Error::Locked(holder)),
-                Err(error) => {
-                    // A host without selected nodes may be down. Its old units then stay where they are.
-                    if is_required {
-                        problems.push(HostProblem { host: name.clone(), text: error.to_string() });
+            let opened: Option<Arc<dyn Host>> =
+                match connect(name, address, !nodes.is_empty(), &self.known_secrets) {
+                    Ok(opened) => Some(opened.into()),
+                    Err(HostError::Locked(holder)) => return Err(Error::Locked(holder)),
+                    Err(error) => {
+                        // A host without selected nodes may be down. Its old units then stay where they are.
+                        if is_required {
+                            problems.push(HostProblem { host: name.clone(), text: error.to_string() });
+                        }
+                        None
                     }
-                    None
-                }
-            };
+                };
             for node in nodes {
                 node.host.clone_from(&opened);
             }
@@ -200,21 +209,12 @@ impl<'a> Fleet<'a> {
     }
 
     pub(super) fn host_error(&self, node: &DeclaredNode<'_>, error: &HostError) -> Error {
-        let problem = vec![self.problem(node, self.redact(&error.to_string()))];
+        let problem = vec![self.problem(node, error.to_string())];
         if matches!(error, HostError::Failed(_)) {
             Error::NotReady(problem)
         } else {
             Error::Unreachable(problem)
         }
-    }
-
-    /// Removes all known secrets from what a server or host has printed. That text has no marks, so it is searched.
-    pub fn redact(&self, text: &str) -> String {
-        let secrets =
-            self.nodes.iter().flat_map(|node| node.secrets.wanted.values().chain(node.secrets.previous()));
-        let secrets =
-            secrets.filter_map(|secret| str::from_utf8(&secret.0).ok()).filter(|secret| !secret.is_empty());
-        secrets.fold(text.to_owned(), |text, secret| text.replace(secret, "•••"))
     }
 }
 

@@ -15,7 +15,8 @@ mod switchover;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use self::execute::StepError;
+use cachewright_live::Masked;
+
 pub use self::fleet::Fleet;
 use crate::change::Risk;
 use crate::plan::{self, Condition, Goal, Operation, Problem, Step, Unmet};
@@ -71,7 +72,7 @@ pub enum Error {
     /// A server stopped right after its start.
     DidNotStart {
         node: String,
-        log: String,
+        log: Masked,
         is_restored: bool,
     },
 }
@@ -245,9 +246,7 @@ impl<'r, 'a> Run<'r, 'a> {
 
         if let Err(error) = result {
             if attempts + 1 == max_attempts {
-                let is_echo = matches!(error, StepError::Host(_) | StepError::Server(_));
-                let reason = error.to_string();
-                return Err(failed(if is_echo { self.fleet.redact(&reason) } else { reason }));
+                return Err(failed(error.to_string()));
             }
             // The next plan has the step again if it is still needed.
             std::thread::sleep(RETRY_DELAY);

@@ -168,7 +168,7 @@ impl<'a> Fleet<'a> {
             ..*self.access
         };
         let options = |login| connect_options(self.model, &[node.node], &access(login)).remove(0);
-        let base = options(None)?;
+        let base = ConnectOptions { known_secrets: self.known_secrets.clone(), ..options(None)? };
         let from_cli = self.access.login.clone().and_then(|login| options(Some(login)).ok()?.login);
         let admin = node.node.deployment.admin().map(|admin| admin.name.value.clone());
 
@@ -305,7 +305,10 @@ impl<'a> Fleet<'a> {
                 continue;
             }
             if let Some(connect) = self.connector {
-                self.hosts.insert(host.clone(), connect(host, host, false).ok().map(Arc::from));
+                self.hosts.insert(
+                    host.clone(),
+                    connect(host, host, false, &self.known_secrets).ok().map(Arc::from),
+                );
             }
         }
         self.find_leftovers()?;

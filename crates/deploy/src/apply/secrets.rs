@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{Secret, SecretSource};
+use cachewright_scan::files::parse_secrets;
 use cachewright_servers::text::conf::ConfDoc;
 use cachewright_servers::text::env_file::EnvFile;
 
@@ -39,11 +40,7 @@ impl SecretSource for NodeSecrets {
 }
 
 fn parse(text: &[u8]) -> Secrets {
-    let variable = |line: &[u8]| {
-        let (name, value) = line.split_at(line.iter().position(|byte| *byte == b'=')?);
-        Some((SecretRef::Env(String::from_utf8(name.to_vec()).ok()?), Secret(value[1..].to_vec())))
-    };
-    text.split(|byte| *byte == b'\n').filter_map(variable).collect()
+    parse_secrets(text).into_iter().map(|(name, value)| (SecretRef::Env(name), value)).collect()
 }
 
 fn format<'s>(secrets: impl IntoIterator<Item = (&'s SecretRef, &'s Secret)>) -> Vec<u8> {

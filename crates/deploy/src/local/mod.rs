@@ -12,6 +12,7 @@ use std::fs::{self, DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 
+use cachewright_live::KnownSecrets;
 use cachewright_model::spec;
 use cachewright_render::{Artifact, PYTHON_DIR};
 use cachewright_scan::files::write_atomic;
@@ -85,8 +86,8 @@ impl LocalFleet {
         Ok(file)
     }
 
-    pub fn host(&self, address: &str) -> Box<dyn Host> {
-        Box::new(ProcessHost { dir: self.path("units").join(address) })
+    pub fn host(&self, address: &str, known_secrets: &KnownSecrets) -> Box<dyn Host> {
+        Box::new(ProcessHost { dir: self.path("units").join(address), known_secrets: known_secrets.clone() })
     }
 
     /// Kills all servers, deletes everything, and returns how many were running.
@@ -95,7 +96,7 @@ impl LocalFleet {
             .into_iter()
             .flatten()
             .flatten()
-            .map(|entry| ProcessHost { dir: entry.path() });
+            .map(|entry| ProcessHost { dir: entry.path(), known_secrets: KnownSecrets::default() });
         let count = hosts.map(|host| host.kill_all()).sum::<Result<usize, _>>()?;
         for name in ["clients", "units", "files", "data", "secrets", "tls"] {
             fs::remove_dir_all(self.path(name))

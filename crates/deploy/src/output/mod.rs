@@ -3,12 +3,12 @@
 pub mod report;
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
-use cachewright_diagnostic::MASK;
-use cachewright_model::spec::secrets::may_take_secret;
 use cachewright_model::{ConfigValue, Model, NodeKind, SettingKey};
 use cachewright_render::tree::{ExistingFile, FileOrigin, OutputComparison};
 use cachewright_render::{Artifact, conf_file_name};
+use cachewright_scan::{read_edited, read_rendered};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::text::conf::ConfDoc;
@@ -56,8 +56,15 @@ pub fn file_changes<'c>(
                 by_change.entry(FileChange::Secret).or_default().push(path);
             }
             Some(old) => {
-                let (edits, lines) = diff_lines(old, file.new);
-                by_edits.entry(edits).or_insert((FileChange::Lines(lines), Vec::new())).1.push(path);
+                let (old_text, new_text) =
+                    (String::from_utf8_lossy(&old.bytes), String::from_utf8_lossy(&file.new.bytes));
+                let (_, paths) = by_edits.entry(edits(&old_text, &new_text)).or_insert_with(|| {
+                    (
+                        FileChange::Lines(diff_lines(Path::new(path), &old_text, old.origin, &new_text)),
+                        Vec::new(),
+                    )
+                });
+                paths.push(path);
             }
         }
     }
@@ -81,7 +88,7 @@ fn may_contain_secrets(old: &ExistingFile, new: &Artifact, model: &Model) -> boo
 }
 
 fn path_ends_with(file: &Artifact, suffix: &str) -> bool {
-    std::path::Path::new(&file.path).ends_with(suffix)
+    Path::new(&file.path).ends_with(suffix)
 }
 
 /// Git only keeps the executable bit, so other bits are ignored, except that private files must be private.
@@ -93,71 +100,36 @@ fn is_private(mode: u32) -> bool {
     (mode & 0o070, mode & 0o007) == (0, 0)
 }
 
-/// Returns the removed and added lines, which are not redacted, and the redacted diff.
-fn diff_lines(old: &ExistingFile, new: &Artifact) -> (Vec<(ChangeTag, String)>, Vec<DiffLine>) {
-    let has_directives = ["redis.conf", "valkey.conf", "sentinel.conf", "users.acl"]
-        .iter()
-        .any(|name| path_ends_with(new, name));
-    let (old_text, new_text) = (String::from_utf8_lossy(&old.bytes), String::from_utf8_lossy(&new.bytes));
-    let diff = TextDiff::from_lines(&*old_text, &*new_text);
-    let (mut edits, mut lines) = (Vec::new(), Vec::new());
+/// The removed and added lines. They are not masked, so they are only for telling changes apart.
+fn edits(old: &str, new: &str) -> Vec<(ChangeTag, String)> {
+    let diff = TextDiff::from_lines(old, new);
+    let changes = diff.iter_all_changes().filter(|change| change.tag() != ChangeTag::Equal);
+    changes.map(|change| (change.tag(), change.value().trim_end_matches('\n').to_owned())).collect()
+}
+
+fn diff_lines(path: &Path, old: &str, origin: FileOrigin, new: &str) -> Vec<DiffLine> {
+    let new = read_rendered(path, new);
+    let old = if origin == FileOrigin::Rendered { read_rendered(path, old) } else { read_edited(old, &new) };
+    let [old_lines, new_lines]: [Vec<&str>; 2] =
+        [&old, &new].map(|file| file.split_inclusive('\n').collect());
+    let diff = TextDiff::from_slices(&old_lines, &new_lines);
+    let mut lines = Vec::new();
     for hunk in diff.unified_diff().iter_hunks() {
         lines.push(DiffLine::HunkHeader(hunk.header().to_string()));
         for change in hunk.iter_changes() {
-            let (tag, line) = (change.tag(), change.value().trim_end_matches('\n'));
-            let text = if tag == ChangeTag::Delete && old.origin != FileOrigin::Rendered {
-                redact_handwritten(line)
-            } else if has_directives {
-                redact_rendered(line)
-            } else {
-                line.to_owned()
+            // An unchanged line is one that we render, so it is not confidential.
+            let (file, line) = match (change.new_index(), change.old_index()) {
+                (Some(index), _) => (&new, new_lines[index]),
+                (None, Some(index)) => (&old, old_lines[index]),
+                (None, None) => continue,
             };
-            lines.push(DiffLine::Text(tag, text));
+            lines.push(DiffLine::Text(change.tag(), file.slice_ref(line.trim_end_matches('\n')).masked()));
             if change.missing_newline() {
                 lines.push(DiffLine::MissingNewline);
             }
-            if tag != ChangeTag::Equal {
-                edits.push((tag, line.to_owned()));
-            }
         }
     }
-    (edits, lines)
-}
-
-/// A handwritten line can contain anything. It is only shown if it sets a known, non-secret directive to one word.
-fn redact_handwritten(line: &str) -> String {
-    let words: Vec<&str> = line.split_whitespace().collect();
-    let Some(name) = words.first() else { return String::new() };
-    let is_plain = words.len() == 2 && !line.contains("://");
-    match find_directive(name.trim_matches(['"', '\''])) {
-        Some(directive) if is_plain && !may_take_secret(directive) => line.to_owned(),
-        Some(directive) => format!("{} {MASK}", directive.name),
-        None => MASK.to_owned(),
-    }
-}
-
-/// Hides what `check` lets a spec contain, but may still be secret: password hashes, URLs, and anything for modules.
-fn redact_rendered(line: &str) -> String {
-    match line.split(' ').next().unwrap_or_default() {
-        "" | "#" | "sentinel" => line.to_owned(),
-        "user" => {
-            let is_password = |rule: &str| rule.trim_start_matches('"').starts_with(['>', '<', '#', '!']);
-            line.split(' ')
-                .map(|rule| if is_password(rule) { MASK } else { rule })
-                .collect::<Vec<_>>()
-                .join(" ")
-        }
-        name => match find_directive(name) {
-            Some(directive) if !directive.secret && name != "loadmodule" && !line.contains("://") => {
-                line.to_owned()
-            }
-            _ => format!("{name} {MASK}"),
-        },
-    }
-}
-
-fn find_directive(name: &str) -> Option<&'static catalog::Directive> {
-    ENGINES.into_iter().find_map(|engine| catalog::directive(engine, name))
+    lines
 }
 
 /// A changed setting that affects which data a server loads at its next start.
@@ -226,48 +198,5 @@ mod tests {
         assert!(modes_differ(0o755, 0o640));
         assert!(modes_differ(0o644, 0o600));
         assert!(!modes_differ(0o600, 0o600));
-    }
-
-    #[test]
-    fn handwritten_lines_are_hidden_unless_known_to_be_safe() {
-        for line in [
-            "requirepass hunter2",
-            "  MASTERAUTH \"hunter2 x\"\r",
-            "\"req\\x75irepass\" hunter2",
-            "requirepass \"hunter2",
-            "# requirepass hunter2",
-            "primaryauth hunter2",
-            "tls-key-file-pass hunter2",
-            "user app on >hunter2 ~*",
-            "user >hunter2",
-            "sentinel hunter2",
-            "sentinel auth-pass mymaster hunter2",
-            "sentinel sentinel-pass hunter2",
-            "export X=\"hunter2\"",
-            "ExecStart=/bin/redis-server --requirepass hunter2",
-            "logfile redis://:hunter2@h",
-            "rename-command CONFIG hunter2",
-            "port 6379 # hunter2",
-            "hunter2",
-        ] {
-            assert!(!redact_handwritten(line).contains("hunter"), "{line}");
-        }
-        assert_eq!(redact_handwritten("maxclients 7"), "maxclients 7");
-    }
-
-    #[test]
-    fn rendered_lines_hide_hashes_and_module_settings() {
-        for (line, redacted) in [
-            ("user app on #abc ~*", "user app on ••• ~*"),
-            ("loadmodule /m.so key hunter2", "loadmodule •••"),
-            ("ldap.bind_passwd hunter2", "ldap.bind_passwd •••"),
-        ] {
-            assert_eq!(redact_rendered(line), redacted);
-        }
-        for line in
-            ["save 900 1", "sentinel monitor m 10.0.0.1 6379 2", "# requirepass: secret env:P, left out", ""]
-        {
-            assert_eq!(redact_rendered(line), line);
-        }
     }
 }

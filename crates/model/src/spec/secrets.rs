@@ -154,6 +154,11 @@ pub fn mentions_secret(text: &str) -> bool {
         || text.lines().any(|line| line.trim_start().starts_with("user ") && line.contains('>'))
 }
 
+/// Whether an argument of a module says that the next one is a password.
+fn is_password_option(word: &str) -> bool {
+    !word.contains(['/', ' ']) && mentions_secret(word)
+}
+
 fn is_separator(c: char) -> bool {
     c.is_whitespace() || QUOTES.contains(&c) || "#=:".contains(c)
 }
@@ -200,13 +205,18 @@ impl SecretFinder<'_> {
                 let mut is_secret = is_secret;
                 for item in items {
                     self.visit_value(key, item, is_secret);
-                    is_secret |=
-                        key == "config" && matches!(&item.value, RawValue::Text(name) if is_secret_key(name));
+                    is_secret |= match (key, &item.value) {
+                        ("config", RawValue::Text(name)) => is_secret_key(name),
+                        ("loadmodule", RawValue::Text(word)) => is_password_option(word),
+                        _ => false,
+                    };
                 }
             }
             _ if is_secret => self.ranges.push(node.span.range()),
             _ => {
-                self.add_after_secret_name(node.span.range(), |word, _| is_secret_directive(word));
+                self.add_after_secret_name(node.span.range(), |word, _| {
+                    is_secret_directive(word) || key == "loadmodule" && is_password_option(word)
+                });
                 self.add_acl_passwords(node.span.range());
                 if matches!(key, "rules" | "user") {
                     self.add_malformed_acl_passwords(node.span.range());
@@ -452,6 +462,8 @@ mod tests {
             ("password = { file = 'hunter2' }", "hunter2"),
             (r#"rules = "\u003ehunter2""#, r"\u003ehunter2"),
             ("rules = 'on >hunter2 ~*'", "hunter2"),
+            ("loadmodule = ['/a.so password hunter2']", "hunter2"),
+            ("loadmodule = [['/a.so', 'PASSWORD', 'hunter2']]", "hunter2"),
             ("hz = 1 #config.requirepass hunter2", "#config.requirepass hunter2"),
             ("# was: password = 'hunter2'\r\nhz = 1", "# was: password = 'hunter2'"),
         ] {

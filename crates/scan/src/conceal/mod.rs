@@ -8,14 +8,18 @@
 //!    contain it. `import` and `diff` get the real stack, and ask each value for its mark.
 //!
 //! A password in the place of one needs no stand-in, because it becomes a reference before any rule sees it.
+//!
+//! [`output_files`] takes the first two steps for the files that `render --check` compares.
 
+mod output_files;
 pub(crate) mod passwords;
 mod pieces;
 mod public_words;
 mod stand_ins;
 
-use cachewright_diagnostic::{Provenance, SourceId, Sources};
+use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources};
 
+pub use self::output_files::{read_edited, read_rendered};
 use self::pieces::{Context, pieces};
 pub(crate) use self::public_words::PublicWords;
 pub(crate) use self::stand_ins::has_stand_in;
@@ -51,14 +55,7 @@ pub(crate) fn release_public_text(
 
     let words = PublicWords::collect(sources, has_confidential_input);
     for (id, pieces, text) in marked {
-        // What is between the pieces is syntax, such as spaces and quotes.
-        let (mut public, mut start) = (Vec::new(), 0);
-        for piece in pieces.iter().filter(|piece| !words.allows(&text[piece.range.clone()], piece.context)) {
-            public.push(start..piece.range.start);
-            start = piece.range.end;
-        }
-        public.push(start..text.len());
-        sources.replace_mapped(id, &text.with_public(public));
+        sources.replace_mapped(id, &words.release(&text, &pieces));
     }
     for server in servers {
         server.public_words = words.clone();
@@ -68,8 +65,15 @@ pub(crate) fn release_public_text(
 impl ExistingServer {
     /// Whether a name that was taken from its configuration must not be printed.
     pub fn has_confidential_name(&self, name: &str, sources: &Sources) -> bool {
-        let has_name = |id: SourceId| sources.get(id).text.to_lowercase().contains(&name.to_lowercase());
-        !self.is_public(name) && config_sources(self).into_iter().any(has_name)
+        let (name, mut places) = (name.to_ascii_lowercase(), Vec::new());
+        for id in config_sources(self) {
+            let text = sources.mapped_source(id);
+            for (start, _) in text.to_ascii_lowercase().match_indices(&name) {
+                places.push(text.slice(start..start + name.len()));
+            }
+        }
+        // A password can end up as a name, as in `user >password`.
+        !places.is_empty() && (!self.is_public(&name) || places.iter().all(MappedText::is_secret))
     }
 
     /// Whether the name or a rule of this user is confidential. Passwords do not count: they are never shown anyway.
@@ -134,6 +138,41 @@ mod tests {
         ] {
             assert_eq!(concealed("redis:7.4", command, value), expected);
         }
+    }
+
+    #[test]
+    fn a_password_is_never_taken_for_a_number() {
+        for command in [
+            "--requirepass a $A",
+            "--masteruser app $A",
+            "--user app on > $A",
+            "--rename-command CONFIG $A",
+            "--hz 10 requirepass $A",
+            "--loadmodule /a.so password $A",
+            "--sentinel auth-pass $A",
+        ] {
+            assert!(!concealed("redis:7.4", command, "4711").contains("4711"), "{command}");
+        }
+    }
+
+    #[test]
+    fn a_variable_that_is_named_as_a_password_stays_secret_anywhere() {
+        let text = |command: &str, line: &str| {
+            let compose = format!(
+                "services:\n  kv:\n    image: redis:7.4\n    env_file: .env\n    command: {command}\n"
+            );
+            let stack = Stack::from_memory(&[("compose.yaml", &compose), (".env", line)]).concealed();
+            stack.servers[0]
+                .docs
+                .iter()
+                .map(|(id, _)| stack.sources.get(*id).text.clone())
+                .collect::<String>()
+        };
+        for command in ["--port 6379 $KV_PASSWORD", "sh -c 'redis-server --hz $$KV_PASSWORD'"] {
+            assert!(text(command, "KV_PASSWORD=4711").contains("HIDDEN1"), "{command}");
+        }
+        assert!(text("--port $TOKEN_CACHE_PORT", "TOKEN_CACHE_PORT=4711").contains("4711"));
+        assert!(text("redis-server $KV_PASSWORD", "KV_PASSWORD=--requirepass a").contains("requirepass"));
     }
 
     #[test]

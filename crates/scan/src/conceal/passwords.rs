@@ -21,6 +21,11 @@ use crate::ExistingServer;
 
 const QUOTES: [char; 2] = ['"', '\''];
 const SECRET_NAME_PARTS: [&str; 7] = ["pass", "pwd", "secret", "token", "credential", "_key", "apikey"];
+/// Those parts only raise a suspicion, as in `TOKEN_CACHE_PORT`. A name with one of these endings leaves no doubt.
+const PASSWORD_NAME_ENDINGS: [&str; 8] =
+    ["password", "passwd", "_pass", "requirepass", "masterauth", "_pwd", "_secret", "_token"];
+/// Booleans, and the headers of YAML block scalars.
+const NOT_PASSWORDS: [&str; 9] = ["", "|", ">", "|-", ">-", "yes", "no", "true", "false"];
 /// A name with such an ending says where a secret is, not what it is.
 const REFERENCE_ENDINGS: [&str; 7] =
     ["file", "name", "ref", "path", "secrets", "existingsecret", "empty_password"];
@@ -30,10 +35,33 @@ const MAX_ARGUMENTS: usize = 32;
 
 /// Marks the passwords in a file that was just added. Call it before any text is taken from the file.
 pub(crate) fn mark_in_file(id: SourceId, sources: &mut Sources) {
-    let text = &sources.get(id).text;
-    let secrets = find(text).into_iter().filter_map(without_reference);
-    let spans: Vec<Span> = secrets.map(|secret| Sources::span(id, range_in(text, secret))).collect();
-    sources.mark_secrets(spans);
+    let ranges = in_any_file(&sources.get(id).text);
+    sources.mark_secrets(ranges.into_iter().map(|range| Sources::span(id, range)));
+}
+
+/// The passwords that the words before them give away, in any format.
+pub(super) fn in_any_file(text: &str) -> Vec<Range<usize>> {
+    find(text).into_iter().filter_map(without_reference).map(|secret| range_in(text, secret)).collect()
+}
+
+/// The arguments that may be a password in the format of redis.conf.
+pub(super) fn in_directives(doc: &ConfDoc) -> impl Iterator<Item = Range<usize>> {
+    doc.directives().flat_map(|(_, line)| possible_passwords(line))
+}
+
+/// The value of a variable. If the name says that it is a password, it stays one wherever it ends up, and even if it
+/// looks like a port or a keyword.
+pub(crate) fn mark_variable(name: &str, value: MappedText) -> MappedText {
+    let name = name.to_ascii_lowercase();
+    let is_password_name = PASSWORD_NAME_ENDINGS.iter().any(|ending| name.ends_with(ending));
+    // Such a variable can also be a switch, as `ALLOW_EMPTY_PASSWORD` is, or hold the whole option.
+    let is_switch = NOT_PASSWORDS.iter().any(|word| value.eq_ignore_ascii_case(word));
+    let is_option = value.trim_start().starts_with("--") || value.split_whitespace().any(is_secret_directive);
+    if is_password_name && !is_switch && !is_option {
+        value.with_passwords(std::iter::once(0..value.len()))
+    } else {
+        value
+    }
 }
 
 /// Adds text that a server reads as a source. Its passwords are marked there, and where the user typed them.
@@ -46,7 +74,7 @@ pub(crate) fn add_config(
     let id = sources.add_mapped(text, syntax);
     let mut ranges: Vec<Range<usize>> = find(text).into_iter().map(|secret| range_in(text, secret)).collect();
     ranges.extend(secret_spans_in_conf(id, sources.get(id)).into_iter().map(Span::range));
-    ranges.extend(doc.directives().flat_map(|(_, line)| possible_passwords(line)));
+    ranges.extend(in_directives(doc));
     if !ranges.is_empty() {
         let typed: Vec<Span> =
             ranges.iter().flat_map(|range| as_written(&text.slice(range.clone()), sources)).collect();
@@ -97,7 +125,9 @@ fn possible_passwords(line: &ConfDirective) -> Vec<Range<usize>> {
     match setting.strip_prefix("sentinel ") {
         Some(name) if may_hold_secret(name) => ranges(1),
         // As in `AUTH USER PASSWORD`.
-        None if setting == "masteruser" => ranges(1),
+        Some("auth-user") => ranges(3),
+        Some("sentinel-user") => ranges(2),
+        None if setting == "masteruser" || setting == "primaryuser" => ranges(1),
         None if setting == "user" => {
             let passwords = line.args.iter().filter(|arg| is_acl_password(&arg.value)).map(|arg| arg.span);
             // An invalid rule may be a password that is missing its `>`.
@@ -173,8 +203,7 @@ fn find(text: &str) -> Vec<&str> {
             ));
         }
     }
-    // Booleans and the headers of YAML block scalars are not passwords.
-    secrets.retain(|secret| !["", "|", ">", "|-", ">-", "yes", "no", "true", "false"].contains(secret));
+    secrets.retain(|secret| !NOT_PASSWORDS.contains(secret));
     secrets
 }
 

@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use cachewright_diagnostic::{MappedText, Provenance};
-use cachewright_model::spec::secrets::may_hold_secret;
+use cachewright_model::spec::secrets::{is_secret_directive, may_hold_secret};
 use cachewright_servers::catalog::memcached::OptionFacts;
 use cachewright_servers::catalog::{Engine, SpecialSyntax, ValueKind, directive, memcached, sentinel};
 use cachewright_servers::text::conf::{ConfDirective, ConfDoc, ConfLineKind};
@@ -31,6 +31,8 @@ pub(super) enum Context {
     Scalar,
     /// The letters of `notify-keyspace-events`.
     Events,
+    /// The second argument of `rename-command`. It is a secret, unless it is a word such as the name of another command.
+    NewCommandName,
     /// The ID of a sentinel.
     RunId,
     Text,
@@ -114,9 +116,18 @@ fn argument_context(line: &ConfDirective, setting: &str, index: usize) -> Contex
     if is_password(setting, index, &line.args[index]) {
         return Context::Kept;
     }
+    if is_misplaced_password(line, setting, index) {
+        return Context::Sensitive;
+    }
+    if (setting, index) == ("rename-command", 1) {
+        return Context::NewCommandName;
+    }
     if let Some(name) = setting.strip_prefix("sentinel ") {
         return match index {
             0 => Context::Name,
+            // The name of the primary is missing.
+            1 if line.args.len() == 2 && may_hold_secret(name) => Context::Sensitive,
+            3 if name == "rename-command" => Context::NewCommandName,
             _ if matches!((name, index), ("myid", 1) | ("known-sentinel", 4)) => Context::RunId,
             // The name of the primary, which other lines have too.
             1 => Context::Text,
@@ -145,6 +156,22 @@ fn argument_context(line: &ConfDirective, setting: &str, index: usize) -> Contex
         )
         | None => Context::Text,
         Some(_) => Context::Scalar,
+    }
+}
+
+/// Whether the word before an argument announces a password, although the server expects none there.
+fn is_misplaced_password(line: &ConfDirective, setting: &str, index: usize) -> bool {
+    let Some(previous) = line.args[..index].last() else { return false };
+    let previous = previous.to_string_lossy().to_ascii_lowercase();
+    match setting {
+        // As in `AUTH USER PASSWORD`.
+        "masteruser" | "primaryuser" => true,
+        "sentinel auth-user" => index > 2,
+        "sentinel sentinel-user" => index > 1,
+        "user" => previous == ">",
+        // Its first argument is the name of the directive.
+        _ if setting.starts_with("sentinel ") => false,
+        _ => is_secret_directive(&previous) || previous.ends_with("password"),
     }
 }
 

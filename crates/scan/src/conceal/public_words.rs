@@ -5,11 +5,11 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::{Arc, LazyLock};
 
-use cachewright_diagnostic::{Provenance, Sources, closest_match};
+use cachewright_diagnostic::{MappedText, Provenance, Sources, closest_match};
 use cachewright_servers::catalog::memcached::OptionValue;
 use cachewright_servers::catalog::{Engine, ValueKind, acl, directives, memcached, sentinel};
 
-use super::pieces::{Context, pieces_of_text};
+use super::pieces::{Context, Piece, pieces_of_text};
 use crate::kind::is_setting_name;
 
 /// Enough for a port. A longer number is only public where the server expects one.
@@ -54,15 +54,33 @@ impl PublicWords {
         PublicWords { in_files: Arc::new(in_files), has_confidential_input }
     }
 
+    /// With the words that one text spells out in the open.
+    pub(super) fn in_text(text: &MappedText) -> Self {
+        let in_files = words(&text.masked()).map(str::to_lowercase).collect();
+        PublicWords { in_files: Arc::new(in_files), has_confidential_input: true }
+    }
+
+    /// Removes the marks from the public pieces of a text, and from the syntax between all pieces.
+    pub(super) fn release(&self, text: &MappedText, pieces: &[Piece]) -> MappedText {
+        let (mut public, mut start) = (Vec::new(), 0);
+        for piece in pieces.iter().filter(|piece| !self.allows(&text[piece.range.clone()], piece.context)) {
+            public.push(start..piece.range.start);
+            start = piece.range.end;
+        }
+        public.push(start..text.len());
+        text.with_public(public)
+    }
+
     /// Whether a piece of a server's configuration is public.
-    pub(super) fn allows(&self, piece: &str, context: Context) -> bool {
+    fn allows(&self, piece: &str, context: Context) -> bool {
         let is_expected = match context {
             Context::Kept | Context::Sensitive => return false,
             Context::Name => is_setting_name(&piece.to_ascii_lowercase()) || is_misspelled_directive(piece),
             Context::Scalar => words(piece).all(is_number) && words(piece).next().is_some(),
+            Context::NewCommandName if is_number(piece) => return false,
             Context::RunId => is_run_id(piece),
             Context::Events => piece.chars().all(|letter| EVENT_LETTERS.contains(letter)),
-            Context::Text => false,
+            Context::NewCommandName | Context::Text => false,
         };
         if is_expected || piece.parse::<IpAddr>().is_ok() {
             return true;

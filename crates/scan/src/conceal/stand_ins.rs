@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources, Span};
+use cachewright_model::runtime::Runtime;
 use cachewright_servers::text::acl::AclFile;
 use cachewright_servers::text::conf::ConfDoc;
 
@@ -80,25 +81,97 @@ impl StandIns {
         replacements
     }
 
-    /// The names and paths of its container, which have no source map.
+    /// The names and paths around a server, which have no source map.
+    ///
+    /// This and [`Self::conceal_runtime`] name every field, so that a new one does not compile until it is listed here.
     fn conceal_surroundings(&mut self, server: &mut ExistingServer) {
-        let words = &server.public_words;
-        for address in &mut server.addresses {
-            *address = self.conceal_text(address, words);
+        let ExistingServer {
+            addresses,
+            runtime,
+            public_words,
+            // These have their stand-ins already, or keep their marks.
+            docs: _,
+            acl_file: _,
+            env: _,
+            // Written in the open. Readers leave confidential text out of the reasons.
+            declaration: _,
+            unknowns: _,
+            live: _,
+            // No text.
+            kind: _,
+            project: _,
+            engine: _,
+            release: _,
+            may_be_outdated: _,
+            module_image: _,
+            order: _,
+        } = server;
+        for address in addresses {
+            *address = self.conceal_text(address, public_words);
         }
-        let Some(runtime) = &mut server.runtime else { return };
-        for (name, address) in &mut runtime.extra_hosts {
+        if let Some(runtime) = runtime {
+            self.conceal_runtime(runtime, public_words);
+        }
+    }
+
+    fn conceal_runtime(&mut self, runtime: &mut Runtime, words: &PublicWords) {
+        let Runtime {
+            extra_hosts,
+            networks,
+            services,
+            namespace,
+            mounts,
+            working_dir,
+            config_file,
+            unused_variables,
+            unused_config_files,
+            missing_dirs,
+            // These keep their marks.
+            secret_references: _,
+            project: _,
+            // No text from the input, except for the keys of its format.
+            other_keys: _,
+            platform: _,
+            is_image_only: _,
+            image: _,
+            flags_variable: _,
+            settings_field: _,
+            primary_password_variable: _,
+            operator_users_note: _,
+            is_managed: _,
+            workload: _,
+            replicas: _,
+            shards: _,
+            network: _,
+            ports: _,
+            memory_limit: _,
+            open_files_limit: _,
+            read_only_root: _,
+            probes: _,
+            auto_restart: _,
+            may_run_apart: _,
+            unit_type: _,
+            is_last_command: _,
+            shell_parent: _,
+            image_directives: _,
+            unexpanded_passwords: _,
+            has_unset_password: _,
+            is_in_disposable_stack: _,
+            declares_default_user: _,
+        } = runtime;
+        let mut names: Vec<&mut String> = networks.iter_mut().chain(namespace).collect();
+        names.extend(extra_hosts.iter_mut().flat_map(|(name, address)| [name, address]));
+        names.extend(services.iter_mut().flat_map(|service| &mut service.names));
+        for name in names {
             *name = self.conceal_text(name, words);
-            *address = self.conceal_text(address, words);
         }
-        for name in runtime.unused_variables.iter_mut().filter(|name| !words.allows_variable(&name.value)) {
+        for name in unused_variables.iter_mut().filter(|name| !words.allows_variable(&name.value)) {
             name.value = self.get(&name.value);
         }
-        let mut paths: Vec<&mut PathBuf> = runtime.mounts.iter_mut().map(|mount| &mut mount.path).collect();
-        paths.extend(&mut runtime.working_dir);
-        paths.extend(runtime.config_file.iter_mut().map(|file| &mut file.value));
-        paths.extend(runtime.unused_config_files.iter_mut().map(|file| &mut file.value));
-        paths.extend(runtime.missing_dirs.iter_mut().map(|(_, dir)| dir));
+        let mut paths: Vec<&mut PathBuf> = mounts.iter_mut().map(|mount| &mut mount.path).collect();
+        paths.extend(working_dir);
+        paths.extend(config_file.iter_mut().chain(unused_config_files).map(|file| &mut file.value));
+        paths.extend(missing_dirs.iter_mut().map(|(_, dir)| dir));
         for path in paths {
             *path = self.conceal_text(&path.to_string_lossy(), words).into();
         }

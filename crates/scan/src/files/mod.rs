@@ -22,7 +22,7 @@ use std::time::Instant;
 
 pub use self::paths::reject_checkout_symlinks;
 pub use self::reader::{AccessPolicy, ConfinedReader, is_stdin};
-pub use self::secrets::{LocalSecrets, SecretsFileError, write_secrets};
+pub use self::secrets::{LocalSecrets, SecretsFileError, parse_secrets, write_secrets};
 pub use self::walk::Excludes;
 pub(crate) use self::write::rewrite_files;
 pub use self::write::{WriteError, check_can_create, check_can_overwrite, write_atomic};

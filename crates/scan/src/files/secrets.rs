@@ -26,7 +26,7 @@ pub struct SecretsFileError {
 #[derive(Default)]
 pub struct LocalSecrets {
     /// The variables of the secrets file.
-    variables: BTreeMap<Vec<u8>, Vec<u8>>,
+    variables: BTreeMap<String, Secret>,
     /// If set, it has a file for each variable, and the environment is ignored.
     dir: Option<PathBuf>,
 }
@@ -44,7 +44,6 @@ impl LocalSecrets {
         LocalSecrets { dir: Some(dir), ..Self::default() }
     }
 
-    /// Parses `NAME=value` lines. Values are never quoted, and the last line for a name wins.
     fn from_file(path: &Path) -> Result<Self, FileError> {
         if path
             .metadata()
@@ -56,16 +55,21 @@ impl LocalSecrets {
         if bytes.contains(&0) {
             return Err(FileError::NulByte);
         }
-        let assignments = bytes.split(|byte| *byte == b'\n').filter_map(|line| {
-            let equals = line.iter().position(|byte| *byte == b'=')?;
-            Some((line[..equals].to_vec(), line[equals + 1..].to_vec()))
-        });
-        let variables: BTreeMap<_, _> = assignments.collect();
-        if let Some((name, _)) = variables.iter().find(|(_, value)| value.ends_with(b"\r")) {
-            return Err(FileError::CarriageReturn { variable: String::from_utf8_lossy(name).into_owned() });
+        let variables = parse_secrets(&bytes);
+        if let Some((name, _)) = variables.iter().find(|(_, value)| value.0.ends_with(b"\r")) {
+            return Err(FileError::CarriageReturn { variable: name.clone() });
         }
         Ok(LocalSecrets { variables, dir: None })
     }
+}
+
+/// Parses the `NAME=value` lines of a secrets file. Values are never quoted, and the last line for a name wins.
+pub fn parse_secrets(text: &[u8]) -> BTreeMap<String, Secret> {
+    let variable = |line: &[u8]| {
+        let (name, value) = line.split_at(line.iter().position(|byte| *byte == b'=')?);
+        Some((String::from_utf8(name.to_vec()).ok()?, Secret(value[1..].to_vec())))
+    };
+    text.split(|byte| *byte == b'\n').filter_map(variable).collect()
 }
 
 /// Writes a secrets file that only its owner can read.
@@ -84,7 +88,7 @@ impl SecretSource for LocalSecrets {
             (SecretRef::Env(name), None) => {
                 let value =
                     std::env::var_os(name).map(OsStringExt::into_vec).filter(|value| !value.is_empty());
-                value.or_else(|| self.variables.get(name.as_bytes()).cloned()).map(Secret)
+                value.map(Secret).or_else(|| self.variables.get(name).cloned())
             }
             (SecretRef::File(path), _) => {
                 let mut bytes = read_unconfined(Path::new(path)).ok()?;

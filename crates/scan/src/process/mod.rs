@@ -21,6 +21,7 @@ use cachewright_model::Unknown;
 pub(super) use self::client_changes::ClientChanges;
 pub(super) use self::container::{Container, ExecProbe};
 pub(super) use self::filesystem::{FileEntry, FileSystem, LookupError};
+use crate::conceal::passwords::mark_variable;
 
 /// A command and everything that it can see.
 #[derive(Debug, Clone, Default)]
@@ -57,6 +58,7 @@ impl Environment {
     }
 
     pub(super) fn set(&mut self, name: &str, value: MappedText, declared_at: Option<Span>) {
+        let value = mark_variable(name, value);
         self.variables.insert(name.to_owned(), Variable { value, declared_at, is_used: false });
     }
 

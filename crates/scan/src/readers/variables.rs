@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::{Diagnostic, MappedText, Provenance, Span, builtin};
 use cachewright_servers::text::shell::is_name_char;
 
+use crate::conceal::passwords::mark_variable;
+
 /// Limits nested defaults, and chains of `extends` and `include`.
 pub(super) const MAX_DEPTH: usize = 30;
 const MAX_TOTAL_MIB: usize = 32;
@@ -50,9 +52,10 @@ pub(super) struct Variables {
 impl Variables {
     /// A variable without a value is unknown, because the user's shell may set it.
     pub(super) fn get(&self, name: &str, used_at: Span) -> MappedText {
-        self.values
-            .get(name)
-            .map_or_else(|| MappedText::unknown(name, used_at), |value| value.located_at(used_at))
+        self.values.get(name).map_or_else(
+            || MappedText::unknown(name, used_at),
+            |value| mark_variable(name, value.located_at(used_at)),
+        )
     }
 
     pub(super) fn try_clone(&self, budget: &Budget, span: Span) -> Result<Self, LimitExceeded> {

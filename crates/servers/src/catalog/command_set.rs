@@ -43,11 +43,6 @@ impl CommandSet {
         other.0.iter().enumerate().all(|(index, word)| word & !self.0.get(index).unwrap_or(&0) == 0)
     }
 
-    /// Unlike `==`, this ignores trailing zero words.
-    pub fn has_same_commands(&self, other: &CommandSet) -> bool {
-        self.is_superset(other) && other.is_superset(self)
-    }
-
     pub fn is_empty(&self) -> bool {
         self.0.iter().all(|word| *word == 0)
     }

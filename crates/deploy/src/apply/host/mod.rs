@@ -5,18 +5,20 @@ pub mod ssh;
 
 use std::path::PathBuf;
 
-use cachewright_live::Address;
+use cachewright_live::{Address, KnownSecrets, Masked};
 use cachewright_model::Service;
 
 use crate::plan::UnitState;
 
 /// Opens the host with a name and an address in the spec. The flag is whether it may ask for a password or a host key.
-pub type Connector<'a> = dyn Fn(&str, &str, bool) -> Result<Box<dyn Host>, HostError> + 'a;
+pub type Connector<'a> = dyn Fn(&str, &str, bool, &KnownSecrets) -> Result<Box<dyn Host>, HostError> + 'a;
 
 /// An open host holds the spec's lock on its machine.
 ///
 /// Whatever is in a data directory is read and written as the service's user, so that a compromised server cannot use a
 /// symbolic link to reach the files of root.
+///
+/// A host masks the run's [`KnownSecrets`] in logs and in the output of failed commands, as it reads them.
 pub trait Host: Send + Sync {
     /// Runs a program as the service's user, and returns its output. The arguments must not hold secrets.
     fn run(&self, service: &Service, args: &[&str]) -> Result<String, HostError>;
@@ -40,7 +42,7 @@ pub trait Host: Send + Sync {
     /// Stops, disables and deletes a unit.
     fn remove(&self, unit: &str) -> Result<(), HostError>;
     /// The last lines of a unit's log.
-    fn log(&self, unit: &str) -> String;
+    fn log(&self, unit: &str) -> Masked;
 
     /// The unit whose main process this is.
     fn unit_of(&self, pid: &str) -> Result<Option<String>, HostError>;
@@ -91,7 +93,7 @@ pub enum HostError {
     Unreachable(String),
     #[error("another run of cachewright is changing this spec's servers: {0}")]
     Locked(String),
-    /// Holds the output of the command.
+    /// Has the output of the command, which is already masked.
     #[error("{0}")]
     Failed(String),
 }

@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use cachewright_diagnostic::io_error_message;
+use cachewright_live::{KnownSecrets, Masked};
 use cachewright_model::Service;
 use cachewright_scan::files::write_atomic;
 use cachewright_servers::text::conf::split_args;
@@ -28,6 +29,7 @@ const LOG_LINES: usize = 12;
 /// For each unit, `dir` has `UNIT`, `UNIT.log`, and `UNIT.pid`, on which the running process holds a lock.
 pub(crate) struct ProcessHost {
     pub dir: PathBuf,
+    pub known_secrets: KnownSecrets,
 }
 
 impl From<io::Error> for HostError {
@@ -105,11 +107,14 @@ impl ProcessHost {
 
 impl Host for ProcessHost {
     fn run(&self, _: &Service, args: &[&str]) -> Result<String, HostError> {
-        let start = std::time::Instant::now();
+        let start = Instant::now();
         let output = clean_command(args[0]).args(&args[1..]).stdin(Stdio::null()).output()?;
         tracing::debug!(status = output.status.code(), elapsed = ?start.elapsed(), "run {}", args.join(" "));
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).trim().to_owned();
-        if output.status.success() { Ok(text) } else { Err(HostError::Failed(text)) }
+        let text = [output.stdout, output.stderr].concat();
+        if !output.status.success() {
+            return Err(HostError::Failed(self.known_secrets.mask(text).to_string()));
+        }
+        Ok(String::from_utf8_lossy(&text).trim().to_owned())
     }
 
     fn read(&self, _: &Service, paths: &[&str]) -> Result<Vec<Option<Vec<u8>>>, HostError> {
@@ -204,9 +209,9 @@ impl Host for ProcessHost {
         Ok(fs::remove_file(self.dir.join(unit))?)
     }
 
-    fn log(&self, unit: &str) -> String {
+    fn log(&self, unit: &str) -> Masked {
         let text = fs::read_to_string(self.file(unit, "log")).unwrap_or_default();
         let lines: Vec<&str> = text.lines().collect();
-        lines[lines.len().saturating_sub(LOG_LINES)..].join("\n")
+        self.known_secrets.mask(lines[lines.len().saturating_sub(LOG_LINES)..].join("\n"))
     }
 }

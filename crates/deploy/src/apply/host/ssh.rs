@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use cachewright_live::Address;
+use cachewright_live::{Address, KnownSecrets, Masked};
 use cachewright_model::peers::same_host;
 use cachewright_model::{Service, is_loopback};
 use tempfile::TempDir;
@@ -39,6 +39,13 @@ pub struct SshHost {
     replies: Mutex<BufReader<ChildStdout>>,
     /// Has the control socket, the tunnels, and the messages of ssh.
     dir: TempDir,
+    known_secrets: KnownSecrets,
+}
+
+/// A function of the script that returned a status other than 0.
+struct Failure {
+    status: i32,
+    output: Masked,
 }
 
 /// How to run ssh.
@@ -51,7 +58,13 @@ pub struct Ssh<'a> {
 
 impl Ssh<'_> {
     /// Connects to `name` if the ssh configuration knows it, and otherwise to `address`.
-    pub fn connect(&self, name: &str, address: &str, may_prompt: bool) -> Result<SshHost, HostError> {
+    pub fn connect(
+        &self,
+        name: &str,
+        address: &str,
+        may_prompt: bool,
+        known_secrets: &KnownSecrets,
+    ) -> Result<SshHost, HostError> {
         // Servers report some addresses, and a `ProxyCommand` passes them to a shell.
         if !address.chars().all(|c| c.is_ascii_alphanumeric() || ".:-_".contains(c)) {
             return Err(HostError::Unreachable("this is not a host name".to_owned()));
@@ -59,7 +72,7 @@ impl Ssh<'_> {
         let is_alias = name != address && self.is_configured(name);
         let target = if is_alias { name } else { address };
         let start = Instant::now();
-        let host = self.open(target, may_prompt);
+        let host = self.open(target, may_prompt, known_secrets);
         let error = host.as_ref().err().map(ToString::to_string);
         tracing::debug!(error, elapsed = ?start.elapsed(), "ssh {target}: connect");
         let host = host?;
@@ -82,8 +95,8 @@ impl Ssh<'_> {
         let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let holder = format!("process {} of {user} on {machine}", std::process::id());
         match host.exchange(&["lock", &holder])? {
-            (0, _) => Ok(host),
-            (_, holder) => Err(HostError::Locked(lossy(&holder))),
+            Ok(_) => Ok(host),
+            Err(failure) => Err(HostError::Locked(failure.output.to_string())),
         }
     }
 
@@ -108,7 +121,12 @@ impl Ssh<'_> {
         options(name) != options("unconfigured.invalid")
     }
 
-    fn open(&self, target: &str, may_prompt: bool) -> Result<SshHost, HostError> {
+    fn open(
+        &self,
+        target: &str,
+        may_prompt: bool,
+        known_secrets: &KnownSecrets,
+    ) -> Result<SshHost, HostError> {
         let local = |error: std::io::Error| HostError::Unreachable(format!("cannot run ssh: {error}"));
         // The path of a socket has at most about 100 bytes, which `TMPDIR` may use up.
         let dir = tempfile::Builder::new()
@@ -152,6 +170,7 @@ impl Ssh<'_> {
             requests,
             replies: Mutex::new(BufReader::new(stdout)),
             dir,
+            known_secrets: known_secrets.clone(),
         };
         // Names of specs need no quotes.
         host.send(format!("{SCRIPT}\nserve {}\0", self.spec).as_bytes())?;
@@ -204,7 +223,7 @@ impl SshHost {
     }
 
     fn disconnected(&self) -> HostError {
-        let messages = self.messages();
+        let messages = self.known_secrets.mask(self.messages());
         let last = messages.lines().rfind(|line| !line.starts_with("channel "));
         HostError::Unreachable(last.unwrap_or("the ssh connection was closed").to_owned())
     }
@@ -214,8 +233,8 @@ impl SshHost {
         if is_sent { Ok(()) } else { Err(self.disconnected()) }
     }
 
-    /// Calls a function of the script, and returns its exit status and output.
-    fn exchange(&self, words: &[impl AsRef<[u8]>]) -> Result<(i32, Vec<u8>), HostError> {
+    /// Calls a function of the script, and returns its output. The outer error is one of the connection.
+    fn exchange(&self, words: &[impl AsRef<[u8]>]) -> Result<Result<Vec<u8>, Failure>, HostError> {
         let mut request = format!("{}\0", words.len()).into_bytes();
         for word in words.iter().map(AsRef::as_ref) {
             if word.contains(&0) {
@@ -233,14 +252,14 @@ impl SshHost {
         });
         let status: Option<i32> = reply.as_ref().map(|(status, _)| *status);
         tracing::debug!(status, elapsed = ?start.elapsed(), "ssh {}: {}", self.target, describe_call(words));
-        reply.ok_or_else(|| self.disconnected())
+        match reply.ok_or_else(|| self.disconnected())? {
+            (0, output) => Ok(Ok(output)),
+            (status, output) => Ok(Err(Failure { status, output: self.known_secrets.mask(output) })),
+        }
     }
 
     fn call(&self, words: &[impl AsRef<[u8]>]) -> Result<Vec<u8>, HostError> {
-        match self.exchange(words)? {
-            (0, output) => Ok(output),
-            (_, output) => Err(HostError::Failed(lossy(&output))),
-        }
+        self.exchange(words)?.map_err(|failure| HostError::Failed(failure.output.to_string()))
     }
 
     fn text(&self, words: &[&str]) -> Result<String, HostError> {
@@ -326,8 +345,8 @@ impl Host for SshHost {
         self.call(&["remove", unit]).map(drop)
     }
 
-    fn log(&self, unit: &str) -> String {
-        self.text(&["log", unit]).unwrap_or_default()
+    fn log(&self, unit: &str) -> Masked {
+        self.known_secrets.mask(self.call(&["log", unit]).unwrap_or_default())
     }
 
     fn unit_of(&self, pid: &str) -> Result<Option<String>, HostError> {
@@ -336,13 +355,10 @@ impl Host for SshHost {
 
     fn provided_secrets(&self, unit: &str) -> Result<ProvidedSecrets, HostError> {
         let secrets_file = match self.exchange(&["secrets_file", unit])? {
-            (0, text) => Some(text),
-            (NEGATIVE, _) => None,
-            (_, error) => {
-                return Err(HostError::Failed(format!(
-                    "cannot read the secrets of {unit}: {}",
-                    lossy(&error)
-                )));
+            Ok(text) => Some(text),
+            Err(Failure { status: NEGATIVE, .. }) => None,
+            Err(Failure { output, .. }) => {
+                return Err(HostError::Failed(format!("cannot read the secrets of {unit}: {output}")));
             }
         };
         Ok(ProvidedSecrets { secrets_file, environment: self.call(&["environment_files", unit])? })
