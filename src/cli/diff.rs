@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use cachewright_deploy::diff::report::{DiffFormat, DiffReport};
 use cachewright_deploy::diff::sides::{CompareError, RenderedSpec, StackComparison};
-use cachewright_deploy::diff::{Diff, ImportedSide, report};
+use cachewright_deploy::diff::{Diff, report};
 use cachewright_deploy::{diff, plan};
+use cachewright_scan::existing::Fleet;
 use cachewright_scan::input::Input;
 use cachewright_servers::catalog::Release;
 
@@ -105,8 +106,10 @@ pub(super) fn print_comparison(
     args: &ChangesArgs,
     output: &mut Output,
 ) -> Exit {
-    let ImportedSide { stack, model, .. } = &comparison.new;
-    let default_span = stack.servers[0].declaration.span;
+    let Fleet { stack, model, .. } = &comparison.new;
+    let servers = stack.servers.iter().map(|server| server.declaration.span);
+    let default_span =
+        servers.chain(stack.caches.iter().map(|cache| cache.name.span)).next().unwrap_or(model.span);
     print_report(
         &DiffReport { diff: &comparison.diff(), steps: &[], model, sources: &stack.sources, default_span },
         args,
@@ -115,7 +118,7 @@ pub(super) fn print_comparison(
 }
 
 fn print_report(report: &DiffReport<'_>, args: &ChangesArgs, output: &mut Output) -> Exit {
-    let text = report::emit(report, args.format, output.stdout_uses_color());
+    let text = report::emit(report, args.format, output.human_options());
     match args.format {
         // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
         DiffFormat::Github => output.print_verbatim(text),
@@ -133,10 +136,7 @@ fn print_report(report: &DiffReport<'_>, args: &ChangesArgs, output: &mut Output
 pub(super) fn print_error(error: CompareError, output: &mut Output) -> Exit {
     match error {
         CompareError::Input(error) => output.usage_error(error),
-        CompareError::Import(error) => output.usage_error(error),
-        CompareError::InvalidImport => {
-            output.usage_error("cannot compare these servers; `cachewright import` shows why")
-        }
+        CompareError::Fleet(error) => output.usage_error(error),
         CompareError::Upgrade(error) => output.usage_error(error),
         CompareError::Render(compiled, errors) => super::render::print_errors(&errors, &compiled, output),
         CompareError::DoesNotStart(checked) => {

@@ -51,7 +51,7 @@ pub struct Model {
 
 impl Model {
     /// A model without hosts or deployments, for servers that have no spec.
-    pub(crate) fn new(name: String, span: Span) -> Self {
+    pub fn new(name: String, span: Span) -> Self {
         Model {
             knowledge: super::Knowledge::default(),
             runtime: None,

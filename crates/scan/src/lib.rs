@@ -51,7 +51,7 @@
 //! 4. `locate` moves findings and fixes to the user's files.
 //!
 //! [`check`] runs these steps for a repository. [`import`] converts a stack with `to_spec`, compiles the result, and
-//! compares it with the stack. The commands `diff` and `upgrade` compare two imports.
+//! compares it with the stack. The commands `diff` and `upgrade` compare two [`Fleet`](existing::Fleet)s.
 //!
 //! # Invariants
 //!

@@ -67,16 +67,16 @@ pub(super) fn write(
     report: &DriftReport<'_>,
     output: &mut Output,
 ) -> anyhow::Result<()> {
-    let (text, count) = Baseline::generate(
+    let baseline = Baseline::generate(
         previous,
         report.model,
         report.nodes,
         report.deny_expected,
         days_from_today(DEFAULT_VALIDITY_DAYS),
     );
-    write_atomic(path, text.as_bytes(), 0o644)?;
-    let mut line = format!("{} accepts {}", path.display(), pluralize(count, "difference"));
-    match text.lines().filter(|line| *line == "reason = \"\"").count() {
+    write_atomic(path, baseline.text.as_bytes(), 0o644)?;
+    let mut line = format!("{} accepts {}", path.display(), pluralize(baseline.differences, "difference"));
+    match baseline.entries_without_reason {
         0 => {}
         1 => line.push_str("; one entry needs a reason before it can be used"),
         missing => {

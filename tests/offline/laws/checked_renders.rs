@@ -57,7 +57,9 @@ fn differs(old: &RenderedSpec, new: &RenderedSpec) -> bool {
         sources: &new.sources,
         default_span: new.model.span,
     };
-    assert!(!emit(&report, DiffFormat::Human, false).is_empty());
+    assert!(
+        !emit(&report, DiffFormat::Human, cachewright_diagnostic::output::HumanOptions::default()).is_empty()
+    );
     !diff.is_empty() || !steps.is_empty()
 }
 

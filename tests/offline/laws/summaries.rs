@@ -53,7 +53,12 @@ fn compare(old: &RenderedSpec, new: &RenderedSpec) -> (Vec<Step>, Value) {
         sources: &new.sources,
         default_span: new.model.span,
     };
-    let document: Value = serde_json::from_str(&emit(&report, DiffFormat::Json, false)).unwrap();
+    let document: Value = serde_json::from_str(&emit(
+        &report,
+        DiffFormat::Json,
+        cachewright_diagnostic::output::HumanOptions::default(),
+    ))
+    .unwrap();
     (steps, document["summary"].clone())
 }
 

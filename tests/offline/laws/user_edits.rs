@@ -83,7 +83,12 @@ fn spec(fleet: &Fleet, platform: &str, rules: &str) -> Option<String> {
 /// The changes of users and of `requirepass` in the JSON report. A spec also names the secret of a password, which is left out.
 fn reported(diff: &Diff<'_>, model: &Model, sources: &Sources) -> BTreeSet<String> {
     let report = DiffReport { diff, steps: &[], model, sources, default_span: model.span };
-    let document: Value = serde_json::from_str(&emit(&report, DiffFormat::Json, false)).unwrap();
+    let document: Value = serde_json::from_str(&emit(
+        &report,
+        DiffFormat::Json,
+        cachewright_diagnostic::output::HumanOptions::default(),
+    ))
+    .unwrap();
     let of_nodes =
         document["nodes"].as_array().unwrap().iter().flat_map(|node| node["changes"].as_array().unwrap());
     let changes = of_nodes.chain(document["deployments"].as_array().unwrap());

@@ -1,7 +1,8 @@
-//! The one list of settings that must not be changed without a check: depending on the data and the clients, this could
-//! lose data, drop connections or allow unauthorized access.
+//! What must not be changed on a server without a check: depending on the data and the clients, this could lose data,
+//! drop connections or allow unauthorized access. `users/` has the risks of changes to users.
 
 use cachewright_model::{ConfigValue, Deployment, NodeKind, Property, Service, SettingKey};
+use cachewright_servers::catalog::Release;
 use cachewright_servers::value::Value;
 
 use super::types::{Hazard, Risk};
@@ -55,6 +56,73 @@ pub(super) fn property_hazard(property: Property, old: &Deployment, new: &Deploy
         _ => return None,
     };
     Some(Hazard::new(kind, warning))
+}
+
+/// The risk of removing a node from this deployment.
+pub(crate) fn removal_hazard(deployment: &Deployment) -> Hazard {
+    if deployment.managed.is_some() {
+        return Hazard::new(
+            Risk::DataLoss,
+            "it is deleted with its data; under a new name, a cache starts empty",
+        );
+    }
+    let warning = match deployment.kind {
+        NodeKind::Server if deployment.is_standalone() => {
+            "no other server has its data; make sure that no client uses it"
+        }
+        NodeKind::Server | NodeKind::Sentinel => "make sure that no client depends on its address",
+        NodeKind::Memcached => "its items are lost; remove it from the clients first",
+    };
+    Hazard::new(Risk::Removal, warning)
+}
+
+/// The warning of [`Risk::Irreversible`] for an upgrade of a server of our own.
+pub(crate) fn no_way_back(from: Release, to: Release) -> String {
+    format!("{from} cannot load what {to} writes: to be able to go back, copy the data first")
+}
+
+/// A change to the container or unit around a server that needs a check.
+#[derive(Clone, Copy)]
+pub(crate) enum RuntimeRisk {
+    OtherVolume,
+    OtherProject,
+    OtherSecret,
+    WiderReach,
+    LostPort,
+    LostName,
+    LeftNetwork,
+}
+
+impl RuntimeRisk {
+    pub(crate) fn hazard(self) -> Hazard {
+        match self {
+            Self::OtherVolume => Hazard::new(
+                Risk::DataLoss,
+                "the server starts empty unless its data is in the new place: stop it, and copy the files",
+            ),
+            Self::OtherProject => Hazard::new(
+                Risk::DataLoss,
+                "its volumes get new names, so the server starts empty: copy the data first",
+            ),
+            Self::OtherSecret => Hazard::new(
+                Risk::Lockout,
+                "if this changes a password, make sure that all clients have the new one",
+            ),
+            Self::WiderReach => Hazard::new(
+                Risk::Exposure,
+                "more clients can reach the server; check who can, and that it needs a password",
+            ),
+            Self::LostPort => Hazard::new(
+                Risk::Lockout,
+                "clients that use the old port or address can no longer connect; see who is connected",
+            ),
+            Self::LostName => Hazard::new(Risk::Lockout, NEW_ADDRESS),
+            Self::LeftNetwork => Hazard::new(
+                None,
+                "clients on a network that it leaves can no longer connect; check which networks they are on",
+            ),
+        }
+    }
 }
 
 /// The settings that decide which data a server loads at startup.

@@ -5,7 +5,6 @@ pub(crate) mod certificate;
 pub(crate) mod config;
 mod cost;
 pub(crate) mod group;
-pub(crate) mod grouping;
 pub(crate) mod hazards;
 pub(crate) mod managed;
 pub(crate) mod order;
@@ -30,7 +29,7 @@ pub(crate) use self::order::apply_rank;
 pub(crate) use self::secrets::SecretCache;
 pub use self::totals::DriftTotals;
 pub use self::types::{Action, Change, ChangeClass, Hazard, Risk, Subject};
-pub(crate) use self::types::{ComparedValue, PasswordArgument, ServerCommand};
+pub(crate) use self::types::{ComparedValue, Cost, PasswordArgument, ServerCommand};
 pub(crate) use self::versions::version_warnings;
 use crate::drift::baseline::AcceptedChange;
 

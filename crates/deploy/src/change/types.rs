@@ -5,6 +5,8 @@ use std::fmt;
 use cachewright_diagnostic::{Help, Span, Syntax};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::AccessDifference;
+use cachewright_servers::text::acl::AclRule;
+use cachewright_servers::value::Value;
 
 /// What a difference is about. Reports are in this order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
@@ -150,8 +152,18 @@ impl ChangeClass {
 /// One side of a difference, as reports show it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ComparedValue {
-    /// Only for printing. Risks and costs are decided on the typed values, before this text is made.
+    /// A description, such as `replica of 10.0.0.1 6379`. Nothing is decided on it.
     Text(String),
+    /// The value of each line of a setting, and how they are printed.
+    Setting {
+        lines: Vec<Value>,
+        text: String,
+    },
+    /// The rules of a user without its passwords, and how they are printed.
+    Rules {
+        rules: Vec<AclRule>,
+        text: String,
+    },
     /// A secret, which is never shown.
     Secret,
     /// A secret of a spec that is compared with another spec.
@@ -171,8 +183,9 @@ impl ComparedValue {
 impl fmt::Display for ComparedValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ComparedValue::Text(text) if text.is_empty() => f.write_str("\"\""),
-            ComparedValue::Text(text) => f.write_str(text),
+            ComparedValue::Text(text)
+            | ComparedValue::Setting { text, .. }
+            | ComparedValue::Rules { text, .. } => f.write_str(if text.is_empty() { "\"\"" } else { text }),
             ComparedValue::Secret => f.write_str("(secret)"),
             ComparedValue::Reference(reference) => write!(f, "{reference}"),
             ComparedValue::Primary => f.write_str("primary"),
@@ -258,6 +271,23 @@ pub enum Action {
     Edit(Help, Syntax),
 }
 
+/// What it takes to make a change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub(crate) enum Cost {
+    Live,
+    Restart,
+    /// The server keeps running, and uses the new file when it next starts.
+    NextStart,
+    ByHand,
+}
+
+impl Cost {
+    pub(crate) fn name(self) -> &'static str {
+        self.into()
+    }
+}
+
 impl Action {
     /// One command without a password.
     pub(super) fn command<const N: usize>(words: [&str; N]) -> Self {
@@ -289,6 +319,11 @@ pub struct PasswordArgument {
 impl ServerCommand {
     pub fn new<'w>(words: impl IntoIterator<Item = &'w str>) -> Self {
         ServerCommand { args: words.into_iter().map(str::to_owned).collect(), ..ServerCommand::default() }
+    }
+
+    /// Whether it starts with these words.
+    pub(crate) fn is(&self, words: &[&str]) -> bool {
+        self.args.get(..words.len()).is_some_and(|start| start == words)
     }
 
     /// The command without its arguments: `CONFIG SET`.
@@ -351,6 +386,18 @@ impl Change {
 
     pub(crate) fn needs_restart(&self) -> bool {
         self.action == Some(Action::Restart)
+    }
+
+    /// `None` if there is nothing to do, or if servers are added, removed or replaced as a whole.
+    pub(crate) fn cost(&self) -> Option<Cost> {
+        match (&self.subject, &self.action) {
+            (Subject::File(_), None) => Some(Cost::NextStart),
+            (Subject::Keyspace(_), None) if self.hazard.is_some() => Some(Cost::ByHand),
+            (Subject::Replacement, _) | (_, None) => None,
+            (_, Some(Action::Commands(_))) => Some(Cost::Live),
+            (_, Some(Action::Restart)) => Some(Cost::Restart),
+            (_, Some(Action::Manual(_) | Action::Edit(..))) => Some(Cost::ByHand),
+        }
     }
 
     pub(crate) fn is_setting(&self, name: &str) -> bool {

@@ -1,11 +1,13 @@
 //! The words for a change, in every report. Values become text here, and nothing is decided on that text.
 
+use std::fmt;
+
 use cachewright_diagnostic::output::help;
 use cachewright_model::{ConfigEntry, ConfigValue, NodeKind, ServerConfig, SettingDifference, ValueOrigin};
 use cachewright_servers::catalog::directive;
 use cachewright_servers::value::Value;
 
-use super::types::{Action, Change, ComparedValue, Subject};
+use super::types::{Action, Change, ComparedValue, Cost, Subject};
 use super::users::describe_edit;
 
 /// Stands for a name that must not be printed.
@@ -38,8 +40,10 @@ pub(super) fn setting_values(
     let is_running = difference.old.origin == ValueOrigin::Reported;
     let shown = |entry: &ConfigEntry, config: &ServerConfig| match &entry.value {
         ConfigValue::Known(_) | ConfigValue::Repeated(_) => {
-            let lines = entry.value.lines().iter().map(|value| value_text(value, difference, config));
-            ComparedValue::Text(lines.collect::<Vec<_>>().join("; "))
+            let lines = entry.value.lines().to_vec();
+            let texts: Vec<String> =
+                lines.iter().map(|value| value_text(value, difference, config)).collect();
+            ComparedValue::Setting { lines, text: texts.join("; ") }
         }
         ConfigValue::Secret { reference: Some(reference), .. } if !is_running => {
             ComparedValue::Reference(reference.clone())
@@ -64,40 +68,77 @@ fn value_text(value: &Value, difference: &SettingDifference, config: &ServerConf
     }
 }
 
-/// What to read before a change is made: its risk as the steps of `apply` name it, and its note.
-pub(crate) fn warnings(change: &Change) -> impl Iterator<Item = String> {
-    let subject = &change.subject;
-    let hazard = change.hazard.as_ref().map(|hazard| match hazard.kind {
+/// The risk of a change, as the steps of `apply` name it.
+pub(crate) fn warning(change: &Change) -> Option<String> {
+    let (subject, hazard) = (&change.subject, change.hazard.as_ref()?);
+    Some(match hazard.kind {
         Some(kind) => format!("{kind}: {subject}: {}", hazard.warning),
         None => format!("{subject}: {}", hazard.warning),
-    });
-    hazard.into_iter().chain(change.note.as_ref().map(|note| format!("{subject}: {note}")))
+    })
+}
+
+/// What to read before a change is made: its risk and its note.
+pub(crate) fn warnings(change: &Change) -> impl Iterator<Item = String> {
+    let note = change.note.as_ref().map(|note| format!("{}: {note}", change.subject));
+    warning(change).into_iter().chain(note)
+}
+
+/// What a person has to do, if neither a command nor a restart makes the change.
+pub(crate) fn instructions(change: &Change) -> Option<String> {
+    match change.action.as_ref()? {
+        Action::Manual(text) => Some(text.clone()),
+        Action::Edit(help, syntax) => Some(help::render(help, *syntax)),
+        Action::Commands(_) | Action::Restart => None,
+    }
 }
 
 /// How a change is made, such as `live` or `restart`, or the instructions if it is a manual step.
 pub(crate) fn cost(change: &Change) -> String {
-    let how = match (&change.subject, &change.action) {
-        (Subject::File(_), None) => "next start".to_owned(),
-        (Subject::Replacement, _) | (_, None) => String::new(),
-        (_, Some(Action::Commands(_))) => "live".to_owned(),
-        (_, Some(Action::Restart)) => "restart".to_owned(),
-        (_, Some(Action::Manual(text))) => text.clone(),
-        (_, Some(Action::Edit(help, syntax))) => help::render(help, *syntax),
-    };
-    match (change.hazard.is_some(), how.is_empty()) {
-        (false, _) => how,
-        (true, true) => "check first".to_owned(),
-        (true, false) => format!("{how}, check first"),
+    match instructions(change) {
+        Some(text) if change.hazard.is_some() => format!("{text}, check first"),
+        Some(text) => text,
+        None => short_cost(change),
+    }
+}
+
+/// Like [`cost`], for a report that has the instructions in another place.
+pub(crate) fn short_cost(change: &Change) -> String {
+    let how = change.cost().map(|cost| match cost {
+        Cost::Live => "live",
+        Cost::Restart => "restart",
+        Cost::NextStart => "next start",
+        Cost::ByHand => "by hand",
+    });
+    let check = change.hazard.as_ref().map(|_| "check first");
+    how.into_iter().chain(check).collect::<Vec<_>>().join(", ")
+}
+
+/// What a report shows for the two sides of a change.
+pub(crate) enum Values {
+    Pair {
+        old: String,
+        new: String,
+    },
+    /// What happens, where that is clearer than the two values: `gains get`.
+    Summary(String),
+}
+
+impl fmt::Display for Values {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Values::Pair { old, new } => write!(f, "{old} → {new}"),
+            Values::Summary(text) => f.write_str(text),
+        }
     }
 }
 
 /// Describes the old and new value. Long values are reduced to the part that differs.
-pub(crate) fn describe(change: &Change) -> String {
+pub(crate) fn values(change: &Change) -> Values {
     if let Some(access) = &change.access {
-        return describe_edit(access);
+        return Values::Summary(describe_edit(access));
     }
     let (old, new) = (&change.live, &change.wanted);
-    match (&change.subject, old, new) {
+    Values::Summary(match (&change.subject, old, new) {
         (Subject::Server, ComparedValue::Absent, _) => "new".to_owned(),
         (Subject::Server, _, ComparedValue::Absent) => "removed".to_owned(),
         (Subject::Server, ..) => format!("renamed from {old}"),
@@ -109,17 +150,15 @@ pub(crate) fn describe(change: &Change) -> String {
         (Subject::Files, ..) => format!("{new}; {old} no longer rendered"),
         (Subject::Slots(_), ..) => format!("{old} → {new} shards"),
         (_, ComparedValue::Secret, ComparedValue::Secret) => "new secret".to_owned(),
-        (_, ComparedValue::Text(old), ComparedValue::Text(new))
-            if old.len() + new.len() > MAX_FULL_VALUES_LEN =>
-        {
-            elide_common_words(old, new)
-        }
-        _ => format!("{old} → {new}"),
-    }
+        _ => return shortened(old.to_string(), new.to_string()),
+    })
 }
 
-/// Formats `old → new`, replacing their common leading and trailing words with `…`.
-fn elide_common_words(old: &str, new: &str) -> String {
+/// If the two are long, replaces their common leading and trailing words with `…`.
+fn shortened(old: String, new: String) -> Values {
+    if old.len() + new.len() <= MAX_FULL_VALUES_LEN {
+        return Values::Pair { old, new };
+    }
     let (old, new): (Vec<&str>, Vec<&str>) = (old.split(' ').collect(), new.split(' ').collect());
     let start = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
     let (old, new) = (&old[start..], &new[start..]);
@@ -128,5 +167,5 @@ fn elide_common_words(old: &str, new: &str) -> String {
         let (before, after) = (if start > 0 { "… " } else { "" }, if end > 0 { " …" } else { "" });
         format!("{before}{}{after}", words[..words.len() - end].join(" "))
     };
-    format!("{} → {}", part(old), part(new))
+    Values::Pair { old: part(old), new: part(new) }
 }

@@ -1,99 +1,123 @@
-//! Compares servers that have no spec. Their configurations are read from their files. Both sides are also imported,
-//! which pairs the servers and shows their topology.
+//! Compares servers that have no spec, by the configurations that their files give them.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use cachewright_diagnostic::{Sources, Span, Syntax};
-use cachewright_model::runtime::Runtime;
-use cachewright_model::{AnyNode, Checked, Model, ServerConfig};
-use cachewright_scan::{ConfigKind, ExistingServer, Stack};
+use cachewright_model::runtime::{Runtime, Workload};
+use cachewright_model::{AnyNode, Model, ServerConfig};
+use cachewright_scan::existing::{Fleet, FleetMember};
+use cachewright_scan::{ConfigKind, ExistingServer};
 
-use super::runtime::{RuntimePart, other_keys_change, project_change};
-use super::{Diff, NodeDiff, ServerPair, diff_with, nodes};
+use super::nodes::{MatchKey, NodePairs};
+use super::runtime::{RuntimePart, names_change, other_keys_change, project_change};
+use super::{Diff, NodeDiff, ServerPair, groups};
 use crate::change::hazards::ENABLE_AOF_FIRST;
 use crate::change::managed::replacement;
 use crate::change::wording::HIDDEN_NAME;
-use crate::change::{Action, Change, ComparedValue, Subject};
-
-/// Existing servers with the spec that was imported from them.
-pub struct ImportedSide {
-    pub stack: Stack,
-    pub model: Checked<Model>,
-    /// The index in `stack.servers` by [`AnyNode::name`]. Other nodes are placeholders.
-    pub nodes: BTreeMap<String, usize>,
-    /// What the files of each server say, by its index in `stack.servers`.
-    pub configs: BTreeMap<usize, ServerConfig>,
-}
+use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// The spans of the changes point into the files of `new`.
-pub(crate) fn diff_existing<'m>(old: &'m ImportedSide, new: &'m ImportedSide) -> Diff<'m> {
-    let compare_nodes = |old_node: &AnyNode<'m>, node: &AnyNode<'m>| {
-        let changes = match (old.server(old_node), new.server(node)) {
-            (Some(old), Some(new)) if old.namespace() != new.namespace() => {
-                vec![replacement("it moves to another namespace", new.server.declaration.span)]
+pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet) -> Diff<'m> {
+    let mut pairs = pair_nodes(old, new);
+    let mut of_deployments = BTreeMap::new();
+    pairs.matched.retain(|(old_node, node)| {
+        let (before, after) = (Side::new(old, old_node), Side::new(new, node));
+        let reason = replacement_reason(&before, &after);
+        // As for a spec, these are about a deployment as a whole.
+        let change = match &reason {
+            Some(reason) => Some(replacement(reason, after.server.declaration.span)),
+            None if node.id() == &node.deployment.nodes[0].id => {
+                groups::topology_change(old_node.deployment, node.deployment)
             }
-            (Some(old), Some(new)) => server_changes(&old, &new),
-            (Some(_), None) => return nodes::removed(*old_node),
-            (None, Some(_)) => return nodes::added(*node),
-            (None, None) => Vec::new(),
+            None => None,
         };
+        of_deployments.extend(change.map(|change| ((node.group_dir(), change.subject.clone()), change)));
+        reason.is_none()
+    });
+
+    let mut diff = Diff::of_nodes(pairs, &|old_node, node| {
+        let changes = server_changes(&Side::new(old, old_node), &Side::new(new, node));
         NodeDiff { node: *node, changes, reported: Vec::new() }
-    };
-    // Import names nodes after their addresses and roles, which an edit can change while the server stays.
-    let declaration = |model: &Model, node: &AnyNode<'m>| {
-        let side = if std::ptr::eq(model, &raw const *old.model) { old } else { new };
-        side.server(node).map_or_else(|| node.name(), |found| found.server.path().display().to_string())
-    };
-    let mut diff = diff_with(&old.model, &new.model, &declaration, Vec::new(), &compare_nodes);
-    diff.nodes.retain(|entry| new.server(&entry.node).or(old.server(&entry.node)).is_some());
-    for entry in &mut diff.nodes {
-        let server = new.server(&entry.node);
-        for change in &mut entry.changes {
-            change.span = server.as_ref().map(|server| server.span_of(change));
-        }
-    }
-    // Files do not say which shard has which slots.
-    diff.deployments.retain(|(_, change)| change.subject == Subject::Topology);
-    for (_, change) in &mut diff.deployments {
-        (change.action, change.span) = (None, None);
-    }
-    // A replacement is about a deployment as a whole, as it is for a spec.
-    let is_replaced =
-        |entry: &mut NodeDiff<'_>| entry.changes.iter().any(|change| change.subject == Subject::Replacement);
-    let mut replaced = BTreeMap::new();
-    for mut entry in diff.nodes.extract_if(.., is_replaced) {
-        replaced.extend(entry.changes.pop().map(|change| (entry.node.group_dir(), change)));
-    }
-    diff.deployments.extend(replaced);
+    });
+    diff.deployments.extend(of_deployments.into_iter().map(|((name, _), change)| (name, change)));
     diff.deployments.extend(super::caches::changes(&old.stack, &new.stack));
     diff.deployments.sort_by(|a, b| a.0.cmp(&b.0));
     diff
 }
 
-fn server_changes(old: &ImportedServer<'_>, new: &ImportedServer<'_>) -> Vec<Change> {
+/// Servers are paired by their declarations, because an edit can change their roles and addresses. The two sides are
+/// often in different directories or files, so ever shorter ends of their paths are tried.
+fn pair_nodes<'m>(old: &'m Fleet, new: &'m Fleet) -> NodePairs<'m> {
+    let server = |model: &Model, node: &AnyNode<'m>| {
+        Side::new(if std::ptr::eq(model, &raw const old.model) { old } else { new }, node)
+    };
+    let depth = |fleet: &'m Fleet| {
+        AnyNode::all(&fleet.model).map(|node| Side::new(fleet, &node).location().iter().count()).max()
+    };
+    let mut keys: Vec<Box<MatchKey<'_, 'm>>> = Vec::new();
+    for depth in (1..=depth(old).max(depth(new)).unwrap_or(0)).rev() {
+        keys.push(Box::new(move |model: &Model, node: &AnyNode<'m>| server(model, node).identity(depth)));
+    }
+    // Two inputs with one server each describe the same server, whatever it is called.
+    if old.stack.servers.len() == 1 && new.stack.servers.len() == 1 {
+        keys.push(Box::new(move |model: &Model, node: &AnyNode<'m>| server(model, node).ordinal.to_string()));
+    }
+    NodePairs::new(&old.model, &new.model, &keys, &[])
+}
+
+/// Why nothing of the old server remains, if nothing does.
+fn replacement_reason(old: &Side<'_>, new: &Side<'_>) -> Option<String> {
+    let (before, after) = (old.container()?, new.container()?);
+    if before.platform != after.platform {
+        return Some(format!("it moves from {} to {}", before.platform.title(), after.platform.title()));
+    }
+    // Volumes and Services do not move to another Kubernetes namespace.
+    if old.namespace() != new.namespace() {
+        return Some("it moves to another namespace".to_owned());
+    }
+    let is_stateful = before.workload.is_some_and(|workload| workload.value == Workload::StatefulSet);
+    let is_renamed = old.server.path().iter().next() != new.server.path().iter().next();
+    (is_stateful && is_renamed).then(|| "its nodes get other names and volumes".to_owned())
+}
+
+fn server_changes(old: &Side<'_>, new: &Side<'_>) -> Vec<Change> {
     let servers = ServerPair::new([&old.node, &new.node], [old.config.clone(), new.config.clone()]);
     let mut changes = servers.changes();
     if new.server.kind == ConfigKind::Acl {
         changes.retain(|change| matches!(change.subject, Subject::User(_)));
     }
     for change in &mut changes {
+        // Before the name is hidden, because the span is found by it.
+        change.span = new.span_of(change);
         adapt(change, old, new);
     }
-    if let Some((old, new)) = old.runtime().zip(new.runtime()) {
+    if let Some((before, after)) = old.runtime().zip(new.runtime()) {
         let has_new_version = changes.iter().any(|change| change.subject == Subject::Version);
-        let parts = RuntimePart::ALL
-            .into_iter()
-            .filter(|part| !(has_new_version && matches!(part, RuntimePart::Image)));
-        changes.extend(parts.filter_map(|part| part.change(old, new)));
-        changes.extend(project_change(old, new));
-        changes.extend(other_keys_change(old.0, new.0));
+        let image = if has_new_version { None } else { RuntimePart::Image.change(before, after) };
+        let is_image_reported = has_new_version || image.is_some();
+        changes.extend(image);
+        changes.extend(RuntimePart::BESIDES_IMAGE.into_iter().filter_map(|part| part.change(before, after)));
+        changes.extend(project_change(before, after));
+        changes.extend(other_keys_change(before.0, after.0, is_image_reported));
+    }
+    if old.container().is_some() && new.container().is_some() {
+        changes.extend(names_change(old.server, new.server));
+    }
+    // Below the limit, the difference shows as new or removed nodes.
+    if old.copies != new.copies && old.copies.max(new.copies) > Fleet::MAX_COPIES {
+        let [before, after] = [old, new].map(|side| ComparedValue::Text(side.copies.to_string()));
+        changes.push(Change::new(Subject::Runtime("replicas"), ChangeClass::Changed, after, before));
     }
     servers.sort(&mut changes);
+    for change in &mut changes {
+        change.span = Some(new.sources().resolve(change.span.unwrap_or(new.server.declaration.span)));
+    }
     changes
 }
 
 /// Adapts a change to the place that sets it.
-fn adapt(change: &mut Change, old: &ImportedServer<'_>, new: &ImportedServer<'_>) {
+fn adapt(change: &mut Change, old: &Side<'_>, new: &Side<'_>) {
     if let Some(Action::Edit(_, syntax)) = &mut change.action {
         *syntax = new.sources().syntax(Some(new.server.start_span()));
     }
@@ -118,7 +142,7 @@ fn adapt(change: &mut Change, old: &ImportedServer<'_>, new: &ImportedServer<'_>
 }
 
 /// The name of a user, a primary or an unknown setting can come from an env file too.
-fn hide_name(change: &mut Change, sides: [&ImportedServer<'_>; 2]) {
+fn hide_name(change: &mut Change, sides: [&Side<'_>; 2]) {
     let (Subject::User(text) | Subject::Watch(text) | Subject::Setting(text)) = &mut change.subject else {
         return;
     };
@@ -138,36 +162,53 @@ fn hide_name(change: &mut Change, sides: [&ImportedServer<'_>; 2]) {
     }
 }
 
-struct ImportedServer<'m> {
-    side: &'m ImportedSide,
+/// One side of a pair.
+struct Side<'m> {
+    node: AnyNode<'m>,
     server: &'m ExistingServer,
     config: &'m ServerConfig,
-    node: AnyNode<'m>,
+    ordinal: usize,
+    copies: usize,
+    fleet: &'m Fleet,
 }
 
-impl ImportedSide {
-    fn server<'m>(&'m self, node: &AnyNode<'m>) -> Option<ImportedServer<'m>> {
-        let index = self.nodes.get(&node.name())?;
-        let (server, config) = (self.stack.servers.get(*index)?, self.configs.get(index)?);
-        // One that is scaled to zero does not run.
-        if server.runtime.as_ref().and_then(|runtime| runtime.replicas).is_some_and(|count| count.value == 0)
-        {
-            return None;
-        }
-        Some(ImportedServer { side: self, server, config, node: *node })
+impl<'m> Side<'m> {
+    fn new(fleet: &'m Fleet, node: &AnyNode<'m>) -> Self {
+        let FleetMember { server, config, ordinal, copies } = fleet.member(node);
+        Side { node: *node, server, config, ordinal, copies, fleet }
     }
-}
 
-impl ImportedServer<'_> {
     fn sources(&self) -> &Sources {
-        &self.side.stack.sources
+        &self.fleet.stack.sources
+    }
+
+    /// Set if it is a service or a pod. An image alone does not say where it runs.
+    fn container(&self) -> Option<&Runtime> {
+        self.server.runtime.as_ref().filter(|runtime| runtime.is_container() && !runtime.is_image_only)
+    }
+
+    /// Its file, and for a container its namespace and its name.
+    fn location(&self) -> PathBuf {
+        if self.container().is_none() {
+            return self.server.path().to_owned();
+        }
+        let file = self.sources().locate(self.server.declaration.span).file;
+        PathBuf::from(file).join(self.namespace()).join(self.server.path())
+    }
+
+    /// The last `depth` parts of its location, but at least the whole name of a container, and which copy it is.
+    fn identity(&self, depth: usize) -> String {
+        let depth =
+            if self.container().is_some() { depth.max(self.server.path().iter().count()) } else { depth };
+        let location = self.location();
+        let end: PathBuf = location.iter().skip(location.iter().count().saturating_sub(depth)).collect();
+        format!("{} {}", end.display(), self.ordinal)
     }
 
     fn runtime(&self) -> Option<(&Runtime, &Sources)> {
         Some((self.server.runtime.as_ref()?, self.sources()))
     }
 
-    /// Volumes and Services do not move to another Kubernetes namespace.
     fn namespace(&self) -> &str {
         self.server.runtime.as_ref().and_then(|runtime| runtime.namespace.as_deref()).unwrap_or("default")
     }
@@ -200,19 +241,102 @@ impl ImportedServer<'_> {
         spans.iter().any(|span| self.sources().get(span.source).syntax == Syntax::ServerFlags)
     }
 
-    fn span_of(&self, change: &Change) -> Span {
-        let span = match &change.subject {
+    /// Where a change of the configuration is written. The span is not resolved.
+    fn span_of(&self, change: &Change) -> Option<Span> {
+        match &change.subject {
             Subject::Version | Subject::Default(_) => self.server.release.map(|release| release.span),
-            subject @ Subject::Runtime(_) => {
-                let part = RuntimePart::ALL.into_iter().find(|part| part.subject() == *subject);
-                part.zip(self.runtime())
-                    .and_then(|(part, runtime)| Some(part.values(runtime).pop()?.span))
-                    .or(change.span)
-            }
             Subject::User(name) => self.user_spans(name).pop(),
-            Subject::Setting(_) | Subject::Watch(_) | Subject::Module(_) => change.span,
-            _ => None,
+            _ => change.span,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Write as _;
+
+    use cachewright_model::spec::Date;
+    use cachewright_scan::Stack;
+
+    use super::*;
+
+    const COMPOSE: &str = "services:
+  main:
+    image: redis:7.2
+    command: --appendonly yes
+    volumes: [a:/data, b:/backup]
+  copy:
+    image: redis:7.2
+    command: --replicaof main 6379
+  pages:
+    image: memcached:${TAG:-1.6.38}
+    deploy: {replicas: 2}
+  custom:
+    image: registry.example/kv:1
+    command: redis-server
+";
+
+    const PODS: &str = "apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: cache}
+spec:
+  replicas: 1
+  template:
+    metadata: {labels: {app: kv}}
+    spec: {containers: [{name: kv, image: redis:7.2}]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: front}
+spec: {selector: {app: kv}, ports: [{port: 6379}]}
+";
+
+    /// Each edit with the subjects and risks of its changes. No edit may go unnoticed.
+    fn describe_edits(file: &str, text: &str, edits: &[(&str, &str)]) -> String {
+        let fleet = |path: &str, text: &str| {
+            Fleet::new(Stack::from_memory(&[(path, text)]), None, Date { year: 2027, month: 1, day: 1 })
+                .unwrap()
         };
-        self.sources().resolve(span.unwrap_or(self.server.declaration.span))
+        let (old, mut out) = (fleet(&format!("old/{file}"), text), String::new());
+        assert!(diff_existing(&old, &fleet(file, text)).is_empty());
+        for (from, to) in edits {
+            let new = fleet(file, &text.replace(from, to));
+            let diff = diff_existing(&old, &new);
+            assert!(!diff.is_empty(), "{from} to {to}");
+            writeln!(out, "{from} => {to}").unwrap();
+            let of_nodes = diff
+                .nodes
+                .iter()
+                .flat_map(|entry| entry.changes.iter().map(|change| (entry.node.name(), change)));
+            for (name, change) in
+                diff.deployments.iter().map(|(name, change)| (name.clone(), change)).chain(of_nodes)
+            {
+                let risk = change.risk().map_or(String::new(), |risk| format!(", {risk}"));
+                writeln!(out, "  {name}: {}{risk}", change.subject).unwrap();
+            }
+        }
+        out
+    }
+
+    #[test]
+    fn edits_of_a_compose_file() {
+        let edits = [
+            ("a:/data, b:/backup", "b:/data, a:/backup"),
+            ("--replicaof main 6379", "--hz 10"),
+            ("replicas: 2", "replicas: 3"),
+            ("replicas: 2", "replicas: 0"),
+            ("1.6.38", "1.6.38-alpine"),
+            ("kv:1", "kv:2"),
+            ("  copy:", "  spare:"),
+            ("  copy:", "  copy:\n    profiles: [debug]"),
+        ];
+        insta::assert_snapshot!(describe_edits("compose.yaml", COMPOSE, &edits), @"");
+    }
+
+    #[test]
+    fn edits_of_manifests() {
+        let edits =
+            [("name: cache", "name: store"), ("name: front", "name: back"), ("replicas: 1", "replicas: 2")];
+        insta::assert_snapshot!(describe_edits("pods.yaml", PODS, &edits), @"");
     }
 }

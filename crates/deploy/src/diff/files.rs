@@ -1,5 +1,6 @@
 //! Changes that only rendered files show: units and kernel settings.
 
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_model::{AnyNode, NodeId};
@@ -13,8 +14,10 @@ type FileOwner<'m> = (String, Option<&'m NodeId>);
 /// Units are stored under [`SYSTEMD_UNIT`], because their real names change with the port.
 type FilesByName<'m> = BTreeMap<&'m str, &'m Artifact>;
 
-/// More changed lines than this do not fit into a row of the report.
-const MAX_QUOTED_LINES: usize = 2;
+/// More changed keys than this do not fit into a row of the report.
+const MAX_QUOTED_KEYS: usize = 2;
+/// The keys of a unit that only record something for `apply`.
+const BOOKKEEPING_KEYS: [&str; 2] = ["ExecStartPost", "X-Cachewright"];
 const SYSTEMD_UNIT: &str = "systemd unit";
 const SYSCTL: &str = "sysctl.conf";
 
@@ -50,11 +53,8 @@ pub(super) fn add_file_changes(
     for (name, file) in new {
         let Some(old_file) = old.get(name).filter(|old_file| old_file.bytes != file.bytes) else { continue };
         let line_change = || {
-            // The options of memcached are compared elsewhere.
-            let ignored_prefix = if target.engine == Engine::Memcached { "ExecStart=" } else { "\n" };
-            let [live, wanted] = changed_lines(&old_file.bytes, &file.bytes, ignored_prefix);
-            let change = Change::new(Subject::File((*name).to_owned()), ChangeClass::Changed, wanted, live);
-            Some(change).filter(|change| change.wanted != change.live)
+            let [live, wanted] = changed_assignments(&old_file.bytes, &file.bytes, target)?;
+            Some(Change::new(Subject::File((*name).to_owned()), ChangeClass::Changed, wanted, live))
         };
         match *name {
             // Removing a line does not reset the kernel setting.
@@ -91,37 +91,71 @@ fn changed_names(old: &FilesByName<'_>, new: &FilesByName<'_>) -> Option<Change>
     let changed =
         new.iter().filter(|(name, file)| old.get(*name).is_none_or(|old_file| old_file.bytes != file.bytes));
     let removed = old.keys().filter(|name| !new.contains_key(*name));
-    let to_value = |names: Vec<&str>| {
-        if names.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(names.join(", ")) }
-    };
-    let (wanted, live) =
-        (to_value(changed.map(|(name, _)| *name).collect()), to_value(removed.copied().collect()));
-    let change = Change::new(Subject::Files, ChangeClass::Changed, wanted, live);
-    (change.wanted != change.live).then_some(change)
+    let changed: Vec<&str> = changed.map(|(name, _)| *name).collect();
+    let removed: Vec<&str> = removed.copied().collect();
+    if changed.is_empty() && removed.is_empty() {
+        return None;
+    }
+    Some(Change::new(Subject::Files, ChangeClass::Changed, list(&changed, ", "), list(&removed, ", ")))
 }
 
-/// The removed and the added lines, without comments and lines that start with `ignored`. If there are many, only
-/// their keys.
-fn changed_lines(old: &[u8], new: &[u8], ignored: &str) -> [ComparedValue; 2] {
-    let (old, new) = (String::from_utf8_lossy(old), String::from_utf8_lossy(new));
-    let is_relevant = |line: &&str| {
-        !line.is_empty()
-            && ["#", "ExecStartPost=", "X-", ignored].iter().all(|prefix| !line.starts_with(prefix))
-    };
-    let [old, new] = [&old, &new].map(|text| text.lines().filter(is_relevant).collect::<Vec<&str>>());
-    let only_in = |lines: &[&str], other: &[&str]| -> Vec<String> {
-        lines.iter().filter(|line| !other.contains(line)).map(|line| (*line).to_owned()).collect()
-    };
-    let (removed, added) = (only_in(&old, &new), only_in(&new, &old));
-    if removed.len().max(added.len()) > MAX_QUOTED_LINES {
-        let names = removed.iter().chain(&added).filter_map(|line| line.split('=').next());
-        let names: BTreeSet<&str> = names.collect();
-        return [
-            ComparedValue::Unknown,
-            ComparedValue::Text(names.into_iter().collect::<Vec<_>>().join(", ")),
-        ];
+fn list<S: Borrow<str>>(items: &[S], separator: &str) -> ComparedValue {
+    if items.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(items.join(separator)) }
+}
+
+/// The values of each key of a unit or of sysctl.conf. A key can repeat, and then the order matters.
+fn assignments(text: &str) -> BTreeMap<&str, Vec<&str>> {
+    let mut all = BTreeMap::<&str, Vec<&str>>::new();
+    for line in text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])) {
+        if let Some((key, value)) = line.split_once('=') {
+            all.entry(key.trim_end()).or_default().push(value.trim_start());
+        }
     }
-    [removed, added].map(|lines| {
-        if lines.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(lines.join("; ")) }
-    })
+    all
+}
+
+/// The old and the new assignments of the keys that differ. If there are many, only the keys.
+fn changed_assignments(old: &[u8], new: &[u8], target: &Target) -> Option<[ComparedValue; 2]> {
+    let (old, new) = (String::from_utf8_lossy(old), String::from_utf8_lossy(new));
+    let (old, new) = (assignments(&old), assignments(&new));
+    let mut keys: BTreeSet<&str> = old.keys().chain(new.keys()).copied().collect();
+    keys.retain(|key| old.get(key) != new.get(key) && !BOOKKEEPING_KEYS.contains(key));
+    // The options of memcached are compared as its settings.
+    if target.engine == Engine::Memcached {
+        keys.remove("ExecStart");
+    }
+    if keys.is_empty() {
+        return None;
+    }
+    if keys.len() > MAX_QUOTED_KEYS {
+        return Some([ComparedValue::Unknown, list(&Vec::from_iter(keys), ", ")]);
+    }
+    Some([&old, &new].map(|side| {
+        let mut lines = Vec::new();
+        for key in &keys {
+            lines.extend(side.get(key).into_iter().flatten().map(|value| format!("{key}={value}")));
+        }
+        list(&lines, "; ")
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_servers::catalog::{Build, Modules};
+
+    use super::*;
+
+    #[test]
+    fn units_are_compared_by_their_assignments() {
+        let build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
+        let target = Target::new(Engine::Redis, "7.2".parse().unwrap(), build);
+        let compare = |old: &str, new: &str| {
+            let [old, new] = changed_assignments(old.as_bytes(), new.as_bytes(), &target)?;
+            Some(format!("{old} -> {new}"))
+        };
+        assert_eq!(compare("A=1\nB=2\nX-Cachewright=a\n", "# A=3\nB = 2\n A=1\nX-Cachewright=b\n"), None);
+        assert_eq!(compare("A=1\nA=\n", "A=\nA=1\n").unwrap(), "A=1; A= -> A=; A=1");
+        assert_eq!(compare("A=1\n", "").unwrap(), "A=1 -> (none)");
+        assert_eq!(compare("A=1\nB=1\n", "A=2\nC=1\n").unwrap(), "(unknown) -> A, B, C");
+    }
 }

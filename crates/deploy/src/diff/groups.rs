@@ -1,6 +1,7 @@
 //! Deployment-level changes: topology and slot assignment.
 
 use std::collections::BTreeSet;
+use std::mem::discriminant;
 
 use cachewright_model::{Deployment, Model, SLOT_COUNT, Shard, Topology};
 
@@ -27,15 +28,15 @@ pub(super) fn add_changes(old: &Model, new: &Model, settled: &[String], diff: &m
     }
 }
 
-fn topology_change(previous: &Deployment, deployment: &Deployment) -> Option<Change> {
-    let [live, wanted] = [previous, deployment].map(|deployment| deployment.topology.name());
-    if live == wanted {
+pub(super) fn topology_change(previous: &Deployment, deployment: &Deployment) -> Option<Change> {
+    if discriminant(&previous.topology) == discriminant(&deployment.topology) {
         return None;
     }
     let is_cluster = |deployment: &Deployment| deployment.in_cluster();
     let advice = "set up a new deployment next to this one, copy the data, and move the clients";
     let action = (is_cluster(previous) || is_cluster(deployment)).then(|| Action::Manual(advice.to_owned()));
-    let [live, wanted] = [live, wanted].map(|name| ComparedValue::Text(name.to_owned()));
+    let [live, wanted] =
+        [previous, deployment].map(|side| ComparedValue::Text(side.topology.name().to_owned()));
     Some(Change { action, ..Change::new(Subject::Topology, ChangeClass::Changed, wanted, live) })
 }
 

@@ -1,6 +1,7 @@
 //! Changes of keyspaces. No server reports them, but they decide what happens to stored entries and queued writes.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use cachewright_diagnostic::Span;
 use cachewright_model::spec::KeyTemplate;
@@ -40,7 +41,7 @@ fn change(old: Option<&Keyspace>, new: Option<&Keyspace>, old_tags: &[&Tag]) -> 
         (only, None) | (None, only) => only.iter_mut().for_each(|options| options.truncate(1)),
     }
     let span = after.iter().flatten().find_map(|option| option.2).or(new.map(|new| new.name.span));
-    let describe = |options: Option<Vec<KeyspaceOption>>| match options {
+    let describe = |options: Option<Vec<KeyspaceOption<'_>>>| match options {
         Some(options) if options.is_empty() => None,
         Some(options) => {
             let words: Vec<String> =
@@ -79,40 +80,56 @@ fn change(old: Option<&Keyspace>, new: Option<&Keyspace>, old_tags: &[&Tag]) -> 
 }
 
 /// A key of the spec, its value, and where it is set.
-type KeyspaceOption = (&'static str, String, Option<Span>);
+type KeyspaceOption<'k> = (&'static str, OptionValue<'k>, Option<Span>);
+
+#[derive(PartialEq)]
+enum OptionValue<'k> {
+    Key(&'k KeyTemplate),
+    Tags(Vec<&'k KeyTemplate>),
+    /// A deployment, or a keyword of the spec.
+    Name(&'k str),
+    Ttl(Option<u64>),
+    /// The number of entries, and their staleness in seconds.
+    LocalCache(Option<(i64, u64)>),
+    Switch(bool),
+}
+
+impl fmt::Display for OptionValue<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Key(key) => write!(f, "{key}"),
+            Self::Tags(tags) => {
+                write!(f, "[{}]", tags.iter().map(ToString::to_string).collect::<Vec<_>>().join(","))
+            }
+            Self::Name(name) => f.write_str(name),
+            Self::Ttl(Some(seconds)) => write!(f, "{seconds}s"),
+            Self::LocalCache(Some((entries, seconds))) => write!(f, "{entries}/{seconds}s"),
+            Self::Ttl(None) | Self::LocalCache(None) => f.write_str("none"),
+            Self::Switch(is_on) => write!(f, "{is_on}"),
+        }
+    }
+}
 
 /// What applications depend on, with `key` first. Estimates such as `entries` are not among it.
-fn options(keyspace: &Keyspace) -> Vec<KeyspaceOption> {
+fn options(keyspace: &Keyspace) -> Vec<KeyspaceOption<'_>> {
+    use OptionValue::{Key, LocalCache, Name, Switch, Tags, Ttl};
+
     let spec = &keyspace.spec;
-    let list = |tags: Vec<&Tag>| {
-        format!("[{}]", tags.iter().map(|tag| tag.key.to_string()).collect::<Vec<_>>().join(","))
-    };
-    let none = || "none".to_owned();
-    let local = spec.local_cache.as_ref().and_then(|local| local.entries.zip(local.staleness));
+    let key_tags = keyspace.key_tags().map(|tag| &tag.key.value).collect();
+    let value_tags = keyspace.value_tags().map(|tag| &tag.key.value).collect();
+    let local = spec.local_cache.as_ref().and_then(|local| Some((local.entries?.value, local.staleness?.0)));
     vec![
-        ("key", keyspace.key.to_string(), Some(keyspace.key.span)),
-        ("deployment", keyspace.deployment.value.clone(), Some(keyspace.deployment.span)),
-        ("type", keyspace.data_type.name().to_owned(), Some(keyspace.data_type.span)),
-        ("strategy", keyspace.strategy.name().to_owned(), Some(keyspace.strategy.span)),
-        ("ttl", spec.ttl.map_or_else(none, |ttl| format!("{}s", ttl.0)), spec.ttl.map(|ttl| ttl.span)),
-        ("tags", list(keyspace.key_tags().collect()), spec.tags.as_ref().map(|tags| tags.span)),
-        ("value-tags", list(keyspace.value_tags().collect()), spec.value_tags.as_ref().map(|tags| tags.span)),
-        ("encoding", keyspace.encoding().name().to_owned(), spec.encoding.map(|encoding| encoding.span)),
-        (
-            "local-cache",
-            local.map_or_else(none, |(entries, staleness)| format!("{}/{}s", entries.value, staleness.0)),
-            spec.local_cache.as_ref().map(|local| local.span),
-        ),
-        (
-            "partial-updates",
-            keyspace.has_partial_updates().to_string(),
-            spec.partial_updates.map(|one| one.span),
-        ),
-        (
-            "wait-for-replica",
-            keyspace.waits_for_replica().to_string(),
-            spec.wait_for_replica.map(|one| one.span),
-        ),
+        ("key", Key(&keyspace.key.value), Some(keyspace.key.span)),
+        ("deployment", Name(&keyspace.deployment.value), Some(keyspace.deployment.span)),
+        ("type", Name(keyspace.data_type.name()), Some(keyspace.data_type.span)),
+        ("strategy", Name(keyspace.strategy.name()), Some(keyspace.strategy.span)),
+        ("ttl", Ttl(spec.ttl.map(|ttl| ttl.0)), spec.ttl.map(|ttl| ttl.span)),
+        ("tags", Tags(key_tags), spec.tags.as_ref().map(|tags| tags.span)),
+        ("value-tags", Tags(value_tags), spec.value_tags.as_ref().map(|tags| tags.span)),
+        ("encoding", Name(keyspace.encoding().name()), spec.encoding.map(|encoding| encoding.span)),
+        ("local-cache", LocalCache(local), spec.local_cache.as_ref().map(|local| local.span)),
+        ("partial-updates", Switch(keyspace.has_partial_updates()), spec.partial_updates.map(|one| one.span)),
+        ("wait-for-replica", Switch(keyspace.waits_for_replica()), spec.wait_for_replica.map(|one| one.span)),
     ]
 }
 

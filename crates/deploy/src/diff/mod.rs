@@ -21,7 +21,6 @@ use cachewright_model::{
 use cachewright_render::Artifact;
 use cachewright_servers::catalog::Target;
 
-pub use self::existing::ImportedSide;
 pub(crate) use self::existing::diff_existing;
 use crate::change::{Action, Change, ChangeClass, Subject, config, order};
 
@@ -64,7 +63,20 @@ pub struct NodeDiff<'m> {
     pub reported: Vec<Change>,
 }
 
-impl Diff<'_> {
+/// Takes the old and the new node of a pair.
+type CompareNodes<'f, 'm> = dyn Fn(&AnyNode<'m>, &AnyNode<'m>) -> NodeDiff<'m> + 'f;
+
+impl<'m> Diff<'m> {
+    fn of_nodes(pairs: nodes::NodePairs<'m>, compare: &CompareNodes<'_, 'm>) -> Self {
+        let mut diff = Diff::default();
+        diff.nodes.extend(pairs.matched.iter().map(|(old_node, new_node)| compare(old_node, new_node)));
+        diff.nodes.retain(|entry| !entry.changes.is_empty());
+        diff.nodes.extend(pairs.added.into_iter().map(nodes::added));
+        diff.nodes.extend(pairs.removed.into_iter().map(nodes::removed));
+        diff.nodes.sort_by_key(|entry| (entry.node.group_dir(), entry.node.id().clone()));
+        diff
+    }
+
     pub fn is_empty(&self) -> bool {
         self.nodes.is_empty() && self.deployments.is_empty() && self.diagnostics.is_empty()
     }
@@ -98,16 +110,15 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
         NodeDiff { node: *new_node, changes, reported: servers.reported_changes() }
     };
     let deployment_files = files::deployment_changes(&old_files, &new_files);
-    diff_with(old.model, new.model, &|_, node| node.name(), deployment_files, &compare_nodes)
+    diff_models(old.model, new.model, deployment_files, &compare_nodes)
 }
 
-/// Pairs the nodes of two models, first by `identity`, and compares them and their deployments.
-fn diff_with<'m>(
+/// Compares the nodes of two specs, and their deployments.
+fn diff_models<'m>(
     old: &'m Model,
     new: &'m Model,
-    identity: &nodes::MatchKey<'_, 'm>,
     deployment_files: Vec<(String, Change)>,
-    compare_nodes: &dyn Fn(&AnyNode<'m>, &AnyNode<'m>) -> NodeDiff<'m>,
+    compare_nodes: &CompareNodes<'_, 'm>,
 ) -> Diff<'m> {
     let (mut of_groups, mut settled) = (Vec::new(), Vec::new());
     for (old_node, new_node) in platforms::groups(old, new) {
@@ -119,13 +130,7 @@ fn diff_with<'m>(
         }
     }
 
-    let pairs = nodes::NodePairs::new(old, new, identity, &settled);
-    let mut diff = Diff::default();
-    diff.nodes.extend(pairs.matched.iter().map(|(old_node, new_node)| compare_nodes(old_node, new_node)));
-    diff.nodes.retain(|entry| !entry.changes.is_empty());
-    diff.nodes.extend(pairs.added.into_iter().map(nodes::added));
-    diff.nodes.extend(pairs.removed.into_iter().map(nodes::removed));
-    diff.nodes.sort_by_key(|entry| (entry.node.group_dir(), entry.node.id().clone()));
+    let mut diff = Diff::of_nodes(nodes::NodePairs::new(old, new, &[], &settled), compare_nodes);
     groups::add_changes(old, new, &settled, &mut diff);
     diff.deployments.extend(deployment_files);
     diff.deployments.retain(|(name, _)| !settled.contains(name));

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_model::{AnyNode, Model, NodeKind};
+use cachewright_model::{AnyNode, Model};
 
 use super::NodeDiff;
-use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use crate::change::hazards::removal_hazard;
+use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 pub(super) struct NodePairs<'m> {
     pub(super) matched: Vec<(AnyNode<'m>, AnyNode<'m>)>,
@@ -17,12 +18,12 @@ pub(super) struct NodePairs<'m> {
 pub(super) type MatchKey<'k, 'm> = dyn Fn(&Model, &AnyNode<'m>) -> String + 'k;
 
 impl<'m> NodePairs<'m> {
-    /// Matches by `identity`, then by name, then by address and port, then by deployment and host. A server keeps its
+    /// Matches by each of `identities`, then by name, then by address and port, then by deployment and host. A server keeps its
     /// data when its name or port changes. The groups in `skipped` are left out.
     pub(super) fn new(
         old: &'m Model,
         new: &'m Model,
-        identity: &MatchKey<'_, 'm>,
+        identities: &[Box<MatchKey<'_, 'm>>],
         skipped: &[String],
     ) -> Self {
         let nodes = |model| {
@@ -35,8 +36,11 @@ impl<'m> NodePairs<'m> {
         let by_port = |model: &Model, node: &AnyNode<'m>| format!("{}:{}", address(model, node), port(node));
         let by_host =
             |model: &Model, node: &AnyNode<'m>| format!("{} {}", node.group_dir(), address(model, node));
-        let keys: [&MatchKey<'_, 'm>; 4] = [identity, &by_name, &by_port, &by_host];
+        let keys: [&MatchKey<'_, 'm>; 3] = [&by_name, &by_port, &by_host];
         let mut pairs = NodePairs { matched: Vec::new(), added: nodes(new), removed: nodes(old) };
+        for key in identities {
+            pairs.match_by(key.as_ref(), old, new);
+        }
         for key in keys {
             pairs.match_by(key, old, new);
         }
@@ -104,35 +108,18 @@ pub(super) fn service_change(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> 
     )
 }
 
+/// It does not name the node, so that nodes which come or go together are reported together.
+fn present() -> ComparedValue {
+    ComparedValue::Text("present".to_owned())
+}
+
 pub(super) fn added(node: AnyNode<'_>) -> NodeDiff<'_> {
-    let change = Change::new(
-        Subject::Server,
-        ChangeClass::Changed,
-        ComparedValue::Text(node.name()),
-        ComparedValue::Absent,
-    );
-    let change = change.with_span(Some(node.group_name().span));
-    NodeDiff { node, changes: vec![change], reported: Vec::new() }
+    let change = Change::new(Subject::Server, ChangeClass::Changed, present(), ComparedValue::Absent);
+    NodeDiff { node, changes: vec![change.with_span(Some(node.group_name().span))], reported: Vec::new() }
 }
 
 pub(super) fn removed(node: AnyNode<'_>) -> NodeDiff<'_> {
-    let is_managed = node.deployment.managed.is_some();
-    let risk = match node.kind() {
-        NodeKind::Server if is_managed => {
-            "it is deleted with its data; under a new name, a cache starts empty"
-        }
-        NodeKind::Server if node.deployment.is_standalone() => {
-            "no other server has its data; make sure that no client uses it"
-        }
-        NodeKind::Server | NodeKind::Sentinel => "make sure that no client depends on its address",
-        NodeKind::Memcached => "its items are lost; remove it from the clients first",
-    };
-    let kind = if is_managed { Risk::DataLoss } else { Risk::Removal };
-    let change = Change::new(
-        Subject::Server,
-        ChangeClass::Changed,
-        ComparedValue::Absent,
-        ComparedValue::Text(node.name()),
-    );
-    NodeDiff { node, changes: vec![change.risky(kind, risk)], reported: Vec::new() }
+    let change = Change::new(Subject::Server, ChangeClass::Changed, ComparedValue::Absent, present());
+    let change = Change { hazard: Some(removal_hazard(node.deployment)), ..change };
+    NodeDiff { node, changes: vec![change], reported: Vec::new() }
 }

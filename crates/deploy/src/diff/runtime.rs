@@ -1,20 +1,17 @@
 //! Compares the containers or units of two existing servers.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
-use cachewright_diagnostic::{MappedText, Sources, Span, Spanned};
-use cachewright_model::runtime::{NetworkMode, PortScope, ProjectName, PublishedPort, Runtime, Storage};
+use cachewright_diagnostic::{MappedText, Sources, Span};
+use cachewright_model::runtime::{
+    Mount, NetworkMode, PortScope, ProjectName, PublishedPort, Runtime, Storage,
+};
+use cachewright_scan::ExistingServer;
 
-use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
-
-const DATA_MOVES: &str =
-    "the server starts empty unless its data is in the new place: stop it, and copy the files";
-const PASSWORD_MAY_CHANGE: &str = "if this changes a password, make sure that all clients have the new one";
-const WIDER_REACH: &str = "more clients can reach the server; check who can, and that it needs a password";
-const OTHER_NETWORKS: &str =
-    "clients on a network that it leaves can no longer connect; check which networks they are on";
-const LOST_PORT: &str =
-    "clients that use the old port or address can no longer connect; see who is connected";
+use crate::change::hazards::RuntimeRisk;
+use crate::change::wording::HIDDEN_NAME;
+use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 #[derive(Clone, Copy, strum::IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
@@ -38,9 +35,48 @@ pub(super) enum RuntimePart {
 
 type Side<'a> = (&'a Runtime, &'a Sources);
 
+/// One entry of a part. It is only for comparing, because it may be confidential.
+#[derive(PartialEq)]
+enum RuntimeValue<'a> {
+    /// An image as it is written, or the name of a Secret or of one of its keys.
+    Name(&'a str),
+    Limit(u64),
+    Port {
+        scope: PortScope,
+        published: Option<u16>,
+        target: u16,
+        is_udp: bool,
+    },
+    Network(NetworkMode),
+    Mount {
+        source: Vec<&'a Path>,
+        path: &'a Path,
+    },
+    Enabled,
+}
+
+/// A value, and the places that it is written in.
+struct Entry<'a> {
+    value: RuntimeValue<'a>,
+    spans: Vec<Span>,
+}
+
+impl<'a> Entry<'a> {
+    fn new(value: RuntimeValue<'a>, span: Span) -> Self {
+        Entry { value, spans: vec![span] }
+    }
+
+    fn mount(mount: &'a Mount) -> Self {
+        // As a path, `./data/` is the same as `./data`.
+        let source = mount.source.iter().map(|name| Path::new(name.as_str())).collect();
+        let spans = mount.source.iter().map(MappedText::span).chain([mount.span]).collect();
+        Entry { value: RuntimeValue::Mount { source, path: &mount.path }, spans }
+    }
+}
+
 impl RuntimePart {
-    pub(super) const ALL: [Self; 10] = [
-        Self::Image,
+    /// A new version comes with another image, and says more.
+    pub(super) const BESIDES_IMAGE: [Self; 9] = [
         Self::MemoryLimit,
         Self::OpenFilesLimit,
         Self::Ports,
@@ -52,17 +88,13 @@ impl RuntimePart {
         Self::Secrets,
     ];
 
-    pub(super) fn subject(self) -> Subject {
-        Subject::Runtime(self.into())
-    }
-
     /// Compares values, but shows what was written, so that no variable's value is printed.
     pub(super) fn change(self, old: Side<'_>, new: Side<'_>) -> Option<Change> {
-        let values = |side| self.values(side).into_iter().map(|item| item.value).collect::<BTreeSet<_>>();
-        if values(old) == values(new) {
+        let (old_entries, new_entries) = (self.entries(old), self.entries(new));
+        if has_all(&old_entries, &new_entries) && has_all(&new_entries, &old_entries) {
             return None;
         }
-        let (before, after) = match (self.written(old), self.written(new)) {
+        let (before, after) = match (written(&old_entries, old.1), written(&new_entries, new.1)) {
             // The place of a Service's port does not have both of its numbers.
             (before, after) if before == after && matches!(self, Self::Ports) => {
                 (port_numbers(old.0), port_numbers(new.0))
@@ -70,88 +102,108 @@ impl RuntimePart {
             (before, after) if before == after => (ComparedValue::Unknown, ComparedValue::Unknown),
             different => different,
         };
-        let change = Change::new(self.subject(), ChangeClass::Changed, after, before);
+        let span = new_entries.last().and_then(|entry| entry.spans.last().copied());
+        let change =
+            Change::new(Subject::Runtime(self.into()), ChangeClass::Changed, after, before).with_span(span);
         // The ports of a pod are those of its Services, which change without it.
         let change = if matches!(self, Self::Ports) && new.0.platform.has_pods() {
             change.action(Action::Manual("apply the Service".to_owned()))
         } else {
             change.action(Action::Restart)
         };
-        Some(match self {
-            Self::Volumes => change.risky(Risk::DataLoss, DATA_MOVES),
-            Self::Secrets => change.risky(Risk::Lockout, PASSWORD_MAY_CHANGE),
-            Self::Ports | Self::Network if reach(new.0) > reach(old.0) => {
-                change.risky(Risk::Exposure, WIDER_REACH)
-            }
-            Self::Ports if loses_port(old.0, new.0) => change.risky(Risk::Lockout, LOST_PORT),
-            Self::Network if reach(new.0) < reach(old.0) => change.risky(Risk::Lockout, LOST_PORT),
-            _ => change,
-        })
+        let risk = match self {
+            Self::Volumes => Some(RuntimeRisk::OtherVolume),
+            Self::Secrets => Some(RuntimeRisk::OtherSecret),
+            Self::Ports | Self::Network if reach(new.0) > reach(old.0) => Some(RuntimeRisk::WiderReach),
+            Self::Ports if loses_port(old.0, new.0) => Some(RuntimeRisk::LostPort),
+            Self::Network if reach(new.0) < reach(old.0) => Some(RuntimeRisk::LostPort),
+            _ => None,
+        };
+        Some(Change { hazard: risk.map(RuntimeRisk::hazard), ..change })
     }
 
-    /// Only for comparing: they may be confidential.
-    pub(super) fn values(self, (runtime, sources): Side<'_>) -> Vec<Spanned<String>> {
-        let as_written = |span| Spanned::new(sources.slice(span).to_owned(), span);
-        let number = |limit: &Spanned<u64>| Spanned::new(limit.value.to_string(), limit.span);
-        let text = |text: &MappedText| Spanned::new(text.as_str().to_owned(), text.span());
+    fn entries(self, (runtime, sources): Side<'_>) -> Vec<Entry<'_>> {
+        use RuntimeValue::{Enabled, Limit, Name, Network, Port};
+
         let mounts = |storage| runtime.mounts.iter().filter(move |mount| mount.storage == storage);
+        let is_for_data = |mount: &&Mount| !mount.is_single_file && !mount.is_read_only;
         match self {
             Self::Image if runtime.is_managed => Vec::new(),
-            Self::Image => runtime.image.iter().map(|image| as_written(image.span)).collect(),
-            Self::MemoryLimit => runtime.memory_limit.iter().map(number).collect(),
-            Self::OpenFilesLimit => runtime.open_files_limit.iter().map(number).collect(),
-            Self::Ports => runtime
-                .ports
+            Self::Image => runtime
+                .image
                 .iter()
-                .map(|port| {
-                    Spanned::new(
-                        format!("{:?}", (port.scope, port.published, port.target, port.is_udp)),
-                        port.span,
-                    )
-                })
+                .map(|image| Entry::new(Name(sources.slice(image.span)), image.span))
                 .collect(),
-            Self::Network => runtime
-                .network
-                .iter()
-                .filter(|network| network.value != NetworkMode::Shared)
-                .map(|network| Spanned::new(format!("{:?}", network.value), network.span))
-                .collect(),
-            Self::Volumes | Self::OtherMounts => mounts(Storage::Persistent)
-                .filter(|mount| {
-                    (mount.is_single_file || mount.is_read_only) == matches!(self, Self::OtherMounts)
-                })
-                .flat_map(|mount| {
-                    let path = Spanned::new(mount.path.display().to_string(), mount.span);
-                    // `./data/` is the same directory as `./data`.
-                    let source =
-                        |name: &MappedText| Spanned::new(name.trim_end_matches('/').to_owned(), name.span());
-                    mount.source.iter().map(source).chain([path])
-                })
-                .collect(),
-            Self::Tmpfs => mounts(Storage::Memory)
-                .map(|mount| Spanned::new(mount.path.display().to_string(), mount.span))
-                .collect(),
-            Self::ReadOnlyRoot => {
-                runtime.read_only_root.iter().map(|span| Spanned::new(String::new(), *span)).collect()
+            Self::MemoryLimit => {
+                runtime.memory_limit.iter().map(|limit| Entry::new(Limit(limit.value), limit.span)).collect()
             }
-            Self::Secrets => mounts(Storage::Config)
-                .flat_map(|mount| &mount.source)
-                .chain(&runtime.secret_references)
-                .map(text)
+            Self::OpenFilesLimit => runtime
+                .open_files_limit
+                .iter()
+                .map(|limit| Entry::new(Limit(limit.value), limit.span))
                 .collect(),
+            Self::Ports => {
+                let entry = |&PublishedPort { scope, published, target, is_udp, span }: &PublishedPort| {
+                    Entry::new(Port { scope, published, target, is_udp }, span)
+                };
+                runtime.ports.iter().map(entry).collect()
+            }
+            Self::Network => {
+                let own = runtime.network.iter().filter(|network| network.value != NetworkMode::Shared);
+                own.map(|network| Entry::new(Network(network.value), network.span)).collect()
+            }
+            Self::Volumes => mounts(Storage::Persistent).filter(is_for_data).map(Entry::mount).collect(),
+            Self::OtherMounts => {
+                mounts(Storage::Persistent).filter(|mount| !is_for_data(mount)).map(Entry::mount).collect()
+            }
+            Self::Tmpfs => mounts(Storage::Memory).map(Entry::mount).collect(),
+            Self::ReadOnlyRoot => {
+                runtime.read_only_root.iter().map(|span| Entry::new(Enabled, *span)).collect()
+            }
+            Self::Secrets => {
+                let names =
+                    mounts(Storage::Config).flat_map(|mount| &mount.source).chain(&runtime.secret_references);
+                names.map(|name| Entry::new(Name(name.as_str()), name.span())).collect()
+            }
         }
     }
+}
 
-    fn written(self, side @ (_, sources): Side<'_>) -> ComparedValue {
-        let mut spans: Vec<Span> = self.values(side).iter().map(|item| item.span).collect();
-        spans.sort_by_key(|span| (span.source, span.start, std::cmp::Reverse(span.end)));
-        spans.dedup_by(|inner, outer| inner.source == outer.source && inner.end <= outer.end);
-        let one_line = |span| {
-            sources.quote(span).trim_matches(['"', '\'']).split_whitespace().collect::<Vec<_>>().join(" ")
-        };
-        let texts: Vec<String> = spans.into_iter().map(one_line).collect();
-        if texts.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(texts.join(", ")) }
-    }
+fn has_all<'a>(entries: &[Entry<'a>], others: &[Entry<'a>]) -> bool {
+    others.iter().all(|other| entries.iter().any(|entry| entry.value == other.value))
+}
+
+fn written(entries: &[Entry<'_>], sources: &Sources) -> ComparedValue {
+    let mut spans: Vec<Span> = entries.iter().flat_map(|entry| &entry.spans).copied().collect();
+    spans.sort_by_key(|span| (span.source, span.start, std::cmp::Reverse(span.end)));
+    spans.dedup_by(|inner, outer| inner.source == outer.source && inner.end <= outer.end);
+    let one_line =
+        |span| sources.quote(span).trim_matches(['"', '\'']).split_whitespace().collect::<Vec<_>>().join(" ");
+    let texts: Vec<String> = spans.into_iter().map(one_line).collect();
+    if texts.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(texts.join(", ")) }
+}
+
+/// The names under which clients no longer find a container, and those that it gets. Each side shows its first one.
+pub(super) fn names_change(old: &ExistingServer, new: &ExistingServer) -> Option<Change> {
+    let is_pod = new.runtime.as_ref().is_some_and(|runtime| runtime.platform.has_pods());
+    let only_in = |server: &ExistingServer, other: &ExistingServer| {
+        // Each DNS name of a pod has a form with its domain. Its other names only tell it from its copies.
+        let mut names = server.addresses.iter().filter(|name| !is_pod || name.contains('.'));
+        match names.find(|name| !other.addresses.contains(name)) {
+            Some(name) if server.is_public(name) => ComparedValue::Text(name.clone()),
+            Some(_) => ComparedValue::Text(HIDDEN_NAME.to_owned()),
+            None => ComparedValue::Absent,
+        }
+    };
+    let (lost, gained) = (only_in(old, new), only_in(new, old));
+    let hazard = match (&lost, &gained) {
+        (ComparedValue::Absent, ComparedValue::Absent) => return None,
+        (ComparedValue::Absent, _) => None,
+        _ => Some(RuntimeRisk::LostName.hazard()),
+    };
+    let action = if is_pod { Action::Manual("apply the Service".to_owned()) } else { Action::Restart };
+    let change = Change::new(Subject::Runtime("host name"), ChangeClass::Changed, gained, lost);
+    Some(Change { hazard, ..change.action(action) })
 }
 
 /// The widest group of clients that can reach a container from outside. `None` if it publishes nothing.
@@ -171,12 +223,15 @@ fn loses_port(old: &Runtime, new: &Runtime) -> bool {
 }
 
 /// An edit of anything else in a container or unit, such as its user. Its values may be secret, so only the keys are
-/// named.
-pub(super) fn other_keys_change(old: &Runtime, new: &Runtime) -> Option<Change> {
+/// named. That covers images that we do not know, and tags from variables, unless `is_image_reported`.
+pub(super) fn other_keys_change(old: &Runtime, new: &Runtime, is_image_reported: bool) -> Option<Change> {
     let fingerprint = |runtime: &Runtime, key: &str| runtime.other_keys.get(key).map(|hash| hash.value);
     let mut keys: BTreeSet<&str> =
         old.other_keys.keys().chain(new.other_keys.keys()).map(String::as_str).collect();
     keys.retain(|key| fingerprint(old, key) != fingerprint(new, key));
+    if is_image_reported {
+        keys.remove("image");
+    }
     if keys.is_empty() {
         return None;
     }
@@ -186,7 +241,7 @@ pub(super) fn other_keys_change(old: &Runtime, new: &Runtime) -> Option<Change> 
     let change =
         Change::new(Subject::Runtime("other keys"), ChangeClass::Changed, names, ComparedValue::Unknown);
     let change = change.action(Action::Restart).with_span(span);
-    Some(if leaves_network { change.risky(None, OTHER_NETWORKS) } else { change })
+    Some(Change { hazard: leaves_network.then(|| RuntimeRisk::LeftNetwork.hazard()), ..change })
 }
 
 /// Each as `PUBLISHED:TARGET`.
@@ -216,10 +271,5 @@ pub(super) fn project_change(old: Side<'_>, new: Side<'_>) -> Option<Change> {
     let (live, wanted) = (written(before, old.1), written(after, new.1));
     let change = Change::new(Subject::Runtime("project name"), ChangeClass::Changed, wanted, live);
     let change = change.action(Action::Restart).with_span(after.declared.as_ref().map(MappedText::span));
-    Some(
-        change.risky(
-            Risk::DataLoss,
-            "its volumes get new names, so the server starts empty: copy the data first",
-        ),
-    )
+    Some(Change { hazard: Some(RuntimeRisk::OtherProject.hazard()), ..change })
 }

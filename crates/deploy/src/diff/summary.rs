@@ -134,7 +134,13 @@ fn effects(diff: &Diff<'_>, steps: &[Step], model: &Model) -> Vec<Effect> {
     let has_steps =
         |entry: &NodeDiff<'_>| entry.node.platform().has_hosts() && is_planned(&entry.node.group_dir());
     let unplanned = diff.nodes.iter().filter(|entry| !has_steps(entry));
-    planned.into_values().chain(unplanned.map(|entry| effect_of_changes(&entry.changes))).collect()
+    let mut effects: Vec<Effect> = planned.into_values().collect();
+    effects.extend(unplanned.map(|entry| effect_of_changes(&entry.changes)));
+    // The nodes of a cache in Terraform have no names, so they are listed with their deployment.
+    for (_, change) in diff.deployments.iter().filter(|(_, change)| change.subject == Subject::Server) {
+        effects.push(effect_of_changes(std::slice::from_ref(change)));
+    }
+    effects
 }
 
 fn effect_of_changes(changes: &[Change]) -> Effect {

@@ -5,7 +5,7 @@ use cachewright_model::{AnyNode, ConfigValue, NodeKind, ServerConfig, SettingKey
 use cachewright_servers::catalog::{Engine, MinorVersion, Target, directive, minor, supported_minors};
 use cachewright_servers::value::{Defaults, Value};
 
-use crate::change::hazards::setting_hazard;
+use crate::change::hazards::{no_way_back, setting_hazard};
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 
 /// The change to another engine or version. `running` is the old server's configuration.
@@ -40,17 +40,15 @@ pub(super) fn version_change(
              migration tool"
         )));
     }
-    let rollback = if before.can_load_data_from(after) {
-        format!(
-            "{old_name} can load what {new_name} writes, but not if there are types of data that it lacks"
-        )
-    } else {
-        format!("{old_name} cannot load what {new_name} writes (only {} can)", compatible_versions(after))
-    };
-    let mut notes = Vec::new();
-    if has_data_files {
-        notes
-            .push(format!("copy each data folder before the first start, to be able to go back: {rollback}"));
+    let (mut change, mut notes) = (change, Vec::new());
+    if has_data_files && before.can_load_data_from(after) {
+        notes.push(format!(
+            "copy each data directory before the first start, to be able to go back: {old_name} can load what \
+             {new_name} writes, but not if there are types of data that it lacks"
+        ));
+    } else if has_data_files {
+        change = change.risky(Risk::Irreversible, no_way_back(old.release(), new.release()));
+        notes.push(format!("only {} can load its data files", compatible_versions(after)));
     }
     if new_node.deployment.has_replicas() {
         notes.push("restart replicas first: an old one may not be able to follow a new primary".to_owned());

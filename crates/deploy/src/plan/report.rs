@@ -14,6 +14,8 @@ use serde::Serialize;
 use crate::apply::{Error, HostProblem};
 use crate::change::{Risk, Subject};
 use crate::plan::{Activity, Group, GroupKind, Member, Operation, Problem, Status, Step, Update};
+use crate::report::human::write_warning;
+use crate::report::json::RiskJson;
 
 /// One line, without the group.
 pub fn describe(step: &Step) -> String {
@@ -92,7 +94,7 @@ pub fn human(title: &str, steps: &[Step], options: HumanOptions) -> String {
         let names =
             (!repeated.is_empty()).then(|| list(repeated.iter().map(|warning| warning.risk)) + ", as above");
         for line in lines.chain(names) {
-            page.paragraph(&format!("  {:width$}  ! ", ""), &line, ERROR_STYLE);
+            write_warning(&mut page, &" ".repeat(width + 4), &line);
         }
         shown.extend(new);
     }
@@ -126,12 +128,6 @@ pub(crate) struct StepJson<'a> {
     risks: Vec<RiskJson<'a>>,
 }
 
-#[derive(Serialize)]
-struct RiskJson<'a> {
-    risk: String,
-    reason: &'a str,
-}
-
 /// The output of `plan --format json`.
 pub fn document(steps: &[Step]) -> String {
     cachewright_diagnostic::output::json::to_pretty_json(
@@ -161,7 +157,7 @@ pub(crate) fn json(steps: &[Step]) -> Vec<StepJson<'_>> {
             risks: step
                 .risks
                 .iter()
-                .map(|warning| RiskJson { risk: warning.risk.to_string(), reason: &warning.reason })
+                .map(|warning| RiskJson::new(Some(warning.risk), &warning.reason))
                 .collect(),
         }
     }

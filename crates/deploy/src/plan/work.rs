@@ -5,6 +5,7 @@ use cachewright_model::{AnyNode, Model, NodeKind, Topology};
 use cachewright_servers::catalog::{Release, minor};
 
 use super::step::{Blocker, Phase, Warning};
+use crate::change::hazards::no_way_back;
 use crate::change::{
     Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Risk, ServerCommand, Subject, apply_rank,
     users,
@@ -132,7 +133,7 @@ impl Work {
             // The planner has steps of its own for these.
             (_, "replica-priority") => return,
             (NodeKind::Sentinel, _)
-                if commands.iter().any(|command| command.name() == "SENTINEL MONITOR") =>
+                if commands.iter().any(|command| command.is(&["SENTINEL", "MONITOR"])) =>
             {
                 return;
             }
@@ -156,7 +157,7 @@ impl Work {
         }
 
         let value = match &change.wanted {
-            ComparedValue::Text(_) if !setting.is_empty() => Some(change.wanted.to_string()),
+            ComparedValue::Setting { .. } if !setting.is_empty() => Some(change.wanted.to_string()),
             _ => None,
         };
         let is_internal_login =
@@ -196,10 +197,7 @@ impl Work {
                         self.blockers.push(Blocker::IncompatibleData { from: *from, to: *to });
                     }
                     Some((old, new)) if !old.can_load_data_from(new) => {
-                        let reason = format!(
-                            "{from} cannot load what {to} writes: to be able to go back, copy the data first"
-                        );
-                        self.restart_risks.push(Warning::new(Risk::Irreversible, reason));
+                        self.restart_risks.push(Warning::new(Risk::Irreversible, no_way_back(*from, *to)));
                     }
                     _ => {}
                 }

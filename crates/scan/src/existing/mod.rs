@@ -2,6 +2,7 @@
 //! `readers`.
 
 mod config;
+mod fleet;
 mod knowledge;
 mod lines;
 mod lower;
@@ -21,8 +22,8 @@ use cachewright_model::spec::Date;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::Release;
 
-pub use self::config::server_config;
-pub(crate) use self::config::{Restriction, absolute_dir, restrict};
+pub(crate) use self::config::{Restriction, absolute_dir, restrict, server_config};
+pub use self::fleet::{Fleet, FleetError, FleetMember};
 pub(crate) use self::lower::{Lowered, read_server};
 pub use self::release::stated_release;
 pub(crate) use self::release::target_for_import;

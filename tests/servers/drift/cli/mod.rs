@@ -162,7 +162,7 @@ fn no_dangerous_commands_are_suggested() {
     let run = fixture.drift(&[]);
     assert_eq!(run.code, Some(1), "{}", run.out);
     assert_eq!(
-        run.out.matches("fix: check first, then use CONFIG SET: ").count(),
+        run.out.matches("fix: check the risk, then use CONFIG SET\n").count(),
         changes.len(),
         "{}",
         run.out

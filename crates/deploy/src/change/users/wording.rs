@@ -10,7 +10,8 @@ use crate::change::ComparedValue;
 const MAX_LISTED_COMMANDS: usize = 5;
 
 pub(super) fn display_rules(account: &Account) -> ComparedValue {
-    ComparedValue::Text(join_rules(account.public_rules()))
+    let rules: Vec<AclRule> = account.public_rules().cloned().collect();
+    ComparedValue::Rules { text: join_rules(&rules), rules }
 }
 
 pub(super) fn rule_text(rule: &AclRule) -> Option<String> {

@@ -3,6 +3,7 @@
 use cachewright_diagnostic::output::ci;
 use cachewright_diagnostic::output::ci::{CiFormat, Suite};
 use cachewright_diagnostic::{Diagnostic, Level, Tag};
+use cachewright_model::AnyNode;
 
 use super::{DeploymentSection, DiffReport, sections};
 use crate::change::rules::{NEEDS_RESTART, PLANNED_CHANGE, RISKY_CHANGE};
@@ -22,7 +23,7 @@ pub(super) fn render(report: &DiffReport<'_>, format: CiFormat) -> String {
 fn suite(report: &DiffReport<'_>, name: &str, section: DeploymentSection<'_>) -> Suite {
     let (mut diagnostics, mut all_nodes) = (Vec::new(), Vec::new());
     for group in section.groups {
-        let nodes: Vec<String> = group.nodes.iter().map(|node| format!("{name}/{node}")).collect();
+        let nodes: Vec<String> = group.nodes.iter().map(AnyNode::name).collect();
         // The list of changed files only matters if nothing else explains it.
         let changes = group
             .changes
@@ -42,7 +43,7 @@ fn describe(report: &DiffReport<'_>, deployment: &str, nodes: &[String], change:
         Some(_) => RISKY_CHANGE,
         None => PLANNED_CHANGE,
     };
-    let details: Vec<String> = [wording::describe(change), wording::cost(change)]
+    let details: Vec<String> = [wording::values(change).to_string(), wording::cost(change)]
         .into_iter()
         .filter(|text| !text.is_empty())
         .collect();

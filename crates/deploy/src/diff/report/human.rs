@@ -1,58 +1,32 @@
-//! For a terminal: for each deployment the risks, then a row for each change; the totals at the end.
+//! For a terminal: the findings and differences of each deployment, then the steps and the totals.
 
-use std::fmt::Write as _;
-
-use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_diagnostic::output::HumanOptions;
-use cachewright_diagnostic::output::table::TextTable;
-use cachewright_diagnostic::output::terminal::{BOLD, ERROR_STYLE, GREEN, RED};
+use cachewright_diagnostic::output::terminal::{BOLD, GREEN, RED, TerminalText};
 
-use super::{DiffReport, sections, summary};
-use crate::change::{Change, Subject, wording};
+use super::{ChangeGroup, DiffReport, sections, summary};
+use crate::report::human::{Block, Row, node_names, write_blocks, write_warning};
 
-pub(super) fn render(report: &DiffReport<'_>, color: bool) -> String {
-    let paint = |style: anstyle::Style, text: &str| {
-        if color { format!("{style}{text}{style:#}") } else { text.to_owned() }
-    };
-    let mut out = String::new();
+pub(super) fn render(report: &DiffReport<'_>, options: HumanOptions) -> String {
+    let mut page = TerminalText::new(options);
     for (name, section) in sections(report) {
-        out.push_str(&paint(BOLD, &escape_controls_inline(&name)));
-        out.push('\n');
+        page.paragraph("", &name, BOLD);
         for upgrade in &section.messages {
-            let line =
-                format!("    ! {}[{}]: {}\n", upgrade.label(), upgrade.message.rule.name, upgrade.text());
-            out.push_str(&paint(ERROR_STYLE, &line));
+            let text = format!("{}[{}]: {}", upgrade.label(), upgrade.message.rule.name, upgrade.text());
+            write_warning(&mut page, "    ", &text);
         }
-        for group in section.groups {
-            if !group.nodes.is_empty() {
-                // Writing to a String cannot fail.
-                let _ = writeln!(out, "  {}", group.nodes.join(", "));
-            }
-            for change in &group.changes {
-                for warning in wording::warnings(change) {
-                    let line = format!("    ! {}\n", escape_controls_inline(&warning));
-                    out.push_str(&paint(ERROR_STYLE, &line));
-                }
-            }
-            let mut table = TextTable::new();
-            let (files, changes): (Vec<&Change>, Vec<&Change>) =
-                group.changes.iter().partition(|change| change.subject == Subject::Files);
-            for change in changes {
-                let values = escape_controls_inline(&wording::describe(change)).into_owned();
-                table.row([format!("    {}", change.subject), values, wording::cost(change)]);
-            }
-            out.push_str(&table.render(None));
-            for change in files {
-                let _ = writeln!(out, "    files: {}", escape_controls_inline(&wording::describe(change)));
-            }
-        }
-        out.push('\n');
+        let blocks: Vec<Block<'_>> = section.groups.iter().map(block).collect();
+        write_blocks(&mut page, &blocks);
+        page.blank_line();
     }
-    out += &crate::plan::report::human(
-        "Steps of `cachewright apply`",
-        report.steps,
-        HumanOptions { color, ..HumanOptions::default() },
-    );
+    page.text += &crate::plan::report::human("Steps of `cachewright apply`", report.steps, options);
     let style = if report.diff.is_empty() { GREEN } else { RED };
-    out + &paint(style, &summary(report.summary())) + "\n"
+    let totals = page.paint(style, &summary(report.summary()));
+    // It is never wrapped, so that scripts can take the last line.
+    page.line(&totals);
+    page.text
+}
+
+fn block<'a>(group: &ChangeGroup<'a>) -> Block<'a> {
+    let nodes = if group.nodes.is_empty() { None } else { Some(node_names(&group.nodes)) };
+    Block { nodes, rows: group.changes.iter().copied().map(Row::new).collect() }
 }

@@ -1,27 +1,20 @@
 //! The diff as JSON. `docs/diff.md` describes the document. Raise [`VERSION`] with every change that could break a reader.
 
-use cachewright_diagnostic::output::{help, json};
-use cachewright_diagnostic::{Level, Sources};
+use cachewright_diagnostic::output::json;
 use serde::Serialize;
 
 use super::{DiffReport, UpgradeMessage, upgrade_messages};
-use crate::change::users::describe_edit;
-use crate::change::{Action, Change, ComparedValue, Subject};
+use crate::change::Change;
+use crate::report::json::DifferenceJson;
 
 const FORMAT: &str = "cachewright.diff";
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
 
 pub(super) fn render(report: &DiffReport<'_>) -> String {
     let summary = report.summary();
     let messages = upgrade_messages(report.diff);
-    let diagnostics = messages
-        .iter()
-        .map(|(name, upgrade)| DeploymentJson { deployment: name, change: diagnostic(upgrade) });
-    let changes = report
-        .diff
-        .deployments
-        .iter()
-        .map(|(name, shared)| DeploymentJson { deployment: name, change: change(shared, report.sources) });
+    let difference = |change| DifferenceJson::new(change, report.sources);
+    let of_deployments = report.diff.deployments.iter();
     json::to_pretty_json(&DiffDocument {
         format: FORMAT,
         version: VERSION,
@@ -33,10 +26,13 @@ pub(super) fn render(report: &DiffReport<'_>) -> String {
                 deployment: changed.node.group_dir(),
                 node: changed.node.id().to_string(),
                 restart: changed.changes.iter().any(Change::needs_restart),
-                changes: changed.changes.iter().map(|item| change(item, report.sources)).collect(),
+                changes: changed.changes.iter().map(difference).collect(),
             })
             .collect(),
-        deployments: diagnostics.chain(changes).collect(),
+        deployments: of_deployments
+            .map(|(name, change)| DeploymentJson { deployment: name, change: difference(change) })
+            .collect(),
+        findings: messages.iter().map(|(name, upgrade)| finding(name, upgrade)).collect(),
         steps: crate::plan::report::json(report.steps),
         summary: DiffSummaryJson {
             errors: summary.errors,
@@ -57,56 +53,15 @@ pub(super) fn render(report: &DiffReport<'_>) -> String {
     })
 }
 
-fn diagnostic(upgrade: &UpgradeMessage) -> ChangeJson<'_> {
+fn finding<'a>(deployment: &'a str, upgrade: &'a UpgradeMessage) -> FindingJson<'a> {
     let message = &upgrade.message;
-    let is_error = message.level == Level::Error;
-    ChangeJson {
-        kind: "rule",
-        name: Some(message.rule.name),
-        old: None,
-        new: Some(upgrade.label().to_owned()),
-        effect: None,
-        cost: is_error.then_some("restart"),
-        risk: is_error.then(|| upgrade.text()),
-        risk_kind: None,
-        note: (!is_error).then(|| upgrade.text()),
-        file: Some(&message.fields.file),
+    FindingJson {
+        deployment,
+        rule: message.rule.name,
+        level: upgrade.label(),
+        message: upgrade.text(),
+        file: &message.fields.file,
         line: message.fields.line,
-    }
-}
-
-fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
-    let text = |value: &ComparedValue| match value {
-        ComparedValue::Text(text) => Some(text.clone()),
-        ComparedValue::Secret | ComparedValue::Reference(_) | ComparedValue::Primary => {
-            Some(value.to_string())
-        }
-        ComparedValue::Absent | ComparedValue::Unknown => None,
-    };
-    let location = change.span.map(|span| sources.locate(span));
-    ChangeJson {
-        kind: change.subject.kind(),
-        name: change.subject.name(),
-        old: text(&change.live),
-        new: text(&change.wanted),
-        effect: change.access.as_deref().map(describe_edit),
-        cost: match &change.action {
-            _ if change.subject == Subject::Server => None,
-            _ if matches!(change.subject, Subject::Keyspace(_)) && change.hazard.is_some() => Some("by-hand"),
-            Some(Action::Commands(_)) => Some("live"),
-            Some(Action::Restart) => Some("restart"),
-            Some(Action::Manual(_) | Action::Edit(..)) => Some("by-hand"),
-            None => None,
-        },
-        risk: change.hazard.as_ref().map(|hazard| hazard.warning.clone()),
-        risk_kind: change.risk().map(|kind| kind.to_string()),
-        note: change.note.clone().or_else(|| match &change.action {
-            Some(Action::Edit(help, syntax)) => Some(help::render(help, *syntax)),
-            Some(Action::Manual(text)) => Some(text.clone()),
-            _ => None,
-        }),
-        file: location.as_ref().map(|location| location.file),
-        line: location.as_ref().map(|location| location.start.line),
     }
 }
 
@@ -116,6 +71,7 @@ struct DiffDocument<'a> {
     version: u32,
     nodes: Vec<DiffNodeJson<'a>>,
     deployments: Vec<DeploymentJson<'a>>,
+    findings: Vec<FindingJson<'a>>,
     steps: Vec<crate::plan::report::StepJson<'a>>,
     summary: DiffSummaryJson,
 }
@@ -125,28 +81,23 @@ struct DiffNodeJson<'a> {
     deployment: String,
     node: String,
     restart: bool,
-    changes: Vec<ChangeJson<'a>>,
+    changes: Vec<DifferenceJson<'a>>,
 }
 
 #[derive(Serialize)]
 struct DeploymentJson<'a> {
     deployment: &'a str,
     #[serde(flatten)]
-    change: ChangeJson<'a>,
+    change: DifferenceJson<'a>,
 }
 
 #[derive(Serialize)]
-struct ChangeJson<'a> {
-    kind: &'static str,
-    name: Option<&'a str>,
-    old: Option<String>,
-    new: Option<String>,
-    effect: Option<String>,
-    cost: Option<&'static str>,
-    risk: Option<String>,
-    risk_kind: Option<String>,
-    note: Option<String>,
-    file: Option<&'a str>,
+struct FindingJson<'a> {
+    deployment: &'a str,
+    rule: &'static str,
+    level: &'static str,
+    message: String,
+    file: &'a str,
     line: Option<usize>,
 }
 

@@ -6,6 +6,7 @@ use cachewright_diagnostic::escape::markdown::{code, text};
 
 use super::{DiffReport, sections, summary};
 use crate::change::wording;
+use crate::report::human::node_names;
 
 pub(super) fn render(report: &DiffReport<'_>) -> String {
     let mut out = format!("**{}**\n", summary(report.summary()));
@@ -18,12 +19,12 @@ pub(super) fn render(report: &DiffReport<'_>) -> String {
         }
         for group in section.groups {
             let nodes =
-                if group.nodes.is_empty() { "The deployment".to_owned() } else { group.nodes.join(", ") };
+                if group.nodes.is_empty() { "The deployment".to_owned() } else { node_names(&group.nodes) };
             let _ = write!(out, "\n{}\n\n| | change | takes |\n|---|---|---|\n", text(&nodes));
             for change in &group.changes {
                 let cells = [
                     code(&change.subject.to_string()),
-                    code(&wording::describe(change)),
+                    code(&wording::values(change).to_string()),
                     text(&wording::cost(change)),
                 ];
                 let _ = writeln!(out, "| {} |", cells.join(" | "));

@@ -11,16 +11,16 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::output::ci::CiFormat;
 use cachewright_diagnostic::output::json::CheckReport;
-use cachewright_diagnostic::output::messages;
 use cachewright_diagnostic::output::messages::Message;
+use cachewright_diagnostic::output::{HumanOptions, messages};
 use cachewright_diagnostic::{Owner, Sources, Span, pluralize};
-use cachewright_model::{Model, sentinels_dir};
+use cachewright_model::{AnyNode, Model, sentinels_dir};
 
 use crate::change::Change;
-use crate::change::grouping::{node_indexes_by_deployment, shared_changes};
 use crate::diff::summary::DiffSummary;
 use crate::diff::{Diff, UpgradeDiagnostics};
 use crate::plan::Step;
+use crate::report::grouping::{node_indexes_by_deployment, shared_changes};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum DiffFormat {
@@ -56,9 +56,9 @@ impl DiffReport<'_> {
     }
 }
 
-pub fn emit(report: &DiffReport<'_>, format: DiffFormat, color: bool) -> String {
+pub fn emit(report: &DiffReport<'_>, format: DiffFormat, options: HumanOptions) -> String {
     match format {
-        DiffFormat::Human => human::render(report, color),
+        DiffFormat::Human => human::render(report, options),
         DiffFormat::Markdown => markdown::render(report),
         DiffFormat::Json => json::render(report),
         DiffFormat::Junit => diagnostics::render(report, CiFormat::Junit),
@@ -72,7 +72,7 @@ pub fn emit(report: &DiffReport<'_>, format: DiffFormat, color: bool) -> String 
 /// The changes that some nodes of a deployment have in common.
 struct ChangeGroup<'a> {
     /// The nodes; empty for the deployment as a whole.
-    nodes: Vec<String>,
+    nodes: Vec<AnyNode<'a>>,
     changes: Vec<&'a Change>,
 }
 
@@ -112,6 +112,8 @@ fn sections<'a>(report: &DiffReport<'a>) -> BTreeMap<String, DeploymentSection<'
     for (name, change) in &diff.deployments {
         let groups = &mut sections.entry(name.clone()).or_default().groups;
         match groups.first_mut() {
+            // Nodes without names have the same change once each.
+            Some(group) if group.changes.contains(&change) => {}
             Some(group) => group.changes.push(change),
             None => groups.push(ChangeGroup { nodes: Vec::new(), changes: vec![change] }),
         }
@@ -121,7 +123,7 @@ fn sections<'a>(report: &DiffReport<'a>) -> BTreeMap<String, DeploymentSection<'
     {
         let shared_groups = shared_changes(|index| diff.nodes[index].changes.as_slice(), &indexes, |_| true);
         sections.entry(name).or_default().groups.extend(shared_groups.into_iter().map(|block| ChangeGroup {
-            nodes: block.node_indexes.iter().map(|index| diff.nodes[*index].node.id().to_string()).collect(),
+            nodes: block.node_indexes.iter().map(|index| diff.nodes[*index].node).collect(),
             changes: block.differences,
         }));
     }

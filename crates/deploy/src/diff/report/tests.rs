@@ -1,5 +1,6 @@
 //! One diff with every kind of change, in every format.
 
+use cachewright_diagnostic::output::HumanOptions;
 use cachewright_lint::example::compile_example;
 use cachewright_platforms::render_all as render;
 use cachewright_render::RenderOptions;
@@ -90,8 +91,12 @@ fn report(old: &str, new: &str, format: DiffFormat) -> String {
             default_span: specs[1].1.span,
         },
         format,
-        false,
+        HumanOptions { width: Some(80), ..HumanOptions::default() },
     )
+}
+
+fn unwrapped(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 fn edited() -> String {
@@ -142,7 +147,7 @@ fn no_edit_is_understated() {
         ("quorum = 2", "quorum = 2, master-name = \"other\"", "make the sentinels a, b, c monitor a"),
     ];
     for (old, new, expected) in cases {
-        let text = report(OLD, &OLD.replace(old, new), DiffFormat::Human);
+        let text = unwrapped(&report(OLD, &OLD.replace(old, new), DiffFormat::Human));
         assert!(text.contains(expected), "{new}:\n{text}");
     }
 }

@@ -4,44 +4,38 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use cachewright_diagnostic::{Diagnostic, Spanned, Tag};
+use cachewright_lint::Compiled;
 use cachewright_lint::fix::{EditedFile, diagnostic_key};
-use cachewright_lint::{Compiled, is_model_rule};
 use cachewright_model::spec::Date;
-use cachewright_scan::existing::{check_stack, stated_release};
-use cachewright_scan::import::{ImportedSpec, import_with_secrets};
-use cachewright_scan::{ExistingServer, ImportedSecrets, Stack};
+use cachewright_scan::existing::{Fleet, check_stack, stated_release};
+use cachewright_scan::{ExistingServer, Stack};
 use cachewright_servers::catalog::{Engine, Release, supported_minors};
 
 use super::{CompareError, UpgradeRequest};
-use crate::diff::{Diff, ImportedSide, UpgradeDiagnostics, diff_existing};
+use crate::diff::{Diff, UpgradeDiagnostics, diff_existing};
 use crate::upgrade::{UpgradeError, is_known_version, target_engine};
 
 /// Two states of the same servers.
 pub struct StackComparison {
-    old: ImportedSide,
-    pub new: ImportedSide,
+    old: Fleet,
+    pub new: Fleet,
     /// The findings that only the new state has, and what could not be read in either.
     findings: [Compiled; 2],
 }
 
 impl StackComparison {
     /// `release` applies to the servers that do not state theirs.
-    pub fn new(
-        mut old: Stack,
-        new: Stack,
-        release: Option<Release>,
-        today: Date,
-    ) -> Result<Self, CompareError> {
-        // Two files with one server each describe the same server, whatever they are called.
-        if let ([old], [new]) = (old.servers.as_mut_slice(), new.servers.as_slice()) {
+    pub fn new(old: Stack, new: Stack, release: Option<Release>, today: Date) -> Result<Self, CompareError> {
+        // Findings name their server, and two inputs with one server each describe the same one.
+        let mut renamed = old.clone();
+        if let ([old], [new]) = (renamed.servers.as_mut_slice(), new.servers.as_slice()) {
             old.declaration.value.clone_from(&new.declaration.value);
         }
-        let mut findings = [&old, &new].map(|stack| check_stack(stack, release, today));
+        let mut findings = [&renamed, &new].map(|stack| check_stack(stack, release, today));
         let release = release.or_else(|| assumed_release(&findings[1]));
         keep_new_and_unknown(&mut findings);
-        let (old, secrets) = import_side(old, ImportedSecrets::default(), release, today)?;
-        let (new, _) = import_side(new, secrets, release, today)?;
-        Ok(StackComparison { old, new, findings })
+        let read = |stack| Fleet::new(stack, release, today).map_err(CompareError::Fleet);
+        Ok(StackComparison { old: read(old)?, new: read(new)?, findings })
     }
 
     pub fn diff(&self) -> Diff<'_> {
@@ -117,7 +111,7 @@ fn retag(image: &str, release: Release) -> Option<String> {
     matches!(suffix, "" | "-alpine").then(|| format!("{name}:{}{suffix}", release.versions))
 }
 
-/// Import must not guess a different version for each side.
+/// Both sides must have the same guess, or it would look like an upgrade.
 fn assumed_release(checked: &Compiled) -> Option<Release> {
     let assumed = checked.servers.iter().find(|server| server.is_release_assumed)?.release;
     let minor =
@@ -144,24 +138,6 @@ fn keep_new_and_unknown([old, new]: &mut [Compiled; 2]) {
         found.owner = None;
         is_unknown(found) || !old_keys.contains(&diagnostic_key(found))
     });
-}
-
-fn import_side(
-    stack: Stack,
-    secrets: ImportedSecrets,
-    release: Option<Release>,
-    today: Date,
-) -> Result<(ImportedSide, ImportedSecrets), CompareError> {
-    let ImportedSpec { mut compiled, nodes, configs, secrets, .. } =
-        import_with_secrets("servers", &stack, secrets, release, today).map_err(CompareError::Import)?;
-    compiled.diagnostics.retain_mut(|diagnostic| !is_model_rule(diagnostic.rule));
-    let model = compiled.take_checked_model().ok_or(CompareError::InvalidImport)?;
-    // A server that the spec lacks would not be compared, and would look unchanged.
-    let imported: BTreeSet<&usize> = nodes.values().collect();
-    if !configs.keys().all(|index| imported.contains(index)) {
-        return Err(CompareError::InvalidImport);
-    }
-    Ok((ImportedSide { stack, model, nodes, configs }, secrets))
 }
 
 impl UpgradeRequest<'_> {

@@ -12,7 +12,7 @@ use cachewright_model::spec::Date;
 use cachewright_model::{Checked, Model};
 use cachewright_platforms::render_all;
 use cachewright_render::{Artifact, RenderError, RenderOptions};
-use cachewright_scan::import::ImportError;
+use cachewright_scan::existing::FleetError;
 use cachewright_scan::input::{Input, InputError};
 use cachewright_servers::catalog::{Engine, Release, VersionRange};
 
@@ -23,9 +23,7 @@ use crate::upgrade::{new_diagnostics, upgrade_edits};
 
 pub enum CompareError {
     Input(InputError),
-    Import(ImportError),
-    /// Existing servers were imported, but the resulting spec has errors.
-    InvalidImport,
+    Fleet(FleetError),
     Upgrade(UpgradeError),
     /// Its diagnostics say why it cannot be rendered.
     InvalidSpec(Box<Compiled>),

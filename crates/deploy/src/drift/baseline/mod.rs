@@ -1,5 +1,6 @@
 //! Baselines: known drift that is accepted for a reason and until a date. If a value changes again, it is drift again.
 
+mod matching;
 mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,8 +9,9 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, closest_mat
 use cachewright_model::spec::{AcceptSpec, BaselineSpec, Date, read_baseline};
 use cachewright_model::{AnyNode, Model};
 
+pub use self::write::GeneratedBaseline;
 use crate::change::rules::{BASELINE_EXPIRED, BASELINE_STALE, BASELINE_UNKNOWN_NODE};
-use crate::change::{Change, ChangeClass, NodeReport};
+use crate::change::{Change, NodeReport};
 
 #[derive(Debug)]
 pub struct Baseline {
@@ -61,12 +63,15 @@ impl Baseline {
         }
         let mut used: BTreeSet<(usize, String)> = BTreeSet::new();
         for report in reports.iter_mut() {
-            let name = report.node.name();
+            let (name, target) = (report.node.name(), report.node.target());
             let Ok(differences) = &mut report.outcome else { continue };
             let Some(indexes) = entries_by_node.get(name.as_str()) else { continue };
             differences.retain(|change| {
-                let matching: Vec<usize> =
-                    indexes.iter().copied().filter(|index| self.entries[*index].accepts(change)).collect();
+                let matching: Vec<usize> = indexes
+                    .iter()
+                    .copied()
+                    .filter(|index| self.entries[*index].accepts(change, target))
+                    .collect();
                 used.extend(matching.iter().map(|index| (*index, name.clone())));
                 let entry =
                     matching.iter().map(|index| &self.entries[*index]).find(|entry| entry.until >= today);
@@ -119,15 +124,6 @@ impl Baseline {
             }
         }
         warnings
-    }
-}
-
-impl BaselineEntry {
-    /// Whether the subject and the live value match. Unreadable values are never accepted.
-    fn accepts(&self, difference: &Change) -> bool {
-        difference.class != ChangeClass::Unreadable
-            && difference.subject.to_string() == self.subject
-            && difference.live.to_string() == self.live
     }
 }
 

@@ -1,8 +1,10 @@
 use cachewright_lint::example::compile_example;
 use cachewright_live::Error;
+use cachewright_servers::text::acl::read_rules;
+use cachewright_servers::value::Value;
 
 use super::*;
-use crate::change::{Action, ComparedValue, Subject};
+use crate::change::{Action, ChangeClass, ComparedValue, Subject};
 
 const SPEC: &str = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }\n\
                     [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n";
@@ -67,6 +69,37 @@ fn only_the_same_value_is_accepted() {
 }
 
 #[test]
+fn an_entry_is_read_as_a_server_would_read_it() {
+    let setting = |name, value: Value| {
+        changed(name, ComparedValue::Setting { text: value.to_string(), lines: vec![value] })
+    };
+    let memory = setting("maxmemory", Value::Bytes(1 << 30));
+    let read_only = setting("replica-read-only", Value::Bool(false));
+    let rules = "on ~a:* resetchannels -@all +get +set";
+    let live = ComparedValue::Rules { rules: read_rules(rules).without_spans(), text: rules.to_owned() };
+    let user = Change { subject: Subject::User("app".to_owned()), ..changed("", live) };
+    for (change, subject, live, is_accepted) in [
+        (&memory, "maxmemory", "1gb", true),
+        (&memory, "maxmemory", "1073741824", true),
+        (&memory, "maxmemory", "1024MB", true),
+        (&memory, "maxmemory", "1g", false),
+        (&memory, "maxmemory", "much", false),
+        (&memory, "maxmemory-clients", "1gb", false),
+        (&read_only, "slave-read-only", "NO", true),
+        (&read_only, "slave-read-only", "yes", false),
+        (&user, "user app", "+set +get ~a:* on", true),
+        (&user, "user app", "+get ~a:* on", false),
+        (&user, "user app", "+set +get ~* on", false),
+        (&user, "user app", "+set +get ~a:* on nopass", false),
+        (&user, "user app", "+set +get ~a:* on what", false),
+    ] {
+        let baseline = format!("format = 1\n{}", entry("\"s/a\"", subject, live, "2027-01-01"));
+        let (_, accepted, _) = apply_baseline(&baseline, vec![Ok(vec![change.clone()])]);
+        assert_eq!(accepted == 1, is_accepted, "{subject} {live}");
+    }
+}
+
+#[test]
 fn expired_entries_accept_nothing() {
     let baseline = format!("format = 1\n{}", entry("\"s/a\"", "hz", "20", "2026-12-31"));
     let (remaining, accepted, warnings) =
@@ -118,8 +151,9 @@ fn written_baseline_accepts_current_drift_and_keeps_reasons() {
         nodes.map(|(node, outcome)| NodeReport { node, outcome, accepted: Vec::new() }).collect()
     };
     let mut current = reports([outcome(text("a \"b\"")), outcome(text(""))]);
-    let (written, count) = Baseline::generate(None, &model, &current, false, TODAY);
-    assert_eq!(count, 4);
+    let GeneratedBaseline { text: written, differences, entries_without_reason } =
+        Baseline::generate(None, &model, &current, false, TODAY);
+    assert_eq!((differences, entries_without_reason), (4, 3));
     insta::assert_snapshot!(written);
     assert!(Baseline::is_generated(written.as_bytes()));
     let filled = written.replace("reason = \"\"", "reason = \"known\"");
@@ -128,11 +162,12 @@ fn written_baseline_accepts_current_drift_and_keeps_reasons() {
     assert!(current.iter().all(|report| report.differences().is_empty() && report.accepted.len() == 2));
     assert_eq!(
         Baseline::generate(Some(&baseline), &model, &current, false, Date { year: 2030, ..TODAY }),
-        (filled.clone(), 4)
+        GeneratedBaseline { text: filled.clone(), differences: 4, entries_without_reason: 0 }
     );
     // Entries of nodes that could not be checked are kept.
     current[1].outcome = Err(Error::Timeout);
     current[1].accepted.clear();
-    let (again, count) = Baseline::generate(Some(&baseline), &model, &current, false, TODAY);
+    let GeneratedBaseline { text: again, differences: count, .. } =
+        Baseline::generate(Some(&baseline), &model, &current, false, TODAY);
     assert_eq!((count, again.matches("\"s/b\"").count()), (4, 2), "{again}");
 }

@@ -17,13 +17,23 @@ const HEADER_REST: &str = "; written by `--write-baseline`, which keeps the\n\
 # reasons of entries that still apply. Each entry needs a reason and is valid until its date.\n\
                     format = 1\n";
 
+/// A baseline that accepts all current drift.
+#[derive(Debug, PartialEq, Eq)]
+pub struct GeneratedBaseline {
+    pub text: String,
+    /// Counted once for each node.
+    pub differences: usize,
+    /// It cannot be read until these are filled in.
+    pub entries_without_reason: usize,
+}
+
 impl Baseline {
     /// Whether `drift --write-baseline` generated `text`.
     pub fn is_generated(text: &[u8]) -> bool {
         text.starts_with(HEADER_PREFIX.as_bytes())
     }
 
-    /// The text of a baseline that accepts all current drift, and the number of differences in it. Differences that
+    /// Accepts all current drift. Differences that
     /// `previous` accepted keep their reasons and dates, the others get an empty reason and the date `until`. Entries in
     /// `previous` for nodes that could not be checked are kept.
     pub fn generate(
@@ -32,7 +42,7 @@ impl Baseline {
         reports: &[NodeReport<'_>],
         deny_expected: bool,
         until: Date,
-    ) -> (String, usize) {
+    ) -> GeneratedBaseline {
         let mut entries: Vec<BaselineEntry> = Vec::new();
         let mut count = 0;
         let mut add = |node: String, entry: BaselineEntry| {
@@ -75,7 +85,11 @@ impl Baseline {
                 add(node.clone(), BaselineEntry { nodes: Vec::new(), span: *span, ..entry.clone() });
             }
         }
-        (to_toml(&entries), count)
+        GeneratedBaseline {
+            text: to_toml(&entries),
+            differences: count,
+            entries_without_reason: entries.iter().filter(|entry| entry.reason.is_empty()).count(),
+        }
     }
 }
 

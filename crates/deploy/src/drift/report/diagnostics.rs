@@ -8,9 +8,9 @@ use cachewright_live::advice::advice;
 
 use super::fix::DriftFix;
 use super::{DriftReport, format_wanted_value};
-use crate::change::grouping::{node_indexes_by_deployment, shared_changes};
 use crate::change::rules::{ACCEPTED_DRIFT, DRIFTED, EXPECTED_CHANGE};
-use crate::change::{Change, ChangeClass, NodeReport};
+use crate::change::{Change, ChangeClass, NodeReport, wording};
+use crate::report::grouping::{node_indexes_by_deployment, shared_changes};
 
 pub(super) fn render(report: &DriftReport<'_>, format: CiFormat) -> String {
     let mut suites = Vec::new();
@@ -80,5 +80,6 @@ fn describe(rule: &'static Rule, report: &NodeReport<'_>, change: &Change) -> Di
         .then(|| format!("wanted {}, live {}", format_wanted_value(change), change.live));
     let details: Vec<String> = values.into_iter().chain(change.note.clone()).collect();
     let span = change.span.unwrap_or(report.node.group_name().span);
-    Diagnostic::new(rule, span, format!("{}: {}", change.subject, details.join("; ")))
+    let diagnostic = Diagnostic::new(rule, span, format!("{}: {}", change.subject, details.join("; ")));
+    wording::warning(change).into_iter().fold(diagnostic, Diagnostic::note)
 }

@@ -14,6 +14,7 @@ use super::DriftReport;
 use crate::change::{
     Action, Change, ComparedValue, Hazard, NodeReport, PasswordArgument, ServerCommand, Subject,
 };
+use crate::report::human::FixStep;
 
 /// How to fix a difference.
 pub(super) struct DriftFix {
@@ -23,36 +24,31 @@ pub(super) struct DriftFix {
     pub(super) steps: Vec<FixStep>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum FixStep {
-    Text(String),
-    /// Lines for a shell, which must not be wrapped.
-    Commands(Vec<String>),
-}
-
 impl DriftFix {
     /// The fix for a difference that some nodes of one deployment share.
     pub(super) fn new(report: &DriftReport<'_>, nodes: &[usize], difference: &Change) -> Option<Self> {
         let or_restart =
             |reason| vec![FixStep::Text(format!("{reason}; or {}", restart_instructions(report, nodes)))];
-        let check_first = |then: &str, hazard: &Hazard| {
-            ("by-hand", vec![FixStep::Text(format!("check first, then {then}: {}", hazard.warning))])
-        };
+        let check_first =
+            |then: &str| ("by-hand", vec![FixStep::Text(format!("check the risk, then {then}"))]);
         let (kind, steps) = match (difference.action.as_ref()?, &difference.hazard) {
             (Action::Manual(text), _) => ("by-hand", vec![FixStep::Text(text.clone())]),
             (Action::Edit(help, syntax), _) => ("by-hand", vec![FixStep::Text(help::render(help, *syntax))]),
             (Action::Restart, None) => ("restart", vec![FixStep::Text(restart_instructions(report, nodes))]),
-            (Action::Restart, Some(hazard)) => check_first("restart the server", hazard),
+            (Action::Restart, Some(_)) => check_first("restart the server"),
             (Action::Commands(commands), None) => match shell_commands(report, nodes, commands) {
                 Ok(lines) => ("command", vec![FixStep::Commands(lines)]),
                 Err(reason) => ("by-hand", or_restart(reason)),
             },
-            (Action::Commands(commands), Some(Hazard { warning, user: Some(user), .. })) => {
-                let steps = risky_user_change_steps(report, nodes, warning, user, commands);
-                ("by-hand", steps.unwrap_or_else(|reason| or_restart(format!("{warning}; then {reason}"))))
+            (Action::Commands(commands), Some(Hazard { user: Some(user), .. })) => {
+                let steps = risky_user_change_steps(report, nodes, user, commands);
+                (
+                    "by-hand",
+                    steps.unwrap_or_else(|reason| or_restart(format!("check the risk, then {reason}"))),
+                )
             }
-            (Action::Commands(commands), Some(hazard)) => {
-                check_first(&format!("use {}", commands.first()?.name()), hazard)
+            (Action::Commands(commands), Some(_)) => {
+                check_first(&format!("use {}", commands.first()?.name()))
             }
         };
         Some(DriftFix { kind, steps })
@@ -73,7 +69,6 @@ impl DriftFix {
 fn risky_user_change_steps(
     report: &DriftReport<'_>,
     nodes: &[usize],
-    risk: &str,
     user: &str,
     commands: &[ServerCommand],
 ) -> Result<Vec<FixStep>, String> {
@@ -84,7 +79,7 @@ fn risky_user_change_steps(
     let list_clients =
         shell_commands(report, nodes, &[list])?.into_iter().map(|line| format!("{line} | grep -F {clients}"));
     Ok(vec![
-        FixStep::Text(format!("{risk}. See who they are:")),
+        FixStep::Text("first see which clients are at risk:".to_owned()),
         FixStep::Commands(list_clients.collect()),
         FixStep::Text("then run:".to_owned()),
         FixStep::Commands(shell_commands(report, nodes, commands)?),
@@ -126,7 +121,7 @@ fn shell_command(
     command: &ServerCommand,
 ) -> Result<String, String> {
     let node = &report.node;
-    let name = command.args.iter().take(2).map(String::as_str).collect::<Vec<_>>().join(" ");
+    let name = command.name();
     let no_user = || format!("run this again with `--user` and a user who may run {name}: the spec has none");
     let connection = connection.ok_or_else(no_user)?;
     let line = match node.kind() {

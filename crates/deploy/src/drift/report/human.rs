@@ -5,16 +5,14 @@ use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::terminal::{BOLD, ERROR_STYLE, GREEN, TerminalText};
 use cachewright_diagnostic::pluralize;
 use cachewright_live::advice::advice;
-use cachewright_model::{AnyNode, Model};
+use cachewright_model::AnyNode;
 
 use super::fix::DriftFix;
-use super::rows::{DriftRow, RowDetail};
-use super::{DriftReport, format_wanted_value, rows};
-use crate::change::grouping::{SharedChanges, node_indexes_by_deployment, shared_changes};
+use super::{DriftReport, format_wanted_value};
+use crate::change::wording::{self, Values};
 use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, Subject};
-
-/// If a difference affects every node of a deployment larger than this, "all N nodes" is printed without the names.
-const MAX_LISTED_NODES: usize = 8;
+use crate::report::grouping::{SharedChanges, node_indexes_by_deployment, shared_changes};
+use crate::report::human::{Block, Row, node_names, write_blocks};
 
 pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String {
     let mut page = TerminalText::new(options);
@@ -45,7 +43,7 @@ fn is_lost_at_restart(difference: &Change) -> bool {
     let Some(Action::Commands(commands)) = &difference.action else {
         return false;
     };
-    commands.iter().any(|command| matches!(command.args.first().map(String::as_str), Some("CONFIG" | "ACL")))
+    commands.iter().any(|command| command.is(&["CONFIG"]) || command.is(&["ACL"]))
 }
 
 pub(super) fn unchecked_only(report: &DriftReport<'_>, options: HumanOptions) -> String {
@@ -85,42 +83,31 @@ fn write_difference_tables(
             let heading = page.paint(BOLD, heading);
             page.line(&heading);
         }
-        let rows: Vec<Vec<DriftRow>> = groups.iter().map(|group| group_rows(report, group)).collect();
-        let columns = rows::column_widths(page, rows.iter().flatten());
-        rows::write_title(page, &name, columns);
-        for (group, rows) in groups.iter().zip(&rows) {
-            page.paragraph("  ", &describe_nodes(report, group), BOLD);
-            for row in rows {
-                rows::write_row(page, row, columns);
-            }
-        }
+        page.paragraph("", &format!("{name} (server → spec)"), BOLD);
+        let blocks: Vec<Block<'_>> = groups.iter().map(|group| block(report, group)).collect();
+        write_blocks(page, &blocks);
     }
 }
 
-fn group_rows(report: &DriftReport<'_>, group: &SharedChanges<'_>) -> Vec<DriftRow> {
-    let fix = |change: &Change| DriftFix::new(report, &group.node_indexes, change);
-    let mut rows: Vec<DriftRow> = group.differences.iter().map(|change| row(change, fix(change))).collect();
-    // One restart fixes them all, so mention it only after the last one.
-    for index in 1..rows.len() {
-        let restart = |index: usize| {
-            group.differences[index].needs_restart() && group.differences[index].hazard.is_none()
+fn block<'a>(report: &DriftReport<'_>, group: &SharedChanges<'a>) -> Block<'a> {
+    let is_plain_restart = |change: &Change| change.needs_restart() && change.hazard.is_none();
+    let mut rows = Vec::new();
+    for (index, change) in group.differences.iter().copied().enumerate() {
+        // One restart fixes them all, so mention it only after the last one.
+        let next = group.differences.get(index + 1);
+        let is_fixed_with_next = is_plain_restart(change) && next.is_some_and(|next| is_plain_restart(next));
+        let fix = match DriftFix::new(report, &group.node_indexes, change) {
+            Some(fix) if !is_fixed_with_next => fix.steps,
+            _ => Vec::new(),
         };
-        if restart(index - 1) && restart(index) && rows[index - 1].details.len() == 1 {
-            rows[index - 1].details.clear();
-        }
+        // A baseline takes the live value from here, so both values are shown in full.
+        let values = match &change.wanted {
+            ComparedValue::Unknown => Values::Summary(change.live.to_string()),
+            _ => Values::Pair { old: change.live.to_string(), new: format_wanted_value(change) },
+        };
+        rows.push(Row { change, values, cost: wording::short_cost(change), fix });
     }
-    rows
-}
-
-fn row(difference: &Change, fix: Option<DriftFix>) -> DriftRow {
-    let note = difference.note.clone().map(RowDetail::Text);
-    let fix = fix.map(|fix| RowDetail::Fix(fix.steps));
-    DriftRow {
-        subject: difference.subject.to_string(),
-        wanted: format_wanted_value(difference),
-        live: difference.live.to_string(),
-        details: note.into_iter().chain(fix).collect(),
-    }
+    Block { nodes: Some(describe_nodes(report, group)), rows }
 }
 
 /// The names of the nodes in a group.
@@ -132,23 +119,8 @@ fn describe_nodes(report: &DriftReport<'_>, group: &SharedChanges<'_>) -> String
         }
         return format!("{} ({})", report.nodes[index].node.id(), address(report, index));
     }
-    let ids: Vec<String> =
-        group.node_indexes.iter().map(|index| report.nodes[*index].node.id().to_string()).collect();
-    let count = ids.len();
-    let all = group
-        .node_indexes
-        .first()
-        .is_some_and(|index| deployment_size(report.model, &report.nodes[*index].node) == count);
-    match all {
-        true if count > MAX_LISTED_NODES => format!("all {count} nodes"),
-        true => format!("all {count} nodes: {}", ids.join(", ")),
-        false => ids.join(", "),
-    }
-}
-
-/// The number of nodes in the deployment or sentinel set that `node` belongs to.
-fn deployment_size(model: &Model, node: &AnyNode<'_>) -> usize {
-    AnyNode::all(model).filter(|other| other.group_name().span == node.group_name().span).count()
+    let nodes: Vec<AnyNode<'_>> = group.node_indexes.iter().map(|index| report.nodes[*index].node).collect();
+    node_names(&nodes)
 }
 
 fn address(report: &DriftReport<'_>, index: usize) -> String {

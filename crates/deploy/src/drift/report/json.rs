@@ -2,17 +2,17 @@
 //! break a reader.
 
 use cachewright_diagnostic::output::json;
-use cachewright_diagnostic::{Sources, Span};
 use cachewright_live::advice::advice;
 use serde::Serialize;
 
 use super::DriftReport;
 use super::fix::DriftFix;
-use crate::change::{Change, ComparedValue, NodeReport};
+use crate::change::{Change, NodeReport};
 use crate::drift::baseline::AcceptedChange;
+use crate::report::json::{DifferenceJson, PlaceJson};
 
 const FORMAT: &str = "cachewright.drift";
-const VERSION: u32 = 3;
+const VERSION: u32 = 4;
 
 pub(super) fn render(report: &DriftReport<'_>) -> String {
     let totals = report.totals();
@@ -29,9 +29,9 @@ pub(super) fn render(report: &DriftReport<'_>) -> String {
                 .diagnostics
                 .iter()
                 .map(|diagnostic| BaselineWarningJson {
-                    problem: diagnostic.rule.name.trim_start_matches("baseline-"),
+                    rule: diagnostic.rule.name,
                     message: &diagnostic.title,
-                    place: diagnostic.span().map(|span| location(baseline.sources, span)),
+                    place: diagnostic.span().map(|span| PlaceJson::new(baseline.sources, span)),
                 })
                 .collect(),
         }),
@@ -73,40 +73,20 @@ fn node<'a>(report: &DriftReport<'a>, index: usize) -> DriftNodeJson<'a> {
     }
 }
 
-fn difference<'a>(report: &DriftReport<'a>, index: usize, change: &'a Change) -> DifferenceJson<'a> {
-    DifferenceJson {
-        subject: SubjectJson { kind: change.subject.kind(), name: change.subject.name() },
-        class: change.class.name(),
+fn difference<'a>(report: &DriftReport<'a>, index: usize, change: &'a Change) -> DriftJson<'a> {
+    DriftJson {
+        difference: DifferenceJson::new(change, report.sources),
         drift: change.class.counts_as_drift(report.deny_expected),
-        wanted: value(&change.wanted),
-        live: value(&change.live),
         fix: DriftFix::new(report, &[index], change).map(|fix| FixJson { kind: fix.kind, text: fix.text() }),
-        note: change.note.as_deref(),
-        place: change.span.map(|span| location(report.sources, span)),
     }
 }
 
 fn accepted<'a>(report: &DriftReport<'a>, index: usize, change: &'a AcceptedChange) -> AcceptedJson<'a> {
     AcceptedJson {
-        difference: DifferenceJson { drift: false, ..difference(report, index, &change.difference) },
+        difference: DriftJson { drift: false, ..difference(report, index, &change.difference) },
         reason: &change.reason,
         until: change.until.to_string(),
     }
-}
-
-fn value(value: &ComparedValue) -> ValueJson<'_> {
-    match value {
-        ComparedValue::Text(text) => ValueJson { kind: "text", text: Some(text) },
-        ComparedValue::Secret | ComparedValue::Reference(_) => ValueJson { kind: "secret", text: None },
-        ComparedValue::Primary => ValueJson { kind: "text", text: Some("primary") },
-        ComparedValue::Absent => ValueJson { kind: "absent", text: None },
-        ComparedValue::Unknown => ValueJson { kind: "unknown", text: None },
-    }
-}
-
-fn location(sources: &Sources, span: Span) -> LocationJson<'_> {
-    let location = sources.locate(span);
-    LocationJson { file: location.file, line: location.start.line, column: location.start.column }
 }
 
 #[derive(Serialize)]
@@ -130,7 +110,7 @@ struct DriftNodeJson<'a> {
     via: Option<String>,
     observed: bool,
     error: Option<ErrorJson>,
-    differences: Vec<DifferenceJson<'a>>,
+    differences: Vec<DriftJson<'a>>,
     accepted: Vec<AcceptedJson<'a>>,
 }
 
@@ -142,47 +122,24 @@ struct ErrorJson {
 }
 
 #[derive(Serialize)]
-struct DifferenceJson<'a> {
-    subject: SubjectJson<'a>,
-    class: &'static str,
+struct DriftJson<'a> {
+    #[serde(flatten)]
+    difference: DifferenceJson<'a>,
     drift: bool,
-    wanted: ValueJson<'a>,
-    live: ValueJson<'a>,
     fix: Option<FixJson>,
-    note: Option<&'a str>,
-    place: Option<LocationJson<'a>>,
 }
 
 #[derive(Serialize)]
 struct AcceptedJson<'a> {
-    difference: DifferenceJson<'a>,
+    difference: DriftJson<'a>,
     reason: &'a str,
     until: String,
-}
-
-#[derive(Serialize)]
-struct SubjectJson<'a> {
-    kind: &'static str,
-    name: Option<&'a str>,
-}
-
-#[derive(Serialize)]
-struct ValueJson<'a> {
-    kind: &'static str,
-    text: Option<&'a str>,
 }
 
 #[derive(Serialize)]
 struct FixJson {
     kind: &'static str,
     text: String,
-}
-
-#[derive(Serialize)]
-struct LocationJson<'a> {
-    file: &'a str,
-    line: usize,
-    column: usize,
 }
 
 #[derive(Serialize)]
@@ -193,9 +150,9 @@ struct BaselineJson<'a> {
 
 #[derive(Serialize)]
 struct BaselineWarningJson<'a> {
-    problem: &'static str,
+    rule: &'static str,
     message: &'a str,
-    place: Option<LocationJson<'a>>,
+    place: Option<PlaceJson<'a>>,
 }
 
 #[derive(Serialize)]

@@ -4,8 +4,7 @@ mod diagnostics;
 mod fix;
 mod human;
 mod json;
-pub(crate) mod prometheus;
-pub(crate) mod rows;
+mod prometheus;
 #[cfg(test)]
 mod tests;
 
@@ -76,7 +75,7 @@ impl DriftReport<'_> {
 fn format_wanted_value(difference: &Change) -> String {
     let is_setting = matches!(difference.subject, Subject::Setting(_));
     match &difference.wanted {
-        value @ ComparedValue::Text(_) if is_setting && difference.class == ChangeClass::NotInSpec => {
+        value @ ComparedValue::Setting { .. } if is_setting && difference.class == ChangeClass::NotInSpec => {
             format!("{value} (default)")
         }
         value => value.to_string(),

@@ -54,7 +54,7 @@ port = 6381
 "#;
 
 fn text(text: &str) -> ComparedValue {
-    ComparedValue::Text(text.to_owned())
+    ComparedValue::Setting { lines: Vec::new(), text: text.to_owned() }
 }
 
 fn setting(name: &str, class: ChangeClass, wanted: &str, live: &str) -> Change {

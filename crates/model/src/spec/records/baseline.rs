@@ -26,7 +26,7 @@ record! {
         nodes: required Vec<Spanned<String>>,
         /// What differs, as in the report: `"maxmemory"`, `"user app"`.
         subject: required String,
-        /// The value on the servers, as in the report; `"(secret)"` for any secret.
+        /// The value on the servers, as in the report or a configuration file; `"(secret)"` for any secret.
         live: required String,
         /// Why it is accepted.
         reason: required AcceptReason,

@@ -18,7 +18,7 @@ use crate::yaml::Yaml;
 use crate::{FileKind, Loader, ReadError};
 
 /// The keys of a service that become a part of its server or its runtime, or that do not change its container.
-const INTERPRETED: [&str; 24] = [
+const INTERPRETED: [&str; 22] = [
     "build",
     "command",
     "configs",
@@ -29,11 +29,9 @@ const INTERPRETED: [&str; 24] = [
     "env_file",
     "environment",
     "extends",
-    "image",
     "mem_limit",
     "network_mode",
     "ports",
-    "profiles",
     "pull_policy",
     "read_only",
     "scale",
@@ -57,7 +55,6 @@ impl Service {
     /// False for a fragment that only adds networks, labels or the like to a service in another file.
     pub(super) fn can_affect_server(&self) -> bool {
         let keys = [
-            "image",
             "build",
             "extends",
             "entrypoint",

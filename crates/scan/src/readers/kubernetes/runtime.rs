@@ -19,12 +19,11 @@ const PROBES: [(&str, ProbeKind); 3] = [
 
 /// The keys that become a part of a server or its runtime.
 const INTERPRETED_IN_POD: [&str; 4] = ["containers", "hostNetwork", "initContainers", "volumes"];
-const INTERPRETED_IN_CONTAINER: [&str; 9] = [
+const INTERPRETED_IN_CONTAINER: [&str; 8] = [
     "args",
     "command",
     "env",
     "envFrom",
-    "image",
     "resources.limits.memory",
     "securityContext.readOnlyRootFilesystem",
     "volumeMounts",

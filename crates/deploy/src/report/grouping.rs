@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::change::Change;
+use crate::change::{Change, Subject};
 
 /// Some nodes, and the differences that all of them have.
 #[derive(Debug)]
@@ -31,15 +31,18 @@ pub(crate) fn shared_changes<'a>(
     indexes: &[usize],
     keep: impl Fn(&Change) -> bool,
 ) -> Vec<SharedChanges<'a>> {
-    let mut seen: BTreeMap<String, usize> = BTreeMap::new();
+    let mut by_subject: BTreeMap<&Subject, Vec<usize>> = BTreeMap::new();
     let mut distinct: Vec<(&Change, Vec<usize>)> = Vec::new();
     for index in indexes {
         for change in changes(*index).iter().filter(|change| keep(change)) {
-            let position = *seen.entry(grouping_key(change)).or_insert_with(|| {
+            let candidates = by_subject.entry(&change.subject).or_default();
+            let known = candidates.iter().copied().find(|position| is_same(distinct[*position].0, change));
+            let position = known.unwrap_or_else(|| {
+                candidates.push(distinct.len());
                 distinct.push((change, Vec::new()));
                 distinct.len() - 1
             });
-            // Two changes of the same node can have the same key.
+            // A node can have the same change twice.
             if distinct[position].1.last() != Some(index) {
                 distinct[position].1.push(*index);
             }
@@ -55,8 +58,8 @@ pub(crate) fn shared_changes<'a>(
     groups
 }
 
-/// Covers everything that is printed. The span is left out because it may differ between nodes.
-fn grouping_key(difference: &Change) -> String {
+/// The span does not count, because it may differ between nodes.
+fn is_same(one: &Change, other: &Change) -> bool {
     let Change {
         subject,
         class,
@@ -68,6 +71,7 @@ fn grouping_key(difference: &Change) -> String {
         access,
         span: _,
         allows_anonymous_access: _,
-    } = difference;
-    format!("{subject:?} {class:?} {wanted:?} {live:?} {action:?} {hazard:?} {note:?} {access:?}")
+    } = one;
+    (subject, class, wanted, live) == (&other.subject, &other.class, &other.wanted, &other.live)
+        && (action, hazard, note, access) == (&other.action, &other.hazard, &other.note, &other.access)
 }

@@ -1,0 +1,90 @@
+//! A difference in JSON, as `docs/json.md` describes it. A change that could break a reader needs a new version of
+//! each document that has it.
+
+use cachewright_diagnostic::{Sources, Span};
+use serde::Serialize;
+
+use crate::change::users::describe_edit;
+use crate::change::{Change, ComparedValue, Cost, Risk, wording};
+
+#[derive(Serialize)]
+pub(crate) struct DifferenceJson<'a> {
+    kind: &'static str,
+    name: Option<&'a str>,
+    class: &'static str,
+    old: ValueJson,
+    new: ValueJson,
+    effect: Option<String>,
+    cost: Option<&'static str>,
+    instructions: Option<String>,
+    risk: Option<RiskJson<'a>>,
+    note: Option<&'a str>,
+    place: Option<PlaceJson<'a>>,
+}
+
+impl<'a> DifferenceJson<'a> {
+    pub(crate) fn new(change: &'a Change, sources: &'a Sources) -> Self {
+        DifferenceJson {
+            kind: change.subject.kind(),
+            name: change.subject.name(),
+            class: change.class.name(),
+            old: ValueJson::new(&change.live),
+            new: ValueJson::new(&change.wanted),
+            effect: change.access.as_deref().map(describe_edit),
+            cost: change.cost().map(Cost::name),
+            instructions: wording::instructions(change),
+            risk: change.hazard.as_ref().map(|hazard| RiskJson::new(hazard.kind, &hazard.warning)),
+            note: change.note.as_deref(),
+            place: change.span.map(|span| PlaceJson::new(sources, span)),
+        }
+    }
+}
+
+#[derive(Serialize)]
+struct ValueJson {
+    kind: &'static str,
+    text: Option<String>,
+}
+
+impl ValueJson {
+    fn new(value: &ComparedValue) -> Self {
+        let (kind, text) = match value {
+            ComparedValue::Text(text)
+            | ComparedValue::Setting { text, .. }
+            | ComparedValue::Rules { text, .. } => ("text", Some(text.clone())),
+            ComparedValue::Primary => ("text", Some(value.to_string())),
+            ComparedValue::Reference(reference) => ("secret", Some(reference.to_string())),
+            ComparedValue::Secret => ("secret", None),
+            ComparedValue::Absent => ("absent", None),
+            ComparedValue::Unknown => ("unknown", None),
+        };
+        ValueJson { kind, text }
+    }
+}
+
+/// The risk of a difference or of a step.
+#[derive(Serialize)]
+pub(crate) struct RiskJson<'a> {
+    risk: Option<String>,
+    reason: &'a str,
+}
+
+impl<'a> RiskJson<'a> {
+    pub(crate) fn new(risk: Option<Risk>, reason: &'a str) -> Self {
+        RiskJson { risk: risk.map(|risk| risk.to_string()), reason }
+    }
+}
+
+#[derive(Serialize)]
+pub(crate) struct PlaceJson<'a> {
+    file: &'a str,
+    line: usize,
+    column: usize,
+}
+
+impl<'a> PlaceJson<'a> {
+    pub(crate) fn new(sources: &'a Sources, span: Span) -> Self {
+        let location = sources.locate(span);
+        PlaceJson { file: location.file, line: location.start.line, column: location.start.column }
+    }
+}
