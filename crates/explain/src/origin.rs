@@ -120,9 +120,7 @@ impl OriginReport<'_> {
     }
 
     fn source_line(&self, span: Span) -> String {
-        let source = self.sources.get(span.source);
-        let line = source.line_range(source.line_column(span.start).line);
-        self.sources.quote(Sources::span(span.source, line)).trim().to_owned()
+        self.sources.quote(self.sources.line_span(span.shrink_to_start())).trim().to_owned()
     }
 }
 

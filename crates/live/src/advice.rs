@@ -38,7 +38,7 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
             the name in this one: `tls.server-name` in the spec, or `--sni NAME`. `--no-verify-name` accepts any name from \
              your own authority"
         }
-        Error::Busy(_) => "try again when it is done",
+        Error::Loading(_) | Error::Busy(_) => "try again when it is done",
         Error::ProtectedMode(_) => {
             "in protected mode, it accepts only connections from its own machine: run this there, or use a tunnel"
         }

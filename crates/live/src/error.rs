@@ -29,7 +29,9 @@ pub enum Error {
     NoAuth,
     #[error("it refuses the login: {0}")]
     WrongPass(String),
-    /// `BUSY`, `LOADING` or `MASTERDOWN`.
+    #[error("it cannot answer now: {0}")]
+    Loading(String),
+    /// `BUSY` or `MASTERDOWN`.
     #[error("it cannot answer now: {0}")]
     Busy(String),
     /// The client limit is reached.
@@ -107,7 +109,9 @@ impl Error {
             | Error::NameMismatch { .. } => ErrorKind::Unreachable,
             Error::Timeout => ErrorKind::Timeout,
             Error::NoAuth | Error::WrongPass(_) => ErrorKind::WrongPassword,
-            Error::Busy(_) | Error::ConnectionRejected(_) | Error::ProtectedMode(_) => ErrorKind::Occupied,
+            Error::Loading(_) | Error::Busy(_) | Error::ConnectionRejected(_) | Error::ProtectedMode(_) => {
+                ErrorKind::Occupied
+            }
             Error::NoPerm(_) => ErrorKind::Forbidden,
             Error::UnknownServer(_) => ErrorKind::UnknownServer,
             Error::Unsupported(_) => ErrorKind::Unsupported,
@@ -119,9 +123,10 @@ impl Error {
         match self {
             Error::NoAuth => Some("NOAUTH"),
             Error::ConnectionRejected(_) => Some("max-clients"),
-            Error::WrongPass(message) | Error::Busy(message) | Error::NoPerm(message) => {
-                errors::find(message).map(|(name, _)| name)
-            }
+            Error::WrongPass(message)
+            | Error::Loading(message)
+            | Error::Busy(message)
+            | Error::NoPerm(message) => errors::find(message).map(|(name, _)| name),
             _ => None,
         }
     }
@@ -148,6 +153,7 @@ pub(super) enum ReplyKind {
     WrongPass,
     /// The reply to a login if the default user has no password.
     NeedlessLogin,
+    Loading,
     Busy,
     ConnectionRejected,
     ProtectedMode,
@@ -160,7 +166,8 @@ impl ErrorReply {
         let kind = match code {
             "NOAUTH" => ReplyKind::NoAuth,
             "WRONGPASS" => ReplyKind::WrongPass,
-            "BUSY" | "LOADING" | "MASTERDOWN" => ReplyKind::Busy,
+            "LOADING" => ReplyKind::Loading,
+            "BUSY" | "MASTERDOWN" => ReplyKind::Busy,
             "DENIED" => ReplyKind::ProtectedMode,
             _ if message.contains("max number of clients") => ReplyKind::ConnectionRejected,
             _ if message.contains("without any password configured") => ReplyKind::NeedlessLogin,
@@ -180,6 +187,7 @@ impl ErrorReply {
         match self.kind {
             ReplyKind::NoAuth => Some(Error::NoAuth),
             ReplyKind::WrongPass => Some(Error::WrongPass(text)),
+            ReplyKind::Loading => Some(Error::Loading(text)),
             ReplyKind::Busy => Some(Error::Busy(text)),
             ReplyKind::ConnectionRejected => Some(Error::ConnectionRejected(text)),
             ReplyKind::ProtectedMode => Some(Error::ProtectedMode(text)),

@@ -2,9 +2,7 @@
 
 use cachewright_model::{Deployment, Node, SettingValue};
 use cachewright_servers::catalog::Engine;
-
-/// The default distance between a node's port and its cluster bus port (`CLUSTER_PORT_INCR` in cluster.h).
-pub(super) const BUS_PORT_OFFSET: u16 = 10_000;
+use cachewright_servers::value::BUS_PORT_OFFSET;
 
 pub const fn client_binary(engine: Engine) -> &'static str {
     match engine {

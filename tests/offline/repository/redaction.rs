@@ -118,6 +118,20 @@ fn a_password_that_is_taken_for_a_directive_is_not_shown() {
 }
 
 #[test]
+fn a_misplaced_password_is_neither_imported_nor_diffed() {
+    for password in [CANARY, "47113"] {
+        let conf = format!("port 6379\nhz 10\nsave 1 1 requirepass {password}\n");
+        let acl = format!("user app on nopass\nuser >{password}\n");
+        let repository =
+            Repository::new(&[("redis.conf", &conf), ("old.acl", "user app on nopass\n"), ("new.acl", &acl)]);
+        for command in ["check redis.conf", "import redis.conf --report", "diff old.acl new.acl"] {
+            let output = repository.run(command).output_and_log();
+            assert!(!output.contains(password), "{command}: {output}");
+        }
+    }
+}
+
+#[test]
 fn a_finding_about_a_hidden_value_keeps_its_advice() {
     for (command, value, expected) in [
         ("--maxmemory $A\n    mem_limit: 1g", "2gb", "may store 2gb"),

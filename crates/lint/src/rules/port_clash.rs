@@ -5,13 +5,11 @@ use std::collections::BTreeMap;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, builtin, quoted_list};
 use cachewright_model::peers::{Network, Peer};
 use cachewright_model::{Deployment, HostId, Model, Node};
+use cachewright_servers::value::BUS_PORT_OFFSET;
 
 use crate::rule;
 
 rule!(builtin::PORT_CLASH);
-
-/// The bus port of a cluster node is this much above its client port (`CLUSTER_PORT_INCR`, cluster.h).
-const BUS_PORT_OFFSET: i128 = 10_000;
 
 /// A port that a server wants to listen on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -98,7 +96,9 @@ fn server_claims<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node) 
         claims.push(
             match servers.config_for(node).configured_integer("cluster-port").filter(|port| *port != 0) {
                 Some(explicit) => claim(PortUse::ExplicitBus, explicit, "cluster-port"),
-                None => claim(PortUse::Bus, if base == 0 { 0 } else { base + BUS_PORT_OFFSET }, name),
+                None => {
+                    claim(PortUse::Bus, if base == 0 { 0 } else { base + i128::from(BUS_PORT_OFFSET) }, name)
+                }
             },
         );
     }

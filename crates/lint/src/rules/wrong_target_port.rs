@@ -3,6 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
 use cachewright_model::runtime::PortScope;
+use cachewright_servers::value::BUS_PORT_OFFSET;
 
 use crate::rule;
 use crate::runtime::HostedServer;
@@ -11,8 +12,6 @@ rule!("wrong-target-port", group: Topology, level: Warning, enabled: ByDefault, 
 
 /// Redis Insight, which some images run beside the server.
 const INSIGHT_PORT: u16 = 8001;
-/// The default distance from a cluster node's port to its bus port.
-const BUS_PORT_OFFSET: u16 = 10_000;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));

@@ -88,7 +88,11 @@ pub(crate) fn restrict(
         let restriction = match (provenance, line_key) {
             (Some(Provenance::Unknown), _) => Some(Restriction::Unreadable),
             (Some(Provenance::Confidential), _) => Some(Restriction::Confidential),
-            (_, LineKey::Setting(key)) if may_have_password(config, key) => Some(Restriction::MayBeSecret),
+            (_, LineKey::Setting(key))
+                if may_have_password(config, key) || has_misplaced_password(key, lines, sources) =>
+            {
+                Some(Restriction::MayBeSecret)
+            }
             _ => None,
         };
         if let LineKey::Setting(key) = line_key {
@@ -128,6 +132,13 @@ fn mark(
         _ => matches!(restriction, Some(Restriction::Confidential | Restriction::MayBeSecret)),
     };
     config.insert(key.clone(), entry);
+}
+
+/// Whether a setting that takes no secret has text that was marked as one, as in `save 1 1 requirepass X`.
+fn has_misplaced_password(key: &SettingKey, lines: &DecidingLines, sources: &Sources) -> bool {
+    // The arguments of these two are always marked, but a spec can only have them as they are.
+    let expects_marks = key.is_secret() || matches!(key.name(), "rename-command" | "loadmodule");
+    !expects_marks && lines.literal_spans.iter().any(|span| sources.mapped(*span).is_secret())
 }
 
 /// True for a URL with credentials, and for what a module gets, unless that is a number as in `THREADS 4`.

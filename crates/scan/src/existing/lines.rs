@@ -6,7 +6,8 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Sources, Span, Ta
 use cachewright_lint::conf::{LineError, ServerMode, validate_conf};
 use cachewright_model::Model;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_servers::catalog::{Target, Version, secret_setting_names};
+use cachewright_servers::catalog::acl::{self, DuplicateUser};
+use cachewright_servers::catalog::{Target, secret_setting_names};
 use cachewright_servers::text::conf::{Arg, ConfDirective};
 use cachewright_servers::value::ValueError;
 
@@ -21,8 +22,8 @@ impl ServerCheck<'_> {
             ConfigKind::Acl | ConfigKind::Memcached => {}
         }
         diagnostics.extend(self.users_and_acl_file());
-        // Since 7.0, a duplicate user is an error (verified on 7.0.15). 6.x uses the last line.
-        if target.versions.first >= Version::new(7, 0, 0) {
+        let behaviour = acl::behaviour(target, target.versions.first);
+        if behaviour.is_some_and(|known| known.duplicate_user == DuplicateUser::Fatal) {
             diagnostics.extend(self.server.users_declared_twice().map(|(span, name)| {
                 Diagnostic::new(builtin::INVALID_ACL, span, format!("the user `{name}` is declared twice"))
             }));

@@ -147,8 +147,6 @@ pub struct SentinelBehaviour {
     pub host_names: bool,
     /// Whether `SENTINEL CONFIG GET` and `SET` exist.
     pub config_command: bool,
-    /// Whether `SENTINEL CONFIG SET` accepts several pairs at once.
-    pub config_set_many: bool,
     /// Whether it has ACL users, and `AUTH` accepts a user name. 6.0 only has `requirepass`.
     pub users: bool,
 }
@@ -240,6 +238,6 @@ mod tests {
         assert_eq!(known.arity(), (2, 3));
         assert!(behaviour(Engine::Redis, v6).unwrap().in_file_order);
         assert!(!behaviour(Engine::Redis, Version::new(6, 2, 0)).unwrap().in_file_order);
-        assert!(behaviour(Engine::Valkey, Version::new(7, 2, 7)).unwrap().config_set_many);
+        assert!(behaviour(Engine::Valkey, Version::new(7, 2, 7)).unwrap().config_command);
     }
 }

@@ -101,8 +101,8 @@ impl FileValues for FileSettings {
     }
 }
 
-/// The offset of the cluster bus port from the port for clients (`CLUSTER_PORT_INCR`).
-const BUS_OFFSET: u16 = 10_000;
+/// The default distance between a node's port and its cluster bus port (`CLUSTER_PORT_INCR` in cluster.h).
+pub const BUS_PORT_OFFSET: u16 = 10_000;
 
 /// Finds combinations of settings that prevent startup, in the order of [`StartupError`].
 ///
@@ -157,7 +157,7 @@ fn port_errors(settings: &impl FileValues, cluster: bool, target: &Target) -> Ve
         let client_port = if settings.is_on("tls-cluster") { tls_port } else { port };
         // Redis 6 does not have `cluster-port`; later versions can set the port of the bus.
         let explicit_bus_port = settings.port("cluster-port", 0);
-        match client_port.checked_add(BUS_OFFSET) {
+        match client_port.checked_add(BUS_PORT_OFFSET) {
             _ if explicit_bus_port != 0 && target.versions.first >= Version::new(7, 0, 0) => {
                 bus = explicit_bus_port;
             }
@@ -165,7 +165,7 @@ fn port_errors(settings: &impl FileValues, cluster: bool, target: &Target) -> Ve
             None => {
                 errors.push(StartupError::ClusterBusPortTooHigh {
                     port: client_port,
-                    max: u16::MAX - BUS_OFFSET,
+                    max: u16::MAX - BUS_PORT_OFFSET,
                 });
             }
         }

@@ -47,7 +47,8 @@ pub use self::config_get::parse_config_get;
 pub use self::defaults::Defaults;
 pub use self::error::{FailureStage, IntegerError, Misread, ValueError};
 pub use self::file_rules::{
-    FileSettings, FileValues, StartupError, file_rules, runtime_value, tls_startup_error, used_by_file_rules,
+    BUS_PORT_OFFSET, FileSettings, FileValues, StartupError, file_rules, runtime_value, tls_startup_error,
+    used_by_file_rules,
 };
 pub use self::integer::convert_to_unit;
 pub use self::lines::combine_lines;

@@ -165,7 +165,7 @@ impl<'m> ObservedNode<'m> {
         match &self.state {
             _ if unit == Some(UnitState::Changing) => Status::Busy(Activity::StartingOrStopping),
             NodeState::Unknown(error) => match (error, unit) {
-                (Error::Busy(reply), _) if reply.starts_with("LOADING") => Status::Busy(Activity::Loading),
+                (Error::Loading(_), _) => Status::Busy(Activity::Loading),
                 // A memcached that only speaks the binary protocol.
                 (Error::Unsupported(_), Some(UnitState::Active)) => Status::Running,
                 (Error::Unsupported(_), Some(UnitState::Stopped)) => Status::Stopped,
