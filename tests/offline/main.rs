@@ -19,6 +19,7 @@ mod exit_codes;
 mod fix;
 mod generated_cli;
 mod hostile;
+mod import;
 mod json_fields;
 mod laws;
 mod output;

@@ -70,6 +70,78 @@ fn a_replicated_set_with_sentinels_is_imported() {
     assert!(from_the_primary.contains("quorum = 2"), "{from_the_primary}");
 }
 
+/// The smallest set, all on loopback. Its sentinel does not show `bind`, and the spec must not open it.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_single_sentinel_stays_on_loopback() {
+    let server = Servers::get(Engine::Redis, "7.0");
+    let servers = replicated(server, 1, &["save \"\"", "maxmemory 40mb"]);
+    let _sentinels = sentinels(server, &servers, "mymaster", 1, 1);
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("shop.toml"), import("redis", &servers.primary)).unwrap();
+    assert!(run_cli(dir.path(), &["render", "shop.toml", "-o", "out"]).status.success());
+    let conf = std::fs::read_to_string(dir.path().join("out/sentinels-main/cache-1/sentinel.conf")).unwrap();
+    assert_eq!(conf.lines().find(|line| line.starts_with("bind ")), Some("bind 127.0.0.1"), "{conf}");
+}
+
+/// Imports servers that no spec can describe, and returns the errors. `drift` must agree that they differ.
+#[track_caller]
+fn import_with_errors(first: &RunningServer) -> Vec<String> {
+    let dir = tempfile::tempdir().unwrap();
+    let address = format!("127.0.0.1:{}", first.port());
+    let imported = run_cli(dir.path(), &["import", "--url", &address, "--follow", "-o", "shop.toml"]);
+    let printed = String::from_utf8(imported.stderr).unwrap();
+    assert_eq!(imported.status.code(), Some(1), "{printed}");
+    assert!(run_cli(dir.path(), &["check", "shop.toml"]).status.success(), "{printed}");
+    assert!(!run_cli(dir.path(), &["drift", "shop.toml"]).status.success(), "{printed}");
+    let errors = printed.lines().filter_map(|line| line.strip_prefix("error: "));
+    // Without the address and the place, which differ from run to run.
+    let message = |error: &str| match error.split_once(": ") {
+        Some((place, message)) if place.starts_with("127.0.0.1") => message.to_owned(),
+        _ => error.to_owned(),
+    };
+    let mut errors: Vec<String> = errors.map(message).collect();
+    errors.sort();
+    errors.dedup();
+    errors
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn users_that_only_the_primary_has_are_an_error() {
+    let servers = replicated(Servers::get(Engine::Redis, "7.0"), 1, &[]);
+    servers.primary.command(&["ACL", "SETUSER", "app", "on", "nopass", "~cart:*", "+get"]);
+    insta::assert_snapshot!(import_with_errors(&servers.primary).join("\n"), @"");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn uneven_shards_are_an_error() {
+    let nodes = cluster_nodes(Servers::get(Engine::Redis, "7.0"), 4, &["repl-diskless-sync-delay 0"]);
+    form_cluster(&nodes);
+    insta::assert_snapshot!(import_with_errors(&nodes[0]).join("\n"), @"");
+}
+
+/// The first three nodes become primaries, and the others their replicas, in the same order.
+fn form_cluster(nodes: &[RunningServer]) {
+    let replicas = &nodes[3..];
+    join_into_cluster(&nodes[..3]);
+    for replica in replicas {
+        replica.command(&["CLUSTER", "MEET", "127.0.0.1", &nodes[0].port().to_string()]);
+    }
+    wait_for_cluster(nodes);
+    for (primary, replica) in nodes.iter().zip(replicas) {
+        let id = primary.command_text(&["CLUSTER", "MYID"]);
+        wait::until("it knows its primary", || replica.try_command(&["CLUSTER", "REPLICATE", &id]).is_ok());
+        wait_for_replica(replica);
+    }
+    wait::until("all know the roles", || {
+        nodes
+            .iter()
+            .all(|node| node.command_text(&["CLUSTER", "NODES"]).matches("slave").count() == replicas.len())
+    });
+}
+
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_primary_with_two_names_is_one_server() {
@@ -115,19 +187,7 @@ fn import_sick(first: &RunningServer, dead: &[u16]) -> String {
 #[ignore = "needs servers: run scripts/test"]
 fn a_cluster_keeps_its_dead_nodes() {
     let mut nodes = cluster_nodes(Servers::get(Engine::Redis, "7.0"), 6, &["repl-diskless-sync-delay 0"]);
-    join_into_cluster(&nodes[..3]);
-    for replica in &nodes[3..] {
-        replica.command(&["CLUSTER", "MEET", "127.0.0.1", &nodes[0].port().to_string()]);
-    }
-    wait_for_cluster(&nodes);
-    for (primary, replica) in nodes.iter().zip(&nodes[3..]) {
-        let id = primary.command_text(&["CLUSTER", "MYID"]);
-        wait::until("it knows its primary", || replica.try_command(&["CLUSTER", "REPLICATE", &id]).is_ok());
-        wait_for_replica(replica);
-    }
-    wait::until("all know the roles", || {
-        nodes.iter().all(|node| node.command_text(&["CLUSTER", "NODES"]).matches("slave").count() == 3)
-    });
+    form_cluster(&nodes);
     import("redis", &nodes[0]);
     let dead = [nodes[5].port()];
     nodes[5].crash();

@@ -111,13 +111,16 @@ impl Input {
     }
 }
 
-/// Reads the servers in files and directories as one fleet, so of alternative Compose files only one. Fails if there are
-/// paths, but no servers.
+/// Reads the servers in files and directories as one fleet, so of alternative Compose files only one, and of its services
+/// those that Compose starts. Fails if there are paths, but no servers.
 pub fn read_stack(paths: &[PathBuf], policy: AccessPolicy<'_>) -> Result<Stack, InputError> {
     let reader = ConfinedReader::for_inputs(paths, policy);
     let mut found = discover(&reader, paths, &Excludes::default());
     let alternatives = remove_alternatives(&mut found.stacks);
-    Ok(Stack { alternatives, ..merge_stacks(found, &reader, paths)? })
+    let mut stack = merge_stacks(found, &reader, paths)?;
+    let inactive = stack.servers.extract_if(.., |server| server.has_inactive_profile);
+    let inactive_services = inactive.map(|server| server.declaration.span).collect();
+    Ok(Stack { alternatives, inactive_services, ..stack })
 }
 
 fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, InputError> {

@@ -23,6 +23,8 @@ pub struct Stack {
     pub diagnostics: Diagnostics,
     /// Files that were left out, because they are used instead of a Compose project that was read.
     pub alternatives: Vec<PathBuf>,
+    /// The names of the Compose services that were left out, because their profiles are not active.
+    pub inactive_services: Vec<Span>,
 }
 
 impl Stack {
@@ -157,6 +159,7 @@ impl<'a> Loader<'a> {
             caches: self.caches,
             diagnostics: self.diagnostics,
             alternatives: Vec::new(),
+            inactive_services: Vec::new(),
         }
     }
 }

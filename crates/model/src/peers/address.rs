@@ -26,7 +26,8 @@ impl Address {
     }
 
     /// The same value for all spellings of one address.
-    pub(super) fn canonical(&self) -> Address {
+    #[must_use]
+    pub fn canonical(&self) -> Address {
         let host = match self.ip() {
             Some(ip) => ip.to_canonical().to_string(),
             None => self.host.trim_end_matches('.').to_ascii_lowercase(),

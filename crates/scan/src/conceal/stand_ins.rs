@@ -100,6 +100,7 @@ impl StandIns {
             // No text.
             kind: _,
             project: _,
+            has_inactive_profile: _,
             engine: _,
             release: _,
             may_be_outdated: _,

@@ -48,11 +48,36 @@ pub(super) fn make_explicit(instance: &mut ImportedInstance<'_>) {
     if has_hosts && !may_have_addresses("bind") {
         implied.extend(default_bind(instance).map(|addresses| ("bind", addresses)));
     }
-    for (name, value) in implied {
-        let key = SettingKey::setting(&instance.target, name);
+    let mut implied: Vec<(SettingKey, Value)> = implied
+        .into_iter()
+        .map(|(name, value)| (SettingKey::setting(&instance.target, name), value))
+        .collect();
+    if has_hosts {
+        // A spec announces the address of the host. Without the line, peers take the one that the server connects from.
+        let is_open = |key: &SettingKey| {
+            instance.config.entry(key).is_none() && !server.may_set_unseen(&key.to_string())
+        };
+        implied.extend(announced_address(instance).filter(is_open).map(|key| (key, Value::Text(Vec::new()))));
+    }
+    for (key, value) in implied {
         if !instance.is_withheld(&key) {
             instance.config.set(key, vec![value], ValueOrigin::Written(None));
         }
+    }
+}
+
+/// The setting with which a spec would announce the server to its peers. `None` for a container, whose peers only find
+/// it on its new host with that setting.
+fn announced_address(instance: &ImportedInstance<'_>) -> Option<SettingKey> {
+    let target = &instance.target;
+    match instance.server.kind {
+        _ if instance.server.is_named_container() => None,
+        ConfigKind::Server if instance.endpoint.cluster.is_some() => {
+            Some(SettingKey::setting(target, "cluster-announce-ip"))
+        }
+        ConfigKind::Server => Some(SettingKey::setting(target, "replica-announce-ip")),
+        ConfigKind::Sentinel => Some(SettingKey::sentinel(target, "announce-ip", None)),
+        ConfigKind::Acl | ConfigKind::Memcached => None,
     }
 }
 

@@ -29,6 +29,8 @@ pub struct LineReport {
     /// The setting, without its value.
     pub name: String,
     pub outcome: LineOutcome,
+    /// At least that of its outcome. `None` if the spec and the input agree.
+    pub severity: Option<Severity>,
     /// Whether the setting decides who can log in.
     pub is_login: bool,
 }
@@ -49,7 +51,7 @@ pub enum LineOutcome {
     Generated,
     #[strum(to_string = "added by the spec")]
     Added,
-    #[strum(to_string = "new on this primary: all servers of a deployment have the same users")]
+    #[strum(to_string = "new on this server: all servers of a deployment have the same users")]
     Widened,
     #[strum(to_string = "changed: the spec derives another value from {0}")]
     Rederived(Derivation),

@@ -179,6 +179,10 @@ fn generate(
     if servers.iter().any(|server| server.live.is_none() && stated_release(server, release).is_none()) {
         notes.push(Note::warning("`version` is a guess: correct it, or import again with `--version`"));
     }
+    for service in &stack.inactive_services {
+        let message = "this service is left out, because its profile is not active: to import it, set `COMPOSE_PROFILES` in .env";
+        notes.push(Note::at(Severity::Warning, sources, *service, message));
+    }
     for path in &stack.alternatives {
         let message = format!(
             "{} is an alternative to the Compose project that was read: import it separately",
@@ -195,6 +199,7 @@ fn generate(
     }
     notes.extend(platform::notes(&instances, &draft, sources));
     notes.extend(draft.assumptions.iter().map(Note::warning));
+    notes.extend(draft.deviations.iter().map(Note::error));
     let allowed: Vec<&str> = repair::repair(&mut draft, findings, sources, today).into_iter().collect();
     if !allowed.is_empty() {
         notes.push(Note::warning(format!("the spec allows these warnings: {}", allowed.join(", "))));

@@ -19,7 +19,7 @@ use crate::{ConfigKind, ImportedInstance, ImportedSecrets, Stack};
 pub enum Severity {
     /// A guess, or a difference that comes with any spec.
     Warning,
-    /// The spec lost a setting or a login, or does not pass `check`.
+    /// The spec does not describe the servers as they are, or does not pass `check`.
     Error,
     /// A part of the input could not be read.
     Unknown,
@@ -43,6 +43,10 @@ impl Note {
         Note { severity: Severity::Warning, message: message.into() }
     }
 
+    pub(super) fn error(message: impl Into<String>) -> Self {
+        Note { severity: Severity::Error, message: message.into() }
+    }
+
     pub(super) fn at(severity: Severity, sources: &Sources, span: Span, message: &str) -> Self {
         let position = sources.locate(span);
         Note { severity, message: format!("{}:{}: {message}", position.file, position.start.line) }
@@ -53,8 +57,8 @@ impl Note {
 pub(super) fn differences(lines: &[LineReport]) -> impl Iterator<Item = Note> {
     let mut names: BTreeMap<_, Vec<&str>> = BTreeMap::new();
     for line in lines {
-        if let Some(severity) = line.outcome.severity() {
-            let is_lost_login = line.is_login && severity != Severity::Warning;
+        if let Some(severity) = line.severity {
+            let is_lost_login = line.is_login && line.outcome.severity() != Some(Severity::Warning);
             names
                 .entry((&line.file, line.line, line.outcome, severity, is_lost_login))
                 .or_default()
@@ -69,7 +73,10 @@ pub(super) fn differences(lines: &[LineReport]) -> impl Iterator<Item = Note> {
             _ if is_lost_login => format!("a login is lost: `{names}` {verb} {outcome}"),
             _ => format!("`{names}` {verb} {outcome}"),
         };
-        Note { severity, message: format!("{file}:{line}: {message}") }
+        // Nothing is lost, but the spec does not describe the server as it is.
+        let is_change = Some(severity) != outcome.severity();
+        let effect = if is_change { "; `drift` will report that" } else { "" };
+        Note { severity, message: format!("{file}:{line}: {message}{effect}") }
     })
 }
 
@@ -169,14 +176,17 @@ pub(super) fn about_server(
     match node.map(|node| node.config.target) {
         None => add(Severity::Error, "this server is not in the spec"),
         Some(target)
-            if (target.engine, target.versions) != (instance.target.engine, instance.target.versions) =>
+            if target.engine != instance.target.engine
+                || !target.versions.contains(instance.target.versions.first)
+                || !target.versions.contains(instance.target.versions.last) =>
         {
             let message = format!(
                 "the spec runs this server on {} {}, like its peers",
                 target.engine.title(),
                 target.versions
             );
-            add(Severity::Warning, &message);
+            let is_stated = server.live.is_some() || server.release.is_some();
+            add(if is_stated { Severity::Error } else { Severity::Warning }, &message);
         }
         Some(_) => {}
     }
@@ -184,6 +194,18 @@ pub(super) fn about_server(
         add(
             Severity::Warning,
             "set `data-dir` to what `CONFIG GET dir` shows, or the server starts without its data",
+        );
+    }
+    if let Some(dir) = instance.data_dir()
+        && server.kind == ConfigKind::Server
+        && !server.is_named_container()
+        && node.is_some_and(|node| node.config.text("dir").as_ref() != Some(&dir))
+        && instances.iter().filter(|other| other.data_dir().as_ref() == Some(&dir)).count() > 1
+    {
+        add(
+            Severity::Error,
+            "it shares its directory with another server, which a spec cannot express: they would overwrite \
+             each other's files. Set its `data-dir`, and copy its data there",
         );
     }
     let is_expanded = |span| sources.line(sources.resolve(span)).contains('$');

@@ -105,9 +105,10 @@ fn remove_entries(table: &mut RawTable, span: Span) {
     let contains =
         |outer: Span| outer.source == span.source && outer.start <= span.start && span.end <= outer.end;
     table.entries.retain(|_, entry| !contains(entry.key_span) && !contains(entry.value.span));
-    for entry in table.entries.values_mut() {
-        if let RawValue::Table(inner) = &mut entry.value.value {
-            remove_entries(inner, span);
-        }
-    }
+    table.entries.retain(|_, entry| {
+        let RawValue::Table(inner) = &mut entry.value.value else { return true };
+        let was_empty = inner.entries.is_empty();
+        remove_entries(inner, span);
+        was_empty || !inner.entries.is_empty()
+    });
 }

@@ -78,7 +78,7 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
         match key.name() {
             "replicaof" => continue,
             // References to files stay only if we could not read them.
-            "aclfile" if server.acl_file.is_some() => continue,
+            "aclfile" if instance.config.users.incomplete_reason().is_none() => continue,
             "include" if server.unknowns.iter().all(|unknown| unknown.scope != UnknownScope::AnySetting) => {
                 continue;
             }

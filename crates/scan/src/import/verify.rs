@@ -6,11 +6,13 @@ use cachewright_diagnostic::{Provenance, Sources, Span};
 use cachewright_model::peers::{Address, Resolver};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{
-    LineKey, ServerConfig, SettingKey, SkipReason, SkippedLine, UnknownScope, compare as compare_configs,
+    Derivation, LineKey, ServerConfig, SettingKey, SkipReason, SkippedLine, UnknownScope,
+    compare as compare_configs, is_reported,
 };
 use cachewright_servers::value::Value;
 
 use super::lines::{LineOutcome, LineReport, is_login};
+use super::notes::Severity;
 use super::platform;
 use super::rendered::Rendered;
 use crate::{ConfigKind, ImportedInstance, source_span};
@@ -29,7 +31,10 @@ pub(super) fn compare(
     for (index, instance) in instances.iter_mut().enumerate() {
         translate_primaries(&mut instance.config, |host, port| {
             let address = Address { host: host.to_owned(), port };
-            nodes.get(&resolver.resolve(&instance.endpoint, &address)?)?.own_address()
+            let Some(primary) = resolver.resolve(&instance.endpoint, &address) else {
+                return Some([address.canonical().host, port.to_string()]);
+            };
+            nodes.get(&primary)?.own_address()
         });
         let may_be_edited =
             instance.server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnyLine);
@@ -47,7 +52,14 @@ pub(super) fn compare(
                 _ => HIDDEN_NAME.to_owned(),
             };
             let (file, line) = (position.file.to_owned(), position.start.line);
-            reports.insert(LineReport { file, line, name, outcome, is_login: key.is_some_and(is_login) });
+            reports.insert(LineReport {
+                file,
+                line,
+                name,
+                outcome,
+                severity: severity(instance, key, outcome),
+                is_login: key.is_some_and(is_login),
+            });
         };
         for line in &instance.lines.skipped {
             report(
@@ -99,6 +111,33 @@ fn translate_primaries(
     }
 }
 
+/// What a spec adds or derives is usually only worth a warning. It is an error where we know that the server has
+/// something else, so that a clean import has no drift.
+fn severity(
+    instance: &ImportedInstance<'_>,
+    key: Option<&LineKey>,
+    outcome: LineOutcome,
+) -> Option<Severity> {
+    let server = instance.server;
+    let is_drift = match (key, outcome) {
+        (Some(LineKey::Setting(key)), LineOutcome::Added | LineOutcome::Rederived(_))
+            if server.live.is_some() =>
+        {
+            is_reported(instance.config.kind, &instance.target, key)
+        }
+        // The containers of a spec are new ones anyway.
+        (Some(key), LineOutcome::Rederived(_)) if !server.is_named_container() => match key.name() {
+            // A relative directory may be the derived one, and a sentinel has no data.
+            "dir" => server.kind == ConfigKind::Server && instance.data_dir().is_some(),
+            // Its users are compared instead.
+            "aclfile" => false,
+            _ => true,
+        },
+        _ => false,
+    };
+    if is_drift { Some(Severity::Error) } else { outcome.severity() }
+}
+
 fn skipped_outcome(line: &SkippedLine, sources: &Sources) -> LineOutcome {
     match line.reason {
         SkipReason::Replaced => LineOutcome::Replaced,
@@ -113,11 +152,18 @@ fn skipped_outcome(line: &SkippedLine, sources: &Sources) -> LineOutcome {
 fn line_outcome(key: &LineKey, instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> LineOutcome {
     let derivation = if let LineKey::Setting(key) = key { node.derivation(key) } else { None };
     let is_equal = match key.name() {
+        "aclfile" if instance.server.live.is_some() && !instance.agrees_with(&node.config, key) => {
+            return LineOutcome::Rederived(Derivation::Users);
+        }
         // The lines of the files that they name are compared instead.
         "include" | "aclfile" if !node.has(key) => return LineOutcome::Redundant,
         // Declared users carry the password.
         "requirepass" if node.node.deployment.is_server() && !node.node.deployment.users.is_empty() => {
-            instance.agrees_with(&node.config, &LineKey::User(DEFAULT_USER.to_owned()))
+            let has_password = instance.agrees_with(&node.config, &LineKey::User(DEFAULT_USER.to_owned()));
+            if has_password && instance.server.live.is_some() && !instance.agrees_with(&node.config, key) {
+                return LineOutcome::Rederived(Derivation::Users);
+            }
+            has_password
         }
         _ => instance.agrees_with(&node.config, key),
     };
@@ -142,14 +188,16 @@ fn other_differences(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> Ve
     let settings = settings.filter(|key| instance.config.entry(key).or(node.config.entry(key)).is_some());
     let mut keys: BTreeSet<LineKey> = settings.map(LineKey::Setting).collect();
     keys.extend(differences.users.iter().filter_map(|user| Some(LineKey::User(user.name()?.to_owned()))));
-    // It only holds the users.
-    keys.remove(&LineKey::Setting(SettingKey::Setting("aclfile".to_owned())));
+    if instance.platform.has_containers() {
+        // It only holds the users.
+        keys.remove(&LineKey::Setting(SettingKey::Setting("aclfile".to_owned())));
+    }
     keys.retain(|key| !instance.lines.deciding.contains_key(key));
     let default_user = LineKey::User(DEFAULT_USER.to_owned());
     let outcome = |key: &LineKey| match key {
         _ if *key == default_user || !node.has(key) => LineOutcome::Different,
-        LineKey::User(_) if node.is_primary() => LineOutcome::Widened,
-        _ => LineOutcome::Added,
+        LineKey::User(_) => LineOutcome::Widened,
+        LineKey::Setting(_) => LineOutcome::Added,
     };
     keys.iter().map(|key| (key.clone(), outcome(key))).collect()
 }

@@ -131,8 +131,7 @@ fn server_settings(config: &ServerConfig, observed: &Observed) -> NeededSettings
         let Some(directive) = catalog::directive(target, key.name()) else { return false };
         let Some(facts) = directive.at(target.versions.last) else { return false };
         match (facts.name, facts.kind) {
-            // We cannot read the server's ACL file. Its users come from `ACL LIST` instead.
-            ("aclfile", _) | (_, ValueKind::Ignored | ValueKind::Special(SpecialSyntax::NotInFiles)) => false,
+            (_, ValueKind::Ignored | ValueKind::Special(SpecialSyntax::NotInFiles)) => false,
             // A cluster node shows its role here, but has no such line. Its role comes from `CLUSTER NODES`.
             ("replicaof", _) if observed.is_cluster_enabled => false,
             // A spec derives these, and the derived value may differ from the default.

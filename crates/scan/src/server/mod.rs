@@ -44,6 +44,8 @@ pub struct ExistingServer {
     pub addresses: Vec<String>,
     /// Equal for the servers of a stack whose files are used together, such as those of one Compose project.
     pub(crate) project: usize,
+    /// Whether it is a Compose service that does not run with the others, unless its profile is turned on.
+    pub(crate) has_inactive_profile: bool,
     /// Known from its image or binary, even if the version is not.
     pub engine: Option<Engine>,
     /// With the span of the image tag.
@@ -78,6 +80,7 @@ impl ExistingServer {
             declaration: Spanned::new(name.as_str().into(), name.span()),
             addresses: Vec::new(),
             project: 0,
+            has_inactive_profile: false,
             engine: None,
             release: None,
             may_be_outdated: false,

@@ -8,7 +8,7 @@ use cachewright_model::peers::{Resolver, same_host};
 use cachewright_model::sentinels_dir;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 use cachewright_model::spec::{Platform, TopologyKind, is_name};
-use cachewright_servers::catalog::{Engine, Modules, Target};
+use cachewright_servers::catalog::{Engine, Modules, Target, minor};
 use cachewright_servers::value::format_size;
 
 use super::ConfigKind;
@@ -40,6 +40,8 @@ pub(crate) struct SpecDraft {
     pub published: BTreeSet<usize>,
     /// What the input leaves open, and the user should confirm.
     pub assumptions: Vec<String>,
+    /// Where the spec differs from the input, because the language cannot express that.
+    pub deviations: Vec<String>,
 }
 
 /// The root table and the name of a deployment or sentinel set.
@@ -84,11 +86,26 @@ impl<'i> SkeletonBuilder<'i, '_> {
         set_path(&mut self.draft.root, &[&[section, name], keys].concat(), value);
     }
 
-    /// The oldest version among the group's servers, or else among its sentinels.
+    /// That of the group's servers, or else of its sentinels.
     fn target(&self, group: &ServerGroup) -> Target {
-        let known = if group.members.is_empty() { &group.sentinels } else { &group.members };
-        let targets = known.iter().map(|index| self.instances[*index].target);
-        targets.min_by_key(|target| target.versions).expect("a group has a server or a sentinel")
+        self.common_target(if group.members.is_empty() { &group.sentinels } else { &group.members })
+    }
+
+    /// The oldest version among these servers, or its minor version if they run several patch releases of that.
+    fn common_target(&self, members: &[usize]) -> Target {
+        let targets = || members.iter().map(|index| self.instances[*index].target);
+        let oldest =
+            targets().min_by_key(|target| target.versions).expect("a group has a server or a sentinel");
+        match minor(oldest, oldest.versions.first) {
+            Some(minor)
+                if targets().any(|other| {
+                    other.versions != oldest.versions && minor.range.contains(other.versions.first)
+                }) =>
+            {
+                Target { versions: minor.range, ..oldest }
+            }
+            _ => oldest,
+        }
     }
 
     /// What the first of the group's sentinels knows about it.
@@ -116,7 +133,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
         let Some(first) = namespaces.first() else { return };
         self.draft.root.set("namespace", text(first), Span::default());
         if namespaces.len() > 1 {
-            self.draft.assumptions.push(format!("a spec has one namespace: all pods are in `{first}`"));
+            self.draft.deviations.push(format!("a spec has one namespace: all pods are in `{first}`"));
         }
     }
 
@@ -147,7 +164,14 @@ impl<'i> SkeletonBuilder<'i, '_> {
             let limit = instance.server.runtime.as_ref()?.memory_limit?.value;
             instance.platform.has_containers().then_some(limit)
         };
-        let limits: Option<Vec<u64>> = members.iter().map(limit).collect();
+        let limits: Vec<Option<u64>> = members.iter().map(limit).collect();
+        if limits.windows(2).any(|pair| pair[0] != pair[1]) {
+            let name = record.1;
+            self.draft.assumptions.push(format!(
+                "the containers of `{name}` differ in their memory limits: the spec has the most generous one"
+            ));
+        }
+        let limits: Option<Vec<u64>> = limits.into_iter().collect();
         if let Some(highest) = limits.and_then(|limits| limits.into_iter().max()) {
             self.set(record, &["container", "memory"], text(&format_size(highest)));
         }
@@ -353,6 +377,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
             if let Some(layout) = observed_layout(group, instances, hosts, &mut self.hosts) {
                 all_hosts.extend(layout.more_hosts);
                 self.draft.assumptions.extend(layout.assumptions);
+                self.draft.deviations.extend(layout.deviations);
                 (layout.shards, layout.replicas, layout.pins)
             } else {
                 let shards = self.shard_count(group);
@@ -414,7 +439,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
             self.set(record, &["hosts"], list(&hosts));
         }
         self.add_unseen_sentinels(record, members, monitored, &mut hosts);
-        self.add_record(record, (first.platform, first.target), first.port, 26379);
+        self.add_record(record, (first.platform, self.common_target(members)), first.port, 26379);
         self.add_memory_limit(record, members);
         self.add_nodes(record, &hosts, 0, members, first.port);
         let mut targets = monitored.iter().map(|group| self.target(group)).chain([first.target]);
@@ -508,7 +533,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
             let name = unique_name(&name, |name| taken.contains(name));
             let record = ("memcached", name.as_str());
             let hosts = self.place(record, &name, &members);
-            self.add_record(record, (first.platform, first.target), port, 11211);
+            self.add_record(record, (first.platform, self.common_target(&members)), port, 11211);
             self.add_memory_limit(record, &members);
             self.add_nodes(record, &hosts, 0, &members, port);
             taken.insert(name);

@@ -19,6 +19,8 @@ pub(super) struct ObservedLayout {
     /// The hosts of the nodes that only the others report.
     pub(super) more_hosts: Vec<String>,
     pub(super) assumptions: Vec<String>,
+    /// What had to change, because all shards of a spec have the same size.
+    pub(super) deviations: Vec<String>,
 }
 
 /// `member_hosts` has the host of each member. `None` if the cluster is imported from files, or has no slots yet.
@@ -75,7 +77,7 @@ pub(super) fn observed_layout(
         }
         placed.push(shard);
     }
-    let mut pins = RawTable::default();
+    let (mut pins, mut deviations) = (RawTable::default(), Vec::new());
     for ((node, host, port), shard) in nodes.into_iter().zip(placed) {
         // This one has no shard, like a dead primary after a failover, or it has migrated to a full one.
         let shard = if let Some(shard) = shard {
@@ -83,7 +85,11 @@ pub(super) fn observed_layout(
         } else {
             let smallest = (0..sizes.len()).min_by_key(|shard| sizes[*shard])?;
             sizes[smallest] += 1;
-            assumptions.push(format!(
+            // A dead primary becomes a replica by itself when it returns.
+            let is_dead_primary =
+                shard_of(node).is_none() && !views.iter().any(|view| view.myself().id == node.id);
+            let notes = if is_dead_primary { &mut assumptions } else { &mut deviations };
+            notes.push(format!(
                 "the shards of a spec have the same size, so `{name}/{host}-{port}` becomes a replica in shard {}",
                 smallest + 1
             ));
@@ -96,11 +102,18 @@ pub(super) fn observed_layout(
         pins.set(&format!("{host}-{port}"), RawValue::Table(pin), Span::default());
     }
     if sizes.iter().any(|own| *own < size) {
-        assumptions.push(format!(
-            "the shards of `{name}` differ in size: the spec adds replicas to the smaller ones"
+        deviations.push(format!(
+            "the shards of `{name}` differ in size, which a spec cannot express: it adds replicas to the smaller ones"
         ));
     }
-    Some(ObservedLayout { shards: primaries.len(), replicas: size - 1, pins, more_hosts, assumptions })
+    Some(ObservedLayout {
+        shards: primaries.len(),
+        replicas: size - 1,
+        pins,
+        more_hosts,
+        assumptions,
+        deviations,
+    })
 }
 
 /// A pin for each node of a cluster, primaries first.

@@ -77,9 +77,25 @@ fn servers(project: &Project, loader: &mut Loader<'_>) -> Result<Vec<ExistingSer
         servers.extend(found.into_iter().map(|server| (service, server)));
     }
     mounts.mark_shared(&mut servers);
+    mark_inactive(&mut servers);
     let is_disposable = project.services.values().any(Service::is_disposable_database);
     for runtime in servers.iter_mut().flat_map(|(_, server)| &mut server.runtime) {
         runtime.is_in_disposable_stack = is_disposable;
     }
     Ok(servers.into_iter().map(|(_, server)| server).collect())
+}
+
+/// Compose starts the services without a profile, and those of `COMPOSE_PROFILES`. If that leaves no server, the first
+/// profile is taken to be the usual one.
+fn mark_inactive(servers: &mut [(&Service, ExistingServer)]) {
+    let Some(&(first, _)) = servers.first() else { return };
+    let listed = first.variables.values.get("COMPOSE_PROFILES");
+    let mut active: Vec<&str> =
+        listed.iter().flat_map(|list| list.as_str().split(',')).map(str::trim).collect();
+    if !servers.iter().any(|(service, _)| service.runs_with(&active)) {
+        active.extend(first.profiles().first());
+    }
+    for (service, server) in servers {
+        server.has_inactive_profile = !service.runs_with(&active);
+    }
 }

@@ -176,7 +176,7 @@ impl<'p> Mounts<'p> {
         for (service, server) in servers {
             let Some(runtime) = &mut server.runtime else { continue };
             // Services with different profiles are usually alternatives.
-            let profiles: Vec<_> = service.definition["profiles"].items().iter().map(Yaml::as_str).collect();
+            let profiles = service.profiles();
             for mount in &mut runtime.mounts {
                 let storage = match self.specs[service.name.as_str()]
                     .get(&mount.path)

@@ -38,6 +38,18 @@ pub(super) struct Service {
     pub unknowns: Vec<Unknown>,
 }
 
+impl Service {
+    pub(super) fn profiles(&self) -> Vec<&str> {
+        self.definition["profiles"].items().iter().filter_map(Yaml::as_str).collect()
+    }
+
+    /// Whether Compose starts it if these profiles are active.
+    pub(super) fn runs_with(&self, active: &[&str]) -> bool {
+        let own = self.profiles();
+        own.is_empty() || active.iter().any(|name| *name == "*" || own.contains(name))
+    }
+}
+
 /// What a file inherits from the one that refers to it.
 #[derive(Clone, Default)]
 struct Scope {

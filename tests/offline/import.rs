@@ -1,0 +1,53 @@
+//! What `import` takes from a Compose project, and what its spec renders again.
+
+use cachewright_test_servers::files::temp_dir_with;
+
+use crate::support::cli::{run_in, transcript};
+
+const WITH_PROFILES: &str = "\
+services:
+  single: { image: 'redis:8.8', profiles: [dev] }
+  main: { image: 'redis:8.8', profiles: [ha] }
+  copy: { image: 'redis:8.8', profiles: [ha], command: --replicaof main 6379 }
+";
+
+#[test]
+fn only_the_services_of_active_profiles_are_one_fleet() {
+    let deployments = |files: &[(&str, &str)]| -> Vec<String> {
+        let spec = run_in(temp_dir_with(files).path(), &["import", "compose.yaml"]).out;
+        let is_shown = |line: &&str| line.starts_with("topology") || line.contains("profile");
+        spec.lines().filter(is_shown).map(str::to_owned).collect()
+    };
+    insta::assert_snapshot!(deployments(&[("compose.yaml", WITH_PROFILES)]).join("\n"), @"");
+    let with_env = [("compose.yaml", WITH_PROFILES), (".env", "COMPOSE_PROFILES=ha\n")];
+    insta::assert_snapshot!(deployments(&with_env).join("\n"), @"");
+}
+
+#[test]
+fn a_published_port_and_a_memory_limit_are_rendered_again() {
+    let compose = "\
+services:
+  kv:
+    image: redis:8.8
+    command: --maxmemory 100mb --requirepass ${WORD:?}
+    ports: ['7001:6379']
+    mem_limit: 512m
+";
+    let dir = temp_dir_with(&[("compose.yaml", compose)]);
+    let imported = transcript(dir.path(), &["import", "compose.yaml", "-o", "shop.toml"]);
+    let spec = std::fs::read_to_string(dir.path().join("shop.toml")).unwrap();
+    assert!(spec.contains(r#"container = { memory = "512mb", publish = 7001 }"#), "{imported}{spec}");
+
+    assert_eq!(run_in(dir.path(), &["render", "shop.toml", "-o", "compose"]).code, Some(0));
+    let rendered = std::fs::read_to_string(dir.path().join("compose/compose.yaml")).unwrap();
+    for line in [r#"    ports: ["7001:6379"]"#, "    mem_limit: 512m"] {
+        assert!(rendered.lines().any(|own| own == line), "{rendered}");
+    }
+
+    // A pod has the limit too, but only Compose can publish a port.
+    let spec = spec.replace(r#"platform = "compose""#, "platform = 'kubernetes'\nnamespace = 'shop'");
+    std::fs::write(dir.path().join("shop.toml"), spec.replace(", publish = 7001", "")).unwrap();
+    assert_eq!(run_in(dir.path(), &["render", "shop.toml", "-o", "pods"]).code, Some(0));
+    let rendered = std::fs::read_to_string(dir.path().join("pods/kv/kubernetes.yaml")).unwrap();
+    assert!(rendered.contains("limits: { memory: 512Mi }"), "{rendered}");
+}
