@@ -100,6 +100,11 @@ pub struct ProjectName {
 }
 
 impl Runtime {
+    /// In [`Runtime::other_keys`], the whole command line. Most of it is also in the server's settings.
+    pub const COMMAND: &'static str = "command";
+    /// Like [`Runtime::COMMAND`], for the variables.
+    pub const ENVIRONMENT: &'static str = "environment";
+
     /// A pod that is declared somewhere else.
     pub fn managed(platform: Platform) -> Self {
         Runtime { platform, is_managed: true, ..Runtime::default() }

@@ -138,7 +138,7 @@ fn compare_node(
         (NodeKind::Sentinel, NodeState::Sentinel(reported)) if reported.identity.is_sentinel => {
             let mut changes = server::compare(model, node, &reported.identity, &reported.config, secrets);
             if let Some(Err(error)) = &reported.observed.monitored {
-                let subject = Subject::Watch("*".to_owned());
+                let subject = Subject::watch("*", None);
                 changes.push(Change::unreadable(subject, format!("SENTINEL MASTERS: {error}")));
             }
             Ok(changes)

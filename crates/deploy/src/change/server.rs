@@ -44,7 +44,7 @@ pub(super) fn compare(
         changes.push(Change::unreadable(all_settings(), reason));
     }
     for change in &mut changes {
-        if matches!(change.subject, Subject::Watch(_)) {
+        if matches!(change.subject, Subject::Watch { .. }) {
             change.span.get_or_insert(deployment.name.span);
         }
     }

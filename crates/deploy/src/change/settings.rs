@@ -61,7 +61,7 @@ impl SettingComparison<'_> {
     fn subject(&self) -> Subject {
         let name = setting_name(self.difference, self.new);
         match self.difference.key.primary() {
-            Some(primary) => Subject::Watch(format!("{primary} {name}")),
+            Some(primary) => Subject::watch(primary, Some(&name)),
             None => Subject::Setting(name),
         }
     }
@@ -139,8 +139,8 @@ impl SettingComparison<'_> {
     /// Whether a sentinel monitors a primary at all, at which address, and with which quorum.
     fn monitor_changes(&self, primary: &str) -> Vec<Change> {
         let SettingDifference { old, new, .. } = self.difference;
-        let change = |subject: String, wanted, live| {
-            Change::new(Subject::Watch(subject), ChangeClass::Changed, wanted, live)
+        let change = |part: Option<&str>, wanted, live| {
+            Change::new(Subject::watch(primary, part), ChangeClass::Changed, wanted, live)
                 .with_span(new.origin.span())
         };
         let text = ComparedValue::Text;
@@ -149,26 +149,25 @@ impl SettingComparison<'_> {
                 let mut changes = Vec::new();
                 if before.quorum != after.quorum {
                     let set = Action::command(["SENTINEL", "SET", primary, "quorum", &after.quorum]);
-                    let quorum = change(format!("{primary} quorum"), text(after.quorum), text(before.quorum));
+                    let quorum = change(Some("quorum"), text(after.quorum), text(before.quorum));
                     changes.push(quorum.action(set));
                 }
                 if before.address != after.address && self.is_edit_of_role() {
-                    let address =
-                        change(format!("{primary} address"), text(after.address), text(before.address));
+                    let address = change(Some("address"), text(after.address), text(before.address));
                     changes.push(address.action(Action::Restart));
                 }
                 changes
             }
             (Some(before), None) if new.value == ConfigValue::Unset => {
                 let remove = Action::Commands(vec![ServerCommand::new(["SENTINEL", "REMOVE", primary])]);
-                let removed = change(primary.to_owned(), ComparedValue::Absent, text(before.address));
+                let removed = change(None, ComparedValue::Absent, text(before.address));
                 let removed = Change { class: ChangeClass::NotInSpec, ..removed };
                 vec![removed.action(remove).risky(Risk::Lockout, UNMONITORED)]
             }
             // `SENTINEL MONITOR` needs the current primary, which `group/monitor.rs` finds.
             _ if self.is_running() => Vec::new(),
             (None, _) if old.value == ConfigValue::Unset => {
-                let added = change(primary.to_owned(), text("watched".to_owned()), ComparedValue::Absent);
+                let added = change(None, text("watched".to_owned()), ComparedValue::Absent);
                 vec![added.action(Action::Restart)]
             }
             _ => vec![self.change()],

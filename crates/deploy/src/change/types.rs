@@ -28,8 +28,11 @@ pub enum Subject {
     Slots(String),
     /// A node of the cluster that is not in the spec, by its address.
     UnknownNode(String),
-    /// What a sentinel monitors: the name of the primary, followed by the option or other part that differs.
-    Watch(String),
+    /// What a sentinel monitors under a name. `part` is the option or peer that differs, unless all of it does.
+    Watch {
+        primary: String,
+        part: Option<String>,
+    },
     /// The certificate that it uses.
     Certificate,
     Topology,
@@ -54,6 +57,10 @@ pub enum Subject {
 }
 
 impl Subject {
+    pub(crate) fn watch(primary: &str, part: Option<&str>) -> Self {
+        Subject::Watch { primary: primary.to_owned(), part: part.map(str::to_owned) }
+    }
+
     pub fn kind(&self) -> &'static str {
         self.into()
     }
@@ -79,7 +86,7 @@ impl Subject {
             | Subject::Password(name)
             | Subject::Slots(name)
             | Subject::UnknownNode(name)
-            | Subject::Watch(name)
+            | Subject::Watch { primary: name, .. }
             | Subject::Setting(name)
             | Subject::User(name) => Some(name),
         }
@@ -98,7 +105,8 @@ impl fmt::Display for Subject {
             Subject::Module(name) => write!(f, "module {name}"),
             Subject::Slots(slots) => write!(f, "slots {slots}"),
             Subject::UnknownNode(address) => write!(f, "node at {address}"),
-            Subject::Watch(name) => write!(f, "watch {name}"),
+            Subject::Watch { primary, part: None } => write!(f, "watch {primary}"),
+            Subject::Watch { primary, part: Some(part) } => write!(f, "watch {primary} {part}"),
             Subject::User(name) => write!(f, "user {name}"),
             Subject::Password(name) => write!(f, "password of {name}"),
             Subject::Server

@@ -10,7 +10,7 @@ use cachewright_scan::existing::{Fleet, FleetMember};
 use cachewright_scan::{ConfigKind, ExistingServer};
 
 use super::nodes::{MatchKey, NodePairs};
-use super::runtime::{RuntimePart, names_change, other_keys_change, project_change};
+use super::runtime::{RuntimePart, names_change, other_keys_change, project_change, start_change};
 use super::{Diff, NodeDiff, ServerPair, groups};
 use crate::change::hazards::ENABLE_AOF_FIRST;
 use crate::change::managed::replacement;
@@ -100,6 +100,10 @@ fn server_changes(old: &Side<'_>, new: &Side<'_>) -> Vec<Change> {
         changes.extend(RuntimePart::BESIDES_IMAGE.into_iter().filter_map(|part| part.change(before, after)));
         changes.extend(project_change(before, after));
         changes.extend(other_keys_change(before.0, after.0, is_image_reported));
+        // Any other reason for a restart says more.
+        if !changes.iter().any(Change::needs_restart) {
+            changes.extend(start_change(before.0, after.0));
+        }
     }
     if old.container().is_some() && new.container().is_some() {
         changes.extend(names_change(old.server, new.server));
@@ -143,16 +147,15 @@ fn adapt(change: &mut Change, old: &Side<'_>, new: &Side<'_>) {
 
 /// The name of a user, a primary or an unknown setting can come from an env file too.
 fn hide_name(change: &mut Change, sides: [&Side<'_>; 2]) {
-    let (Subject::User(text) | Subject::Watch(text) | Subject::Setting(text)) = &mut change.subject else {
+    let (Subject::User(name) | Subject::Watch { primary: name, .. } | Subject::Setting(name)) =
+        &mut change.subject
+    else {
         return;
     };
-    // The name of a primary is followed by what differs.
-    let name = text.split(' ').next().unwrap_or_default();
     if !sides.iter().any(|side| side.server.has_confidential_name(name, side.sources())) {
         return;
     }
-    let length = name.len();
-    text.replace_range(..length, HIDDEN_NAME);
+    HIDDEN_NAME.clone_into(name);
     if let Some(hazard) = &mut change.hazard {
         hazard.user = None;
     }
@@ -327,6 +330,8 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
             ("replicas: 2", "replicas: 0"),
             ("1.6.38", "1.6.38-alpine"),
             ("kv:1", "kv:2"),
+            ("--appendonly yes", "sh -c 'exec redis-server --appendonly yes'"),
+            ("  copy:", "  copy:\n    environment: [TZ=UTC]"),
             ("  copy:", "  spare:"),
             ("  copy:", "  copy:\n    profiles: [debug]"),
         ];

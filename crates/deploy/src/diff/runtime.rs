@@ -13,6 +13,9 @@ use crate::change::hazards::RuntimeRisk;
 use crate::change::wording::HIDDEN_NAME;
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
 
+/// An edit of these mostly shows as a change of settings.
+const START_KEYS: [&str; 2] = [Runtime::COMMAND, Runtime::ENVIRONMENT];
+
 #[derive(Clone, Copy, strum::IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
 pub(super) enum RuntimePart {
@@ -225,10 +228,9 @@ fn loses_port(old: &Runtime, new: &Runtime) -> bool {
 /// An edit of anything else in a container or unit, such as its user. Its values may be secret, so only the keys are
 /// named. That covers images that we do not know, and tags from variables, unless `is_image_reported`.
 pub(super) fn other_keys_change(old: &Runtime, new: &Runtime, is_image_reported: bool) -> Option<Change> {
-    let fingerprint = |runtime: &Runtime, key: &str| runtime.other_keys.get(key).map(|hash| hash.value);
     let mut keys: BTreeSet<&str> =
         old.other_keys.keys().chain(new.other_keys.keys()).map(String::as_str).collect();
-    keys.retain(|key| fingerprint(old, key) != fingerprint(new, key));
+    keys.retain(|key| !START_KEYS.contains(key) && has_changed(old, new, key));
     if is_image_reported {
         keys.remove("image");
     }
@@ -242,6 +244,39 @@ pub(super) fn other_keys_change(old: &Runtime, new: &Runtime, is_image_reported:
         Change::new(Subject::Runtime("other keys"), ChangeClass::Changed, names, ComparedValue::Unknown);
     let change = change.action(Action::Restart).with_span(span);
     Some(Change { hazard: leaves_network.then(|| RuntimeRisk::LeftNetwork.hazard()), ..change })
+}
+
+fn has_changed(old: &Runtime, new: &Runtime, key: &str) -> bool {
+    old.other_keys.get(key).map(|hash| hash.value) != new.other_keys.get(key).map(|hash| hash.value)
+}
+
+/// An edit of how the server is started. It needs a new container or process even if all settings stay the same.
+pub(super) fn start_change(old: &Runtime, new: &Runtime) -> Option<Change> {
+    let mut parts: Vec<&str> = START_KEYS.into_iter().filter(|key| has_changed(old, new, key)).collect();
+    let span = parts.iter().find_map(|key| new.other_keys.get(*key)).map(|hash| hash.span);
+    let has_mounts_of = |one: &Runtime, other: &Runtime| {
+        let is_same = |a: &Mount, b: &Mount| {
+            (&a.path, a.storage, a.is_read_only) == (&b.path, b.storage, b.is_read_only)
+        };
+        other.mounts.iter().all(|mount| one.mounts.iter().any(|own| is_same(own, mount)))
+    };
+    if !has_mounts_of(old, new) || !has_mounts_of(new, old) {
+        parts.push("mounts");
+    }
+    let process = |runtime: &Runtime| {
+        let file = runtime.config_file.as_ref().map(|file| file.value.clone());
+        (file, runtime.is_last_command, runtime.shell_parent.is_some())
+    };
+    if parts.is_empty() && process(old) != process(new) {
+        parts.push("script");
+    }
+    if parts.is_empty() {
+        return None;
+    }
+    let parts = ComparedValue::Text(format!("new {}", parts.join(", ")));
+    let change =
+        Change::new(Subject::Runtime("startup"), ChangeClass::Changed, parts, ComparedValue::Unknown);
+    Some(change.action(Action::Restart).with_span(span))
 }
 
 /// Each as `PUBLISHED:TARGET`.

@@ -106,7 +106,8 @@ impl Work {
 
         let is_internal_user =
             matches!(subject, Subject::User(name) if internal_users(model, node).any(|user| user == name));
-        let is_default_user = subject.name() == Some(DEFAULT_USER) || setting == "requirepass";
+        let is_default_user =
+            matches!(subject, Subject::User(name) if name == DEFAULT_USER) || setting == "requirepass";
         let is_derived = node
             .deployment
             .users

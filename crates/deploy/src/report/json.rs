@@ -5,12 +5,13 @@ use cachewright_diagnostic::{Sources, Span};
 use serde::Serialize;
 
 use crate::change::users::describe_edit;
-use crate::change::{Change, ComparedValue, Cost, Risk, wording};
+use crate::change::{Change, ComparedValue, Cost, Risk, Subject, wording};
 
 #[derive(Serialize)]
 pub(crate) struct DifferenceJson<'a> {
     kind: &'static str,
     name: Option<&'a str>,
+    part: Option<&'a str>,
     class: &'static str,
     old: ValueJson,
     new: ValueJson,
@@ -27,6 +28,7 @@ impl<'a> DifferenceJson<'a> {
         DifferenceJson {
             kind: change.subject.kind(),
             name: change.subject.name(),
+            part: if let Subject::Watch { part, .. } = &change.subject { part.as_deref() } else { None },
             class: change.class.name(),
             old: ValueJson::new(&change.live),
             new: ValueJson::new(&change.wanted),

@@ -12,6 +12,7 @@ use super::container_image::ContainerImage;
 use super::shell::Invocation;
 use super::{Environment, FileSystem, Process, image_script, inspect, shell};
 use crate::format::mentions_server;
+use crate::readers::other_keys;
 use crate::server::{exits_immediately, server_binary};
 use crate::{ConfigKind, ExistingServer, FileKind, Loader};
 
@@ -317,6 +318,13 @@ impl Container {
             && runtime.mounts.iter().all(|mount| mount.path != path)
         {
             runtime.mounts.push(Mount::new(path, Storage::Ephemeral, image.span));
+        }
+        let args: Vec<&str> = self.own_args().map(MappedText::as_str).collect();
+        let span = self.own_args().next().unwrap_or(&self.name).span();
+        other_keys::add(&mut runtime, Runtime::COMMAND, args, span);
+        for (name, variable) in &self.env.variables {
+            let span = variable.declared_at.unwrap_or(self.name.span());
+            other_keys::add(&mut runtime, Runtime::ENVIRONMENT, (name, variable.value.as_str()), span);
         }
         server.addresses.clone_from(&self.addresses);
         server.runtime = Some(runtime);

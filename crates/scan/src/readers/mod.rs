@@ -7,7 +7,7 @@ mod dockerfile;
 mod helm;
 mod kubernetes;
 pub(super) mod live;
-mod other_keys;
+pub(crate) mod other_keys;
 mod systemd;
 mod variables;
 

@@ -36,7 +36,7 @@ pub(super) fn add_mapping(runtime: &mut Runtime, mapping: &Yaml, interpreted: &[
 }
 
 /// Adds a value to the fingerprint of a key. The order of the values does not matter.
-pub(super) fn add(runtime: &mut Runtime, key: &str, value: impl Hash, span: Span) {
+pub(crate) fn add(runtime: &mut Runtime, key: &str, value: impl Hash, span: Span) {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     let fingerprint = runtime.other_keys.entry(key.to_owned()).or_insert(Spanned::new(0, span));

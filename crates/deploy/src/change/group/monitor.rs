@@ -85,7 +85,7 @@ impl<'s> MonitorComparison<'s> {
 
     /// The subject for a part of the monitored deployment.
     fn subject(&self, part: &str) -> Subject {
-        Subject::Watch(format!("{} {part}", self.monitor.master_name))
+        Subject::watch(&self.monitor.master_name, Some(part))
     }
 
     fn changed(&self, part: &str, wanted: impl Into<String>, live: impl Into<String>) -> Change {
@@ -96,7 +96,7 @@ impl<'s> MonitorComparison<'s> {
 
     fn not_monitored_change(&self) -> Change {
         let (wanted, live) = (ComparedValue::Text("watched".to_owned()), ComparedValue::Absent);
-        Change::new(Subject::Watch(self.monitor.master_name.clone()), ChangeClass::Changed, wanted, live)
+        Change::new(Subject::watch(&self.monitor.master_name, None), ChangeClass::Changed, wanted, live)
             .action(self.monitor_action(&[]))
             .with_span(Some(self.monitor.sentinel_set.span))
     }

@@ -21,16 +21,8 @@ const WRITABLE_PATHS: [(&str, &str, Storage); 8] = [
 ];
 
 /// Besides those, the keys that become a part of the server or its runtime.
-const INTERPRETED: [&str; 8] = [
-    "Environment",
-    "EnvironmentFile",
-    "ExecStart",
-    "LimitNOFILE",
-    "MemoryLimit",
-    "MemoryMax",
-    "PrivateNetwork",
-    "WorkingDirectory",
-];
+const INTERPRETED: [&str; 5] =
+    ["LimitNOFILE", "MemoryLimit", "MemoryMax", "PrivateNetwork", "WorkingDirectory"];
 
 impl Unit {
     pub(super) fn runtime(&self, exec_start: Span) -> Runtime {
@@ -50,6 +42,11 @@ impl Unit {
             ..Runtime::default()
         };
         for (key, assignment) in self.assignments() {
+            let key = match key {
+                "ExecStart" => Runtime::COMMAND,
+                "Environment" | "EnvironmentFile" => Runtime::ENVIRONMENT,
+                other => other,
+            };
             if !INTERPRETED.contains(&key) && WRITABLE_PATHS.iter().all(|(writable, ..)| *writable != key) {
                 other_keys::add(&mut runtime, key, assignment.value.as_str(), assignment.span);
             }
