@@ -45,7 +45,8 @@
 //! 2. `readers` turns each group into containers or commands. `process` follows those through the image's entrypoint
 //!    and the user's scripts, and `server` loads the configuration in the same order as the server. `managed` hands
 //!    Terraform and API responses to the readers of `cachewright_platforms`, which return caches.
-//! 3. [`existing`] builds the model of each server from its lines, with `lower_server`. It runs the rules on each server
+//! 3. [`existing`] builds the model and the `ServerConfig` of each server, with `lower_server` from its lines or with
+//!    `lower_reported` from its report. Nothing else interprets the lines. It runs the rules on each server
 //!    alone, and then on those that work together.
 //!    They see stand-ins in place of secrets, which `conceal` has marked along the way.
 //! 4. `locate` moves findings and fixes to the user's files.

@@ -28,7 +28,7 @@ pub(crate) enum Restriction {
 
 /// The configuration for comparing a server with another version of itself: with the lines of its included files, its
 /// data directory as an absolute path, and the modules of its image.
-pub(crate) fn server_config(sources: &Sources, server: &ExistingServer, target: Target) -> ServerConfig {
+pub(super) fn server_config(sources: &Sources, server: &ExistingServer, target: Target) -> ServerConfig {
     let mut secrets = ImportedSecrets::default().for_sources(sources);
     let Lowered { mut config, lines, .. } = read_server(server, server.kind, &target, sources, &mut secrets);
     let restrictions = restrict(&mut config, &lines, sources);

@@ -22,7 +22,7 @@ use cachewright_model::spec::Date;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::Release;
 
-pub(crate) use self::config::{Restriction, absolute_dir, restrict, server_config};
+pub(crate) use self::config::{Restriction, absolute_dir, restrict};
 pub use self::fleet::{Fleet, FleetError, FleetMember};
 pub(crate) use self::lower::{Lowered, read_server};
 pub use self::release::stated_release;

@@ -21,7 +21,6 @@ use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Diagnostics, Sources, Span};
 use cachewright_lint::{Compiled, compile, compile_layers};
-use cachewright_model::ServerConfig;
 use cachewright_model::peers::Resolver;
 use cachewright_model::spec::raw::RawTable;
 use cachewright_model::spec::{Date, Layers, MemoryFiles};
@@ -32,7 +31,7 @@ pub use self::managed::import_caches;
 pub use self::notes::{Note, Severity};
 use self::platform::Obstacles;
 use self::rendered::rendered_nodes;
-use super::existing::{STOCK_LINES, check_stack, server_config, stated_release, target_for_import};
+use super::existing::{STOCK_LINES, check_stack, stated_release, target_for_import};
 use crate::{ConfigKind, ExistingServer, ImportedInstance, ImportedSecrets, Stack, build_skeleton};
 
 /// Why no spec can be generated for the server in a file.
@@ -56,8 +55,6 @@ pub struct ImportedSpec {
     pub compiled: Compiled,
     /// The index of each server in the stack, by the name of its node.
     pub nodes: BTreeMap<String, usize>,
-    /// What the lines of each server say, by its index in the stack. Servers of other engines have none.
-    pub configs: BTreeMap<usize, ServerConfig>,
 }
 
 impl ImportedSpec {
@@ -90,15 +87,7 @@ pub fn import(
     let mut obstacles = Obstacles::new();
     let input = check_stack(stack, release, today);
     loop {
-        let mut imported = generate(
-            name,
-            stack,
-            &input.diagnostics,
-            ImportedSecrets::default(),
-            Some(&obstacles),
-            release,
-            today,
-        )?;
+        let mut imported = generate(name, stack, &input.diagnostics, &obstacles, release, today)?;
         if !platform::add_unsupported(&imported, &mut obstacles) {
             let repaired = notes::only_in_input(&input, &imported);
             imported.notes.extend(repaired);
@@ -107,27 +96,12 @@ pub fn import(
     }
 }
 
-/// For comparing two imports: all servers are on hosts, where a spec can have every setting.
-///
-/// Passwords that are already in `secrets` keep their references, and other passwords get different ones.
-pub fn import_with_secrets(
-    name: &str,
-    stack: &Stack,
-    secrets: ImportedSecrets,
-    release: Option<Release>,
-    today: Date,
-) -> Result<ImportedSpec, ImportError> {
-    generate(name, stack, &Diagnostics::default(), secrets, None, release, today)
-        .map(ImportedSpec::with_notes_on_top)
-}
-
-/// `obstacles` has indexes in the stack. Without it, all servers are on hosts. The text has no notes yet.
+/// `obstacles` has indexes in the stack. The text has no notes yet.
 fn generate(
     name: &str,
     stack: &Stack,
     findings: &Diagnostics,
-    secrets: ImportedSecrets,
-    obstacles: Option<&Obstacles>,
+    obstacles: &Obstacles,
     release: Option<Release>,
     today: Date,
 ) -> Result<ImportedSpec, ImportError> {
@@ -143,7 +117,7 @@ fn generate(
         notes.push(Note::at(Severity::Unknown, sources, fork.declaration.span, &error.to_string()));
     }
     let (servers, stack_indexes): (Vec<_>, Vec<_>) = supported.into_iter().unzip();
-    let mut secrets = secrets.for_sources(sources);
+    let mut secrets = ImportedSecrets::default().for_sources(sources);
     let mut instances = Vec::new();
     for server in &servers {
         instances.push(ImportedInstance::read(
@@ -154,21 +128,14 @@ fn generate(
         ));
     }
     let resolver = link(&mut instances, sources, &mut notes);
-    if let Some(obstacles) = obstacles {
-        let known = stack_indexes.iter().enumerate();
-        let known = known.filter_map(|(index, in_stack)| Some((index, obstacles.get(in_stack)?.clone())));
-        for (index, message) in platform::choose(&mut instances, &resolver, known.collect()) {
-            notes.push(Note::at(Severity::Warning, sources, servers[index].declaration.span, &message));
-        }
+    let known = stack_indexes.iter().enumerate();
+    let known = known.filter_map(|(index, in_stack)| Some((index, obstacles.get(in_stack)?.clone())));
+    for (index, message) in platform::choose(&mut instances, &resolver, known.collect()) {
+        notes.push(Note::at(Severity::Warning, sources, servers[index].declaration.span, &message));
     }
-    let mut configs = BTreeMap::new();
-    for (instance, index) in instances.iter_mut().zip(&stack_indexes) {
+    for instance in &mut instances {
         platform::withhold_provided(instance);
-        if obstacles.is_some() {
-            withhold_stock_lines(instance, sources);
-        } else {
-            configs.insert(*index, server_config(sources, instance.server, instance.target));
-        }
+        withhold_stock_lines(instance, sources);
         implied::make_explicit(instance);
     }
     notes.extend(notes::from_readers(stack));
@@ -219,7 +186,7 @@ fn generate(
 
     let nodes =
         nodes.into_iter().map(|(index, rendered)| (rendered.node.name(), stack_indexes[index])).collect();
-    Ok(ImportedSpec { text: body, secrets, lines, notes, compiled, nodes, configs })
+    Ok(ImportedSpec { text: body, secrets, lines, notes, compiled, nodes })
 }
 
 /// Resolves the links between servers, and gives each primary the address that it is assumed to have.
