@@ -13,8 +13,6 @@ use super::access::{
 };
 use super::memcached::MemcachedServer;
 
-const SENTINEL_PORT: u16 = 26379;
-
 /// The one server of a model that has a runtime. It is displayed as its name in backticks.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct HostedServer<'m> {
@@ -103,7 +101,6 @@ impl<'m> HostedServer<'m> {
             Program::Memcached(memcached) => {
                 return Some(Listeners { plain: Some(memcached.only_tcp_port()?), tls: None });
             }
-            Program::Sentinel(config) if self.is_unset("port") => (Some(SENTINEL_PORT), config),
             Program::Redis(config) | Program::Sentinel(config) => (enabled(config.number("port")?), config),
         };
         Some(Listeners { plain, tls: enabled(config.number("tls-port")?) })

@@ -5,6 +5,7 @@ use cachewright_diagnostic::{Span, Spanned};
 use cachewright_servers::catalog::{Directive, directive};
 use cachewright_servers::value::{Defaults, FileValues, OutputLimits, SavePoint, Value};
 
+use crate::server_config::default_value;
 use crate::{Deployment, Node, Setting, SettingValue};
 
 /// The directive that [`EffectiveConfig::output_limits`] reads.
@@ -34,7 +35,8 @@ impl Deployment {
 
     /// Whether a setting just repeats the default.
     pub fn is_default(&self, setting: &Setting) -> bool {
-        let default = setting.directive.and_then(|directive| self.defaults().get(directive));
+        let default =
+            setting.directive.and_then(|directive| default_value(self.kind, self.defaults(), directive));
         matches!(&setting.value, SettingValue::Value(value) if Some(value) == default)
     }
 
@@ -55,7 +57,9 @@ impl Deployment {
     }
 }
 
-/// The effective configuration of one server or sentinel.
+/// How rules and templates look at one server or sentinel of a model. It holds no values of its own: it borrows the
+/// settings that [`ServerConfig::from_node`](crate::ServerConfig::from_node) copies, with the places that findings point
+/// at, and has the same defaults. To compare two servers, use that.
 #[derive(Debug, Clone, Copy)]
 pub struct EffectiveConfig<'m> {
     pub deployment: &'m Deployment,
@@ -111,7 +115,7 @@ impl<'m> EffectiveConfig<'m> {
             None if self.deployment.managed.as_ref().is_some_and(|managed| !managed.controls(directive)) => {
                 None
             }
-            None => self.defaults.get(directive),
+            None => default_value(self.deployment.kind, self.defaults, directive),
         }
     }
 

@@ -141,8 +141,7 @@ pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<(Span, &'static 
     let admits_anyone = match server.program {
         Program::Redis(config) => check_deployment(server.model, config.deployment).is_some(),
         Program::Sentinel(config) => {
-            server.listeners()?.plain.is_some()
-                && (server.is_unset("protected-mode") || config.bool_equals("protected-mode", false))
+            server.listeners()?.plain.is_some() && config.bool_equals("protected-mode", false)
         }
         Program::Memcached(_) => true,
     };

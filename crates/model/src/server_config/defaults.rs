@@ -11,7 +11,9 @@ use crate::NodeKind;
 const VARYING: ConfigValue = ConfigValue::Unknown(UnknownValue::VaryingDefault);
 
 /// `REDIS_SENTINEL_PORT` in sentinel.c.
-const SENTINEL_PORT: i128 = 26379;
+static SENTINEL_PORT: Value = Value::Integer(26379);
+/// `initSentinelConfig` in sentinel.c turns it off.
+static SENTINEL_PROTECTED_MODE: Value = Value::Bool(false);
 
 /// This option changes the defaults of others (`NO_MODERN` in memcached.c).
 const NO_MODERN: &str = "no_modern";
@@ -26,6 +28,19 @@ pub(super) const TEMPORARY_TTL: &str = "temporary_ttl";
 /// `process_stats_detail` in `proto_text.c`).
 pub(super) const LRU_SEGMENTED: &str = "lru_segmented";
 pub(super) const DETAIL_ENABLED: &str = "detail_enabled";
+
+/// The default of a directive on a server or a sentinel. `None` if it has none, or if it differs between the versions.
+pub(crate) fn default_value(
+    kind: NodeKind,
+    defaults: &'static Defaults,
+    directive: &Directive,
+) -> Option<&'static Value> {
+    match (kind, directive.name) {
+        (NodeKind::Sentinel, "port") => Some(&SENTINEL_PORT),
+        (NodeKind::Sentinel, "protected-mode") => Some(&SENTINEL_PROTECTED_MODE),
+        _ => defaults.get(directive),
+    }
+}
 
 impl ServerConfig {
     pub(super) fn default_entry(&self, key: &SettingKey, definition: Definition) -> ConfigEntry {
@@ -59,14 +74,7 @@ impl ServerConfig {
         if lacks_feature && facts.without_feature == MissingFeatureBehavior::Unknown {
             return ConfigValue::Unsupported;
         }
-        if self.kind == NodeKind::Sentinel && directive.name == "port" {
-            return ConfigValue::Known(Value::Integer(SENTINEL_PORT));
-        }
-        // `initSentinelConfig` in sentinel.c turns it off.
-        if self.kind == NodeKind::Sentinel && directive.name == "protected-mode" {
-            return ConfigValue::Known(Value::Bool(false));
-        }
-        match Defaults::for_versions(self.target, self.target.versions).get(directive) {
+        match default_value(self.kind, Defaults::for_versions(self.target, self.target.versions), directive) {
             Some(value) if directive.secret => self.typed(key, vec![value.clone()]),
             Some(value) => ConfigValue::Known(value.clone()),
             None if directive.secret || facts.repeat == RepeatBehavior::Accumulate => ConfigValue::Unset,

@@ -20,6 +20,7 @@ use cachewright_servers::catalog::{Target, VersionRange};
 use cachewright_servers::value::{Defaults, Value, option_value, runtime_value, sentinel_value};
 
 pub use self::compare::{Differences, PropertyDifference, SettingDifference, compare};
+pub(crate) use self::defaults::default_value;
 pub use self::entry::{ConfigEntry, ConfigValue, UnknownValue, ValueOrigin};
 use self::key::Definition;
 pub use self::key::SettingKey;

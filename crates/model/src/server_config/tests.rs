@@ -41,6 +41,32 @@ fn a_sentinel_starts_without_protected_mode() {
     assert!(certain_differences(&unset, &off).is_empty());
 }
 
+/// Otherwise `check` would judge another server than the one that `diff` and `drift` compare.
+#[test]
+fn rules_see_the_values_that_are_compared() {
+    let spec = "format = 1\nname = 'x'\nhosts.a.address = '10.0.0.1'\nhosts.b.address = '10.0.0.2'\n\
+        [sentinels.m]\nversion = '7.2'\nhosts = ['a']\n\
+        [redis.s]\nversion = '7.2'\ntopology = 'sentinel'\ninitial-primary = 'a'\nreplicas = ['b']\n\
+        sentinel = { set = 'm', quorum = 1 }\nconfig = { save = [], slave-priority = 5 }\n\
+        nodes.b.config.client-output-buffer-limit = 'pubsub 1mb 0 0'\n";
+    let model = crate::testing::lower_spec(spec, &[]).model.unwrap();
+    assert_eq!(crate::AnyNode::all(&model).count(), 3);
+    for node in crate::AnyNode::all(&model) {
+        let compared = ServerConfig::from_node(&model, &node, *node.target(), &crate::NoSecrets);
+        let judged = node.config().unwrap();
+        // Rules ask the topology for the role.
+        for name in directives(node.target())
+            .iter()
+            .map(|directive| directive.name)
+            .filter(|name| *name != "replicaof")
+        {
+            if let Some(value) = compared.value(name) {
+                assert_eq!(judged.value(name), Some(&value), "{name} of {}", node.name());
+            }
+        }
+    }
+}
+
 /// In every minor version, every default in the catalog is a valid value, and only that of `dir` is not known.
 #[test]
 fn every_reported_default_is_known() {
