@@ -18,9 +18,9 @@ fn only_the_services_of_active_profiles_are_one_fleet() {
         let is_shown = |line: &&str| line.starts_with("topology") || line.contains("profile");
         spec.lines().filter(is_shown).map(str::to_owned).collect()
     };
-    insta::assert_snapshot!(deployments(&[("compose.yaml", WITH_PROFILES)]).join("\n"), @"");
+    insta::assert_snapshot!(deployments(&[("compose.yaml", WITH_PROFILES)]).join("\n"), @r#"topology = "replicated""#);
     let with_env = [("compose.yaml", WITH_PROFILES), (".env", "COMPOSE_PROFILES=ha\n")];
-    insta::assert_snapshot!(deployments(&with_env).join("\n"), @"");
+    insta::assert_snapshot!(deployments(&with_env).join("\n"), @r#"topology = "replicated""#);
 }
 
 #[test]

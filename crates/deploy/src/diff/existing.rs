@@ -342,6 +342,13 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
     fn edits_of_manifests() {
         let edits =
             [("name: cache", "name: store"), ("name: front", "name: back"), ("replicas: 1", "replicas: 2")];
-        insta::assert_snapshot!(describe_edits("pods.yaml", PODS, &edits), @"");
+        insta::assert_snapshot!(describe_edits("pods.yaml", PODS, &edits), @"
+        name: cache => name: store
+          store: replacement, data-loss
+        name: front => name: back
+          cache/cache: host name, lockout
+        replicas: 1 => replicas: 2
+          cache/cache-1: server
+        ");
     }
 }
