@@ -55,6 +55,7 @@ impl Service {
     /// False for a fragment that only adds networks, labels or the like to a service in another file.
     pub(super) fn can_affect_server(&self) -> bool {
         let keys = [
+            "image",
             "build",
             "extends",
             "entrypoint",
