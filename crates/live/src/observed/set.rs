@@ -1,5 +1,7 @@
 //! Who is primary, and who is in sync. Every command asks here, so that all give the same answer.
 
+use std::collections::BTreeSet;
+
 use cachewright_model::peers::{Address, Endpoint, Resolver};
 use cachewright_model::{AnyNode, Deployment, Model, Topology};
 
@@ -84,6 +86,34 @@ impl<'a> ObservedSet<'a> {
             }
         }
         set
+    }
+
+    /// Without a spec: the sets that the sentinels among the members monitor. Sentinels monitor the same set if they
+    /// have the same name for it and know a server in common, even if they name different primaries.
+    pub fn monitored_sets(&self) -> Vec<ObservedSet<'a>> {
+        /// The master name, the names of the members, and the votes.
+        type Known<'k> = (&'k String, BTreeSet<String>, Vec<String>);
+        let mut sets: Vec<Known<'a>> = Vec::new();
+        for sentinel in &self.members {
+            let name_of = |instance| Some(self.known_as(&sentinel.endpoint, instance)?.name.clone());
+            for (master_name, monitored) in sentinel.observed.into_iter().flat_map(Observed::monitors) {
+                let mut votes = Vec::from_iter(name_of(&monitored.primary));
+                let own: BTreeSet<String> =
+                    monitored.replicas().filter_map(name_of).chain(votes.clone()).collect();
+                let mut names = own.clone();
+                for other in sets.extract_if(.., |other| other.0 == master_name && !other.1.is_disjoint(&own))
+                {
+                    names.extend(other.1);
+                    votes.extend(other.2);
+                }
+                sets.push((master_name, names, votes));
+            }
+        }
+        let set = |(_, names, votes): Known<'a>| {
+            let members = self.members.iter().filter(|member| names.contains(&member.name));
+            ObservedSet { votes, ..ObservedSet::new(members.cloned().collect()) }
+        };
+        sets.into_iter().map(set).collect()
     }
 
     /// Counts that a sentinel names this primary.

@@ -99,3 +99,32 @@ fn a_replica_of_a_replica_is_noticed_at_unknown_addresses() {
     let follows = |primary: &str| Some(Role::Replica { primary: Some(primary.to_owned()), link: Link::Up });
     assert_eq!([set.role("b"), set.role("c")], [follows("a"), follows("b")]);
 }
+
+#[test]
+fn sentinels_that_name_different_primaries_can_monitor_one_set() {
+    let instance = |host: &str| Instance { host: host.to_owned(), port: 1, ..Instance::default() };
+    let sentinel = |primary: &str, replicas: &[&str]| {
+        let peers = MonitoredPeers {
+            replicas: Ok(replicas.iter().copied().map(instance).collect()),
+            sentinels: Ok(Vec::new()),
+            quorum_check: Ok(String::new()),
+        };
+        let monitored =
+            Monitored { primary: instance(primary), quorum: None, other_sentinels: None, peers: Some(peers) };
+        Some(Observed { monitored: Some(Ok([("main".to_owned(), monitored)].into())), ..Observed::default() })
+    };
+    let primary = || Some(observed(WITH_KEYS));
+    let states = [
+        primary(),
+        primary(),
+        primary(),
+        sentinel("a", &[]),
+        sentinel("b", &["a"]),
+        sentinel("b", &[]),
+        sentinel("c", &[]),
+    ];
+    let sets = set(&states).monitored_sets();
+    let summary: Vec<_> =
+        sets.iter().map(|set| (set.members().len(), set.primary().unwrap().name.as_str())).collect();
+    assert_eq!(summary, [(2, "b"), (1, "c")]);
+}

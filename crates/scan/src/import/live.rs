@@ -1,14 +1,14 @@
 //! `import --url`: reads running servers and, on request, the peers that they report.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use cachewright_diagnostic::{Diagnostic, Location, builtin};
 use cachewright_live::{
     Address, ConnectOptions, Credentials, Error, NodeState, Observed, ObservedSet, Protocol, RequestError,
     Role, SetMember, Timeouts, TlsClient, detect_and_observe, discover_sentinels, reported_peers,
 };
-use cachewright_model::NodeKind;
-use cachewright_model::peers::Endpoint;
+use cachewright_model::peers::{self, Endpoint};
+use cachewright_model::{Unknown, UnknownScope};
 
 use crate::{ExistingServer, Stack, server_from_state};
 
@@ -118,34 +118,70 @@ impl LiveImport<'_> {
             }
         }
         add_names_of_primaries(&mut stack.servers);
+        mark_second_primaries(&mut stack.servers);
         summary
     }
 }
 
+/// The running servers, and for each member the index of its server. A member is named after its address.
+fn observed_set(servers: &[ExistingServer]) -> (ObservedSet<'_>, BTreeMap<String, usize>) {
+    let (mut members, mut indexes) = (Vec::new(), BTreeMap::new());
+    for (index, server) in servers.iter().enumerate() {
+        let (Some(live), Some(host)) = (&server.live, server.addresses.first()) else { continue };
+        let name = format!("{host}:{}", live.port);
+        indexes.insert(name.clone(), index);
+        let endpoint = Endpoint::at(live.reported.config.kind, host, vec![live.port]);
+        members.push(SetMember { name, endpoint, observed: Some(&live.observed), is_initial_primary: false });
+    }
+    (ObservedSet::new(members), indexes)
+}
+
 /// A replica may know its primary under another name than the one that we read it at. Both then belong to that server.
 fn add_names_of_primaries(servers: &mut [ExistingServer]) {
-    let mut members = Vec::new();
-    for (index, server) in servers.iter().enumerate() {
-        let Some(live) = &server.live else { continue };
-        let Some(host) = server.addresses.first() else { continue };
-        let endpoint = Endpoint::at(NodeKind::Server, host, vec![live.port]);
-        let observed = Some(&live.observed);
-        members.push(SetMember { name: index.to_string(), endpoint, observed, is_initial_primary: false });
-    }
-    let set = ObservedSet::new(members);
+    let (set, indexes) = observed_set(servers);
     let mut names: Vec<(usize, String)> = Vec::new();
     for replica in set.members() {
         if let Some(upstream) = replica.observed.and_then(Observed::upstream)
             && let Some(Role::Replica { primary: Some(name), .. }) = set.role(&replica.name)
             && set.member(&name).is_some_and(|primary| primary.endpoint.has_port(upstream.port))
-            && let Ok(index) = name.parse()
         {
-            names.push((index, upstream.host.clone()));
+            names.push((indexes[&name], upstream.host.clone()));
         }
     }
     for (index, host) in names {
         if !servers[index].addresses.contains(&host) {
             servers[index].addresses.push(host);
+        }
+    }
+}
+
+/// A server that acts as a primary still belongs to the set in which its sentinels know it. As a deployment of its own,
+/// it would hide the split.
+fn mark_second_primaries(servers: &mut [ExistingServer]) {
+    let (all, indexes) = observed_set(servers);
+    let mut second: Vec<(usize, usize, String)> = Vec::new();
+    for set in all.monitored_sets() {
+        let Some(primary) = set.primary() else { continue };
+        for other in set.acting_primaries().filter(|other| other.name != primary.name) {
+            second.push((indexes[&other.name], indexes[&primary.name], primary.name.clone()));
+        }
+    }
+    for (index, primary, name) in second {
+        let primary = &servers[primary];
+        // Its own port, because ours may be that of a tunnel.
+        let port = primary
+            .live
+            .as_ref()
+            .map(|live| live.reported.config.number("port").filter(|port| *port != 0).unwrap_or(live.port));
+        let address = primary.addresses.first().zip(port).map(|(host, port)| peers::Address::new(host, port));
+        let server = &mut servers[index];
+        let reason = format!(
+            "it acts as a primary, but its sentinels also know {name}, which counts as the primary: compare their data"
+        );
+        let scope = UnknownScope::Setting("replicaof".to_owned());
+        server.unknowns.push(Unknown::new(scope, server.declaration.span, reason));
+        if let Some(live) = &mut server.live {
+            live.actual_primary = address;
         }
     }
 }

@@ -7,6 +7,7 @@ use cachewright_live::{Address, NodeState, Observed, RequestError, SentinelState
 use cachewright_model::users::{DEFAULT_USER, Users, compare_users};
 use cachewright_model::{
     ConfigEntry, ConfigValue, ReportedServer, ServerConfig, SettingKey, Unknown, UnknownScope, ValueOrigin,
+    peers,
 };
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::{
@@ -42,7 +43,7 @@ pub fn server_from_state(
     server.unknowns = refused_commands(state, start);
     server.addresses.push(address.host.clone());
     let observed = state.observed().cloned().unwrap_or_default();
-    server.live = Some(LiveServerInfo { reported, port: address.port, observed });
+    server.live = Some(LiveServerInfo { reported, port: address.port, observed, actual_primary: None });
     Ok(server)
 }
 
@@ -94,6 +95,8 @@ pub struct LiveServerInfo {
     /// The one that it was read at.
     pub port: u16,
     pub observed: Observed,
+    /// If it is a second primary in its set: the one that it should replicate from.
+    pub actual_primary: Option<peers::Address>,
 }
 
 impl LiveServerInfo {

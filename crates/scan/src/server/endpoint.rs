@@ -41,6 +41,9 @@ impl ExistingServer {
         {
             endpoint.replicaof = address(host, port, entry);
         }
+        if let Some(primary) = self.live.as_ref().and_then(|live| live.actual_primary.clone()) {
+            endpoint.replicaof = Some(Spanned::new(primary, self.declaration.span));
+        }
         if config.boolean("cluster-enabled") == Some(true) {
             let id = self.live.as_ref().and_then(|live| Some(live.cluster_id()?.to_owned()));
             endpoint.cluster = Some(ClusterKey { name: cluster_name(self), id });
