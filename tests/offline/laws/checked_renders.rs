@@ -1,13 +1,17 @@
 //! What passes `check` also renders and diffs.
 
-use cachewright::{RenderOptions, compile_file, render_all};
-use cachewright_deploy::diff::report::{DiffFormat, DiffReport, emit};
-use cachewright_deploy::diff::sides::RenderedSpec;
-use cachewright_deploy::{diff, plan};
-use cachewright_test_fleets::generated::{self, PLATFORMS};
+use std::path::Path;
 
-use super::assert_law;
-use super::inputs::{Input, specs};
+use cachewright::compile_file;
+use cachewright_test_fleets::generated::{self, PLATFORMS};
+use cachewright_test_servers::corpus::Corpus;
+use cachewright_test_servers::corpus_tests;
+use serde_json::Value;
+
+use super::diffs::{Diff, list};
+use super::inputs::{Input, corpus_files, existing_files, generated_files, sample, specs};
+use super::{assert_law, assert_partial_law};
+use crate::support::cli::run_in;
 
 /// Each has a mistake that no rule looks for, and that shows only when its files are written.
 const UNRENDERABLE: [(&str, &str); 8] = [
@@ -34,7 +38,7 @@ const UNRENDERABLE: [(&str, &str); 8] = [
     ),
 ];
 
-fn unrenderable_specs() -> Vec<Input> {
+pub(super) fn unrenderable_specs() -> Vec<Input> {
     let input = |(name, body): (&str, &str)| {
         let body = body.replace("SERVER", "version = '7.2'\ntopology = 'standalone'\nhosts = ['a']").replace(
             "CACHE",
@@ -46,41 +50,68 @@ fn unrenderable_specs() -> Vec<Input> {
     UNRENDERABLE.map(input).into()
 }
 
-/// Compares, plans and reports as `diff` does. Returns whether anything differs.
-fn differs(old: &RenderedSpec, new: &RenderedSpec) -> bool {
-    let diff = diff::diff(old.as_diff_side(), new.as_diff_side());
-    let steps = plan::for_diff(&old.model, &new.model, &diff);
-    let report = DiffReport {
-        diff: &diff,
-        steps: &steps,
-        model: &new.model,
-        sources: &new.sources,
-        default_span: new.model.span,
-    };
-    assert!(
-        !emit(&report, DiffFormat::Human, cachewright_diagnostic::output::HumanOptions::default()).is_empty()
-    );
-    !diff.is_empty() || !steps.is_empty()
+/// `diff` renders both of its specs. `--layout host` and `--with-secrets` can still fail: `check` knows neither the layout
+/// nor the secrets.
+fn differences_from_itself(input: &Input) -> Vec<String> {
+    match Diff::run(input, input, &[]) {
+        Ok(diff) if diff.is_empty() => Vec::new(),
+        Ok(diff) => vec![format!("it differs from itself: {:?}", diff.subjects())],
+        Err(error) => vec![format!("`diff` refuses it: {error}")],
+    }
+}
+
+fn spec_violations(spec: &Input) -> Option<Vec<String>> {
+    (!compile_file(&spec.path).diagnostics.has_errors()).then(|| differences_from_itself(spec))
 }
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn a_spec_without_errors_renders_and_equals_itself() {
     let mut inputs = specs();
     inputs.extend(unrenderable_specs());
-    // `--layout host` and `--with-secrets` can still fail: `check` knows neither the layout nor the secrets.
-    assert_law(&inputs, &[], |input| {
-        let compiled = compile_file(&input.path);
-        if compiled.diagnostics.has_errors() {
-            return Vec::new();
-        }
-        let model = compiled.checked_model().unwrap();
-        match RenderedSpec::new(compiled) {
-            Ok(spec) if differs(&spec, &spec) => vec!["it differs from itself".to_owned()],
-            Ok(_) => Vec::new(),
-            Err(_) => vec![format!("{:?}", render_all(&model, &RenderOptions::default()).err())],
-        }
-    });
+    assert_partial_law(70, &inputs, &[], spec_violations);
 }
+
+/// The law for files without errors, and for their import.
+fn file_violations(input: &Input) -> Option<Vec<String>> {
+    let path = input.path.to_str().unwrap();
+    let checked = run_in(Path::new("."), &["check", path, "--format=json"]);
+    if !matches!(checked.code, Some(0 | 3)) {
+        return None;
+    }
+    let report: Value = serde_json::from_str(&checked.out).unwrap();
+    // Such as a template, or a file that configures something else.
+    if list(&report["servers"]).iter().all(|server| server["coverage"] == "none") {
+        return None;
+    }
+    let mut violations = differences_from_itself(input);
+    let imported = run_in(Path::new("."), &["import", path]);
+    if imported.out.is_empty() {
+        violations.push(format!("`import` refuses it: {}", imported.err));
+    }
+    let of_import = spec_violations(&Input::generated(String::new(), "spec.toml", &imported.out));
+    violations.extend(of_import.into_iter().flatten().map(|text| format!("after `import`, {text}")));
+    Some(violations)
+}
+
+#[test]
+#[ignore = "is slow: run scripts/test"]
+fn files_without_errors_and_their_import_equal_themselves() {
+    let mut inputs = sample(existing_files(), 12);
+    inputs.extend(generated_files(6));
+    assert_partial_law(50, &inputs, &[], file_violations);
+}
+
+fn a_public_file_and_its_import_equal_themselves(corpus: &Corpus) {
+    let inputs = corpus_files(corpus, &["redis", "sentinel", "acl", "memcached"]);
+    let one_in = inputs.len().div_ceil(8);
+    assert_partial_law(50, &sample(inputs, one_in), &[], file_violations);
+}
+
+corpus_tests!(
+    #[ignore = "is slow: run scripts/test"]
+    a_public_file_and_its_import_equal_themselves
+);
 
 /// Otherwise the law would hold for them because of some other error.
 #[test]
@@ -99,15 +130,10 @@ fn only_rendering_finds_the_mistakes_of_the_unrenderable_specs() {
 #[test]
 #[ignore = "is slow: run scripts/test"]
 fn a_fleet_diffs_against_itself_on_the_next_platform() {
-    for fleet in generated::sample() {
-        let render = |text: String| {
-            let input = Input::generated(String::new(), "spec.toml", &text);
-            RenderedSpec::new(compile_file(&input.path)).unwrap_or_else(|_| panic!("{text}"))
-        };
-        let specs: Vec<RenderedSpec> =
-            PLATFORMS.iter().filter_map(|name| fleet.spec(name)).map(render).collect();
+    for fleet in sample(generated::sample(), 2) {
+        let specs: Vec<String> = PLATFORMS.iter().filter_map(|name| fleet.spec(name)).collect();
         for (old, new) in specs.iter().zip(specs.iter().cycle().skip(1)) {
-            assert!(differs(old, new), "{fleet:?}");
+            assert!(!Diff::of_texts("spec.toml", [old, new], &[]).is_empty(), "no change:\n{old}\n{new}");
         }
     }
 }

@@ -1,12 +1,16 @@
 //! What the laws run on.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use cachewright::{RenderOptions, compile_file, render_all};
+use cachewright_render::MANIFEST;
 use cachewright_test_fleets::generated::{self, PLATFORMS};
 use cachewright_test_fleets::spec_files::format_diagnostics;
 use cachewright_test_servers::corpus::Corpus;
-use cachewright_test_servers::files::{repo_path, temp_dir_with, tree};
+use cachewright_test_servers::files::{repo_path, tree, write};
+use cachewright_test_servers::sampling::is_sampled;
 use tempfile::TempDir;
 
 /// A file or a directory that can be given to a command. Tests must not write next to it.
@@ -15,7 +19,7 @@ pub(super) struct Input {
     pub(super) name: String,
     /// Absolute.
     pub(super) path: PathBuf,
-    /// Holds the file of a generated input.
+    /// Holds the files of a generated input.
     generated: Option<TempDir>,
 }
 
@@ -26,17 +30,88 @@ impl Input {
 
     /// An input that a test made: one file in a directory of its own.
     pub(super) fn generated(name: String, file_name: &str, text: &str) -> Self {
-        let dir = temp_dir_with(&[(file_name, text)]);
-        Self { name, path: dir.path().join(file_name), generated: Some(dir) }
+        Self::with_files(name, &[(file_name, text)])
+    }
+
+    /// The first of several files that a test made.
+    pub(super) fn with_files(name: String, files: &[(&str, &str)]) -> Self {
+        let bytes = files.iter().map(|(path, text)| (PathBuf::from(path), text.as_bytes().to_vec()));
+        Self::in_temp_dir(name, Path::new(files[0].0), bytes)
+    }
+
+    fn in_temp_dir(name: String, path: &Path, files: impl IntoIterator<Item = (PathBuf, Vec<u8>)>) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        // Compose names a project after its directory, so two copies need the same one.
+        let root = dir.path().join("shop");
+        for (path, bytes) in files {
+            write(&root.join(path), &bytes, 0o644);
+        }
+        Self { name, path: root.join(path), generated: Some(dir) }
+    }
+
+    pub(super) fn text(&self) -> String {
+        String::from_utf8_lossy(&fs::read(&self.path).unwrap()).into_owned()
+    }
+
+    pub(super) fn file_name(&self) -> &str {
+        self.path.file_name().unwrap().to_str().unwrap()
+    }
+
+    /// A copy of a file with another text, and of the files beside it, which it may refer to.
+    pub(super) fn with_text(&self, text: &str) -> Self {
+        let mut files = self.neighbours();
+        files.insert(self.file_name().into(), text.into());
+        Self::in_temp_dir(self.name.clone(), Path::new(self.file_name()), files)
+    }
+
+    /// A copy in which a text is replaced, also in the files beside it. `None` if none of them has the text.
+    pub(super) fn replaced(&self, from: &str, to: &str) -> Option<Self> {
+        let (mut files, mut is_changed) = (self.neighbours(), false);
+        for bytes in files.values_mut() {
+            let text = String::from_utf8_lossy(bytes).into_owned();
+            if text.contains(from) {
+                *bytes = text.replace(from, to).into_bytes();
+                is_changed = true;
+            }
+        }
+        is_changed.then(|| Self::in_temp_dir(self.name.clone(), Path::new(self.file_name()), files))
+    }
+
+    /// The file and those that belong to it. The files of a corpus have nothing to do with each other.
+    fn neighbours(&self) -> BTreeMap<PathBuf, Vec<u8>> {
+        if self.name.starts_with("corpus/") {
+            return BTreeMap::from([(self.file_name().into(), fs::read(&self.path).unwrap())]);
+        }
+        tree(self.path.parent().unwrap())
+    }
+
+    /// What `render` writes for a spec, as files that someone else could have written: the Compose file, the Terraform
+    /// file, or the whole directory. `None` if the spec has errors, or if no command reads its output.
+    pub(super) fn rendered(&self) -> Option<Self> {
+        let model = compile_file(&self.path).checked_model()?;
+        let mut files = render_all(&model, &RenderOptions::default()).unwrap();
+        files.retain(|file| file.path != MANIFEST);
+        let main = ["compose.yaml", "elasticache.tf", "kustomization.yaml"]
+            .into_iter()
+            .find(|name| files.iter().any(|file| file.path == *name))?;
+        let path = Path::new(if main == "kustomization.yaml" { "" } else { main });
+        let files = files.iter().map(|file| (PathBuf::from(&file.path), file.bytes.to_vec()));
+        Some(Self::in_temp_dir(format!("rendered/{}", self.name), path, files))
     }
 
     /// The text of a generated input, for a failure's message, because its file is gone afterwards.
     pub(super) fn generated_text(&self) -> String {
-        match self.generated {
-            Some(_) => format!("\n{}", fs::read_to_string(&self.path).unwrap()),
-            None => String::new(),
+        if self.generated.is_some() && !self.name.starts_with("rendered/") {
+            return format!("\n{}", self.text());
         }
+        String::new()
     }
+}
+
+/// One of every `one_in` items, or all of them in a long run.
+pub(super) fn sample<T>(items: impl IntoIterator<Item = T>, one_in: usize) -> Vec<T> {
+    let numbered = items.into_iter().enumerate();
+    numbered.filter(|(number, _)| is_sampled(*number, one_in, 0)).map(|(_, item)| item).collect()
 }
 
 /// The specs among the examples and the cases, and the generated ones. Some have errors, or are only a layer.
@@ -72,6 +147,11 @@ pub(super) fn generated_specs() -> Vec<Input> {
     specs
 }
 
+/// The generated fleets as Compose files, manifests and Terraform.
+pub(super) fn generated_files(one_in: usize) -> Vec<Input> {
+    sample(generated_specs(), one_in).iter().filter_map(Input::rendered).collect()
+}
+
 /// Other people's files among the examples and the cases: redis.conf, Compose files, manifests, units and so on.
 pub(super) fn existing_files() -> Vec<Input> {
     let mut files = Vec::new();
@@ -100,7 +180,7 @@ pub(super) fn corpus_files(corpus: &Corpus, kinds: &[&str]) -> Vec<Input> {
 #[test]
 fn generated_specs_have_no_errors() {
     super::assert_law(&generated_specs(), &[], |input| {
-        let compiled = cachewright::compile_file(&input.path);
+        let compiled = compile_file(&input.path);
         if compiled.diagnostics.has_errors() { vec![format_diagnostics(&compiled)] } else { Vec::new() }
     });
 }

@@ -1,9 +1,11 @@
 //! Laws that hold between commands, each tested on the examples, the cases, the corpus and generated fleets.
 //!
 //! A law is a function from an [`Input`] to its violations. An input for which a law cannot hold is an [`Exception`].
+//! The laws that need real servers are in `tests/servers/laws`.
 
 mod checked_renders;
 mod coverage;
+mod diffs;
 mod import;
 mod inputs;
 mod own_output;
@@ -25,10 +27,24 @@ struct Exception {
 /// Fails with all violations, and with each exception whose input is among `inputs` and no longer needs it.
 #[track_caller]
 fn assert_law(inputs: &[Input], exceptions: &[Exception], violations: impl Fn(&Input) -> Vec<String>) {
+    assert_partial_law(100, inputs, exceptions, |input| Some(violations(input)));
+}
+
+/// For a law with a premise, such as "passes `check`". `violations` returns `None` for an input that does not meet it.
+/// At least `min_percent` of the inputs must, or a command that refuses everything would satisfy the law.
+#[track_caller]
+fn assert_partial_law(
+    min_percent: usize,
+    inputs: &[Input],
+    exceptions: &[Exception],
+    violations: impl Fn(&Input) -> Option<Vec<String>>,
+) {
     assert!(!inputs.is_empty(), "the law has no inputs");
-    let mut failures = Vec::new();
+    let (mut failures, mut judged) = (Vec::new(), 0);
     for input in inputs {
         let found = violations(input);
+        judged += usize::from(found.is_some());
+        let found = found.unwrap_or_default();
         match exceptions.iter().find(|exception| exception.input == input.name) {
             Some(exception) if found.is_empty() => {
                 failures.push(format!("{}: is no longer an exception ({})", input.name, exception.why));
@@ -40,5 +56,8 @@ fn assert_law(inputs: &[Input], exceptions: &[Exception], violations: impl Fn(&I
             }
         }
     }
-    assert!(failures.is_empty(), "{} of {} inputs:\n{}", failures.len(), inputs.len(), failures.join("\n"));
+    let total = inputs.len();
+    eprintln!("judged {judged} of {total} inputs");
+    assert!(failures.is_empty(), "{} of {total} inputs:\n{}", failures.len(), failures.join("\n"));
+    assert!(100 * judged >= min_percent * total, "only {judged} of {total} inputs meet the premise");
 }

@@ -3,29 +3,21 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
-use std::fs;
 use std::path::Path;
 
-use cachewright_deploy::change::{Change, Subject};
-use cachewright_deploy::diff::sides::StackComparison;
-use cachewright_deploy::diff::{Diff, DiffSide, diff};
-use cachewright_lint::example::compile_example;
-use cachewright_model::{Checked, Model};
-use cachewright_platforms::render_all;
-use cachewright_render::RenderOptions;
+use cachewright::{RenderOptions, compile_file, render_all};
 use cachewright_scan::ConfigKind;
-use cachewright_scan::files::AccessPolicy;
-use cachewright_scan::input::read_stack;
-use cachewright_servers::catalog::{Engine, Release, ValueKind, VersionRange, directives};
+use cachewright_servers::catalog::{Engine, ValueKind, VersionRange, directives};
 use cachewright_test_fleets::generated::{self, Fleet, PLATFORMS};
-use cachewright_test_fleets::mutations::specs::TODAY;
 use cachewright_test_fleets::passwords::Passwords;
 use cachewright_test_servers::corpus::Corpus;
-use cachewright_test_servers::files::temp_dir_with;
 use cachewright_test_servers::sampling::is_exhaustive;
+use serde_json::Value;
 
-use super::assert_law;
-use super::inputs::{Input, corpus_files, existing_files};
+use super::diffs::{Diff, list, risk};
+use super::inputs::{Input, corpus_files, existing_files, sample};
+use super::{Exception, assert_partial_law};
+use crate::support::cli::run_in;
 
 /// The name of a setting of a generated fleet, and its old and new value in TOML. An empty value leaves it out. The edits
 /// of users are in `user_edits`.
@@ -50,7 +42,7 @@ const EDITS: [Edit; 13] = [
 
 impl Edit {
     /// The spec before and after the edit. `None` if the platform cannot have the fleet.
-    fn specs(self, fleet: &Fleet, platform: &str) -> Option<[String; 2]> {
+    fn specs(self, fleet: &Fleet, platform: &str) -> Option<[Input; 2]> {
         let (Edit(name, old, new), mut fleet) = (self, fleet.clone());
         fleet.settings.retain(|line| !line.starts_with(name));
         let mut spec = fleet.spec(platform)?;
@@ -60,44 +52,28 @@ impl Edit {
         let header = ".cache.config]\n";
         Some([old, new].map(|value| {
             let line = if value.is_empty() { String::new() } else { format!("{name} = {value}\n") };
-            spec.replace(header, &format!("{header}{line}"))
+            Input::generated(String::new(), "spec.toml", &spec.replace(header, &format!("{header}{line}")))
         }))
     }
 }
 
 /// What a diff says about settings, modules and users, without what it costs.
-fn changes_and_risks(diff: &Diff<'_>) -> BTreeSet<String> {
-    let of_nodes = diff.nodes.iter().flat_map(|node| &node.changes);
-    let changes = of_nodes.chain(diff.deployments.iter().map(|(_, change)| change));
-    let describe = |change: &Change| {
-        let Change { subject, live, wanted, access, .. } = change;
-        let values =
-            access.as_ref().map_or_else(|| format!("{live} -> {wanted}"), |access| format!("{access:?}"));
-        // A hazard without a kind is advice on how to make the change, which depends on its cost.
-        let hazard = change.hazard.as_ref().filter(|hazard| hazard.kind.is_some());
-        format!("{subject}: {values}, {hazard:?}")
+fn changes_and_risks(diff: &Diff) -> BTreeSet<String> {
+    let describe = |change: &Value| {
+        let [kind, name, old, new, effect] = ["kind", "name", "old", "new", "effect"].map(|key| &change[key]);
+        // A risk without a name is advice on how to make the change, which depends on its cost.
+        let risk = risk(change).map(|risk| format!("{risk}: {}", change["risk"]["reason"]));
+        format!("{kind} {name}: {old} -> {new}, {effect}, {risk:?}")
     };
-    changes
-        .filter(|change| {
-            matches!(change.subject, Subject::Setting(_) | Subject::Module(_) | Subject::User(_))
-        })
+    diff.changes()
+        .filter(|change| matches!(change["kind"].as_str(), Some("setting" | "module" | "user")))
         .map(describe)
         .collect()
 }
 
-/// `None` if the platform does not have a setting, or if a rule rejects it for this fleet.
-fn checked(specs: &[String; 2]) -> Option<[Checked<Model>; 2]> {
-    let [old, new] = specs.each_ref().map(|spec| compile_example(spec, &[]).checked_model());
-    Some([old?, new?])
-}
-
-fn spec_changes(models: &[Checked<Model>; 2]) -> BTreeSet<String> {
-    let [old, new] = models.each_ref().map(|model| DiffSide { model, files: &[] });
-    changes_and_risks(&diff(old, new))
-}
-
 /// The rendered configuration of the first server as one file, with its users and passwords.
-fn as_plain_file(model: &Checked<Model>) -> String {
+fn as_plain_file(spec: &Input) -> String {
+    let model = &compile_file(&spec.path).checked_model().unwrap();
     let options = RenderOptions { secrets: Some(&Passwords::default()), ..RenderOptions::default() };
     let files = render_all(model, &options).unwrap();
     let mut text = String::new();
@@ -113,52 +89,63 @@ fn as_plain_file(model: &Checked<Model>) -> String {
     text
 }
 
-/// Compares two states of a file. `None` if `diff` refuses them, and says so.
-fn compare_files(name: &str, texts: [&str; 2], release: Option<Release>) -> Option<StackComparison> {
-    let [old, new] = texts.map(|text| {
-        let dir = temp_dir_with(&[(name, text)]);
-        read_stack(&[dir.path().join(name)], AccessPolicy::Repository { allowed: &[] }).ok()
-    });
-    StackComparison::new(old?, new?, release, TODAY).ok()
+/// The diffs of an edit in each form that a fleet can have, beginning with its spec for hosts. A platform is missing if
+/// it does not have the setting, and all are if a rule rejects the edit for this fleet.
+fn diffs(edit: Edit, fleet: &Fleet) -> Vec<(String, Diff)> {
+    let mut diffs = Vec::new();
+    for platform in PLATFORMS {
+        let Some([old, new]) = edit.specs(fleet, platform) else { continue };
+        if [&old, &new].iter().any(|spec| compile_file(&spec.path).diagnostics.has_errors()) {
+            if platform == "hosts" {
+                break;
+            }
+            continue;
+        }
+        diffs.push((platform.to_owned(), Diff::run(&old, &new, &[]).unwrap()));
+        let of_files = if platform == "hosts" {
+            let release = format!("--version={}-{}", fleet.engine, fleet.version);
+            Diff::of_texts("redis.conf", [&as_plain_file(&old), &as_plain_file(&new)], &[&release])
+        } else {
+            let Some((old, new)) = old.rendered().zip(new.rendered()) else { continue };
+            Diff::run(&old, &new, &[]).unwrap()
+        };
+        diffs.push((format!("{platform}, as files"), of_files));
+    }
+    diffs
 }
 
 #[test]
 #[ignore = "is slow: run scripts/test"]
 fn an_edit_has_the_same_changes_and_risks_everywhere() {
-    // Each edit meets one fleet, or all of them in a long run.
     let fleets = generated::sample();
-    let (mut violations, mut compared) = (Vec::new(), BTreeSet::new());
+    let (mut violations, mut forms) = (Vec::new(), BTreeSet::new());
     for (number, edit) in EDITS.into_iter().enumerate() {
-        let count = if is_exhaustive() { fleets.len() } else { 1 };
-        for fleet in fleets.iter().cycle().skip(number).take(count) {
-            let specs = edit.specs(fleet, "hosts").unwrap();
-            let Some(on_hosts) = checked(&specs) else { continue };
-            let expected = spec_changes(&on_hosts);
-            let mut results = Vec::new();
-            for platform in &PLATFORMS[1..] {
-                let models = edit.specs(fleet, platform).and_then(|specs| checked(&specs));
-                results.extend(models.map(|models| (*platform, spec_changes(&models))));
-            }
-            let [old, new] = on_hosts.each_ref().map(as_plain_file);
-            let release = on_hosts[0].deployments[0].target.release();
-            let files = compare_files("redis.conf", [&old, &new], Some(release))
-                .expect("our own files can be compared");
-            results.push(("files", changes_and_risks(&files.diff())));
-            for (platform, found) in results {
-                compared.insert(platform);
-                if found != expected && !is_exception(edit, platform) {
-                    violations.push(format!("{platform}: {found:#?}\nhosts: {expected:#?}\n{}", specs[1]));
+        // Each edit meets one fleet. In a long run it meets every ninth, which is some of each topology.
+        let rotated = fleets.iter().cycle().skip(number).step_by(9).take(fleets.len());
+        let accepted = rotated.map(|fleet| (fleet, diffs(edit, fleet))).filter(|(_, all)| !all.is_empty());
+        let mut judged = 0;
+        for (fleet, all) in accepted.take(if is_exhaustive() { 11 } else { 1 }) {
+            let expected = changes_and_risks(&all[0].1);
+            assert!(!expected.is_empty(), "an edit of {} changes nothing in {fleet:?}", edit.0);
+            for (form, diff) in &all {
+                let found = changes_and_risks(diff);
+                if found != expected && !is_exception(edit, form) {
+                    violations.push(format!("{form}: {found:#?}\nhosts: {expected:#?}\n{fleet:?}"));
                 }
+                forms.insert(form.clone());
             }
+            judged += 1;
         }
+        assert!(judged > 0, "no fleet accepts the edit of {}", edit.0);
     }
     assert!(violations.is_empty(), "{}", violations.join("\n"));
-    assert_eq!(compared.len(), PLATFORMS.len(), "only compared with {compared:?}");
+    // No command reads the request bodies that we render for Redis Cloud.
+    assert_eq!(forms.len(), 2 * PLATFORMS.len() - 1, "only compared {forms:?}");
 }
 
 /// On ElastiCache the node type decides `maxmemory`. The value in the spec is only the least that it must have.
-fn is_exception(edit: Edit, platform: &str) -> bool {
-    (edit.0, platform) == ("maxmemory", "elasticache")
+fn is_exception(edit: Edit, form: &str) -> bool {
+    edit.0 == "maxmemory" && form.starts_with("elasticache")
 }
 
 /// Lines that give any server another configuration, of each kind that `CONFIG GET` shows in another way or not at all.
@@ -174,51 +161,39 @@ const SERVER_LINES: [&str; 7] = [
 const SENTINEL_LINES: [&str; 3] =
     ["sentinel deny-scripts-reconfig no", "sentinel announce-port 7373", "logfile /var/log/probe.log"];
 
-/// Adds a line to a file, and removes it again. Neither diff may be empty, and the file must not differ from itself.
-fn missed_edits(input: &Input) -> Vec<String> {
-    let Ok(text) = fs::read_to_string(&input.path) else { return Vec::new() };
-    let name = input.path.file_name().unwrap().to_str().unwrap();
-    let Some(unedited) = compare_files(name, [&text, &text], None) else { return Vec::new() };
-    let mut violations = Vec::new();
-    if !unedited.diff().nodes.is_empty() {
-        violations.push(format!("differs from itself: {:?}", changes_and_risks(&unedited.diff())));
-    }
-    let lines: &[&str] = match unedited.new.stack.servers[0].kind {
+/// Adds a line to a file, and removes it again. Neither diff may be empty.
+fn missed_edits(input: &Input) -> Option<Vec<String>> {
+    let text = input.text();
+    let lines: &[&str] = match ConfigKind::detect(&input.path, &text)? {
         ConfigKind::Server => &SERVER_LINES,
         ConfigKind::Sentinel => &SENTINEL_LINES,
-        ConfigKind::Memcached | ConfigKind::Acl => return violations,
+        ConfigKind::Memcached | ConfigKind::Acl => return None,
     };
+    let (original, mut violations) = (input.with_text(&text), Vec::new());
     let count = if is_exhaustive() { lines.len() } else { 1 };
-    for line in lines.iter().cycle().skip(text.len()).take(count) {
-        let edited = format!("{text}\n{line}\n");
-        for (texts, verb) in [([&*text, &*edited], "adding"), ([&*edited, &*text], "removing")] {
-            if compare_files(name, texts, None).is_some_and(|files| files.diff().nodes.is_empty()) {
+    for line in lines.iter().cycle().skip(text.len()).take(count).filter(|line| !text.contains(**line)) {
+        let edited = input.with_text(&format!("{text}\n{line}\n"));
+        for (old, new, verb) in [(&original, &edited, "adding"), (&edited, &original, "removing")] {
+            // To refuse a file that no server starts with is not to miss an edit.
+            if Diff::run(old, new, &[]).ok()?.is_empty() {
                 violations.push(format!("{verb} `{line}` changes nothing"));
             }
         }
     }
-    violations
-}
-
-/// Each input is imported six times, so only a long run takes all of them.
-fn sample(inputs: Vec<Input>) -> Vec<Input> {
-    let step = if is_exhaustive() { 1 } else { inputs.len().div_ceil(6) };
-    inputs.into_iter().step_by(step).collect()
-}
-
-fn is_conf(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "conf")
+    Some(violations)
 }
 
 #[test]
 fn an_edit_of_an_example_is_never_missed() {
     let mut inputs = existing_files();
-    inputs.retain(|input| is_conf(&input.path));
-    assert_law(&sample(inputs), &[], missed_edits);
+    inputs.retain(|input| input.path.extension() == Some("conf".as_ref()));
+    assert_partial_law(50, &sample(inputs, 8), &[], missed_edits);
 }
 
 fn an_edit_of_a_public_file_is_never_missed(corpus: &Corpus) {
-    assert_law(&sample(corpus_files(corpus, &["redis", "sentinel"])), &[], missed_edits);
+    let inputs = corpus_files(corpus, &["redis", "sentinel"]);
+    let one_in = inputs.len().div_ceil(6);
+    assert_partial_law(50, &sample(inputs, one_in), &[], missed_edits);
 }
 
 cachewright_test_servers::corpus_tests!(an_edit_of_a_public_file_is_never_missed);
@@ -237,12 +212,45 @@ fn every_switch_that_is_flipped_in_a_file_is_reported() {
                 flipped.insert(facts.name);
             }
         }
-        let files =
-            compare_files("redis.conf", ["port 6379\n", &text], Some(Release { engine, versions })).unwrap();
-        let diff = files.diff();
-        for change in diff.nodes.iter().flat_map(|node| &node.changes) {
-            flipped.remove(change.subject.name().unwrap_or_default());
-        }
+        assert!(flipped.len() > 30, "{engine} {version} has only {flipped:?}");
+        let release = format!("--version={}-{version}", engine.name());
+        let diff = Diff::of_texts("redis.conf", ["port 6379\n", &text], &[&release]);
+        flipped.retain(|name| diff.changes().all(|change| change["name"] != *name));
         assert_eq!(flipped, BTreeSet::new(), "{engine} {version}");
     }
+}
+
+/// The rules that `check` reports.
+fn rules(input: &Input) -> BTreeSet<String> {
+    let run = run_in(Path::new("."), &["check", input.path.to_str().unwrap(), "--format=json"]);
+    let report: Value = serde_json::from_str(&run.out).unwrap();
+    list(&report["findings"]).iter().map(|finding| finding["rule"].to_string()).collect()
+}
+
+/// The cases and their corrected twins are edits as people make them. If `check` sees a difference, so must `diff`.
+#[test]
+#[ignore = "is slow: run scripts/test"]
+fn a_fix_is_a_change() {
+    let exceptions = [
+        Exception { input: "cases/misspelled-ignore-comment/fixed/compose.yaml", why: "only a comment changes" },
+        Exception {
+            input: "cases/probe-expects-pong/fixed/compose.yaml",
+            why: "the new variable is for the health check, and the server stays the same",
+        },
+        Exception {
+            input: "cases/script-without-exec/fixed/compose.yaml",
+            why: "the same server starts, without a shell as its parent",
+        },
+    ];
+    let (twins, cases): (Vec<Input>, Vec<Input>) =
+        existing_files().into_iter().partition(|input| input.name.contains("/fixed/"));
+    assert_partial_law(60, &twins, &exceptions, |twin| {
+        let case = cases.iter().find(|case| case.name == twin.name.replace("/fixed/", "/"))?;
+        let [old, new] = [case, twin].map(|input| input.with_text(&input.text()));
+        if !Diff::run(&old, &new, &[]).ok()?.is_empty() {
+            return Some(Vec::new());
+        }
+        let (before, after) = (rules(&old), rules(&new));
+        (before != after).then(|| vec![format!("`diff` is empty, but {before:?} becomes {after:?}")])
+    });
 }

@@ -1,26 +1,25 @@
 //! The summary of `diff` agrees with its steps, and names the worst risk. No more slots move than must.
 
 use std::collections::BTreeSet;
-use std::fs;
+use std::fmt::Write as _;
 
-use cachewright_deploy::diff::diff;
-use cachewright_deploy::diff::report::{DiffFormat, DiffReport, emit};
-use cachewright_deploy::diff::sides::RenderedSpec;
-use cachewright_deploy::plan::{Operation, Step, for_diff};
-use cachewright_test_servers::sampling::is_exhaustive;
 use serde_json::Value;
 
-use super::assert_law;
-use super::inputs::{Input, generated_specs, specs};
+use super::assert_partial_law;
+use super::diffs::{Diff, list, risk};
+use super::inputs::{Input, sample, specs};
+use crate::support::cli::run_in;
 
 /// Each replaces a text in the specs that have it.
-const EDITS: [(&str, &str); 8] = [
+const EDITS: [(&str, &str); 10] = [
     ("maxmemory = \"256mb\"", "maxmemory = \"128mb\"\ndatabases = 4"),
     ("maxmemory = \"256mb\"", "maxmemory = \"256mb\"\nreplica-priority = 50"),
+    ("maxmemory = \"4gb\"", "maxmemory = \"2gb\""),
+    ("\"allkeys-lru\"", "\"volatile-lru\""),
     ("port = 7000", "port = 7100"),
     ("10.0.1.11", "10.0.1.12"),
     ("10.0.2.11", "10.0.2.12"),
-    ("REPLICA_PASSWORD", "NEW_REPLICA_PASSWORD"),
+    ("_PASSWORD", "_NEW_PASSWORD"),
     ("shards = 3", "shards = 4"),
     ("shards = 3", "shards = 5"),
 ];
@@ -36,67 +35,57 @@ const RISKS: [&str; 9] = [
     "takeover",
     "unchecked",
 ];
+const SLOTS: usize = 16_384;
 
-fn rendered(text: &str) -> Option<RenderedSpec> {
-    let input = Input::generated(String::new(), "spec.toml", text);
-    RenderedSpec::ignoring_rules(cachewright::compile_file(&input.path)).ok()
+fn steps<'d>(diff: &'d Diff, operation: &'d str) -> impl Iterator<Item = &'d Value> {
+    diff.steps().iter().filter(move |step| step["operation"] == operation)
 }
 
-/// The steps, and the summary in JSON.
-fn compare(old: &RenderedSpec, new: &RenderedSpec) -> (Vec<Step>, Value) {
-    let diff = diff(old.as_diff_side(), new.as_diff_side());
-    let steps = for_diff(&old.model, &new.model, &diff);
-    let report = DiffReport {
-        diff: &diff,
-        steps: &steps,
-        model: &new.model,
-        sources: &new.sources,
-        default_span: new.model.span,
-    };
-    let document: Value = serde_json::from_str(&emit(
-        &report,
-        DiffFormat::Json,
-        cachewright_diagnostic::output::HumanOptions::default(),
-    ))
-    .unwrap();
-    (steps, document["summary"].clone())
+/// The steps have their slots as ranges, such as `0-99,200`.
+fn moved_slots(diff: &Diff) -> usize {
+    let mut count = 0;
+    for range in steps(diff, "move-slots").flat_map(|step| step["slots"].as_str().unwrap().split(',')) {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        count += last.parse::<usize>().unwrap() + 1 - first.parse::<usize>().unwrap();
+    }
+    count
 }
 
-fn disagreements(steps: &[Step], summary: &Value) -> Vec<String> {
+/// The numbers that the steps imply, by their name in the summary.
+fn counts(diff: &Diff) -> Vec<(&'static str, usize)> {
     let nodes = |operation: &str| {
-        let steps = steps.iter().filter(|step| step.operation.name() == operation);
-        steps
-            .flat_map(|step| step.nodes.iter().map(|node| (&step.group, node)))
-            .collect::<BTreeSet<_>>()
-            .len()
+        let mut nodes = BTreeSet::new();
+        for step in steps(diff, operation) {
+            nodes.extend(list(&step["nodes"]).iter().map(|node| format!("{}/{node}", step["deployment"])));
+        }
+        nodes.len()
     };
-    let slots = steps.iter().map(|step| match &step.operation {
-        Operation::MoveSlots { slots, .. } => slots.iter().count(),
-        _ => 0,
-    });
     // After a manual step, `apply` plans again. Until then, the steps are only a part of the work.
-    let counts = if nodes("manual") > 0 {
-        vec![("manual", steps.iter().filter(|step| step.operation.name() == "manual").count())]
-    } else {
-        vec![
-            ("restarted", nodes("restart")),
-            ("added", nodes("start")),
-            ("removed", nodes("remove")),
-            ("slots", slots.sum()),
-        ]
-    };
-    let mut found = Vec::new();
-    for (field, count) in counts {
-        if summary[field] != count {
+    let manual = steps(diff, "manual").count();
+    if manual > 0 {
+        return vec![("manual", manual)];
+    }
+    vec![
+        ("restarted", nodes("restart")),
+        ("added", nodes("start")),
+        ("removed", nodes("remove")),
+        ("slots", moved_slots(diff)),
+    ]
+}
+
+fn disagreements(diff: &Diff, on_hosts: bool) -> Vec<String> {
+    let (summary, mut found) = (diff.summary(), Vec::new());
+    // Other tools roll out containers and managed services, so those have no steps.
+    if on_hosts {
+        for (field, count) in counts(diff).into_iter().filter(|(field, count)| summary[field] != *count) {
             found.push(format!("`{field}` is {} in the summary, and {count} in the steps", summary[field]));
         }
     }
-    let rank =
-        |risk: Option<&str>| RISKS.iter().position(|known| Some(*known) == risk).unwrap_or(RISKS.len());
-    for warning in steps.iter().flat_map(|step| &step.risks) {
-        if rank(Some(&warning.risk.to_string())) < rank(summary["risk"].as_str()) {
-            found.push(format!("a step risks {}, but the summary names {}", warning.risk, summary["risk"]));
-        }
+    let of_steps = diff.steps().iter().flat_map(|step| list(&step["risks"]));
+    let risks = of_steps.filter_map(|warning| warning["risk"].as_str()).chain(diff.changes().filter_map(risk));
+    let worst = risks.min_by_key(|risk| RISKS.iter().position(|known| known == risk).unwrap());
+    if summary["risk"].as_str() != worst {
+        found.push(format!("the worst risk is {worst:?}, but the summary names {}", summary["risk"]));
     }
     found
 }
@@ -104,41 +93,113 @@ fn disagreements(steps: &[Step], summary: &Value) -> Vec<String> {
 #[test]
 #[ignore = "is slow: run scripts/test"]
 fn a_summary_agrees_with_its_steps() {
-    let mut inputs = if is_exhaustive() { specs() } else { generated_specs() };
-    // Only hosts have steps.
-    inputs.retain(|input| {
-        let model = cachewright::compile_file(&input.path).model;
-        model
-            .is_some_and(|model| model.deployments.iter().all(|deployment| deployment.platform().has_hosts()))
-    });
-    assert_law(&inputs, &[], |input| {
-        let text = fs::read_to_string(&input.path).unwrap();
-        let Some(old) = rendered(&text) else { return Vec::new() };
-        let mut found = Vec::new();
-        for (from, to) in EDITS.into_iter().filter(|(from, _)| text.contains(from)) {
-            let Some(new) = rendered(&text.replace(from, to)) else { continue };
-            let (steps, summary) = compare(&old, &new);
-            found.extend(disagreements(&steps, &summary).into_iter().map(|text| format!("{to}: {text}")));
+    // Only hosts have steps, so the other platforms are sampled.
+    let (mut inputs, others): (Vec<Input>, Vec<Input>) =
+        specs().into_iter().partition(|input| input.name.ends_with("-hosts"));
+    inputs.extend(sample(others, 6));
+    assert_partial_law(50, &inputs, &[], |input| {
+        let model = cachewright::compile_file(&input.path).checked_model()?;
+        let on_hosts = model.deployments.iter().all(|deployment| deployment.platform().has_hosts());
+        let (mut found, mut is_judged) = (Vec::new(), false);
+        for (from, to) in EDITS {
+            let Some(edited) = input.replaced(from, to) else { continue };
+            // An edit can give a spec errors.
+            let Ok(diff) = Diff::run(input, &edited, &[]) else { continue };
+            is_judged |= !diff.is_empty();
+            found.extend(disagreements(&diff, on_hosts).into_iter().map(|text| format!("{to}: {text}")));
         }
-        found
+        is_judged.then_some(found)
     });
 }
 
-/// As long as the old primaries stay in shards of their own. Otherwise `diff` advises pins.
-#[test]
-fn only_the_slots_of_new_or_removed_shards_move() {
-    for (platform, nodes) in [("hosts", "hosts = [\"a\"]"), ("compose", ""), ("kubernetes", "")] {
-        let cluster = |shards: usize| {
-            let hosts = if nodes.is_empty() { "" } else { "hosts.a.address = \"10.0.0.1\"" };
-            let text = format!(
-                "format = 1\nname = \"grow\"\nplatform = \"{platform}\"\n{hosts}\n[valkey.cache]\nversion = \"8.1\"\n\
-                 topology = \"cluster\"\n{nodes}\nshards = {shards}\nreplicas = 0\nconfig.maxmemory = \"1gb\"\n"
-            );
-            rendered(&text).unwrap()
+/// Where the nodes of a cluster run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Place {
+    Hosts(usize),
+    HostForEachNode,
+    Platform(&'static str),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Resharding {
+    place: Place,
+    replicas: usize,
+    /// Before and after.
+    shards: [usize; 2],
+}
+
+impl Resharding {
+    /// `first_line` goes before all tables.
+    fn spec(self, shards: usize, first_line: &str) -> String {
+        let mut text = format!("{first_line}\nformat = 1\nname = 'grow'\n");
+        let hosts = match self.place {
+            Place::Hosts(count) => count,
+            Place::HostForEachNode => shards * (1 + self.replicas),
+            Place::Platform(name) => {
+                writeln!(text, "platform = '{name}'").unwrap();
+                0
+            }
         };
-        for (before, after, needed) in [(3, 4, 4096), (4, 3, 4096), (4, 8, 8192)] {
-            let (_, summary) = compare(&cluster(before), &cluster(after));
-            assert_eq!(summary["slots"], needed, "{platform}: {before} to {after} shards");
+        for host in 1..=hosts {
+            writeln!(text, "hosts.h{host} = {{ address = '10.0.0.{host}', zone = 'z{}' }}", host % 3).unwrap();
+        }
+        text.push_str("[valkey.cache]\nversion = '8.1'\ntopology = 'cluster'\nconfig.maxmemory = '1gb'\n");
+        writeln!(text, "replication.password.env = 'P'\nshards = {shards}\nreplicas = {}", self.replicas)
+            .unwrap();
+        if hosts > 0 {
+            writeln!(text, "hosts = {:?}", (1..=hosts).map(|host| format!("h{host}")).collect::<Vec<_>>())
+                .unwrap();
+        }
+        text
+    }
+
+    /// As docs/cluster.md says: pin, edit, and update the pins.
+    fn diff_with_pins(self) -> Diff {
+        let place = |input: &Input| {
+            let args = ["place", input.file_name(), "-o", "pins.toml"];
+            let run = run_in(input.path.parent().unwrap(), &args);
+            assert_eq!(run.code, Some(0), "{self:?}: {}", run.combined_output());
+        };
+        let unpinned = Input::generated(String::new(), "spec.toml", &self.spec(self.shards[0], ""));
+        place(&unpinned);
+        let [old, new] =
+            self.shards.map(|shards| unpinned.with_text(&self.spec(shards, "extends = ['pins.toml']")));
+        place(&new);
+        Diff::run(&old, &new, &[]).unwrap()
+    }
+
+    /// Shards differ by a slot, so each may give or take one more than its share.
+    fn is_minimal(self, diff: &Diff) -> bool {
+        let [before, after] = self.shards;
+        let needed = SLOTS * before.abs_diff(after) / before.max(after);
+        let moved = usize::try_from(diff.summary()["slots"].as_u64().unwrap()).unwrap();
+        let has_steps = !matches!(self.place, Place::Platform(_));
+        moved.abs_diff(needed) < before.max(after) && (!has_steps || moved == moved_slots(diff))
+    }
+}
+
+#[test]
+#[ignore = "is slow: run scripts/test"]
+fn only_the_slots_of_new_or_removed_shards_move() {
+    let containers = ["compose", "kubernetes"].map(Place::Platform);
+    let mut all = Vec::new();
+    for place in [Place::HostForEachNode, Place::Hosts(3)].into_iter().chain(containers) {
+        for replicas in 0..=2 {
+            for shards in [[3, 4], [4, 3], [3, 5], [5, 3], [4, 8], [6, 7], [7, 6]] {
+                all.push(Resharding { place, replicas, shards });
+            }
+        }
+    }
+    for resharding in sample(all, 11) {
+        let [old, new] = resharding.shards.map(|shards| resharding.spec(shards, ""));
+        let diff = Diff::of_texts("spec.toml", [&old, &new], &[]);
+        // Without pins, more hosts can give a placement with two old primaries in one shard. `diff` must then say so.
+        let advises_pins = diff.changes().any(|change| change.to_string().contains("cachewright place"));
+        let is_exception = resharding.place == Place::HostForEachNode && advises_pins;
+        assert!(resharding.is_minimal(&diff) || is_exception, "{resharding:?}: {}", diff.summary());
+        if resharding.place == Place::HostForEachNode {
+            let diff = resharding.diff_with_pins();
+            assert!(resharding.is_minimal(&diff), "with pins, {resharding:?}: {}", diff.summary());
         }
     }
 }

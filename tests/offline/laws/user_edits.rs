@@ -2,21 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_deploy::diff::report::{DiffFormat, DiffReport, emit};
-use cachewright_deploy::diff::sides::StackComparison;
-use cachewright_deploy::diff::{Diff, DiffSide, diff};
-use cachewright_diagnostic::Sources;
-use cachewright_lint::example::compile_example;
-use cachewright_model::Model;
-use cachewright_scan::files::AccessPolicy;
-use cachewright_scan::input::read_stack;
-use cachewright_servers::catalog::{Engine, Release};
 use cachewright_test_fleets::generated::{self, Fleet, PLATFORMS};
-use cachewright_test_fleets::mutations::specs::TODAY;
-use cachewright_test_fleets::spec_files::format_diagnostics;
-use cachewright_test_servers::files::temp_dir_with;
 use cachewright_test_servers::sampling::is_exhaustive;
 use serde_json::Value;
+
+use super::diffs::{Diff, risk};
 
 /// The old and the new rules of the user `edited`, as in an ACL file, and each change with its risk. Empty rules mean
 /// that there is no such user.
@@ -81,55 +71,41 @@ fn spec(fleet: &Fleet, platform: &str, rules: &str) -> Option<String> {
 }
 
 /// The changes of users and of `requirepass` in the JSON report. A spec also names the secret of a password, which is left out.
-fn reported(diff: &Diff<'_>, model: &Model, sources: &Sources) -> BTreeSet<String> {
-    let report = DiffReport { diff, steps: &[], model, sources, default_span: model.span };
-    let document: Value = serde_json::from_str(&emit(
-        &report,
-        DiffFormat::Json,
-        cachewright_diagnostic::output::HumanOptions::default(),
-    ))
-    .unwrap();
-    let of_nodes =
-        document["nodes"].as_array().unwrap().iter().flat_map(|node| node["changes"].as_array().unwrap());
-    let changes = of_nodes.chain(document["deployments"].as_array().unwrap());
+fn reported(diff: &Diff) -> BTreeSet<String> {
     let describe = |change: &Value| {
         let effect = match change["effect"].as_str() {
             Some(effect) => effect.split(" (env").next().unwrap(),
             None if change["kind"] == "setting" => "changed",
-            None if change["old"].is_null() => "added",
+            None if change["old"]["kind"] == "absent" => "added",
             None => "removed",
         };
-        let parts = [change["name"].as_str(), Some(effect), change["risk_kind"].as_str()];
+        let parts = [change["name"].as_str(), Some(effect), risk(change)];
         parts.into_iter().flatten().collect::<Vec<_>>().join(": ")
     };
-    changes
+    diff.changes()
         .filter(|change| change["kind"] == "user" || change["name"] == "requirepass")
         .map(describe)
         .collect()
 }
 
 fn changes_of_specs(specs: [&str; 2]) -> BTreeSet<String> {
-    let compiled = specs.map(|spec| compile_example(spec, &[]));
-    let [old, new] = compiled.each_ref().map(|compiled| {
-        compiled.checked_model().unwrap_or_else(|| panic!("{}\n{}", format_diagnostics(compiled), specs[1]))
-    });
-    let diff = diff(DiffSide { model: &old, files: &[] }, DiffSide { model: &new, files: &[] });
-    reported(&diff, &new, &compiled[1].sources)
+    reported(&Diff::of_texts("spec.toml", specs, &[]))
 }
 
 #[test]
 #[ignore = "is slow: run scripts/test"]
 fn an_edit_of_a_user_is_the_same_on_every_platform() {
     let fleets = generated::sample();
-    let mut violations = Vec::new();
+    let (mut violations, mut judged) = (Vec::new(), 0);
     for (number, edit) in EDITS.iter().enumerate() {
         for platform in PLATFORMS {
-            // Each edit starts at another fleet. A long run takes all of them.
-            let rotated = fleets.iter().cycle().skip(number).take(fleets.len());
+            // Each edit starts at another fleet. A long run takes every ninth, which is some of each topology.
+            let rotated = fleets.iter().cycle().skip(number).step_by(9).take(fleets.len());
             let specs = rotated
                 .filter(|fleet| !edit.is_impossible(fleet, platform))
                 .filter_map(|fleet| spec(fleet, platform, edit.0).zip(spec(fleet, platform, edit.1)));
-            for (old, new) in specs.take(if is_exhaustive() { fleets.len() } else { 1 }) {
+            for (old, new) in specs.take(if is_exhaustive() { 11 } else { 1 }) {
+                judged += 1;
                 let found = changes_of_specs([&old, &new]);
                 if found != edit.expected() {
                     violations.push(format!("`{}` to `{}`: {found:?}\n{new}", edit.0, edit.1));
@@ -138,6 +114,7 @@ fn an_edit_of_a_user_is_the_same_on_every_platform() {
         }
     }
     assert!(violations.is_empty(), "{}", violations.join("\n"));
+    assert!(judged >= EDITS.len() * (PLATFORMS.len() - 1), "only {judged} edits were compared");
 }
 
 /// The name and the text of each kind of file that can have the user.
@@ -170,18 +147,11 @@ fn an_edit_of_a_user_is_the_same_in_files() {
 }
 
 fn changes_of_files(name: &str, texts: [&str; 2]) -> BTreeSet<String> {
-    let release = Release { engine: Engine::Redis, versions: "7.2".parse().unwrap() };
-    let [old, new] = texts.map(|text| {
-        let dir = temp_dir_with(&[(name, text)]);
-        read_stack(&[dir.path().join(name)], AccessPolicy::Repository { allowed: &[] }).unwrap()
-    });
-    let Ok(files) = StackComparison::new(old, new, Some(release), TODAY) else {
-        panic!("refused: {texts:?}")
-    };
-    reported(&files.diff(), &files.new.model, &files.new.stack.sources)
+    reported(&Diff::of_texts(name, texts, &["--version=7.2"]))
 }
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn an_edit_of_requirepass_is_the_same_everywhere() {
     let fleet = Fleet {
         topology: "standalone",
