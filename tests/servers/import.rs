@@ -76,7 +76,7 @@ const MEMCACHED_HOST_OPTIONS: [&str; 16] = [
 ];
 
 /// A server with the lines of a file that do not depend on the machine.
-fn start(server: &Server, text: &[u8]) -> RunningServer {
+pub(crate) fn start(server: &Server, text: &[u8]) -> RunningServer {
     let launch = server.launch();
     let mut lines = format!(
         "port {}\nbind 127.0.0.1\ndir {}\npidfile {}/pid\n",
@@ -123,7 +123,7 @@ impl SecretSource for ImportedSecrets {
 }
 
 /// The files of a kind that Redis 7.0.15 accepts; for memcached, all files.
-fn accepted_files(corpus: &Corpus, kind: &str) -> Vec<PathBuf> {
+pub(crate) fn accepted_files(corpus: &Corpus, kind: &str) -> Vec<PathBuf> {
     corpus.files(&[kind]).into_iter().filter(|file| !file.is_rejected()).map(|file| file.path).collect()
 }
 

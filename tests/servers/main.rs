@@ -16,6 +16,7 @@ mod error_pages;
 mod import;
 mod import_live;
 mod keyspaces;
+mod laws;
 mod platforms;
 mod runbook;
 mod secret_leaks;

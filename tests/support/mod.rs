@@ -9,5 +9,6 @@
 pub(crate) mod canary;
 pub(crate) mod cli;
 pub(crate) mod hosts;
+pub(crate) mod local_dir;
 pub(crate) mod site;
 pub(crate) mod writer;

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::{Arc, RwLock};
 
 use cachewright_test_servers::servers::Server;
@@ -12,10 +12,10 @@ use cachewright_test_servers::tools::run_successfully;
 use cachewright_test_servers::wait::until;
 use redis::{ClientTlsConfig, Connection, FromRedisValue, TlsCertificates};
 use serde_json::Value;
-use tempfile::TempDir;
 
-use super::cli::{BINARY, MOST_VERBOSE, Run, cachewright, capture};
+use super::cli::{MOST_VERBOSE, Run, capture};
 use super::hosts::TestHosts;
+use super::local_dir::LocalDir;
 use super::writer::{Access, Route, Writer};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -139,12 +139,10 @@ pub(crate) struct Site {
     pub(crate) hosts: Option<TestHosts>,
     /// How many edits a test has made.
     pub(crate) edits: usize,
-    dir: TempDir,
+    dir: LocalDir,
     certificates: Option<Certificates>,
     /// A drift report for each set of nodes, which has their addresses.
     reports: RefCell<BTreeMap<Vec<(usize, u16)>, Value>>,
-    /// Runs `down` when its input is closed, however the test ends.
-    janitor: Child,
 }
 
 impl Site {
@@ -165,31 +163,8 @@ impl Site {
     }
 
     fn new(spec: Spec, hosts: Option<TestHosts>) -> Self {
-        // Valkey syncs a file for each slot that moves, which takes minutes on a disk.
-        let mounts = std::fs::read_to_string("/proc/mounts").unwrap();
-        let has_memory = mounts.lines().any(|line| line.contains(" /dev/shm ") && !line.contains("noexec"));
-        let dir = TempDir::with_prefix_in(
-            "cachewright-site-",
-            if has_memory { "/dev/shm".into() } else { std::env::temp_dir() },
-        )
-        .unwrap();
-        std::fs::write(dir.path().join("name.toml"), "format = 1\nname = \"site\"\n").unwrap();
-        let mut janitor = Command::new("sh");
-        janitor.args(["-c", "trap '' INT TERM HUP; read -r _; \"$0\" down name.toml", BINARY]);
-        janitor
-            .current_dir(&dir)
-            .env("CACHEWRIGHT_LOCAL_DIR", dir.path())
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null());
-        Site {
-            spec,
-            hosts,
-            edits: 0,
-            reports: RefCell::default(),
-            janitor: janitor.spawn().unwrap(),
-            dir,
-            certificates: None,
-        }
+        let dir = LocalDir::new("site");
+        Site { spec, hosts, edits: 0, reports: RefCell::default(), dir, certificates: None }
     }
 
     /// Gives the hosts a new certificate from the same authority.
@@ -218,11 +193,8 @@ impl Site {
         };
         let layers = if self.path("pins.toml").exists() { "extends = [\"pins.toml\"]\n" } else { "" };
         std::fs::write(self.path("site.toml"), layers.to_owned() + &self.spec.text(address)).unwrap();
-        let mut command = cachewright();
-        command.current_dir(&self.dir).args([args[0], "site.toml"]).args(&args[1..]);
-        command
-            .env("CACHEWRIGHT_LOCAL_DIR", self.dir.path())
-            .env("CACHEWRIGHT_SERVERS", self.spec.server.binary.parent().unwrap());
+        let mut command = self.dir.cachewright(self.spec.server);
+        command.args([args[0], "site.toml"]).args(&args[1..]);
         let names = ["ADMIN", "REPLICA", "SENTINEL"].map(|name| format!("{name}_{}", self.spec.secrets));
         command.envs(
             names.iter().map(String::as_str).chain(["APP"]).map(|name| (name, password_on_hosts(name))),
@@ -452,13 +424,6 @@ impl Site {
 
     pub(crate) fn key_count(&self) -> usize {
         self.primaries().iter().map(|node| self.query::<usize>(node, "DBSIZE")).sum()
-    }
-}
-
-impl Drop for Site {
-    fn drop(&mut self) {
-        drop(self.janitor.stdin.take());
-        let _ = self.janitor.wait();
     }
 }
 

@@ -3,7 +3,6 @@
 //! Both laws compare the findings of an input with those of a slightly changed copy.
 
 use std::collections::BTreeSet;
-use std::fs;
 
 use cachewright_diagnostic::Rule;
 use cachewright_lint::example::{EXAMPLE_DAY, Example};
@@ -13,11 +12,10 @@ use cachewright_scan::input::check_command;
 use cachewright_servers::catalog::{Engine, Release, directive, memcached};
 use cachewright_test_servers::corpus::Corpus;
 use cachewright_test_servers::corpus_tests;
-use cachewright_test_servers::files::temp_dir_with;
-use cachewright_test_servers::sampling::is_sampled;
 
-use super::inputs::{Input, corpus_files, existing_files, specs};
-use super::{Exception, assert_law};
+use super::assert_partial_law;
+use super::checked_renders::unrenderable_specs;
+use super::inputs::{Input, corpus_files, existing_files, generated_files, sample, specs};
 
 /// What `check` reports about an input.
 struct Verdict {
@@ -26,14 +24,18 @@ struct Verdict {
     subjects: BTreeSet<String>,
     /// The tables of a spec's deployments, such as `redis.sessions`.
     tables: Vec<String>,
+    fully_checked_servers: usize,
     is_fully_checked: bool,
 }
 
 impl Verdict {
     /// Checks the first file.
     fn of(files: &[(&str, &str)]) -> Self {
-        let dir = temp_dir_with(files);
-        let paths = [dir.path().join(files[0].0)];
+        Verdict::of_input(&Input::with_files(String::new(), files))
+    }
+
+    fn of_input(input: &Input) -> Self {
+        let paths = [input.path.clone()];
         let reader = ConfinedReader::for_inputs(&paths, AccessPolicy::Repository { allowed: &[] });
         Verdict::new(&check_inputs(&reader, &paths, &options()))
     }
@@ -52,9 +54,10 @@ impl Verdict {
             }
         }
         let servers = run.servers();
-        let is_fully_checked =
-            !servers.is_empty() && servers.iter().all(|server| <&str>::from(server.coverage) == "full");
-        Verdict { rules, subjects, tables, is_fully_checked }
+        let fully_checked_servers =
+            servers.iter().filter(|server| <&str>::from(server.coverage) == "full").count();
+        let is_fully_checked = !servers.is_empty() && fully_checked_servers == servers.len();
+        Verdict { rules, subjects, tables, fully_checked_servers, is_fully_checked }
     }
 
     /// The rules that `changed` no longer reports.
@@ -95,26 +98,13 @@ fn single_file_specs() -> Vec<Input> {
             inputs.push(Input::generated(format!("rules/{}", rule.name), "spec.toml", &example.spec));
         }
     }
-    inputs.retain(|input| !text(input).contains("extends"));
+    inputs.retain(|input| !input.text().contains("extends"));
     sample(inputs, 3)
-}
-
-fn sample(inputs: Vec<Input>, one_in: usize) -> Vec<Input> {
-    inputs
-        .into_iter()
-        .enumerate()
-        .filter(|(number, _)| is_sampled(*number, one_in, 0))
-        .map(|(_, input)| input)
-        .collect()
-}
-
-fn text(input: &Input) -> String {
-    String::from_utf8_lossy(&fs::read(&input.path).unwrap()).into_owned()
 }
 
 fn with_layer(input: &Input, layer: &str) -> Verdict {
     let layer = format!("format = 1\nextends = [\"base.toml\"]\n{layer}");
-    Verdict::of(&[("spec.toml", &layer), ("base.toml", &text(input))])
+    Verdict::of(&[("spec.toml", &layer), ("base.toml", &input.text())])
 }
 
 /// Whether a word names a setting of some server.
@@ -125,14 +115,10 @@ fn is_setting(word: &str) -> bool {
 #[test]
 #[ignore = "is slow: run scripts/test"]
 fn the_laws_hold_for_specs() {
-    let exceptions = [Exception {
-        input: "rules/unused-lint-level",
-        why: "after an error, a level may be unused only because its rule could not run",
-    }];
-    assert_law(&single_file_specs(), &exceptions, |input| {
+    assert_partial_law(50, &single_file_specs(), &[], |input| {
         let before = with_layer(input, "");
         if before.rules.is_empty() {
-            return Vec::new();
+            return None;
         }
         let layer = |lines: &dyn Fn(&str) -> String| -> String {
             before.tables.iter().map(|table| format!("[{table}.config]\n{}", lines(table))).collect()
@@ -149,15 +135,71 @@ fn the_laws_hold_for_specs() {
             let invalid = layer(&|_| format!("{name} = [[true]]\n"));
             violations.extend(before.silently_lost_in(&with_layer(input, &invalid), &invalid));
         }
-        violations
+        Some(violations)
     });
 }
 
-fn conf_violations(input: &Input) -> Vec<String> {
-    let with_lines = |lines: &str| Verdict::of(&[("redis.conf", &format!("{}\n{lines}", text(input)))]);
+/// A deployment that has nothing to do with the others, and has an error.
+const BROKEN_DEPLOYMENT: &str =
+    "[memcached.unrelated]\nplatform = 'kubernetes'\nversion = '1.6'\nconfig.frobnicate = 1\n";
+
+#[test]
+#[ignore = "is slow: run scripts/test"]
+fn an_error_in_another_deployment_hides_nothing() {
+    let mut inputs = sample(single_file_specs(), 2);
+    inputs.extend(unrenderable_specs());
+    assert_partial_law(50, &inputs, &[], |input| {
+        let before = with_layer(input, "");
+        if before.rules.is_empty() || before.tables.is_empty() {
+            return None;
+        }
+        Some(before.lost_in(&with_layer(input, BROKEN_DEPLOYMENT), "a broken deployment"))
+    });
+}
+
+/// A Compose file or manifests with one more server. `None` for other files.
+fn with_neighbour(input: &Input, args: &str) -> Option<Input> {
+    let text = input.text();
+    if let Some((head, services)) = text.split_once("services:\n") {
+        let indent = &services[..services.len() - services.trim_start_matches(' ').len()];
+        let service = format!("{indent}unrelated: {{image: 'redis:8.8', command: [{args}]}}\n");
+        return Some(input.with_text(&format!("{head}services:\n{service}{services}")));
+    }
+    let pod = format!(
+        "apiVersion: v1\nkind: Pod\nmetadata: {{name: unrelated}}\n\
+         spec: {{containers: [{{name: kv, image: 'redis:8.8', args: [{args}]}}]}}\n"
+    );
+    text.contains("containers:").then(|| input.with_text(&format!("{text}\n---\n{pod}")))
+}
+
+#[test]
+#[ignore = "is slow: run scripts/test"]
+fn the_laws_hold_beside_another_container() {
+    let mut inputs = existing_files();
+    inputs.extend(generated_files(6));
+    inputs.retain(|input| input.path.extension() == Some("yaml".as_ref()) && !input.name.contains("/fixed/"));
+    assert_partial_law(40, &sample(inputs, 2), &[], |input| {
+        let broken = with_neighbour(input, "--frobnicate, '1'")?;
+        let before = Verdict::of_input(&input.with_text(&input.text()));
+        if before.rules.is_empty() {
+            return None;
+        }
+        let mut violations = before.lost_in(&Verdict::of_input(&broken), "a broken server");
+        // It could be a replica of any server, so a rule that counts them may stop. Then one of them is only partly checked.
+        let replica = with_neighbour(input, "--replicaof, '$(PRIMARY)${PRIMARY}', '6379'")?;
+        let beside = Verdict::of_input(&replica);
+        if beside.fully_checked_servers >= before.fully_checked_servers.max(1) {
+            violations.extend(before.lost_in(&beside, "a replica of an unknown primary"));
+        }
+        Some(violations)
+    });
+}
+
+fn conf_violations(input: &Input) -> Option<Vec<String>> {
+    let with_lines = |lines: &str| Verdict::of(&[("redis.conf", &format!("{}\n{lines}", input.text()))]);
     let before = with_lines("");
     if before.rules.is_empty() {
-        return Vec::new();
+        return None;
     }
     let unrelated = UNRELATED_MISTAKES.map(|(name, value)| format!("{name} {value}\n")).concat();
     let mut violations = before.lost_in(&with_lines(&unrelated), &unrelated);
@@ -167,7 +209,7 @@ fn conf_violations(input: &Input) -> Vec<String> {
             violations.extend(before.silently_lost_in(&with_lines(&line), &line));
         }
     }
-    violations
+    Some(violations)
 }
 
 #[test]
@@ -176,11 +218,11 @@ fn the_laws_hold_for_configuration_files() {
     let mut inputs = existing_files();
     inputs
         .retain(|input| input.path.extension() == Some("conf".as_ref()) && !input.name.contains("memcached"));
-    assert_law(&inputs, &[], conf_violations);
+    assert_partial_law(30, &inputs, &[], conf_violations);
 }
 
 fn the_laws_hold_for_the_corpus(corpus: &Corpus) {
-    assert_law(&sample(corpus_files(corpus, &["redis", "sentinel"]), 5), &[], conf_violations);
+    assert_partial_law(30, &sample(corpus_files(corpus, &["redis", "sentinel"]), 5), &[], conf_violations);
 }
 
 corpus_tests!(the_laws_hold_for_the_corpus);

@@ -1,6 +1,6 @@
 //! `check` finds the same in files and in their import, which keeps their platform and adds no error.
 //!
-//! `tests/servers/import_live.rs` has the other half: an import has no drift against the servers that it came from.
+//! `tests/servers/laws/import.rs` has the other half: an import has no drift against the servers that it came from.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -21,8 +21,9 @@ use cachewright_test_servers::corpus::Corpus;
 use cachewright_test_servers::corpus_tests;
 use cachewright_test_servers::sampling::is_sampled;
 
-use super::inputs::{Input, corpus_files, existing_files};
-use super::{Exception, assert_law};
+use super::inputs::{Input, corpus_files, existing_files, generated_files, sample};
+use super::{Exception, assert_partial_law};
+use crate::support::cli::run_in;
 
 /// What both files and specs can show. Only files have a container's mounts and probes, and only specs have hosts.
 const SHARED_FACTS: [Fact; 9] = [
@@ -47,8 +48,9 @@ fn read(path: &Path) -> Option<Stack> {
     (!stack.servers.is_empty()).then_some(stack)
 }
 
-fn violations(stack: &Stack) -> Vec<String> {
-    let Ok(imported) = import("imported", stack, None, EXAMPLE_DAY) else { return Vec::new() };
+/// `None` if the spec is not meant to have the same findings.
+fn violations(stack: &Stack) -> Option<Vec<String>> {
+    let imported = import("imported", stack, None, EXAMPLE_DAY).ok()?;
     let files = check_stack(stack, None, EXAMPLE_DAY);
     // The spec allows the warnings that the servers already run with, but they must be there.
     let spec = compile_example(&imported.text.replace("level = \"allow\"", "level = \"warn\""), &[]);
@@ -57,7 +59,7 @@ fn violations(stack: &Stack) -> Vec<String> {
     if imported.severity() == Severity::Unknown
         || imported.lines.iter().any(|line| line.outcome.severity() == Some(Severity::Error))
     {
-        return violations;
+        return (!violations.is_empty()).then_some(violations);
     }
     let (in_files, in_spec) = (rules(&files), rules(&spec));
     for error in spec.diagnostics.iter().filter(|finding| finding.level == Level::Error) {
@@ -65,7 +67,7 @@ fn violations(stack: &Stack) -> Vec<String> {
             violations.push(format!("the spec has a new error, {}: {}", error.rule.name, error.title));
         }
     }
-    let Some(model) = &spec.model else { return violations };
+    let Some(model) = &spec.model else { return Some(violations) };
     // A spec has every node, so it also has findings about those that `import` made up.
     let has_guessed_nodes = AnyNode::all(model).count() > imported.nodes.len();
     // Containers are declared together, but a file is one machine of any number.
@@ -83,7 +85,7 @@ fn violations(stack: &Stack) -> Vec<String> {
     {
         violations.push(format!("only the files have {}", rule.name));
     }
-    violations
+    Some(violations)
 }
 
 /// A container may only move to a host with a note that says why.
@@ -102,8 +104,8 @@ fn lost_platforms(stack: &Stack, imported: &ImportedSpec) -> Vec<String> {
     violations
 }
 
-fn violations_of(input: &Input) -> Vec<String> {
-    read(&input.path).as_ref().map(violations).unwrap_or_default()
+fn violations_of(input: &Input) -> Option<Vec<String>> {
+    violations(&read(&input.path)?)
 }
 
 #[test]
@@ -133,13 +135,19 @@ fn the_laws_hold_for_examples_and_cases() {
     let is_exception = |input: &Input| exceptions.iter().any(|exception| exception.input == input.name);
     let inputs = existing_files().into_iter().enumerate();
     let inputs = inputs.filter(|(number, input)| is_sampled(*number, 3, 0) || is_exception(input));
-    assert_law(&inputs.map(|(_, input)| input).collect::<Vec<_>>(), &exceptions, violations_of);
+    assert_partial_law(50, &inputs.map(|(_, input)| input).collect::<Vec<_>>(), &exceptions, violations_of);
+}
+
+#[test]
+#[ignore = "is slow: run scripts/test"]
+fn the_laws_hold_for_rendered_fleets() {
+    assert_partial_law(40, &generated_files(2), &[], violations_of);
 }
 
 fn the_laws_hold_for_the_corpus(corpus: &Corpus) {
-    let inputs = corpus_files(corpus, &["redis", "sentinel", "memcached"]).into_iter().enumerate();
-    let sample = inputs.filter(|(number, _)| is_sampled(*number, 8, 0)).map(|(_, input)| input);
-    assert_law(&sample.collect::<Vec<_>>(), &[], violations_of);
+    let inputs = corpus_files(corpus, &["redis", "sentinel", "memcached"]);
+    let one_in = inputs.len().div_ceil(24);
+    assert_partial_law(50, &sample(inputs, one_in), &[], violations_of);
 }
 
 corpus_tests!(
@@ -242,11 +250,10 @@ impl Containers {
 #[test]
 #[ignore = "is slow: run scripts/test"]
 fn the_laws_hold_for_generated_containers() {
-    for (_, containers) in all_containers().iter().enumerate().filter(|(number, _)| is_sampled(*number, 5, 0))
-    {
+    for containers in sample(all_containers(), 5) {
         let (name, text) = containers.file();
         let stack = Stack::from_memory(&[(name, &text)]);
-        assert_eq!(violations(&stack), [""; 0], "{text}");
+        assert_eq!(violations(&stack), Some(Vec::new()), "{text}");
         // None of these may pass because something is unknown, or because it has moved to hosts.
         let imported = import("imported", &stack, None, EXAMPLE_DAY).unwrap();
         let platform = if containers.in_pods { "kubernetes" } else { "compose" };
@@ -255,5 +262,31 @@ fn the_laws_hold_for_generated_containers() {
             assert!(imported.text.lines().any(|own| own == line), "{text}\n{}", imported.text);
         }
         assert_ne!(imported.severity(), Severity::Unknown, "{}", imported.text);
+    }
+}
+
+/// Each of these can keep clients out. What `import` cannot read of them, it names, and does not replace with a guess.
+#[test]
+fn an_unknown_restriction_is_not_widened() {
+    let sentinel = "sentinel monitor m 10.0.0.1 6379 1\n";
+    for (file_name, rest, line) in [
+        ("sentinel.conf", sentinel, "bind ${X}"),
+        ("redis.conf", "maxmemory 1gb\n", "bind ${X}"),
+        ("redis.conf", "bind 10.0.0.1\n", "protected-mode ${X}"),
+        ("redis.conf", "bind 10.0.0.1\n", "user default ${X}"),
+        ("redis.conf", "maxmemory 1gb\n", "include ${X}"),
+    ] {
+        let input = Input::generated(String::new(), file_name, &format!("{line}\n{rest}"));
+        let run = run_in(input.path.parent().unwrap(), &["import", file_name, "--version=7.2"]);
+        let mut violations = Vec::new();
+        if run.code != Some(3) || !run.err.contains(&format!("unknown: {file_name}:1: ")) {
+            violations.push("it is not named as unknown");
+        }
+        let mut keys = run.out.lines().filter(|line| !line.starts_with('#'));
+        let widenings = ["\"*", "0.0.0.0", "protected-mode = false", "nopass"];
+        if keys.any(|line| widenings.iter().any(|text| line.contains(text))) {
+            violations.push("the spec is wider");
+        }
+        assert_eq!(violations, [""; 0], "{line} in {file_name}\n{}", run.combined_output());
     }
 }

@@ -10,10 +10,9 @@ use cachewright_render::MANIFEST;
 use cachewright_scan::check::{CheckOptions, check_inputs};
 use cachewright_scan::files::{AccessPolicy, ConfinedReader, Excludes};
 use cachewright_test_servers::files::write;
-use cachewright_test_servers::sampling::is_sampled;
 
-use super::inputs::{Input, specs};
-use super::{Exception, assert_law};
+use super::inputs::{Input, sample, specs};
+use super::{Exception, assert_partial_law};
 
 const EXCEPTIONS: &[Exception] = &[
     Exception { input: "rules/crashing-statistics", why: "no file of memcached on a host has its version" },
@@ -89,11 +88,11 @@ fn check_output(files: &[Artifact]) -> Option<BTreeSet<&'static Rule>> {
     )
 }
 
-fn violations(input: &Input) -> Vec<String> {
+fn violations(input: &Input) -> Option<Vec<String>> {
     let compiled = compile_file(&input.path);
-    let Some(model) = compiled.checked_model() else { return Vec::new() };
+    let model = compiled.checked_model()?;
     let files = render_all(&model, &RenderOptions::default()).unwrap();
-    let Some(in_output) = check_output(&files) else { return Vec::new() };
+    let in_output = check_output(&files)?;
     // `[lints]` is not rendered, so the output has the default levels.
     let by_default = cachewright_lint::check(&model);
     let in_spec: BTreeSet<&Rule> = by_default.iter().map(|finding| finding.rule).collect();
@@ -103,16 +102,13 @@ fn violations(input: &Input) -> Vec<String> {
     let is_new = |rule: &&&Rule| compiled.diagnostics.iter().all(|finding| finding.rule != **rule);
     let new = in_output.difference(&in_spec).filter(is_new);
     let lost = lost.map(|rule| format!("only the spec has {}", rule.name));
-    lost.chain(new.map(|rule| format!("only the output has {}", rule.name))).collect()
+    Some(lost.chain(new.map(|rule| format!("only the output has {}", rule.name))).collect())
 }
 
 #[test]
 #[ignore = "is slow: run scripts/test"]
 fn the_output_of_a_spec_has_its_findings() {
-    let numbered = specs().into_iter().enumerate();
-    let inputs: Vec<Input> =
-        numbered.filter(|(number, _)| is_sampled(*number, 3, 0)).map(|(_, input)| input).collect();
-    assert_law(&inputs, &[], violations);
+    assert_partial_law(60, &sample(specs(), 3), &[], violations);
 }
 
 /// Most specs have few findings. These have one for each rule.
@@ -126,5 +122,5 @@ fn the_output_of_a_rule_s_example_has_its_finding() {
             inputs.push(Input::generated(format!("rules/{}", rule.name), "shop.toml", &example.spec));
         }
     }
-    assert_law(&inputs, EXCEPTIONS, violations);
+    assert_partial_law(30, &inputs, EXCEPTIONS, violations);
 }

@@ -232,7 +232,10 @@ fn rules(input: &Input) -> BTreeSet<String> {
 #[ignore = "is slow: run scripts/test"]
 fn a_fix_is_a_change() {
     let exceptions = [
-        Exception { input: "cases/misspelled-ignore-comment/fixed/compose.yaml", why: "only a comment changes" },
+        Exception {
+            input: "cases/misspelled-ignore-comment/fixed/compose.yaml",
+            why: "only a comment changes",
+        },
         Exception {
             input: "cases/probe-expects-pong/fixed/compose.yaml",
             why: "the new variable is for the health check, and the server stays the same",

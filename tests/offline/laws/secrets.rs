@@ -1,7 +1,6 @@
 //! What is printed does not depend on a secret, and what is found does not depend on whether a value is one.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::Path;
 
 use cachewright_diagnostic::output::{PrintOptions, human, json};
@@ -13,10 +12,9 @@ use cachewright_scan::{ConfigKind, Stack};
 use cachewright_servers::catalog::{Engine, directives, memcached, sentinel};
 use cachewright_test_servers::corpus::Corpus;
 use cachewright_test_servers::corpus_tests;
-use cachewright_test_servers::sampling::is_sampled;
 
-use super::assert_law;
-use super::inputs::{corpus_files, existing_files, generated_specs};
+use super::inputs::{corpus_files, existing_files, generated_specs, sample};
+use super::{assert_law, assert_partial_law};
 use crate::support::canary::{Canary, find_leak};
 
 const CANARY: Canary = Canary(1);
@@ -62,7 +60,7 @@ fn another_secret_gives_the_same_output() {
         let spec = import("shop", &stack, None, EXAMPLE_DAY).unwrap().text;
         findings(&check(&stack)) + &spec
     };
-    for (_, service) in services().iter().enumerate().filter(|(number, _)| is_sampled(*number, 8, 0)) {
+    for service in &sample(services(), 8) {
         let (one, other) = (printed(service, &CANARY.marker()), printed(service, "xq9-zzt"));
         assert_eq!(find_leak(one.as_bytes(), &[CANARY]), None, "{service}\n{one}");
         assert_eq!(one, other, "{service}");
@@ -108,22 +106,22 @@ fn rules_in_pod(kind: &str, config: &str) -> BTreeSet<&'static str> {
 
 fn configuration_in_a_secret_has_the_same_findings(corpus: &Corpus) {
     let mut inputs = existing_files();
-    let public = corpus_files(corpus, &["redis"]).into_iter().enumerate();
-    inputs.extend(public.filter(|(number, _)| is_sampled(*number, 4, 0)).map(|(_, input)| input));
-    assert_law(&inputs, &[], |input| {
-        let Ok(text) = fs::read_to_string(&input.path) else { return Vec::new() };
+    inputs.retain(|input| input.path.extension() == Some("conf".as_ref()));
+    inputs.extend(sample(corpus_files(corpus, &["redis"]), 4));
+    assert_partial_law(50, &inputs, &[], |input| {
+        let text = input.text();
         if ConfigKind::detect(Path::new(&input.name), &text) != Some(ConfigKind::Server) {
-            return Vec::new();
+            return None;
         }
         // Comments can silence a rule only where we may read them, and they take most of the time.
         let lines: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
         let config = lines.join("\n") + "\n";
         let (open, secret) = (rules_in_pod("ConfigMap", &config), rules_in_pod("Secret", &config));
-        if open == secret {
-            Vec::new()
-        } else {
-            vec![format!("in a ConfigMap {open:?}, in a Secret {secret:?}")]
+        let mut violations = Vec::new();
+        if open != secret {
+            violations.push(format!("in a ConfigMap {open:?}, in a Secret {secret:?}"));
         }
+        Some(violations)
     });
 }
 
@@ -132,10 +130,8 @@ corpus_tests!(configuration_in_a_secret_has_the_same_findings);
 /// The strings of a spec are quoted by many messages, and none of them looks for passwords.
 #[test]
 fn a_password_in_any_string_of_a_spec_is_not_shown() {
-    let specs = generated_specs().into_iter().enumerate().filter(|(number, _)| is_sampled(*number, 16, 0));
-    let specs: Vec<_> = specs.map(|(_, input)| input).collect();
-    assert_law(&specs, &[], |input| {
-        let text = fs::read_to_string(&input.path).unwrap();
+    assert_law(&sample(generated_specs(), 16), &[], |input| {
+        let text = input.text();
         let quotes: Vec<usize> = text.match_indices('"').map(|(index, _)| index).collect();
         let mut leaks = Vec::new();
         for (number, pair) in quotes.chunks_exact(2).enumerate() {

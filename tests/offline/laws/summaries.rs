@@ -82,7 +82,8 @@ fn disagreements(diff: &Diff, on_hosts: bool) -> Vec<String> {
         }
     }
     let of_steps = diff.steps().iter().flat_map(|step| list(&step["risks"]));
-    let risks = of_steps.filter_map(|warning| warning["risk"].as_str()).chain(diff.changes().filter_map(risk));
+    let risks =
+        of_steps.filter_map(|warning| warning["risk"].as_str()).chain(diff.changes().filter_map(risk));
     let worst = risks.min_by_key(|risk| RISKS.iter().position(|known| known == risk).unwrap());
     if summary["risk"].as_str() != worst {
         found.push(format!("the worst risk is {worst:?}, but the summary names {}", summary["risk"]));
@@ -141,7 +142,8 @@ impl Resharding {
             }
         };
         for host in 1..=hosts {
-            writeln!(text, "hosts.h{host} = {{ address = '10.0.0.{host}', zone = 'z{}' }}", host % 3).unwrap();
+            writeln!(text, "hosts.h{host} = {{ address = '10.0.0.{host}', zone = 'z{}' }}", host % 3)
+                .unwrap();
         }
         text.push_str("[valkey.cache]\nversion = '8.1'\ntopology = 'cluster'\nconfig.maxmemory = '1gb'\n");
         writeln!(text, "replication.password.env = 'P'\nshards = {shards}\nreplicas = {}", self.replicas)

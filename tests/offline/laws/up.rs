@@ -1,6 +1,7 @@
 //! What works under `up` works in production, or `up` says how the two differ.
 //!
 //! The exceptions are in every report: addresses, paths, the service's user, passwords and certificates.
+//! `tests/servers/laws/up.rs` has the same law on real servers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -14,7 +15,7 @@ use cachewright_test_fleets::mutations::specs::TODAY;
 use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::sampling::is_exhaustive;
 
-use super::assert_law;
+use super::assert_partial_law;
 use super::inputs::specs;
 
 /// Directives that the spec derives from addresses, paths and secrets.
@@ -44,7 +45,7 @@ fn rehearse(path: &Path) -> Option<Rehearsal> {
 /// The lines of all rendered server configurations, by file and directive.
 fn directives(model: &Checked<Model>) -> BTreeMap<(String, String), Vec<String>> {
     let mut all: BTreeMap<_, Vec<String>> = BTreeMap::new();
-    for file in render_all(model, &RenderOptions::default()).unwrap_or_default() {
+    for file in render_all(model, &RenderOptions::default()).unwrap() {
         if !["/redis.conf", "/valkey.conf", "/sentinel.conf"].iter().any(|name| file.path.ends_with(name)) {
             continue;
         }
@@ -94,7 +95,7 @@ fn up_names_what_it_changes() {
     if !is_exhaustive() {
         inputs.retain(|input| !input.name.starts_with("cases/") || input.name.contains("no-admin-user"));
     }
-    assert_law(&inputs, &[], |input| rehearse(&input.path).iter().flat_map(silent_differences).collect());
+    assert_partial_law(80, &inputs, &[], |input| rehearse(&input.path).as_ref().map(silent_differences));
 }
 
 #[test]

@@ -1,0 +1,60 @@
+//! A directory for the servers that `up` starts.
+
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use cachewright_test_servers::servers::Server;
+use tempfile::TempDir;
+
+use super::cli::{BINARY, cachewright};
+
+/// Stops the servers and deletes their files when it is dropped.
+pub(crate) struct LocalDir {
+    dir: TempDir,
+    /// Runs `down` when its input is closed, however the test ends.
+    janitor: Child,
+}
+
+impl LocalDir {
+    /// For a spec with this `name`.
+    pub(crate) fn new(name: &str) -> Self {
+        // Valkey syncs a file for each slot that moves, which takes minutes on a disk.
+        let mounts = std::fs::read_to_string("/proc/mounts").unwrap();
+        let has_memory = mounts.lines().any(|line| line.contains(" /dev/shm ") && !line.contains("noexec"));
+        let dir = TempDir::with_prefix_in(
+            "cachewright-site-",
+            if has_memory { "/dev/shm".into() } else { std::env::temp_dir() },
+        )
+        .unwrap();
+        std::fs::write(dir.path().join("name.toml"), format!("format = 1\nname = \"{name}\"\n")).unwrap();
+        let mut janitor = Command::new("sh");
+        janitor.args(["-c", "trap '' INT TERM HUP; read -r _; \"$0\" down name.toml", BINARY]);
+        janitor
+            .current_dir(&dir)
+            .env("CACHEWRIGHT_LOCAL_DIR", dir.path())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null());
+        LocalDir { janitor: janitor.spawn().unwrap(), dir }
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        self.dir.path()
+    }
+
+    /// The binary under test in this directory. `up` finds only this server.
+    pub(crate) fn cachewright(&self, server: &Server) -> Command {
+        let mut command = cachewright();
+        command
+            .current_dir(self.path())
+            .env("CACHEWRIGHT_LOCAL_DIR", self.path())
+            .env("CACHEWRIGHT_SERVERS", server.binary.parent().unwrap());
+        command
+    }
+}
+
+impl Drop for LocalDir {
+    fn drop(&mut self) {
+        drop(self.janitor.stdin.take());
+        let _ = self.janitor.wait();
+    }
+}
