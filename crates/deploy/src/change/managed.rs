@@ -59,7 +59,7 @@ fn property_change(property: Property, old: Option<&PropertyValue>, new: &Proper
     Change::new(subject(property), ChangeClass::Changed, shown(new), old.map_or(ComparedValue::Absent, shown))
 }
 
-fn subject(property: Property) -> Subject {
+pub(crate) fn subject(property: Property) -> Subject {
     if property == Property::Version { Subject::Version } else { Subject::Runtime(property.name()) }
 }
 

@@ -83,8 +83,17 @@ impl<'m> Diff<'m> {
 
     /// Whether a server or file could not be read in full, and may change in other ways.
     pub fn is_partial(&self) -> bool {
-        let mut diagnostics = self.diagnostics.iter().flat_map(|batch| batch.diagnostics.iter());
-        diagnostics.any(|diagnostic| diagnostic.rule.has_tag(Tag::Unchecked))
+        self.partly_compared() > 0
+    }
+
+    /// The number of such servers and files.
+    fn partly_compared(&self) -> usize {
+        let diagnostics = self.diagnostics.iter().flat_map(|batch| batch.diagnostics.iter());
+        let has_unreadable = |changes: &&[(String, Change)]| {
+            changes.iter().any(|(_, change)| change.class == ChangeClass::Unreadable)
+        };
+        diagnostics.filter(|diagnostic| diagnostic.rule.has_tag(Tag::Unchecked)).count()
+            + self.deployments.chunk_by(|a, b| a.0 == b.0).filter(has_unreadable).count()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Level, Tag};
+use cachewright_diagnostic::Level;
 use cachewright_model::Model;
 
 use super::{Diff, NodeDiff, keyspaces};
@@ -71,8 +71,7 @@ impl DiffSummary {
         }
 
         let diagnostics = diff.diagnostics.iter().flat_map(|batch| batch.diagnostics.iter());
-        summary.partly_compared =
-            diagnostics.clone().filter(|diagnostic| diagnostic.rule.has_tag(Tag::Unchecked)).count();
+        summary.partly_compared = diff.partly_compared();
         summary.errors = diagnostics.filter(|diagnostic| diagnostic.level == Level::Error).count();
         (summary.changed_keyspaces, summary.queues_to_drain) = keyspaces::count(&diff.deployments);
         for changes in diff.deployments.chunk_by(|a, b| a.0 == b.0) {

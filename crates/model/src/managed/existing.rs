@@ -216,4 +216,8 @@ impl SecretSource for ExistingCache {
     fn get(&self, reference: &SecretRef) -> Option<Secret> {
         self.literals.get(reference).cloned()
     }
+
+    fn is_literal(&self, reference: &SecretRef) -> bool {
+        self.literals.contains_key(reference)
+    }
 }

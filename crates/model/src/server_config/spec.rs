@@ -146,7 +146,8 @@ pub(super) fn origin_of(setting: &Setting) -> ValueOrigin {
 
 pub(super) fn resolve(reference: &SecretRef, secrets: &dyn SecretSource) -> ConfigValue {
     let value = secrets.get(reference).filter(|secret| !secret.0.is_empty());
-    ConfigValue::Secret { reference: Some(reference.clone()), value }
+    let reference = if secrets.is_literal(reference) { None } else { Some(reference.clone()) };
+    ConfigValue::Secret { reference, value }
 }
 
 fn words(args: &[String]) -> Value {

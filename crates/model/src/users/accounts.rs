@@ -217,7 +217,8 @@ impl Account {
     fn add_password(&mut self, reference: UserPassword, secrets: &dyn SecretSource) {
         let secret = secrets.get(&reference.secret).filter(|secret| !secret.0.is_empty());
         let hash = secret.and_then(|secret| reference.sha256(&secret)).map(Secret);
-        self.passwords.push(Password { reference: Some(reference), hash });
+        let reference = if secrets.is_literal(&reference.secret) { None } else { Some(reference) };
+        self.passwords.push(Password { reference, hash });
         (self.permissions.nopass, self.permissions.has_password) = (false, true);
     }
 

@@ -34,7 +34,7 @@ fn password_reference(cache: &mut ExistingCache, user: &str, index: usize, writt
         return SecretRef::Env(name);
     }
     let reference = ExistingCache::password_variable(&cache.name, user, index);
-    if let Some(literal) = text(written).known() {
+    if let Some(literal) = text(written).known().filter(|literal| !literal.is_empty()) {
         cache.literals.insert(reference.clone(), Secret(literal.value.as_bytes().to_vec()));
     }
     reference
@@ -60,7 +60,7 @@ impl<'a> Module<'a> {
                 cache.password =
                     Some(Spanned::new(password_reference(cache, DEFAULT_USER, 0, token), body.span));
             } else {
-                cache.add_unknown(Property::Password, body.span, String::new());
+                cache.add_unknown(Property::Password, token.span, String::new());
             }
         }
         let groups = body["user_group_ids"].one_or_many();
