@@ -5,9 +5,13 @@ use cachewright_test_servers::files::{repo_path, tree};
 use regex::Regex;
 
 /// The files and directories that may name a platform, and why.
-const ALLOWED: [(&str, &str); 5] = [
+const ALLOWED: [(&str, &str); 6] = [
     ("crates/platforms/", "the platforms' own code"),
     ("crates/scan/src/readers/", "a reader of containers or units says which platform its format is for"),
+    (
+        "crates/scan/src/unsupported/evidence.rs",
+        "finds Terraform modules that no reader takes by their names",
+    ),
     ("crates/model/src/spec/records/platform.rs", "decodes the key `platform`"),
     ("crates/model/src/platform.rs", "finds a row, and a service's table, by name"),
     ("crates/servers/src/catalog/managed.rs", "finds a service's table by name"),
@@ -27,7 +31,7 @@ fn naming_pattern() -> Regex {
         format!(r#""({services})""#),
         r"(platform(\(\))?|service)\s*\.(name|title)(\(\))?\s*(==|!=|\.(starts_with|ends_with|contains|eq))"
             .to_owned(),
-        r"(==|!=|match|matches!\()\s*[\w.()]*platform(\(\))?\s*\.(name|title)\(\)".to_owned(),
+        r"(==|!=|match\b|matches!\()\s*[\w.()]*platform(\(\))?\s*\.(name|title)\(\)".to_owned(),
         r"(==|!=)\s*Platform::default\(\)".to_owned(),
     ];
     Regex::new(&pattern.join("|")).unwrap()
