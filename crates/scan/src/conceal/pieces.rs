@@ -159,9 +159,12 @@ fn argument_context(line: &ConfDirective, setting: &str, index: usize) -> Contex
     }
 }
 
-/// Whether the word before an argument announces a password, although the server expects none there.
+/// Whether an argument is meant as a password, although the server expects none there.
 fn is_misplaced_password(line: &ConfDirective, setting: &str, index: usize) -> bool {
-    let Some(previous) = line.args[..index].last() else { return false };
+    let Some(previous) = line.args[..index].last() else {
+        // The name is missing, as in `user >password`.
+        return setting == "user" && is_acl_password(&line.args[index].value);
+    };
     let previous = previous.to_string_lossy().to_ascii_lowercase();
     match setting {
         // As in `AUTH USER PASSWORD`.
