@@ -16,10 +16,12 @@ use crate::format::extension;
 
 /// A file as `render` wrote it. A spec has no passwords, but it can have hashes, URLs and the arguments of modules.
 pub fn read_rendered(path: &Path, text: &str) -> MappedText {
-    let mut secrets = in_any_file(text);
-    if matches!(extension(path), "conf" | "acl") {
-        secrets.extend(in_directives(&ConfDoc::parse(text)));
-    }
+    let secrets = match extension(path) {
+        "conf" | "acl" => in_any_file(text).into_iter().chain(in_directives(&ConfDoc::parse(text))).collect(),
+        // In start.vars, a secret directive is followed by the name of a variable or a file.
+        "vars" => Vec::new(),
+        _ => in_any_file(text),
+    };
     MappedText::derived(text, Span::default()).with_passwords(secrets)
 }
 
@@ -100,6 +102,8 @@ mod tests {
         ] {
             assert_eq!(shown(path, line), masked);
         }
+        let reference = "quoted  masterauth  REPLICA_PASSWORD";
+        assert_eq!(shown("start.vars", reference), reference);
         for line in
             ["save 900 1", "sentinel monitor m 10.0.0.1 6379 2", "# requirepass: secret env:P, left out", ""]
         {

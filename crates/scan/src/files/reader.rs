@@ -60,7 +60,7 @@ pub struct ConfinedReader {
 
 impl ConfinedReader {
     /// A reader for the files below a canonical directory.
-    pub fn for_dir(dir: &Path) -> Self {
+    pub(super) fn for_dir(dir: &Path) -> Self {
         ConfinedReader {
             base_dir: dir.to_owned(),
             roots: vec![dir.to_owned()],
@@ -150,7 +150,7 @@ impl ConfinedReader {
     }
 
     /// Reads a file without checking its content. It may hold secrets, so the caller must not print it.
-    pub fn read_bytes(&self, path: &Path) -> Result<Vec<u8>, FileError> {
+    pub(crate) fn read_bytes(&self, path: &Path) -> Result<Vec<u8>, FileError> {
         self.read_resolved(&self.resolve(path)?)
     }
 
