@@ -52,7 +52,8 @@ pub struct Runtime {
     /// Set if everything outside `mounts` is read-only.
     pub read_only_root: Option<Span>,
     pub probes: Vec<Probe>,
-    /// What starts the server again after a crash, without anyone looking at it first.
+    /// What starts the server again after a crash, without anyone looking at it first. `None` with our own scripts,
+    /// which refuse to start a primary that has lost its data.
     pub auto_restart: Option<Span>,
     /// Whether a Compose profile, a Swarm constraint or an Ansible inventory decides where it runs, and if at all.
     pub may_run_apart: bool,

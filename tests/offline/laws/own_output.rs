@@ -124,3 +124,23 @@ fn the_output_of_a_rule_s_example_has_its_finding() {
     }
     assert_partial_law(30, &inputs, EXCEPTIONS, violations);
 }
+
+/// Our scripts refuse to start a primary empty, so an automatic restart is no risk for its replicas.
+#[test]
+fn the_output_of_a_set_that_saves_nothing_has_no_finding() {
+    let on_hosts = "hosts = { a.address = '10.0.0.1', b.address = '10.0.0.2', c.address = '10.0.0.3' }";
+    let inputs = [
+        (on_hosts, "hosts = ['a', 'b', 'c']", "initial-primary = 'a'\nreplicas = ['b', 'c']"),
+        ("platform = 'compose'", "", "replicas = 2"),
+    ]
+    .map(|(place, sentinels, nodes)| {
+        let text = format!(
+            "format = 1\nname = 'x'\n{place}\n\
+             [sentinels.main]\nversion = '8.2'\nauth.password.env = 'P'\n{sentinels}\n\
+             [redis.s]\nversion = '8.2'\ntopology = 'sentinel'\nsentinel = {{ set = 'main', quorum = 2 }}\n\
+             replication.password.env = 'P'\nconfig = {{ save = [], maxmemory = '1gb' }}\n{nodes}\n"
+        );
+        Input::generated(place.to_owned(), "spec.toml", &text)
+    });
+    assert_law(&inputs, &[], violations);
+}

@@ -65,6 +65,7 @@ struct Startup {
     image_scripts: Vec<MappedText>,
     /// Whether one of them starts the server itself, without a shell in between. Only then does it add modules.
     is_started_by_image: bool,
+    runs_own_script: bool,
 }
 
 impl Container {
@@ -147,6 +148,7 @@ impl Container {
             let trace = shell::trace(parent.process, &is_target, loader);
             startup.unfollowed.extend(trace.unfollowed);
             startup.remote_changes.extend(trace.remote_changes);
+            startup.runs_own_script |= trace.runs_own_script;
             for mut call in trace.invocations {
                 // A server is only the last command if every script on the way to it was.
                 call.is_last_command &= parent.is_last_command;
@@ -201,6 +203,9 @@ impl Container {
         image.complete(&mut server, loader);
 
         let mut runtime = server.runtime.take().unwrap_or_default();
+        if startup.runs_own_script {
+            runtime.auto_restart = None;
+        }
         runtime.is_last_command = call.is_last_command;
         runtime.shell_parent = call.shell_parent.filter(|command| !self.execs_implicitly(*command));
         runtime.declares_default_user = server.declares_default_user();

@@ -25,8 +25,8 @@ mod word;
 use cachewright_diagnostic::{MappedText, Span};
 use cachewright_model::Unknown;
 
-use self::state::Interpreter;
 pub(super) use self::state::add_unknowns;
+use self::state::{Interpreter, Notes};
 pub(crate) use self::text::join_words;
 use super::Process;
 use crate::Loader;
@@ -49,6 +49,8 @@ pub(crate) struct Trace {
     pub unfollowed: Vec<Unknown>,
     /// What `redis-cli` changes on a local server. The invocations' `unknowns` include these.
     pub remote_changes: Vec<Unknown>,
+    /// Whether our own container.sh starts the server.
+    pub runs_own_script: bool,
     /// The state at exit. Its `unknowns` include every script that could not be read.
     pub(crate) end: Process,
 }
@@ -66,7 +68,8 @@ pub(crate) fn trace(process: Process, is_target: &dyn Fn(&str) -> bool, loader: 
         std::mem::take(&mut shell.state.calls).into_iter().map(|call| shell.finish(call)).collect();
     let mut end = shell.process(args);
     shell.mark_used(&mut end.env);
-    Trace { invocations, unfollowed: shell.notes.unfollowed, remote_changes: shell.notes.remote_changes, end }
+    let Notes { unfollowed, remote_changes, runs_own_script, .. } = shell.notes;
+    Trace { invocations, unfollowed, remote_changes, runs_own_script, end }
 }
 
 /// Splits a command line at unquoted whitespace and removes quotes and escapes, without expanding anything. `None` if a

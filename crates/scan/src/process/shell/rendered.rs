@@ -36,6 +36,7 @@ impl Interpreter<'_, '_> {
         let acl = variables.complete_users(&users, dir.span());
         // The pods of a StatefulSet share their variables, so one that this node does not use is for another.
         self.notes.used_variables.extend(self.initial_env.variables.keys().cloned());
+        self.notes.runs_own_script = true;
         let working = format!("{}/{}", variable("data"), variable("file"));
         self.store(Path::new(&working), FileEntry::File(conf));
         if !acl.is_empty() {

@@ -84,6 +84,7 @@ pub(super) struct Notes {
     pub unfollowed: Vec<Unknown>,
     pub remote_changes: Vec<Unknown>,
     pub used_variables: BTreeSet<String>,
+    pub runs_own_script: bool,
     /// The origins of placeholders that may stand for nothing. Others, such as secrets, are taken to be set.
     pub maybe_empty: BTreeSet<Span>,
     /// Placeholders that stand for any number of arguments, with what those may set.

@@ -48,9 +48,11 @@ fn read_service(path: &Path, input: &InputFile, loader: &mut Loader<'_>) -> Opti
         unknowns,
         ..Process::default()
     };
+    let mut runs_own_script = false;
     for command in unit.all("ExecStartPre").into_iter().take(MAX_LOOKUPS) {
         // `StartVars` knows what our own script does.
         if command.value.ends_with("/start.sh") && unit_label(&input.text).is_some() {
+            runs_own_script = true;
             continue;
         }
         // Mount the server's file first, because this command may edit it.
@@ -70,6 +72,9 @@ fn read_service(path: &Path, input: &InputFile, loader: &mut Loader<'_>) -> Opti
     for mut call in trace.invocations.into_iter().filter(|call| !exits_immediately(&call.process.args)) {
         mount_arguments(&mut call.process, path, loader);
         let mut runtime = unit.runtime(start.span);
+        if runs_own_script {
+            runtime.auto_restart = None;
+        }
         runtime.is_last_command = call.is_last_command;
         let mut server = ExistingServer::for_program(&name, &call.process.args);
         // The type of a drop-in's unit is not the default if that unit is elsewhere.
