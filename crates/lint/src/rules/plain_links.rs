@@ -59,9 +59,14 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
                 }
                 None => format!("turn on `{switch}` on all nodes"),
             };
-            Diagnostic::new(RULE, client.config.span(switch).unwrap_or(link.span), title)
-                .related(server.config.setting_or_node_span("tls-port"), "the TLS port")
-                .help(help)
+            let tls_line = server.config.setting_or_node_span("tls-port");
+            match (client.config.span(switch), link.kind) {
+                // The finding about the bus is at the link's own line.
+                (None, LinkKind::LikelyReplication) => Diagnostic::new(RULE, tls_line, title).help(help),
+                (span, _) => Diagnostic::new(RULE, span.unwrap_or(link.span), title)
+                    .related(tls_line, "the TLS port")
+                    .help(help),
+            }
         }
     };
     Some(Diagnostic { owner: client.owner(), ..diagnostic.note(note) })

@@ -36,7 +36,7 @@ pub(super) fn repair(
             for error in
                 diagnostics.iter().filter(|found| found.level == Level::Error && found.rule.is_lint())
             {
-                soften_guessed(draft, error, input);
+                soften_guessed(draft, error, input, &mut allowed);
             }
         }
         if draft.root == before {
@@ -60,7 +60,12 @@ pub(super) fn repair(
 /// A spec states what its input only suggests: who is primary, how many replicas there are, that a default applies. A
 /// lint that is only an error because of that gets the level that it has for the input. To fix it instead would take a
 /// dangerous guess, such as that an unseen primary is open to its peers.
-fn soften_guessed(draft: &mut SpecDraft, error: &Diagnostic, input: &Diagnostics) {
+fn soften_guessed(
+    draft: &mut SpecDraft,
+    error: &Diagnostic,
+    input: &Diagnostics,
+    allowed: &mut BTreeSet<&'static str>,
+) {
     const UNCERTAIN: &str = "the input does not show that it applies";
     let needs = |fact| error.rule.needs.iter().any(|facts| facts.has(fact));
     let Some(owner) = &error.owner else { return };
@@ -74,6 +79,7 @@ fn soften_guessed(draft: &mut SpecDraft, error: &Diagnostic, input: &Diagnostics
         // A person has to decide whether peers can connect, so this is never silenced.
         None if needs(Fact::Links) => ("warn", UNCERTAIN),
         None if draft.may_have_more_replicas.contains(owner.name()) => {
+            allowed.insert(error.rule.name);
             ("allow", "its replicas were not imported")
         }
         None => return,
