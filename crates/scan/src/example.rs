@@ -7,16 +7,21 @@ use cachewright_lint::example::{EXAMPLE_DAY, Example, compile_example};
 use cachewright_model::spec::MemoryFiles;
 
 use crate::existing::check_stack;
-use crate::{InputFormat, Loader};
+use crate::{InputFormat, Loader, Stack};
 
-/// Checks existing servers. The first file is the input; if it is a server's own file, all files are.
-pub(crate) fn check_example(files: &[(&str, &str)]) -> Compiled {
+/// The first file is the input; if it is a server's own file, all files are.
+pub(crate) fn read_example(files: &[(&str, &str)]) -> Stack {
     let format = files.first().and_then(|(path, text)| InputFormat::detect(Path::new(path), text));
     let inputs = files.iter().take(if format == Some(InputFormat::Conf) { files.len() } else { 1 });
     let memory = MemoryFiles::new(files);
     let mut loader = Loader::new(&memory);
     let servers = inputs.flat_map(|(path, text)| loader.read_input(Path::new(path), text)).collect();
-    check_stack(&loader.finish(servers), None, EXAMPLE_DAY)
+    loader.finish(servers)
+}
+
+/// Checks the existing servers of [`read_example`].
+pub(crate) fn check_example(files: &[(&str, &str)]) -> Compiled {
+    check_stack(&read_example(files), None, EXAMPLE_DAY)
 }
 
 /// Checks the example of a rule's page, which is a spec or the files of existing servers.

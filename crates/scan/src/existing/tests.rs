@@ -2,8 +2,7 @@ use cachewright_diagnostic::{Diagnostic, Level, Rule};
 use cachewright_lint::Gap;
 use cachewright_lint::example::{EXAMPLE_DAY, Example, compile_example};
 
-use crate::Stack;
-use crate::example::check_example;
+use crate::example::{check_example, read_example};
 use crate::import::import;
 
 /// Each finding as `RULE FILE:LINE`, separated by commas.
@@ -323,7 +322,7 @@ fn a_name_can_reach_another_network_through_a_proxy_or_a_second_key() {
 
 /// The findings of files and those of their import, each as `LEVEL RULE`.
 fn verdicts(files: &[(&str, &str)]) -> [String; 2] {
-    let imported = import("x", &Stack::from_memory(files), None, EXAMPLE_DAY).unwrap();
+    let imported = import("x", &read_example(files), None, EXAMPLE_DAY).unwrap();
     [check_example(files), compile_example(&imported.text, &[])].map(|checked| {
         let describe = |found: &Diagnostic| format!("{} {}", found.level.name(), found.rule.name);
         checked.diagnostics.iter().map(describe).collect::<Vec<_>>().join(", ")
