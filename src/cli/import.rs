@@ -112,11 +112,7 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> anyhow::Result<Exit> {
     if args.report {
         let mut table = TextTable::with_header(["LINE", "SETTING", "OUTCOME"]);
         for line in &imported.lines {
-            table.row([
-                format!("{}:{}", line.file, line.line).as_str(),
-                line.name.as_str(),
-                &line.outcome.to_string(),
-            ]);
+            table.row([line.place.to_string().as_str(), line.name.as_str(), &line.outcome.to_string()]);
         }
         output.eprint(table.render(output.terminal_width()));
     }

@@ -18,9 +18,16 @@ fn only_the_services_of_active_profiles_are_one_fleet() {
         let is_shown = |line: &&str| line.starts_with("topology") || line.contains("profile");
         spec.lines().filter(is_shown).map(str::to_owned).collect()
     };
-    insta::assert_snapshot!(deployments(&[("compose.yaml", WITH_PROFILES)]).join("\n"), @r#"topology = "replicated""#);
+    insta::assert_snapshot!(deployments(&[("compose.yaml", WITH_PROFILES)]).join("\n"), @r#"
+    # warning: compose.yaml:3: this service is left out, because its profile is not active: to import it, set `COMPOSE_PROFILES` in .env
+    # warning: compose.yaml:4: this service is left out, because its profile is not active: to import it, set `COMPOSE_PROFILES` in .env
+    topology = "standalone"
+    "#);
     let with_env = [("compose.yaml", WITH_PROFILES), (".env", "COMPOSE_PROFILES=ha\n")];
-    insta::assert_snapshot!(deployments(&with_env).join("\n"), @r#"topology = "replicated""#);
+    insta::assert_snapshot!(deployments(&with_env).join("\n"), @r#"
+    # warning: compose.yaml:2: this service is left out, because its profile is not active: to import it, set `COMPOSE_PROFILES` in .env
+    topology = "replicated"
+    "#);
 }
 
 #[test]

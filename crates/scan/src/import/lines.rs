@@ -1,8 +1,12 @@
 //! What became of each input line.
 
+use std::fmt;
+
+use cachewright_diagnostic::{Sources, Span};
 use cachewright_model::{Derivation, LineKey};
 
 use super::Severity;
+use crate::ExistingServer;
 
 /// Besides users and secrets, the settings that decide who can log in, and as which user.
 const LOGIN_SETTINGS: [&str; 8] = [
@@ -21,11 +25,39 @@ pub(super) fn is_login(key: &LineKey) -> bool {
     matches!(key, LineKey::User(_)) || key.is_secret() || LOGIN_SETTINGS.contains(&key.name())
 }
 
+/// A line of a file, or a running server.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    name: String,
+    line: Option<usize>,
+}
+
+impl Place {
+    pub(super) fn new(sources: &Sources, span: Span) -> Self {
+        let position = sources.locate(span);
+        Place { name: position.file.to_owned(), line: Some(position.start.line) }
+    }
+
+    /// A place in the configuration of this server. A running one has no lines that the user could look at.
+    pub(super) fn on_server(server: &ExistingServer, sources: &Sources, span: Span) -> Self {
+        let place = Place::new(sources, span);
+        if server.live.is_some() { Place { line: None, ..place } } else { place }
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.line {
+            Some(line) => write!(f, "{}:{line}", self.name),
+            None => f.write_str(&self.name),
+        }
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LineReport {
-    pub file: String,
     /// For a setting that only the spec has, the line that declares the server.
-    pub line: usize,
+    pub place: Place,
     /// The setting, without its value.
     pub name: String,
     pub outcome: LineOutcome,

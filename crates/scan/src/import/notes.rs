@@ -10,7 +10,7 @@ use cachewright_model::spec::SecretRef;
 use cachewright_model::{Setting, UnknownScope};
 
 use super::ImportedSpec;
-use super::lines::{LineOutcome, LineReport};
+use super::lines::{LineOutcome, LineReport, Place};
 use super::rendered::Rendered;
 use crate::{ConfigKind, ImportedInstance, ImportedSecrets, Stack};
 
@@ -48,8 +48,11 @@ impl Note {
     }
 
     pub(super) fn at(severity: Severity, sources: &Sources, span: Span, message: &str) -> Self {
-        let position = sources.locate(span);
-        Note { severity, message: format!("{}:{}: {message}", position.file, position.start.line) }
+        Note::in_place(severity, &Place::new(sources, span), message)
+    }
+
+    fn in_place(severity: Severity, place: &Place, message: &str) -> Self {
+        Note { severity, message: format!("{place}: {message}") }
     }
 }
 
@@ -59,13 +62,10 @@ pub(super) fn differences(lines: &[LineReport]) -> impl Iterator<Item = Note> {
     for line in lines {
         if let Some(severity) = line.severity {
             let is_lost_login = line.is_login && line.outcome.severity() != Some(Severity::Warning);
-            names
-                .entry((&line.file, line.line, line.outcome, severity, is_lost_login))
-                .or_default()
-                .push(&line.name);
+            names.entry((&line.place, line.outcome, severity, is_lost_login)).or_default().push(&line.name);
         }
     }
-    names.into_iter().map(|((file, line, outcome, severity, is_lost_login), names)| {
+    names.into_iter().map(|((place, outcome, severity, is_lost_login), names)| {
         let (verb, names) = (if names.len() == 1 { "is" } else { "are" }, names.join("`, `"));
         let message = match outcome {
             LineOutcome::Added => format!("the spec adds `{names}`"),
@@ -76,20 +76,26 @@ pub(super) fn differences(lines: &[LineReport]) -> impl Iterator<Item = Note> {
         // Nothing is lost, but the spec does not describe the server as it is.
         let is_change = Some(severity) != outcome.severity();
         let effect = if is_change { "; `drift` will report that" } else { "" };
-        Note { severity, message: format!("{file}:{line}: {message}{effect}") }
+        Note::in_place(severity, place, &format!("{message}{effect}"))
     })
 }
 
 /// What the readers could not read, or found wrong.
 pub(super) fn from_readers(stack: &Stack) -> Vec<Note> {
     let (sources, mut notes) = (&stack.sources, Vec::new());
-    for unknown in stack.servers.iter().flat_map(|server| &server.unknowns) {
+    let unknowns =
+        stack.servers.iter().flat_map(|server| server.unknowns.iter().map(move |unknown| (server, unknown)));
+    for (server, unknown) in unknowns {
         let effect = match unknown.scope {
             UnknownScope::AnySetting | UnknownScope::AnyLine => "lack settings, users and passwords",
             _ => "be incomplete",
         };
         let message = format!("the spec may {effect}: {}", unknown.reason);
-        notes.push(Note::at(Severity::Unknown, sources, unknown.span, &message));
+        notes.push(Note::in_place(
+            Severity::Unknown,
+            &Place::on_server(server, sources, unknown.span),
+            &message,
+        ));
     }
     for diagnostic in stack.diagnostics.iter() {
         let is_unknown = diagnostic.rule.has_tag(Tag::Unchecked);
@@ -171,8 +177,8 @@ pub(super) fn about_server(
     sources: &Sources,
 ) -> Vec<Note> {
     let (server, mut notes) = (instance.server, Vec::new());
-    let mut add =
-        |severity, message: &str| notes.push(Note::at(severity, sources, server.declaration.span, message));
+    let place = Place::on_server(server, sources, server.declaration.span);
+    let mut add = |severity, message: &str| notes.push(Note::in_place(severity, &place, message));
     match node.map(|node| node.config.target) {
         None => add(Severity::Error, "this server is not in the spec"),
         Some(target)

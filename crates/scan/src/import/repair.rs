@@ -93,13 +93,18 @@ fn may_allow(rule: &'static Rule) -> bool {
 
 fn set_level(draft: &mut SpecDraft, diagnostic: &Diagnostic, level: &str, reason: &str) {
     let record = diagnostic.owner.as_ref().and_then(|owner| {
-        let is_sentinels = matches!(owner, Owner::Sentinels(_));
-        draft
-            .nodes
-            .keys()
-            .find(|(section, name, _)| name == owner.name() && (*section == "sentinels") == is_sentinels)
+        let sections: &[&str] = match owner {
+            Owner::Sentinels(_) => &["sentinels"],
+            Owner::Deployment(_) => &["redis", "valkey", "memcached"],
+        };
+        // A deployment that only sentinels mention has no imported node, but its own table.
+        let has_record = |section: &&&str| {
+            let table = draft.root.get(section).map(|node| &node.value);
+            matches!(table, Some(RawValue::Table(records)) if records.get(owner.name()).is_some())
+        };
+        Some(vec![*sections.iter().find(has_record)?, owner.name()])
     });
-    let record = record.map(|(section, name, _)| vec![*section, name]).unwrap_or_default();
+    let record = record.unwrap_or_default();
     for (key, value) in [("level", level), ("reason", reason)] {
         let path = [&record[..], &["lints", diagnostic.rule.name, key]].concat();
         set_path(&mut draft.root, &path, RawValue::Text(value.to_owned()));

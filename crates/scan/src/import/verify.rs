@@ -11,7 +11,7 @@ use cachewright_model::{
 };
 use cachewright_servers::value::Value;
 
-use super::lines::{LineOutcome, LineReport, is_login};
+use super::lines::{LineOutcome, LineReport, Place, is_login};
 use super::notes::Severity;
 use super::platform;
 use super::rendered::Rendered;
@@ -44,17 +44,14 @@ pub(super) fn compare(
                 LineOutcome::Rejected if may_be_edited => LineOutcome::Unreadable,
                 other => other,
             };
-            let position = sources.locate(span);
             let is_public = sources.mapped(span).provenance() < Provenance::Confidential;
             let name = match key {
                 Some(key) if is_public || key.is_known(&instance.target) => printable_name(key),
                 Some(LineKey::User(_)) => format!("user {HIDDEN_NAME}"),
                 _ => HIDDEN_NAME.to_owned(),
             };
-            let (file, line) = (position.file.to_owned(), position.start.line);
             reports.insert(LineReport {
-                file,
-                line,
+                place: Place::on_server(instance.server, sources, span),
                 name,
                 outcome,
                 severity: severity(instance, key, outcome),

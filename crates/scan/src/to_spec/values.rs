@@ -51,6 +51,10 @@ fn items(target: &Target, key: &SettingKey, value: &Value) -> Vec<RawValue> {
         // For the setting of a module, a list is the words of one line.
         return lines.iter().flatten().map(text).collect();
     };
+    // Servers print `A` for the classes of events that it stands for, as people write it.
+    if let Value::Events(_) = value {
+        return vec![text(&value.to_config_get(directive, target.versions.last))];
+    }
     // The classes of clients that no line names keep their limits.
     if let Some(default @ Value::OutputLimits(_)) =
         Defaults::for_versions(*target, target.versions).get(directive)
