@@ -221,9 +221,9 @@ impl<'a> Fleet<'a> {
             |(server, deployment)| {
                 let port = match server.node {
                     Some(node) => deployment.replication_port(node.node),
-                    None => server.port(deployment.tls.is_some_and(|tls| tls.replication))?,
+                    None => server.port_for(deployment.tls.is_some_and(|tls| tls.replication))?,
                 };
-                Some((server.host().to_owned(), port.to_string()))
+                Some((server.host.clone(), port.to_string()))
             },
         );
         address.ok_or_else(|| StepError::NotConnected(name.to_owned()))
@@ -366,11 +366,11 @@ impl<'a> Fleet<'a> {
             .chain(&server.endpoint.addresses)
             .chain(&server.endpoint.announced_hosts)
             .find(|host| host.parse::<IpAddr>().is_ok())
-            .map_or(server.host(), String::as_str);
+            .unwrap_or(&server.host);
         let ports = declared
             .as_ref()
-            .map_or([server.port(true), None], |declared| [Some(declared.port), declared.bus_port]);
-        Ok([ip.to_owned()].into_iter().chain(ports.iter().flatten().map(u16::to_string)).collect())
+            .map_or([server.port_for(true), None], |declared| [Some(declared.port), declared.bus_port]);
+        Ok([ip.clone()].into_iter().chain(ports.iter().flatten().map(u16::to_string)).collect())
     }
 
     fn meet(&self, group: &Group, name: &str) -> Result<(), StepError> {

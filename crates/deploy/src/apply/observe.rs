@@ -266,7 +266,7 @@ impl<'a> Fleet<'a> {
             let password =
                 node.node.setting("requirepass").and_then(|setting| node.secrets.get(setting.secret()?));
             server.accepts_requirepass = password.is_some_and(|password| accepts(&server.state, &password.0));
-            let resolved = self.addresses.get(server.host());
+            let resolved = self.addresses.get(&server.host);
             server.endpoint.addresses.extend(resolved.into_iter().flatten().cloned());
             self.connections
                 .extend(options.map(|options| ((server.group.clone(), server.name.clone()), options)));
@@ -452,9 +452,10 @@ impl<'a> Fleet<'a> {
         let Some((peer, Ok(ways))) = peers.max_by_key(|(_, ways)| ways.as_ref().map_or(0, Vec::len)) else {
             return Ok(server);
         };
-        let moved =
-            |way: &ConnectOptions| way.at(server.host(), server.port(way.tls.is_some()).unwrap_or_default());
-        let host = self.hosts.get(server.host()).and_then(Option::as_deref);
+        let moved = |way: &ConnectOptions| {
+            way.at(&server.host, server.port_for(way.tls.is_some()).unwrap_or_default())
+        };
+        let host = self.hosts.get(&server.host).and_then(Option::as_deref);
         let (state, options) =
             self.probe().read(&peer.node, &ways.iter().map(moved).collect::<Vec<_>>(), host)?;
         server.state = state;
@@ -484,6 +485,10 @@ fn undeclared<'m>(
         name,
         node: None,
         is_selected: false,
+        host: host.to_owned(),
+        // The label of a unit lists them in this order.
+        port: ports.first().copied(),
+        tls_port: ports.get(1).copied(),
         endpoint: Endpoint::at(kind, host, ports),
         state,
         changes: Vec::new(),

@@ -341,3 +341,24 @@ fn of_two_primaries_in_one_unpinned_shard_one_hands_over_its_slots() {
     group.kind = GroupKind::Cluster(vec![shard(&["a", "b"], low), shard(&["c"], high)]);
     assert_eq!(outline(&group), ["switch-over c", "replicate a"]);
 }
+
+/// The way out that docs/apply.md describes: promote a replica, or let Sentinel do so, and replace the host.
+#[test]
+fn a_primary_that_is_dead_for_good_can_be_replaced() {
+    for mut group in [replicated(), watched(replicated())] {
+        let is_watched = !group.watchers.is_empty();
+        group.members[0].status = Status::Unresponsive("no connection".to_owned());
+        (group.members[0].is_declared, group.members[0].has_unit) = (false, false);
+        let stuck = if is_watched { Operation::Wait } else { Operation::Manual(Blocker::NoPrimary) };
+        assert_eq!(first_operation(&group), stuck);
+
+        group.members[1].role = Role::Primary;
+        for view in group.watchers.iter_mut().filter_map(|watcher| watcher.view.as_mut()) {
+            view.primary = Some("b".to_owned());
+        }
+        assert_eq!(outline(&group), ["replicate c"]);
+        // Also while the dead one is still in the spec, `failover` has a primary to start from.
+        group.members[0].is_declared = true;
+        assert_eq!(group.primary().unwrap().name, "b");
+    }
+}

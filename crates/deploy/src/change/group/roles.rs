@@ -143,7 +143,8 @@ impl ReplicationComparison<'_> {
         let changed = |wanted: &str| role_change(self.deployment, wanted, server.live_role(role));
         let all_answered = self.roles.len() == self.deployment.nodes.len();
         if all_answered && server.node.id == self.initial_primary.id {
-            let action = "make one of them the primary: run `REPLICAOF NO ONE` on it".to_owned();
+            let action =
+                "run `REPLICAOF NO ONE` on the node with the highest `master_repl_offset`".to_owned();
             return Some(changed("primary").action(Action::Manual(action)).note("there is no primary"));
         }
         matches!(role, Role::Replica { primary: None, .. }).then(|| {

@@ -24,6 +24,13 @@ pub(crate) struct ObservedNode<'m> {
     /// `None` if it is not in the spec.
     pub node: Option<AnyNode<'m>>,
     pub is_selected: bool,
+    /// The address of its host, as the spec or its peers have it.
+    pub host: String,
+    /// The TLS port if it has no plain one. `None` for an old unit that does not name its ports.
+    pub port: Option<u16>,
+    /// Set if it has a second port for TLS.
+    pub tls_port: Option<u16>,
+    /// All addresses that others may know it by.
     pub endpoint: Endpoint,
     pub state: NodeState,
     pub changes: Vec<Change>,
@@ -75,6 +82,9 @@ impl<'m> ObservedNode<'m> {
             name: node.id().to_string(),
             node: Some(node),
             is_selected: true,
+            host: model.host(node.host()).address.value.clone(),
+            port: Some(node.node.port),
+            tls_port: Some(node.client_port()).filter(|port| *port != node.node.port),
             endpoint: Endpoint::from_node(model, &node),
             state,
             changes,
@@ -93,15 +103,9 @@ impl<'m> ObservedNode<'m> {
         }
     }
 
-    /// The address of its host, as the spec or its peers have it.
-    pub(crate) fn host(&self) -> &str {
-        &self.endpoint.addresses[0]
-    }
-
-    /// Its TLS port or its plain one. With only one port, it is that.
-    pub(crate) fn port(&self, uses_tls: bool) -> Option<u16> {
-        let ports = self.endpoint.ports.as_deref()?;
-        if uses_tls { ports.last().copied() } else { ports.first().copied() }
+    /// Its port for connections with or without TLS.
+    pub(crate) fn port_for(&self, uses_tls: bool) -> Option<u16> {
+        if uses_tls { self.tls_port.or(self.port) } else { self.port }
     }
 
     pub(crate) fn server(&self) -> Option<&ServerState> {
