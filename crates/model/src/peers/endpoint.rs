@@ -377,7 +377,11 @@ impl Endpoint {
             && is_host_gateway(&address.host);
         let name_length = if address.is_loopback() {
             let is_reached = if self.may_share_loopback_with(client) {
+                // A server that we read at one loopback address is only at another one if it listens there.
                 self.listens_on(port)
+                    && (!self.is_on_loopback()
+                        || self.has_address(&address.host)
+                        || self.binds(&address.host))
             } else {
                 client.network.is_of_machine() && !self.network.is_of_machine() && self.has_machine_port(port)
             };
@@ -438,6 +442,11 @@ impl Endpoint {
         if self.is_on_loopback() {
             return self.addresses.iter().any(|own| same_machine(own, host));
         }
+        self.binds(host)
+    }
+
+    /// Whether it listens on this loopback address, as far as `bind` shows.
+    fn binds(&self, host: &str) -> bool {
         let is_wildcard = |bound: &str| matches!(bound, "*" | "::*" | "0.0.0.0" | "::");
         self.bind.is_empty() || self.bind.iter().any(|bound| is_wildcard(bound) || same_machine(bound, host))
     }

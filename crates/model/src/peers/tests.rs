@@ -85,3 +85,10 @@ fn an_address_of_a_running_server_depends_on_who_reports_it() {
     let outside = |host| at(host, 1).seen_from_outside(Address::new("127.0.0.1", 2)).host;
     assert_eq!(["10.0.0.1", "127.0.0.2"].map(outside), ["10.0.0.1", "127.0.0.1"]);
 }
+
+#[test]
+fn a_replica_on_loopback_is_not_taken_for_its_dead_primary() {
+    let mut replica = file("127.0.0.3:6379", "127.0.0.3", 6379, None);
+    replica.addresses = vec!["127.0.0.3".to_owned()];
+    assert_eq!(Resolver::new(vec![replica.clone()]).resolve(&replica, &address("127.0.0.2", 6379)), None);
+}
