@@ -1,7 +1,8 @@
 //! The measured nodes of one deployment, and their roles.
 
 use cachewright_live::{Link, ObservedSet, Role, SetMember};
-use cachewright_model::{Topology, sentinels_dir};
+use cachewright_model::peers::Endpoint;
+use cachewright_model::{NodeKind, Topology, sentinels_dir};
 
 use crate::MeasuredNode;
 
@@ -41,6 +42,18 @@ impl<'a> MeasuredSet<'a> {
     pub(crate) fn is_complete(&self) -> bool {
         let deployment = self.nodes.first().and_then(MeasuredNode::deployment);
         deployment.is_some_and(|deployment| deployment.nodes.len() == self.nodes.len())
+    }
+
+    /// How many sentinels name the same primary for `master_name` as this one, including itself.
+    pub(crate) fn sentinels_that_agree_with(&self, sentinel: &MeasuredNode<'_>, master_name: &str) -> usize {
+        let named = |node: &MeasuredNode<'_>| Some(node.observed()?.monitor(master_name)?.primary.address());
+        let Some(address) = named(sentinel) else { return 0 };
+        let address = sentinel.endpoint.seen_from_outside(address);
+        let primary = Endpoint::at(NodeKind::Server, &address.host, vec![address.port]);
+        let agrees = |other: &&MeasuredNode<'_>| {
+            named(other).is_some_and(|address| primary.is_at(&other.endpoint, &address))
+        };
+        self.nodes.iter().filter(agrees).count()
     }
 
     /// `None` unless it is a replica that answered.

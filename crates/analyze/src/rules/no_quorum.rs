@@ -1,6 +1,7 @@
 //! Detects a sentinel that reaches too few other sentinels to authorize a failover.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_live::Instance;
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
@@ -19,8 +20,18 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
     // Without a spec, a node that is down may be any kind of server.
     let down = set.nodes.iter().filter(|other| other.is_down() && other.spec_node.is_some());
     let down: Vec<String> = down.map(MeasuredNode::full_name).collect();
+    let monitoring = set.nodes.iter().filter_map(|other| other.observed()?.monitor(name)).count();
+    // Without a spec, they may be two sets that use the same name.
+    let is_alone_with_its_primary =
+        node.spec_node.is_some() && monitoring > 1 && set.sentinels_that_agree_with(node, name) == 1;
     let help = match known.zip(quorum) {
         _ if !down.is_empty() => format!("start {}", down.join(", ")),
+        _ if is_alone_with_its_primary => {
+            let Instance { host, port, .. } = &monitored.primary;
+            format!(
+                "it monitors {host}:{port}, but the other sentinels name another primary: see `cachewright drift`"
+            )
+        }
         Some((known, quorum)) if quorum > known.max(running) => {
             format!(
                 "the quorum is {quorum}, but it knows only {known} sentinels: add the others, or correct the quorum"

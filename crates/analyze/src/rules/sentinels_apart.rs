@@ -1,8 +1,6 @@
 //! Detects sentinels that all run, but do not all know each other.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_model::NodeKind;
-use cachewright_model::peers::Endpoint;
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
@@ -12,13 +10,9 @@ rule!("sentinels-apart", group: Health, level: Warning, category: "availability"
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
     node.monitors().find_map(|(name, monitored)| {
         let known = monitored.other_sentinels?;
-        let address = node.endpoint.seen_from_outside(monitored.primary.address());
-        let primary = Endpoint::at(NodeKind::Server, &address.host, vec![address.port]);
-        let monitoring = set.nodes.iter().filter_map(|peer| Some((peer, peer.observed()?.monitor(name)?)));
         // Two sets can use the same name for different primaries.
-        let monitoring =
-            monitoring.filter(|(peer, other)| primary.is_at(&peer.endpoint, &other.primary.address()));
-        let others = monitoring.count().checked_sub(1).filter(|others| known < *others)?;
+        let others =
+            set.sentinels_that_agree_with(node, name).checked_sub(1).filter(|others| known < *others)?;
         let title = format!(
             "it knows only {known} of the {others} other sentinels of `{name}`, so a failover may fail"
         );
