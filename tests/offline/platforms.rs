@@ -381,3 +381,28 @@ fn an_edit_of_terraform_shows_without_its_passwords() {
     assert!(!output.contains("hunter2"), "{output}");
     insta::assert_snapshot!(output, @"");
 }
+
+#[test]
+fn an_edit_for_which_terraform_deletes_a_cache_loses_data() {
+    let group = |label: &str, arguments: &str| {
+        format!(
+            "resource \"aws_elasticache_replication_group\" \"{label}\" {{\n  replication_group_id = \"a\"\n  \
+             engine_version = \"7.1\"\n  node_type = \"cache.m7g.large\"\n  {arguments}\n}}\n"
+        )
+    };
+    let moved = "moved {\n  from = aws_elasticache_replication_group.a\n  to = aws_elasticache_replication_group.b\n}\n";
+    for (new, summary) in [
+        (group("a", "count = 0"), "1 node removed; worst risk: data-loss"),
+        (group("a", "count = 1"), "no server changes"),
+        (group("a", "for_each = var.names"), "1 deployment changed; worst risk: data-loss"),
+        (group("a", "subnet_group_name = \"other\""), "which loses data; worst risk: data-loss"),
+        (group("a", "security_group_ids = [\"sg-1\"]"), "1 deployment changed"),
+        (group("b", ""), "which loses data; worst risk: data-loss"),
+        (group("b", "") + moved, "no server changes"),
+    ] {
+        let dir =
+            cachewright_test_servers::files::temp_dir_with(&[("old.tf", &group("a", "")), ("new.tf", &new)]);
+        let run = run_in(dir.path(), &["diff", "old.tf", "new.tf"]);
+        assert!(run.out.trim_end().ends_with(summary), "{new}: {run:?}");
+    }
+}

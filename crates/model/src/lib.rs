@@ -123,8 +123,8 @@ pub use self::lower::{
     lower_reported, lower_server, node_type, service_version,
 };
 pub use self::managed::{
-    ExistingCache, Managed, ParameterFamily, Persistence, Property, PropertyEntry, PropertyValue,
-    StatedParameters, WrittenParameter,
+    CacheResource, ExistingCache, KeyEffect, Managed, OtherKey, ParameterFamily, Persistence, Property,
+    PropertyEntry, PropertyValue, StatedParameters, WrittenParameter,
 };
 pub use self::origin::{Derivation, Origin};
 pub use self::placement::slots::SLOT_COUNT;

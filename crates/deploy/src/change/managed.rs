@@ -17,7 +17,7 @@ use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 use super::{config, serving};
 
 const REQUIREPASS: &str = "requirepass";
-const IN_NEW_CACHE: &str = "only in a new cache";
+pub(crate) const IN_NEW_CACHE: &str = "only in a new cache";
 
 /// A deployment on a managed service, with its configuration.
 pub(crate) struct Cache<'d> {
@@ -50,7 +50,7 @@ impl<'d> Cache<'d> {
     }
 }
 
-fn manual(text: &str) -> Action {
+pub(crate) fn manual(text: &str) -> Action {
     Action::Manual(text.to_owned())
 }
 

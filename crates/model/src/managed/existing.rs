@@ -43,11 +43,40 @@ pub struct ExistingCache {
     pub users: NameMap<UserSpec>,
     /// The passwords that its files contain, so that a comparison sees when they change.
     pub literals: BTreeMap<SecretRef, Secret>,
-    /// False if it only holds users that belong to no known cache, so that their rules are checked.
+    /// Set if a file declares it for a tool that creates and deletes it.
+    pub resource: Option<CacheResource>,
+    /// False if it is declared but not created, or only holds users that belong to no known cache. It is still checked for
+    /// mistakes.
     pub is_server: bool,
     /// One without a reason needs no message: it has its own finding, or only matters to a comparison.
     pub unknowns: Vec<Unknown>,
     parameters: Vec<WrittenParameter>,
+}
+
+/// The declaration of a cache, as far as an edit of it matters although the model stays the same.
+#[derive(Debug, Clone)]
+pub struct CacheResource {
+    /// What the tool knows it by. Under another address it is a new cache, unless the old one is among the former ones.
+    pub address: Spanned<String>,
+    pub former_addresses: Vec<String>,
+    /// The keys that no other field covers, such as its network.
+    pub other_keys: BTreeMap<String, OtherKey>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct OtherKey {
+    /// A hash of its value, which may be secret. Only comparable within one run.
+    pub fingerprint: Spanned<u64>,
+    pub effect: KeyEffect,
+}
+
+/// What an edit of a key does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeyEffect {
+    InPlace,
+    NewCache,
+    /// It decides how many caches the declaration stands for.
+    Instances,
 }
 
 /// The parameters of a cache, without those that a spec would give the same value.
@@ -82,6 +111,7 @@ impl ExistingCache {
             password: None,
             users: NameMap::default(),
             literals: BTreeMap::new(),
+            resource: None,
             is_server: true,
             unknowns: Vec::new(),
             parameters: Vec::new(),

@@ -9,7 +9,7 @@ use cachewright_diagnostic::Spanned;
 use cachewright_servers::catalog::Directive;
 use cachewright_servers::catalog::managed::{ManagedService, Parameter, ServiceVersion};
 
-pub use self::existing::{ExistingCache, StatedParameters};
+pub use self::existing::{CacheResource, ExistingCache, KeyEffect, OtherKey, StatedParameters};
 pub use self::parameter::{ParameterFamily, WrittenParameter};
 pub(crate) use self::parameter::{
     implied_value, output_limit, parameter_directive, parse_parameter, print_parameter, set_output_limit,

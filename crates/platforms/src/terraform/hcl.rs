@@ -3,9 +3,9 @@
 use cachewright_diagnostic::MappedText;
 use hcl_edit::Span as _;
 use hcl_edit::expr::Expression;
-use hcl_edit::structure::{Block, Body};
+use hcl_edit::structure::{Block, BlockLabel, Body};
 
-use super::{Resource, VARIABLE};
+use super::{MOVED, Resource, VARIABLE};
 use crate::yaml::{Yaml, YamlValue};
 
 /// The parser recurses at each of these, and has no limit of its own.
@@ -21,7 +21,7 @@ pub(super) enum HclError {
     TooLarge,
 }
 
-/// The `resource` and `variable` blocks of a file.
+/// The `resource`, `variable` and `moved` blocks of a file.
 pub(super) fn resources(text: &MappedText) -> Result<Vec<Resource>, HclError> {
     let levels = text.bytes().filter(|byte| NESTING_CHARACTERS.contains(byte)).count();
     if levels > MAX_NESTING_CHARACTERS {
@@ -32,13 +32,14 @@ pub(super) fn resources(text: &MappedText) -> Result<Vec<Resource>, HclError> {
             offset: error.location().offset(),
         })?;
         let resource = |block: &Block| {
+            let label = |label: &BlockLabel| Some(text.slice(label.span()?).with_text(label.as_str()));
             let (kind, name) = match (block.ident.as_str(), block.labels.as_slice()) {
-                ("resource", [kind, name]) => (kind.as_str(), name),
-                (VARIABLE, [name]) => (VARIABLE, name),
+                ("resource", [kind, name]) => (kind.as_str(), label(name)?),
+                (VARIABLE, [name]) => (VARIABLE, label(name)?),
+                (MOVED, []) => (MOVED, text.slice(block.ident.span()?)),
                 _ => return None,
             };
-            let name = text.slice(name.span()?).with_text(name.as_str());
-            Some(Resource { kind: kind.to_owned(), name, body: mapping(text, block, 0) })
+            Some(Resource { kind: kind.to_owned(), name, body: mapping(text, block, 0), is_generated: false })
         };
         Ok(body.blocks().filter_map(resource).collect())
     };

@@ -1,18 +1,21 @@
 //! Terraform resources of any provider, from Terraform's own syntax or from JSON. Nothing is evaluated: what is not a
 //! literal is unknown.
 
+mod declaration;
 mod hcl;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, MappedText, Span, Spanned, builtin};
 use serde_json::Value;
 
+pub(crate) use self::declaration::{ResourceKeys, declaration, is_created};
 use crate::yaml::{Yaml, YamlValue};
 use crate::{InputFile, Reading};
 
 /// How to check what cannot be read from Terraform files.
 pub const UNREAD_HELP: &str = "check the output of `terraform show -json PLAN`, or a running server with `cachewright analyze --url URL`";
-/// The kind of a `variable` block, which is kept like a resource.
+/// The kinds of the other blocks that are kept like resources.
 const VARIABLE: &str = "variable";
+const MOVED: &str = "moved";
 /// Stands for a value that exists, but that a generated text does not have.
 pub(crate) const UNKNOWN: &str = "${unknown}";
 
@@ -20,6 +23,8 @@ pub(crate) struct Resource {
     pub kind: String,
     pub name: MappedText,
     pub body: Yaml,
+    /// Whether it is made from a plan or a response, and nobody has written it.
+    pub is_generated: bool,
 }
 
 /// An argument of a resource.
@@ -118,6 +123,7 @@ pub(crate) fn from_json(text: &MappedText, diagnostics: &mut Diagnostics) -> Vec
                     kind: kind.as_str().to_owned(),
                     name: name.clone(),
                     body: body.clone(),
+                    is_generated: false,
                 };
                 resources.extend(blocks(bodies).iter().map(resource));
             }
@@ -131,5 +137,6 @@ pub(crate) fn from_json(text: &MappedText, diagnostics: &mut Diagnostics) -> Vec
 pub(crate) fn generated(input: &InputFile, resources: &Value, reading: &mut Reading<'_>) -> Vec<Resource> {
     let text = format!("{:#}\n", serde_json::json!({ "resource": resources }));
     let text = reading.add_generated(format!("{} (as resources)", input.path.display()), text);
-    from_json(&text, reading.diagnostics)
+    let resources = from_json(&text, reading.diagnostics);
+    resources.into_iter().map(|resource| Resource { is_generated: true, ..resource }).collect()
 }

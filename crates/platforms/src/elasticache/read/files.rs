@@ -37,8 +37,13 @@ pub(super) fn recognizes(path: &Path, text: &str) -> bool {
         let mut words = line.split([' ', '\t', '"']).filter(|word| !word.is_empty());
         words.next() == Some("resource") && words.next().is_some_and(is_read)
     };
+    // The `moved` blocks of a module often have a file of their own.
+    let is_move = |line: &str| {
+        line.split_once('=')
+            .is_some_and(|(key, value)| key.trim() == "from" && value.trim_start().starts_with(PREFIX))
+    };
     match extension(path) {
-        "tf" | "tofu" => text.lines().any(declares),
+        "tf" | "tofu" => text.lines().any(|line| declares(line) || is_move(line)),
         _ if !text.trim_start().starts_with('{') => false,
         _ if file_name(path).ends_with(".tf.json") => text.split('"').any(is_read),
         // Any output of `terraform show -json`, so that no other reader quotes its secrets.

@@ -19,7 +19,9 @@ pub(super) use self::aws::engine_defaults;
 use self::files::{PREFIX, SECRET_ARGUMENTS};
 use self::parameters::ParameterGroup;
 use super::{platform, service};
-use crate::terraform::{Argument, Resource, argument, blocks, reference_path, text};
+use crate::terraform::{
+    Argument, Resource, ResourceKeys, argument, blocks, declaration, is_created, reference_path, text,
+};
 use crate::yaml::Yaml;
 use crate::{CacheFiles, InputFile, Reading};
 
@@ -28,6 +30,47 @@ const DEFAULT_PORT: u16 = 6379;
 const SHARDS: RangeInclusive<u16> = 1..=1000;
 const REPLICAS: RangeInclusive<u16> = 0..=100;
 const SNAPSHOT_DAYS: RangeInclusive<u16> = 0..=35;
+/// Of replication groups and clusters, according to the AWS provider 6.
+const KEYS: ResourceKeys = ResourceKeys {
+    covered: &[
+        "apply_immediately",
+        "at_rest_encryption_enabled",
+        "auth_token",
+        "auth_token_update_strategy",
+        "auth_token_wo",
+        "automatic_failover_enabled",
+        "cluster_mode",
+        "data_tiering_enabled",
+        "engine",
+        "engine_version",
+        "kms_key_id",
+        "multi_az_enabled",
+        "node_type",
+        "num_cache_clusters",
+        "num_node_groups",
+        "number_cache_clusters",
+        "parameter_group_name",
+        "port",
+        "replicas_per_node_group",
+        "replication_group_description",
+        "snapshot_retention_limit",
+        "transit_encryption_enabled",
+        "user_group_ids",
+    ],
+    replacing: &[
+        "availability_zone",
+        "cluster_id",
+        "global_replication_group_id",
+        "network_type",
+        "outpost_mode",
+        "preferred_outpost_arn",
+        "region",
+        "replication_group_id",
+        "snapshot_arns",
+        "snapshot_name",
+        "subnet_group_name",
+    ],
+};
 const PLAN_HELP: &str = "a plan has the values: `terraform show -json PLAN | cachewright check -`";
 
 /// Resources that can refer to each other.
@@ -174,6 +217,8 @@ impl<'a> Module<'a> {
         let (version, is_stated) = self.version(name, body, group)?;
         let stated = Spanned::new(version, is_stated.unwrap_or(name.span));
         let mut cache = ExistingCache::new(name, platform(), service(), stated);
+        cache.resource = declaration(resource, self.resources, &KEYS);
+        cache.is_server = is_created(resource);
         if is_stated.is_none() {
             let span = Some(&body["engine_version"])
                 .filter(|version| !version.is_null())

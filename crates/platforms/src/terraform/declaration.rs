@@ -1,0 +1,90 @@
+//! What decides whether Terraform keeps a resource: its address, its instances, and the arguments that replace it.
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use cachewright_diagnostic::Spanned;
+use cachewright_model::{CacheResource, KeyEffect, OtherKey};
+
+use super::{MOVED, Resource, argument, reference_path};
+use crate::yaml::Yaml;
+
+/// They change what Terraform does, or how a resource is labeled, but not its servers.
+const WITHOUT_EFFECT: [&str; 6] = ["depends_on", "description", "lifecycle", "tags", "tags_all", "timeouts"];
+
+/// The arguments of a kind of resource.
+pub(crate) struct ResourceKeys {
+    /// Those that are compared in another way, or need no comparison.
+    pub covered: &'static [&'static str],
+    /// Those that the provider cannot change in place.
+    pub replacing: &'static [&'static str],
+}
+
+fn count(resource: &Resource) -> Option<u64> {
+    argument(&resource.body["count"]).known().map(|count| count.value)
+}
+
+/// False if it is certain to have no instance.
+pub(crate) fn is_created(resource: &Resource) -> bool {
+    count(resource) != Some(0)
+}
+
+/// `None` for a generated resource, whose address and other arguments say nothing about an edit.
+pub(crate) fn declaration(
+    resource: &Resource,
+    module: &[Resource],
+    keys: &ResourceKeys,
+) -> Option<CacheResource> {
+    if resource.is_generated {
+        return None;
+    }
+    let mut other_keys = BTreeMap::new();
+    for (key, value) in resource.body.entries().iter().filter(|(_, value)| !value.is_null()) {
+        let effect = match key.as_str() {
+            // Terraform keeps a single resource when it gets or loses a `count`.
+            "count" if count(resource) == Some(1) => continue,
+            "count" | "for_each" => KeyEffect::Instances,
+            "provider" => KeyEffect::NewCache,
+            name if keys.replacing.contains(&name) => KeyEffect::NewCache,
+            name if keys.covered.contains(&name) || WITHOUT_EFFECT.contains(&name) => continue,
+            _ => KeyEffect::InPlace,
+        };
+        let mut hasher = DefaultHasher::new();
+        hash(value, &mut hasher);
+        other_keys.insert(
+            key.to_string(),
+            OtherKey { fingerprint: Spanned::new(hasher.finish(), key.span()), effect },
+        );
+    }
+    let address = format!("{}.{}", resource.kind, resource.name.as_str());
+    let former_addresses = former_addresses(&address, module);
+    Some(CacheResource { address: Spanned::new(address, resource.name.span()), former_addresses, other_keys })
+}
+
+fn hash(value: &Yaml, hasher: &mut DefaultHasher) {
+    (value.as_str(), value.items().len(), value.entries().len()).hash(hasher);
+    for item in value.items() {
+        hash(item, hasher);
+    }
+    for (key, field) in value.entries() {
+        key.as_str().hash(hasher);
+        hash(field, hasher);
+    }
+}
+
+/// Follows the `moved` blocks backwards.
+fn former_addresses(address: &str, module: &[Resource]) -> Vec<String> {
+    // Without the key of an instance.
+    fn end<'b>(block: &'b Resource, name: &str) -> Option<&'b str> {
+        reference_path(block.body[name].as_str()?)?.split('[').next()
+    }
+    let blocks = module.iter().filter(|block| block.kind == MOVED);
+    let mut moves: Vec<(&str, &str)> =
+        blocks.filter_map(|block| end(block, "from").zip(end(block, "to"))).collect();
+    let (mut former, mut current) = (Vec::new(), address);
+    while let Some(index) = moves.iter().position(|(_, to)| *to == current) {
+        (current, _) = moves.swap_remove(index);
+        former.push(current.to_owned());
+    }
+    former
+}
