@@ -105,6 +105,9 @@ impl Runtime {
     pub const COMMAND: &'static str = "command";
     /// Like [`Runtime::COMMAND`], for the variables.
     pub const ENVIRONMENT: &'static str = "environment";
+    /// In [`Runtime::other_keys`], the keys of a workload that cannot change once it exists.
+    pub const FIXED_KEYS: [&'static str; 4] =
+        ["podManagementPolicy", "selector", "serviceName", "volumeClaimTemplates"];
 
     /// A pod that is declared somewhere else.
     pub fn managed(platform: Platform) -> Self {

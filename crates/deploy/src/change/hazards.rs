@@ -246,6 +246,12 @@ const MEMCACHED_HAZARDS: &[RiskyChange] = &[
         warning: MORE_ADDRESSES,
     },
     RiskyChange {
+        settings: &["udp-port"],
+        is_safe: |old, new| !was_closed(old, new),
+        kind: Some(Risk::Exposure),
+        warning: "UDP has no login, and attackers use it to amplify traffic; check who can reach the port",
+    },
+    RiskyChange {
         settings: &["listen", "port", "udp-port"],
         is_safe: was_closed,
         kind: Some(Risk::Lockout),

@@ -10,7 +10,9 @@ use cachewright_scan::existing::{Fleet, FleetMember};
 use cachewright_scan::{ConfigKind, ExistingServer};
 
 use super::nodes::{MatchKey, NodePairs};
-use super::runtime::{RuntimePart, names_change, other_keys_change, project_change, start_change};
+use super::runtime::{
+    RuntimePart, fixed_keys_change, names_change, other_keys_change, project_change, start_change,
+};
 use super::{Diff, NodeDiff, ServerPair, groups};
 use crate::change::hazards::ENABLE_AOF_FIRST;
 use crate::change::managed::replacement;
@@ -100,6 +102,7 @@ fn server_changes(old: &Side<'_>, new: &Side<'_>) -> Vec<Change> {
         changes.extend(RuntimePart::BESIDES_IMAGE.into_iter().filter_map(|part| part.change(before, after)));
         changes.extend(project_change(before, after));
         changes.extend(other_keys_change(before.0, after.0, is_image_reported));
+        changes.extend(fixed_keys_change(before.0, after.0));
         // Any other reason for a restart says more.
         if !changes.iter().any(Change::needs_restart) {
             changes.extend(start_change(before.0, after.0));
@@ -241,7 +244,14 @@ impl<'m> Side<'m> {
             Subject::User(name) => self.user_spans(name),
             _ => Vec::new(),
         };
-        spans.iter().any(|span| self.sources().get(span.source).syntax == Syntax::ServerFlags)
+        spans.iter().any(|span| match self.sources().get(span.source).syntax {
+            Syntax::ServerFlags => true,
+            // memcached.conf has the same syntax as the command line.
+            Syntax::MemcachedFlags => {
+                self.runtime().is_some_and(|(runtime, _)| runtime.config_file.is_none())
+            }
+            _ => false,
+        })
     }
 
     /// Where a change of the configuration is written. The span is not resolved.
@@ -336,6 +346,22 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
             ("  copy:", "  copy:\n    profiles: [debug]"),
         ];
         insta::assert_snapshot!(describe_edits("compose.yaml", COMPOSE, &edits), @"");
+    }
+
+    #[test]
+    fn an_option_of_memcached_needs_a_new_container() {
+        let compose = "services:\n  pages:\n    image: memcached:1.6.38\n    command: memcached -m 256\n";
+        let text =
+            describe_edits("compose.yaml", compose, &[("-m 256", "-m 512"), ("-m 256", "-m 256 -U 11211")]);
+        assert!(text.contains("udp-port, exposure") && !text.contains("startup"), "{text}");
+    }
+
+    #[test]
+    fn an_edit_that_a_workload_refuses_is_reported() {
+        let claim = "  volumeClaimTemplates: [{metadata: {name: data}, spec: {resources: {requests: {storage: 10Gi}}}}]";
+        let pods = PODS.replace("  template:", &format!("  serviceName: front\n{claim}\n  template:"));
+        let edits = [("10Gi", "1Gi"), ("  serviceName", "  podManagementPolicy: Parallel\n  serviceName")];
+        assert_eq!(describe_edits("pods.yaml", &pods, &edits).matches(": workload").count(), 2);
     }
 
     #[test]

@@ -230,7 +230,9 @@ fn loses_port(old: &Runtime, new: &Runtime) -> bool {
 pub(super) fn other_keys_change(old: &Runtime, new: &Runtime, is_image_reported: bool) -> Option<Change> {
     let mut keys: BTreeSet<&str> =
         old.other_keys.keys().chain(new.other_keys.keys()).map(String::as_str).collect();
-    keys.retain(|key| !START_KEYS.contains(key) && has_changed(old, new, key));
+    keys.retain(|key| {
+        !START_KEYS.contains(key) && !Runtime::FIXED_KEYS.contains(key) && has_changed(old, new, key)
+    });
     if is_image_reported {
         keys.remove("image");
     }
@@ -244,6 +246,20 @@ pub(super) fn other_keys_change(old: &Runtime, new: &Runtime, is_image_reported:
         Change::new(Subject::Runtime("other keys"), ChangeClass::Changed, names, ComparedValue::Unknown);
     let change = change.action(Action::Restart).with_span(span);
     Some(Change { hazard: leaves_network.then(|| RuntimeRisk::LeftNetwork.hazard()), ..change })
+}
+
+/// An edit that an existing workload refuses, such as another size of its volumes.
+pub(super) fn fixed_keys_change(old: &Runtime, new: &Runtime) -> Option<Change> {
+    let keys: Vec<&str> = Runtime::FIXED_KEYS.into_iter().filter(|key| has_changed(old, new, key)).collect();
+    if keys.is_empty() {
+        return None;
+    }
+    let span = keys.iter().find_map(|key| new.other_keys.get(*key)).map(|hash| hash.span);
+    let names = ComparedValue::Text(keys.join(", "));
+    let change =
+        Change::new(Subject::Runtime("workload"), ChangeClass::Changed, names, ComparedValue::Unknown);
+    let note = "an existing workload refuses this, so it must be created again; its volumes stay as they are";
+    Some(change.action(Action::Manual("by hand".to_owned())).note(note).with_span(span))
 }
 
 fn has_changed(old: &Runtime, new: &Runtime, key: &str) -> bool {
