@@ -1,6 +1,6 @@
 //! An address, as one server names another. Names are never looked up in DNS.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use crate::is_loopback;
 
@@ -30,6 +30,7 @@ impl Address {
     pub fn canonical(&self) -> Address {
         let host = match self.ip() {
             Some(ip) => ip.to_canonical().to_string(),
+            None if is_loopback(&self.host) => Ipv4Addr::LOCALHOST.to_string(),
             None => self.host.trim_end_matches('.').to_ascii_lowercase(),
         };
         Address { host, port: self.port }

@@ -185,7 +185,7 @@ impl Resolver {
                         unresolved.push((index, name, address));
                         continue;
                     }
-                    (None, Some(address)) => Primary::Unseen(address.canonical()),
+                    (None, Some(address)) => unseen(sentinel, address),
                     (None, None) => continue,
                 };
                 set_of(&mut sets, primary).sentinels.push((index, name.clone()));
@@ -195,7 +195,7 @@ impl Resolver {
             let has_name = |set: &&ReplicaSet| set.sentinels.iter().any(|(_, other)| other == name);
             let primary = match sets.values().find(has_name) {
                 Some(set) if self.assumes && !address.is_loopback() => set.primary.clone(),
-                _ => Primary::Unseen(address.canonical()),
+                _ => unseen(&self.endpoints[index], address),
             };
             set_of(&mut sets, primary).sentinels.push((index, name.clone()));
         }
@@ -216,7 +216,7 @@ impl Resolver {
         if declared.is_some() && matches!(server.network, Network::Container(_)) {
             return None;
         }
-        server.replicaof.as_ref().map(|address| Primary::Unseen(address.canonical()))
+        server.replicaof.as_ref().map(|address| unseen(server, address))
     }
 
     /// A sentinel with one primary probably monitors the server in its own pod.
@@ -279,6 +279,16 @@ fn best_fits<'e>(
     fits.into_iter().filter(|(_, fit)| Some(*fit) == best).map(|(index, _)| index).collect()
 }
 
+/// The same value for all clients that mean the same server.
+fn unseen(client: &Endpoint, address: &Address) -> Primary {
+    // A container that names its own loopback has a mistake or a placeholder there, and no primary beside it.
+    let address = match client.network {
+        Network::Unknown | Network::Host => client.seen_from_outside(address.clone()),
+        Network::DockerHost | Network::Pod(_) | Network::Container(_) => address.clone(),
+    };
+    Primary::Unseen(address.canonical())
+}
+
 fn set_of(sets: &mut BTreeMap<Primary, ReplicaSet>, primary: Primary) -> &mut ReplicaSet {
     sets.entry(primary.clone()).or_insert(ReplicaSet { primary, replicas: Vec::new(), sentinels: Vec::new() })
 }
@@ -293,7 +303,7 @@ fn root(upstreams: &[Option<Primary>], start: usize) -> Primary {
         chain.push(index);
         match &upstreams[index] {
             Some(Primary::Known(next)) => index = *next,
-            Some(unseen) => return unseen.clone(),
+            Some(outside) => return outside.clone(),
             None => return Primary::Known(index),
         }
     }

@@ -92,3 +92,20 @@ fn a_replica_on_loopback_is_not_taken_for_its_dead_primary() {
     replica.addresses = vec!["127.0.0.3".to_owned()];
     assert_eq!(Resolver::new(vec![replica.clone()]).resolve(&replica, &address("127.0.0.2", 6379)), None);
 }
+
+#[test]
+fn replicas_of_a_dead_primary_on_loopback_are_one_set_if_they_share_a_host() {
+    let replica = |host: &str, port, primary| {
+        let mut replica = file("a", "", port, Some((primary, 6379)));
+        replica.addresses = vec![host.to_owned()];
+        replica
+    };
+    let local = vec![replica("127.0.0.1", 1, "127.0.0.1"), replica("127.0.0.1", 2, "localhost")];
+    assert_eq!(servers(&Resolver::new(local)), [[0, 1]]);
+    let remote = vec![
+        replica("10.0.0.1", 1, "127.0.0.1"),
+        replica("10.0.0.2", 2, "127.0.0.1"),
+        replica("10.0.0.3", 3, "10.0.0.1"),
+    ];
+    assert_eq!(servers(&Resolver::new(remote)), [vec![0, 2], vec![1]]);
+}
