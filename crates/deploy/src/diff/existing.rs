@@ -38,8 +38,15 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet) -> Diff<'m> {
         reason.is_none()
     });
 
+    let servers =
+        pairs.matched.iter().map(|(old_node, node)| (old.member(old_node).server, new.member(node).server));
+    let servers: Vec<_> = servers.collect();
     let mut diff = Diff::of_nodes(pairs, &|old_node, node| {
-        let changes = server_changes(&Side::new(old, old_node), &Side::new(new, node));
+        let upstreams = old.member(old_node).upstream.zip(new.member(node).upstream);
+        let keeps_primary = upstreams.is_some_and(|(before, after)| {
+            servers.iter().any(|pair| std::ptr::eq(pair.0, before) && std::ptr::eq(pair.1, after))
+        });
+        let changes = server_changes(&Side::new(old, old_node), &Side::new(new, node), keeps_primary);
         NodeDiff { node: *node, changes, reported: Vec::new() }
     });
     diff.deployments.extend(of_deployments.into_iter().map(|((name, _), change)| (name, change)));
@@ -83,7 +90,8 @@ fn replacement_reason(old: &Side<'_>, new: &Side<'_>) -> Option<String> {
     (is_stateful && is_renamed).then(|| "its nodes get other names and volumes".to_owned())
 }
 
-fn server_changes(old: &Side<'_>, new: &Side<'_>) -> Vec<Change> {
+/// `keeps_primary` says that both sides replicate from the same server, under whatever address.
+fn server_changes(old: &Side<'_>, new: &Side<'_>, keeps_primary: bool) -> Vec<Change> {
     let servers = ServerPair::new([&old.node, &new.node], [old.config.clone(), new.config.clone()]);
     let mut changes = servers.changes();
     if new.server.kind == ConfigKind::Acl {
@@ -93,6 +101,9 @@ fn server_changes(old: &Side<'_>, new: &Side<'_>) -> Vec<Change> {
         // Before the name is hidden, because the span is found by it.
         change.span = new.span_of(change);
         adapt(change, old, new);
+        if keeps_primary && change.is_setting("replicaof") {
+            change.hazard = None;
+        }
     }
     if let Some((before, after)) = old.runtime().zip(new.runtime()) {
         let has_new_version = changes.iter().any(|change| change.subject == Subject::Version);
@@ -180,7 +191,7 @@ struct Side<'m> {
 
 impl<'m> Side<'m> {
     fn new(fleet: &'m Fleet, node: &AnyNode<'m>) -> Self {
-        let FleetMember { server, config, ordinal, copies } = fleet.member(node);
+        let FleetMember { server, config, ordinal, copies, .. } = fleet.member(node);
         Side { node: *node, server, config, ordinal, copies, fleet }
     }
 
@@ -329,6 +340,20 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
             }
         }
         out
+    }
+
+    #[test]
+    fn a_replica_only_drops_its_data_for_another_primary() {
+        let text = "services:
+  a: {image: redis:7.2, command: --port 7000}
+  b: {image: redis:7.2, command: --port 7000}
+  copy: {image: redis:7.2, command: --replicaof a 7000}
+";
+        for (edit, loses_data) in [(("7000", "7001"), false), (("a 7000", "b 7000"), true)] {
+            let changes = describe_edits("compose.yaml", text, &[edit]);
+            assert!(changes.contains("replicaof"), "{changes}");
+            assert_eq!(changes.contains("replicaof, data-loss"), loses_data, "{changes}");
+        }
     }
 
     #[test]

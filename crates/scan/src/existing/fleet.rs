@@ -32,6 +32,8 @@ pub struct Fleet {
     pub model: Model,
     /// By index in [`Stack::servers`].
     configs: Vec<ServerConfig>,
+    /// For each server, the index of the one that its `replicaof` leads to.
+    upstreams: Vec<Option<usize>>,
     /// By [`HostId`]: each node has a host of its own.
     processes: Vec<Process>,
 }
@@ -49,6 +51,8 @@ struct Process {
 pub struct FleetMember<'f> {
     pub server: &'f ExistingServer,
     pub config: &'f ServerConfig,
+    /// The server that it replicates from, if that is certainly among the inputs.
+    pub upstream: Option<&'f ExistingServer>,
     /// Its position among the copies of its declaration, from 0.
     pub ordinal: usize,
     /// How many processes its declaration starts.
@@ -128,13 +132,23 @@ impl Fleet {
                 ..models[process.server].hosts[0].clone()
             });
         }
-        Ok(Fleet { stack, model, configs, processes })
+        let resolver = Resolver::new(endpoints.clone());
+        let upstream = |replica: &Endpoint| resolver.resolve(replica, replica.replicaof.as_ref()?);
+        let upstreams = endpoints.iter().map(upstream).collect();
+        Ok(Fleet { stack, model, configs, upstreams, processes })
     }
 
     /// `node` must be of [`Fleet::model`].
     pub fn member(&self, node: &AnyNode<'_>) -> FleetMember<'_> {
         let Process { server, ordinal, copies } = self.processes[node.host().0];
-        FleetMember { server: &self.stack.servers[server], config: &self.configs[server], ordinal, copies }
+        let upstream = self.upstreams[server].map(|index| &self.stack.servers[index]);
+        FleetMember {
+            server: &self.stack.servers[server],
+            config: &self.configs[server],
+            upstream,
+            ordinal,
+            copies,
+        }
     }
 }
 
