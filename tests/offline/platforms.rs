@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use cachewright_model::spec::Platform;
 use cachewright_test_servers::files::{repo_path, tree, write};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -404,5 +405,23 @@ fn an_edit_for_which_terraform_deletes_a_cache_loses_data() {
             cachewright_test_servers::files::temp_dir_with(&[("old.tf", &group("a", "")), ("new.tf", &new)]);
         let run = run_in(dir.path(), &["diff", "old.tf", "new.tf"]);
         assert!(run.out.trim_end().ends_with(summary), "{new}: {run:?}");
+    }
+}
+
+#[test]
+fn a_renamed_deployment_loses_its_data_on_every_platform() {
+    for platform in Platform::all() {
+        let spec = |name: &str| {
+            format!(
+                "format = 1\nname = 'a'\nplatform = '{}'\nhosts.a.address = '127.0.0.1'\n[redis.{name}]\nversion = '6.2'\n\
+                 topology = 'standalone'\nhosts = ['a']\nconfig = {{ maxmemory = '200mb', requirepass.env = 'A' }}\n\
+                 managed.node-type = 'cache.m7g.large'\n",
+                platform.name()
+            )
+        };
+        let dir =
+            cachewright_test_servers::files::temp_dir_with(&[("s.toml", &spec("s")), ("t.toml", &spec("t"))]);
+        let run = run_in(dir.path(), &["diff", "s.toml", "t.toml"]);
+        assert!(run.out.contains("worst risk: data-loss"), "{platform:?}: {run:?}");
     }
 }

@@ -71,8 +71,16 @@ impl<'m> Diff<'m> {
         let mut diff = Diff::default();
         diff.nodes.extend(pairs.matched.iter().map(|(old_node, new_node)| compare(old_node, new_node)));
         diff.nodes.retain(|entry| !entry.changes.is_empty());
+        let renamed = pairs.possibly_renamed();
         diff.nodes.extend(pairs.added.into_iter().map(nodes::added));
-        diff.nodes.extend(pairs.removed.into_iter().map(nodes::removed));
+        for node in pairs.removed {
+            let is_renamed = renamed.contains(&node.group_dir());
+            diff.nodes.push(if is_renamed {
+                nodes::removed_for_new_name(node)
+            } else {
+                nodes::removed(node)
+            });
+        }
         diff.nodes.sort_by_key(|entry| (entry.node.group_dir(), entry.node.id().clone()));
         diff
     }

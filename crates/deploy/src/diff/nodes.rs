@@ -1,12 +1,12 @@
 //! Matches the nodes of two specs, and describes added, removed and renamed nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_model::{AnyNode, Model};
 
 use super::NodeDiff;
 use crate::change::hazards::removal_hazard;
-use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
+use crate::change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 
 pub(super) struct NodePairs<'m> {
     pub(super) matched: Vec<(AnyNode<'m>, AnyNode<'m>)>,
@@ -46,6 +46,18 @@ impl<'m> NodePairs<'m> {
         }
         pairs.matched.sort_by_key(|(_, new_node)| (new_node.group_dir(), new_node.id().clone()));
         pairs
+    }
+
+    /// The deployments of servers that are removed as a whole, if another one is new as a whole. That is what a rename
+    /// looks like where nodes and volumes are named after their deployment.
+    pub(super) fn possibly_renamed(&self) -> BTreeSet<String> {
+        let groups = |nodes: &[AnyNode<'m>]| -> BTreeSet<String> {
+            nodes.iter().filter(|node| node.deployment.is_server()).map(AnyNode::group_dir).collect()
+        };
+        let (old, new): (Vec<_>, Vec<_>) = self.matched.iter().copied().unzip();
+        let (removed, added) = (groups(&self.removed), groups(&self.added));
+        let remaining = &(&groups(&old) | &groups(&new)) | &(&removed & &added);
+        if added.is_subset(&remaining) { BTreeSet::new() } else { &removed - &remaining }
     }
 
     /// Pairs nodes with the same key, if both specs have the same number of them.
@@ -116,6 +128,16 @@ fn present() -> ComparedValue {
 pub(super) fn added(node: AnyNode<'_>) -> NodeDiff<'_> {
     let change = Change::new(Subject::Server, ChangeClass::Changed, present(), ComparedValue::Absent);
     NodeDiff { node, changes: vec![change.with_span(Some(node.group_name().span))], reported: Vec::new() }
+}
+
+/// Like [`removed`], for a node of a deployment that may go on under another name.
+pub(super) fn removed_for_new_name(node: AnyNode<'_>) -> NodeDiff<'_> {
+    let mut diff = removed(node);
+    for change in diff.changes.iter_mut().filter(|change| change.risk() != Some(Risk::DataLoss)) {
+        let warning = "if a new deployment takes its place, that starts empty and at another address; copy the data, and move the clients";
+        change.hazard = Some(Hazard::new(Risk::DataLoss, warning));
+    }
+    diff
 }
 
 pub(super) fn removed(node: AnyNode<'_>) -> NodeDiff<'_> {
