@@ -139,11 +139,18 @@ pub(super) enum Reachability {
     Internet,
 }
 
-/// How widely a node is reachable, based on its `bind` addresses; `None` if they are unknown.
+/// How widely a node is reachable, based on its ports and `bind` addresses; `None` if they are unknown.
 pub(super) fn node_reachability(model: &Model, shared: &Settings, node: &Node) -> Option<Reachability> {
+    let setting = |name| node.overrides.get(name).or_else(|| shared.get(name));
+    // Without any TCP port, only its Unix socket is left.
+    let has_no_port =
+        setting("port").is_some_and(|port| port.value == SettingValue::Value(Value::Integer(0)));
+    if has_no_port && setting("tls-port").and_then(Setting::port).is_none() {
+        return Some(Reachability::Host);
+    }
     let host = model.host(node.host).address.value.as_str();
     // A server without `bind` listens on all addresses.
-    let Some(bind) = node.overrides.get("bind").or_else(|| shared.get("bind")) else {
+    let Some(bind) = setting("bind") else {
         return Some(address_reachability(host).max(Reachability::Network));
     };
     let SettingValue::Value(Value::Addresses(addresses)) = &bind.value else { return None };

@@ -36,11 +36,20 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         diagnostics.push(
             diagnostic
                 .help(format!(
-                    "lower these limits by {} in total, or move a server to another machine",
-                    format_size_rounded(needed - available)
+                    "lower these limits by {} in total, or {}",
+                    format_size_rounded(needed - available),
+                    more_memory_help(model, &footprint)
                 ))
                 .note(format!("what counts:\n{}", footprint.table(MemoryUse::is_declared))),
         );
+    }
+}
+
+pub(super) fn more_memory_help(model: &Model, footprint: &Footprint<'_>) -> &'static str {
+    if model.host(footprint.host).platform.has_containers() {
+        "raise `container.memory`"
+    } else {
+        "move a server to another machine"
     }
 }
 

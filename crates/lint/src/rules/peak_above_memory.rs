@@ -11,7 +11,7 @@ use cachewright_model::sizing::footprint::{
 use cachewright_servers::value::format_size_rounded;
 
 use super::memory_overcommitted::{
-    group_identical_machines, is_overcommitted, limit_diagnostic, machine_diagnostic,
+    group_identical_machines, is_overcommitted, limit_diagnostic, machine_diagnostic, more_memory_help,
 };
 use crate::rule;
 use crate::runtime::HostedServer;
@@ -20,27 +20,29 @@ rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, ne
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
-    let every_memory_use = |_: MemoryUse| true;
     let exceeded = footprints(model).into_iter().filter(|footprint| {
-        let peak_exceeds_memory = footprint.sum(every_memory_use) > footprint.host_memory.value;
+        let peak_exceeds_memory = footprint.sum(counted_uses(model, footprint)) > footprint.host_memory.value;
         peak_exceeds_memory && footprint.unlimited_deployments.is_empty() && !is_overcommitted(footprint)
     });
     for (footprint, others) in group_identical_machines(exceeded.collect()) {
         let host = &model.host(footprint.host).name.value;
-        let (available, needed) = (footprint.host_memory.value, footprint.sum(every_memory_use));
+        let counts = counted_uses(model, &footprint);
+        let (available, needed) = (footprint.host_memory.value, footprint.sum(counts));
         let title = format!(
-            "`{host}` has {} of memory, but its servers may need {} when they are full and save",
+            "`{host}` has {} of memory, but its servers may need {} when they are full{}",
             format_size_rounded(available),
-            format_size_rounded(needed)
+            format_size_rounded(needed),
+            if counts(MemoryUse::CopyOnWrite) { " and save" } else { "" }
         );
         let mut diagnostic = machine_diagnostic(model, RULE, &footprint, &others, title)
             .help(format!(
-                "lower `maxmemory` by {} in total, or move a server to another machine",
-                format_size_rounded(needed - available)
+                "lower `maxmemory` by {} in total, or {}",
+                format_size_rounded(needed - available),
+                more_memory_help(model, &footprint)
             ))
-            .note(format!("what counts:\n{}", footprint.table(every_memory_use)));
+            .note(format!("what counts:\n{}", footprint.table(counts)));
         let unknown = deployments_without_write_rate(&footprint);
-        if !unknown.is_empty() {
+        if !unknown.is_empty() && counts(MemoryUse::AssumedCopyOnWrite) {
             let note = format!(
                 "`write-rate` of {} is not declared, so this assumes that a save copies a quarter of the data",
                 quoted_list(&unknown)
@@ -48,6 +50,19 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             diagnostic = diagnostic.note(note);
         }
         diagnostics.push(diagnostic);
+    }
+}
+
+/// A container gets the same verdict from a spec and from its own files. Those have no write rate, so without one, only
+/// what every full server needs counts.
+fn counted_uses(model: &Model, footprint: &Footprint<'_>) -> fn(MemoryUse) -> bool {
+    let owner = footprint.only_owner().and_then(|name| model.deployment(name));
+    let has_write_rate = owner.is_some_and(|deployment| deployment.spec.write_rate.is_some());
+    if has_write_rate || !model.host(footprint.host).platform.has_containers() {
+        return |_| true;
+    }
+    |kind| {
+        kind.is_declared() || matches!(kind, MemoryUse::Process | MemoryUse::Allocator | MemoryUse::Sentinel)
     }
 }
 
@@ -99,6 +114,19 @@ mod tests {
             rule_names(&spec("8gb", &format!("write-rate = \"20mb\"\n{saves}"))),
             ["peak-above-memory"]
         );
+    }
+
+    #[test]
+    fn a_container_only_needs_room_for_copies_with_a_write_rate() {
+        let check = |maxmemory: &str, rest: &str| {
+            rule_names(&format!(
+                "format = 1\nname = \"x\"\nplatform = \"compose\"\n[redis.s]\nversion = \"7.2\"\n\
+                 topology = \"standalone\"\ncontainer.memory = \"1gb\"\nconfig.maxmemory = \"{maxmemory}\"\n{rest}"
+            ))
+        };
+        assert_eq!(check("900mb", ""), NONE);
+        assert_eq!(check("1000mb", ""), ["peak-above-memory"]);
+        assert_eq!(check("900mb", "write-rate = \"20mb\""), ["peak-above-memory"]);
     }
 
     #[test]

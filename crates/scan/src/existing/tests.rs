@@ -347,6 +347,7 @@ fn what_import_has_to_guess_does_not_change_the_verdict() {
     assert_eq!(verdicts(&[primary, local]), [""; 2]);
 
     assert_eq!(verdicts(&[("a.conf", "bind 127.0.0.1\nmin-replicas-to-write 1\n")]), [""; 2]);
+    assert_eq!(verdicts(&[("a.conf", "port 0\nunixsocket /run/a.sock\nprotected-mode no\n")]), [""; 2]);
 }
 
 #[test]
