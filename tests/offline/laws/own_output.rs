@@ -12,7 +12,7 @@ use cachewright_scan::files::{AccessPolicy, ConfinedReader, Excludes};
 use cachewright_test_servers::files::write;
 
 use super::inputs::{Input, sample, specs};
-use super::{Exception, assert_law, assert_partial_law};
+use super::{Exception, assert_partial_law};
 
 const EXCEPTIONS: &[Exception] = &[
     Exception { input: "rules/crashing-statistics", why: "no file of memcached on a host has its version" },
@@ -142,5 +142,5 @@ fn the_output_of_a_set_that_saves_nothing_has_no_finding() {
         );
         Input::generated(place.to_owned(), "spec.toml", &text)
     });
-    assert_law(&inputs, &[], violations);
+    assert_partial_law(100, &inputs, &[], violations);
 }
