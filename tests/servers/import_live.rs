@@ -111,7 +111,10 @@ fn import_with_errors(first: &RunningServer) -> Vec<String> {
 fn users_that_only_the_primary_has_are_an_error() {
     let servers = replicated(Servers::get(Engine::Redis, "7.0"), 1, &[]);
     servers.primary.command(&["ACL", "SETUSER", "app", "on", "nopass", "~cart:*", "+get"]);
-    insta::assert_snapshot!(import_with_errors(&servers.primary).join("\n"), @"");
+    insta::assert_snapshot!(import_with_errors(&servers.primary).join("\n"), @r"
+    a login is added: `user app` is new on this server: all servers of a deployment have the same users
+    the spec adds `aclfile`; `drift` will report that
+    ");
 }
 
 #[test]
@@ -119,7 +122,20 @@ fn users_that_only_the_primary_has_are_an_error() {
 fn uneven_shards_are_an_error() {
     let nodes = cluster_nodes(Servers::get(Engine::Redis, "7.0"), 4, &["repl-diskless-sync-delay 0"]);
     form_cluster(&nodes);
-    insta::assert_snapshot!(import_with_errors(&nodes[0]).join("\n"), @"");
+    insta::assert_snapshot!(import_with_errors(&nodes[0]).join("\n"), @"the shards of `cluster` differ in size, which a spec cannot express: it adds replicas to the smaller ones");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_wrong_login_stays_with_its_replica() {
+    let servers = replicated(Servers::get(Engine::Redis, "7.0"), 2, &[]);
+    let broken = &servers.replicas[1];
+    broken.command(&["CONFIG", "SET", "masterauth", "wrong"]);
+    let address = format!("127.0.0.1:{}", servers.primary.port());
+    let imported = run_cli(Path::new("."), &["import", "--url", &address, "--follow"]);
+    let spec = String::from_utf8(imported.stdout).unwrap();
+    assert!(spec.contains("# error: `check` reports peers-locked-out"), "{spec}");
+    assert!(spec.matches("masterauth = ").count() == 1 && !spec.contains("the spec adds"), "{spec}");
 }
 
 /// The first three nodes become primaries, and the others their replicas, in the same order.
@@ -252,6 +268,7 @@ fn a_login_that_cannot_be_imported_is_reported() {
     for (launch, code, note) in [
         (server.launch().line("user default on nopass ~* &* +@all -acl"), 3, "users: ACL LIST"),
         (server.launch().line("user default on nopass ~* &* +@all -config"), 3, "`CONFIG GET`"),
+        (server.launch().line("rename-command KEYS \"\""), 3, "it has renamed or disabled `keys`:"),
         (server.launch_sentinel().line("sentinel monitor m 127.0.0.1 1 1"), 3, "`auth-pass`"),
         (server.launch_sentinel().line("user ops on >word +@all"), 3, "a login is lost: `user ops`"),
     ] {

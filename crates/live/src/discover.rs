@@ -3,16 +3,20 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use ::redis::Value;
 use cachewright_diagnostic::io_error_message;
 use cachewright_model::NodeKind;
 use cachewright_model::peers::{self, Endpoint};
+use cachewright_servers::catalog::{Target, acl};
 use tokio::time::timeout;
 
 use super::blocking::{BlockingConnection, runtime};
 use super::query::{ConnectOptions, log_in_and_query};
+use super::redis::RedisClient;
 use super::request::{HELLO_CHANNEL, Request};
 use super::{
-    Address, Error, NodeState, Protocol, Timeouts, observe_memcached, observe_sentinel, observe_server,
+    Address, ClientError, Error, NodeState, Protocol, Timeouts, observe_memcached, observe_sentinel,
+    observe_server,
 };
 
 /// Detects the kind of server, then reads its full state.
@@ -49,6 +53,22 @@ pub(super) async fn observe_sentinel_without_spec(
     let first = observe_sentinel(server, &[], timeouts).await?;
     let names: Vec<String> = first.observed.monitors().map(|(name, _)| name.clone()).collect();
     Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, timeouts).await?)))
+}
+
+/// The commands of its version that a server does not have. No server shows `rename-command`, but this is its effect.
+pub fn missing_commands(server: &ConnectOptions, target: &Target) -> Result<Vec<&'static str>, ClientError> {
+    let known = acl::commands(target).iter().filter(|command| command.at(target.versions.first).is_some());
+    let names: Vec<&str> = known.map(|command| command.name).filter(|name| !name.contains('|')).collect();
+    let request = [&["COMMAND", "INFO"], names.as_slice()].concat();
+    match RedisClient::open(server.clone(), Timeouts::default())?.command(&request)? {
+        Value::Array(found) if found.len() == names.len() => Ok(names
+            .into_iter()
+            .zip(found)
+            .filter(|(_, info)| *info == Value::Nil)
+            .map(|(name, _)| name)
+            .collect()),
+        _ => Err(ClientError::Malformed("COMMAND INFO")),
+    }
 }
 
 /// Finds the sentinels that monitor a server. Empty if the user may not subscribe to their channel.

@@ -78,7 +78,9 @@ use std::str::FromStr;
 use std::time::Duration;
 
 pub use self::connection::Timeouts;
-pub use self::discover::{detect_and_observe, discover_sentinels, reported_peers, running_endpoint};
+pub use self::discover::{
+    detect_and_observe, discover_sentinels, missing_commands, reported_peers, running_endpoint,
+};
 pub use self::error::{Error, ErrorKind, ServiceError};
 pub use self::fleet::{
     FleetAccess, LoginOverride, NodeState, connect_options, declared_address, observe, observe_node,

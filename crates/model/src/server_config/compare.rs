@@ -117,6 +117,11 @@ impl ServerConfig {
         let old_key = key.translate(&new.target, &self.target);
         let (before, after) = (self.get(&old_key), new.get(key));
         let is_certain = match (&before.value, &after.value) {
+            (ConfigValue::Secret { .. }, ConfigValue::Secret { .. })
+                if before.is_placeholder != after.is_placeholder =>
+            {
+                true
+            }
             (a, b) if a == b => return None,
             // A setting that only one version has makes no difference unless a file has it.
             (ConfigValue::Unsupported, _) if !after.origin.is_configured() => return None,

@@ -14,6 +14,8 @@ pub struct ConfigEntry {
     pub origin: ValueOrigin,
     /// Whether the value must not be shown although the setting is no password, because it may contain one.
     pub is_confidential: bool,
+    /// Whether a password has `${NAME}` in place of a part that is only known at run time, and not as its literal text.
+    pub is_placeholder: bool,
 }
 
 impl fmt::Debug for ConfigEntry {
@@ -25,7 +27,7 @@ impl fmt::Debug for ConfigEntry {
 
 impl ConfigEntry {
     pub fn new(value: ConfigValue, origin: ValueOrigin) -> Self {
-        ConfigEntry { value, origin, is_confidential: false }
+        ConfigEntry { value, origin, is_confidential: false, is_placeholder: false }
     }
 }
 

@@ -36,15 +36,10 @@ pub(super) fn server_config(sources: &Sources, server: &ExistingServer, target: 
     // Only an import has these references. The user's files do not.
     for (key, entry) in config.clone().entries() {
         if let ConfigValue::Secret { value, .. } = &entry.value {
-            let mut value = value.clone();
-            // The placeholder for a variable is another password than the literal text `${NAME}`.
-            if let Some((password, span)) = value.as_mut().zip(entry.origin.span())
-                && sources.mapped(sources.line_span(span)).has(Provenance::Unknown)
-            {
-                password.0.insert(0, 0);
-            }
-            let value = ConfigValue::Secret { reference: None, value };
-            config.insert(key.clone(), ConfigEntry { value, ..entry.clone() });
+            let has_variable = |span| sources.mapped(sources.line_span(span)).has(Provenance::Unknown);
+            let is_placeholder = entry.origin.span().is_some_and(has_variable);
+            let value = ConfigValue::Secret { reference: None, value: value.clone() };
+            config.insert(key.clone(), ConfigEntry { value, is_placeholder, ..entry.clone() });
         }
     }
     if server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnySetting) {

@@ -7,10 +7,10 @@ use cachewright_diagnostic::{
 };
 
 use cachewright_lint::{apply_lints, check};
-use cachewright_model::Model;
 use cachewright_model::peers::{Peer, Peers};
 use cachewright_model::spec::Date;
 use cachewright_model::users::password_hash;
+use cachewright_model::{Model, ReportedServer};
 
 use super::{Copies, declared_replicas};
 use crate::Stack;
@@ -103,8 +103,26 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
         deployment,
         sentinel: sentinel.cloned(),
         sentinel_id: id,
-        password_hashes: server.password_spans().into_iter().filter_map(hash).collect(),
+        password_hashes: match &server.live {
+            Some(live) => reported_hashes(&live.reported),
+            None => server.password_spans().into_iter().filter_map(hash).collect(),
+        },
     })
+}
+
+/// The hashes of a running server's passwords, by their places. All passwords of a user have the same place, so those of
+/// a user with several stay unknown.
+fn reported_hashes(server: &ReportedServer) -> BTreeMap<Span, String> {
+    let mut hashes = BTreeMap::new();
+    for (_, entry) in server.config.entries() {
+        hashes.extend(entry.origin.span().zip(entry.value.password().map(password_hash)));
+    }
+    for name in &server.declared_users {
+        if let Some([only]) = server.config.users.get(name).map(|account| account.passwords.as_slice()) {
+            hashes.extend(only.hash.as_ref().map(|hash| (name.span, hash.0.clone())));
+        }
+    }
+    hashes
 }
 
 /// The hash of the password in an argument or an ACL rule. `None` if it may be a placeholder or has escapes.

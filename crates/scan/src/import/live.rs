@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use cachewright_diagnostic::{Diagnostic, Location, builtin};
+use cachewright_diagnostic::{Diagnostic, Location, Span, builtin, quoted_list};
 use cachewright_live::{
     Address, ConnectOptions, Credentials, Error, NodeState, Observed, ObservedSet, Protocol, RequestError,
-    Role, SetMember, Timeouts, TlsClient, detect_and_observe, discover_sentinels, reported_peers,
+    Role, SetMember, Timeouts, TlsClient, detect_and_observe, discover_sentinels, missing_commands,
+    reported_peers,
 };
 use cachewright_model::peers::{self, Endpoint};
 use cachewright_model::{Unknown, UnknownScope};
+use cachewright_servers::catalog::Target;
 
 use crate::{ExistingServer, Stack, server_from_state};
 
@@ -85,8 +87,15 @@ impl LiveImport<'_> {
                 continue;
             }
             match server_from_state(stack, &address, &state) {
-                Ok(config) => {
-                    stack.servers.push(config);
+                Ok(mut read) => {
+                    if let NodeState::Server(state) = &state {
+                        read.unknowns.extend(renamed_commands(
+                            &server,
+                            &state.config.target,
+                            read.declaration.span,
+                        ));
+                    }
+                    stack.servers.push(read);
                     summary.servers.push(server.clone());
                 }
                 Err(error) => {
@@ -184,4 +193,17 @@ fn mark_second_primaries(servers: &mut [ExistingServer]) {
             live.actual_primary = address;
         }
     }
+}
+
+/// A spec without the server's `rename-command` lines would turn those commands on again.
+fn renamed_commands(server: &ConnectOptions, target: &Target, span: Span) -> Option<Unknown> {
+    let reason = match missing_commands(server, target) {
+        Ok(missing) if missing.is_empty() => return None,
+        Ok(missing) => format!(
+            "it has renamed or disabled {}: add `rename-command` from its file",
+            quoted_list(&missing)
+        ),
+        Err(error) => format!("cannot tell whether it has `rename-command` lines: COMMAND INFO: {error}"),
+    };
+    Some(Unknown::new(UnknownScope::Setting("rename-command".to_owned()), span, reason))
 }

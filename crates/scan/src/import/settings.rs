@@ -1,6 +1,6 @@
 //! Adds the settings and users in which the servers differ from the skeleton spec.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_model::peers::Network;
 use cachewright_model::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
@@ -20,6 +20,8 @@ type NodeSettings = (String, RawTable);
 struct RecordNodes {
     has_replicas: bool,
     nodes: Vec<NodeSettings>,
+    /// The names of those that start as primaries.
+    primaries: BTreeSet<String>,
     /// The indexes of the primaries and of the replicas that declare users.
     primaries_with_users: Vec<usize>,
     replicas_with_users: Vec<usize>,
@@ -37,6 +39,9 @@ pub(super) fn add_settings(
         record.nodes.push((id.clone(), differing_settings(&instances[*index], node)));
         if node.node.deployment.is_server() {
             record.has_replicas = node.node.deployment.has_replicas();
+            if node.is_primary() {
+                record.primaries.insert(id.clone());
+            }
             match (instances[*index].users().next().is_none(), node.is_primary()) {
                 (true, _) => {}
                 (false, true) => record.primaries_with_users.push(*index),
@@ -45,17 +50,19 @@ pub(super) fn add_settings(
         }
     }
     for ([section, name], record) in records {
-        let RecordNodes { has_replicas, mut nodes, primaries_with_users, replicas_with_users } = record;
+        let RecordNodes { has_replicas, mut nodes, primaries, primaries_with_users, replicas_with_users } =
+            record;
         // A deployment has the same users on all nodes, so a user of a replica would be able to write.
         let with_users =
             if primaries_with_users.is_empty() { replicas_with_users } else { primaries_with_users };
+        let has_users = !with_users.is_empty();
         for user in with_users.into_iter().flat_map(|index| instances[index].users()) {
             let (path, record) =
                 ([section, name, "users", user.name.as_str()], RawValue::Table(user_record(user)));
             set_path_with_span(&mut draft.root, &path, record, user.name.span);
         }
         if has_replicas {
-            share_replica_login(&mut nodes);
+            share_replica_login(&mut nodes, &primaries, has_users);
             if let Some(password) = take_replication_password(&mut nodes) {
                 set_path(&mut draft.root, &[section, name, "replication", "password"], password);
             }
@@ -151,15 +158,28 @@ fn shared_settings(nodes: &[NodeSettings]) -> RawTable {
     shared
 }
 
-/// In a spec, any node can become a replica, so the primary needs the replicas' login too.
-fn share_replica_login(nodes: &mut [NodeSettings]) {
-    let has_login = |settings: &RawTable| REPLICA_PASSWORD.iter().any(|name| settings.get(name).is_some());
-    let Some((_, mut login)) = nodes.iter().find(|(_, settings)| has_login(settings)).cloned() else {
-        return;
+/// `apply` and `failover` make the primary a replica, so it needs the replicas' login too. Nothing is copied from
+/// replicas that disagree, or that send a password which no server asks for: that would spread their mistake.
+fn share_replica_login(nodes: &mut [NodeSettings], primaries: &BTreeSet<String>, has_users: bool) {
+    let login = |settings: &RawTable| {
+        let mut login = settings.clone();
+        login
+            .entries
+            .retain(|name, _| REPLICA_PASSWORD.iter().chain(&REPLICA_USER).any(|known| known == name));
+        RawValue::Table(login)
     };
-    login.entries.retain(|name, _| REPLICA_PASSWORD.iter().chain(&REPLICA_USER).any(|known| known == name));
-    for (_, settings) in nodes.iter_mut().filter(|(_, settings)| !has_login(settings)) {
-        settings.entries.extend(login.entries.clone());
+    let mut logins =
+        nodes.iter().filter(|(id, _)| !primaries.contains(id)).map(|(_, settings)| login(settings));
+    let Some(shared) = logins.next() else { return };
+    let needs_login = has_users || nodes.iter().all(|(_, settings)| settings.get("requirepass").is_some());
+    if !needs_login || !logins.all(|other| same_value(&other, &shared)) {
+        return;
+    }
+    let RawValue::Table(shared) = shared else { return };
+    for (_, settings) in nodes {
+        if REPLICA_PASSWORD.iter().all(|name| settings.get(name).is_none()) {
+            settings.entries.extend(shared.entries.clone());
+        }
     }
 }
 

@@ -135,6 +135,8 @@ fn server_settings(config: &ServerConfig, observed: &Observed) -> NeededSettings
         let Some(facts) = directive.at(target.versions.last) else { return false };
         match (facts.name, facts.kind) {
             (_, ValueKind::Ignored | ValueKind::Special(SpecialSyntax::NotInFiles)) => false,
+            // With a line for it, rules would take the users to be in a file that they cannot see.
+            ("aclfile", _) => config.text("aclfile").is_some(),
             // A cluster node shows its role here, but has no such line. Its role comes from `CLUSTER NODES`.
             ("replicaof", _) if observed.is_cluster_enabled => false,
             // A spec derives these, and the derived value may differ from the default.
@@ -196,12 +198,12 @@ fn memcached_settings(config: &ServerConfig) -> Result<NeededSettings, LiveImpor
     Ok(settings)
 }
 
-/// The names of the users, unless it only has the default user that every server starts with.
+/// The names of the users, unless it has no ACL file, and only the default user that every server starts with.
 fn declared_users(config: &ServerConfig) -> Vec<&str> {
     let Some(default_user) = config.users.get(DEFAULT_USER) else { return Vec::new() };
     let requirepass = config.setting("requirepass").value;
     let built_in = Users::from_rules(BTreeMap::new(), requirepass.password(), default_user.dialect);
-    if compare_users(&config.users, &built_in).is_empty() {
+    if config.text("aclfile").is_none() && compare_users(&config.users, &built_in).is_empty() {
         return Vec::new();
     }
     config.users.iter().filter(|(_, account)| account.is_ok()).map(|(name, _)| name).collect()

@@ -228,6 +228,12 @@ impl<'i> SkeletonBuilder<'i, '_> {
         let id = if nodes_on_host(hosts) == 1 { host.clone() } else { format!("{host}-{derived_port}") };
         if port != derived_port {
             self.set(record, &["nodes", &id, "port"], RawValue::Integer(port.into()));
+            if id != *host {
+                self.draft.assumptions.push(format!(
+                    "`{id}` of `{}` is the server on port {port}: a spec names the nodes of a host by counting up from its `port`",
+                    record.1
+                ));
+            }
         }
         id
     }
@@ -260,8 +266,8 @@ impl<'i> SkeletonBuilder<'i, '_> {
         for (position, peer) in (first..).zip(down) {
             let id = self.add_node(record, hosts, position, peer.port, base_port);
             self.draft.assumptions.push(format!(
-                "`{id}` of `{}` is down: the spec has it because the sentinels do. If it is gone for good, remove it",
-                record.1
+                "the server on port {} of `{}` is down: the spec has it as `{}/{id}`, because the sentinels do. If it is gone for good, remove it",
+                peer.port, hosts[position], record.1
             ));
         }
     }
