@@ -380,7 +380,27 @@ fn an_edit_of_terraform_shows_without_its_passwords() {
     let dir = cachewright_test_servers::files::temp_dir_with(&[("old.tf", &old), ("new.tf", &new)]);
     let output = transcript(dir.path(), &["diff", "old.tf", "new.tf"]);
     assert!(!output.contains("hunter2"), "{output}");
-    insta::assert_snapshot!(output, @"");
+    insta::assert_snapshot!(output, @r#"
+    $ cachewright diff old.tf new.tf
+    exit 3
+    --- standard error
+    --- standard output
+    a
+        requirepass  new secret  in place, check first
+          ! lockout: requirepass: clients that log in with the current password can no longer connect;
+            make sure that all clients have the new one
+          the old one stays valid until you apply again with `auth_token_update_strategy = "SET"`
+
+    b
+        encryption-at-rest  not compared
+          it may change, but it is not a valid literal in both files
+
+    c
+        server  removed  check first
+          ! data-loss: server: it is deleted with its data; under a new name, a cache starts empty
+
+    1 deployment changed, 1 node removed, 1 server only partly compared; worst risk: data-loss
+    "#);
 }
 
 #[test]

@@ -370,7 +370,37 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
             ("  copy:", "  spare:"),
             ("  copy:", "  copy:\n    profiles: [debug]"),
         ];
-        insta::assert_snapshot!(describe_edits("compose.yaml", COMPOSE, &edits), @"");
+        insta::assert_snapshot!(describe_edits("compose.yaml", COMPOSE, &edits), @"
+        a:/data, b:/backup => b:/data, a:/backup
+          main/main: volumes, data-loss
+        --replicaof main 6379 => --hz 10
+          copy: topology
+          main: topology
+          copy/copy: replicaof
+        replicas: 2 => replicas: 3
+          pages/pages-2: server
+        replicas: 2 => replicas: 0
+          pages/pages-0: server, removal
+          pages/pages-1: server, removal
+        1.6.38 => 1.6.38-alpine
+          pages/pages-0: image
+          pages/pages-0: data, data-loss
+          pages/pages-1: image
+          pages/pages-1: data, data-loss
+        kv:1 => kv:2
+          custom/custom: other keys
+        --appendonly yes => sh -c 'exec redis-server --appendonly yes'
+          main/main: startup
+          copy: =>   copy:
+            environment: [TZ=UTC]
+          main/copy: startup
+          copy: =>   spare:
+          main/copy: server, removal
+          main/spare: server
+          copy: =>   copy:
+            profiles: [debug]
+          main/copy: other keys
+        ");
     }
 
     #[test]
