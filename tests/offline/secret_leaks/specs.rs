@@ -204,7 +204,11 @@ impl CanarySpec {
         text += &self.secret_directives_table(&for_sentinels, "sentinels.named.config");
         text += &sentinel_set("noded", 26003);
         text += &format!("auth.password = {}\n", self.new_secret_ref());
-        text += &self.secret_directives_table(&for_sentinels, "sentinels.noded.nodes.h1.config");
+        // Sentinels log in to each other, so all of them need the password.
+        let of_one_node = self.secret_directives_table(&for_sentinels, "sentinels.noded.nodes.h1.config");
+        for node in ["h1", "h2", "h3"] {
+            text += &of_one_node.replacen("h1", node, 1);
+        }
         text += &monitored_deployment("third", "noded", 6006);
         text += &format!("replication.password = {}\n", self.new_secret_ref());
         text

@@ -146,6 +146,7 @@ mod tests {
             "--requirepass a $A",
             "--masteruser app $A",
             "--user app on > $A",
+            "--user app on (>$A +get)",
             "--rename-command CONFIG $A",
             "--hz 10 requirepass $A",
             "--loadmodule /a.so password $A",

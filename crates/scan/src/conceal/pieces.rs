@@ -171,7 +171,8 @@ fn is_misplaced_password(line: &ConfDirective, setting: &str, index: usize) -> b
         "masteruser" | "primaryuser" => true,
         "sentinel auth-user" => index > 2,
         "sentinel sentinel-user" => index > 1,
-        "user" => previous == ">",
+        // A selector cannot have a password.
+        "user" => previous == ">" || line.args[index].value.strip_prefix(b"(").is_some_and(is_acl_password),
         // Its first argument is the name of the directive.
         _ if setting.starts_with("sentinel ") => false,
         _ => is_secret_directive(&previous) || previous.ends_with("password"),
