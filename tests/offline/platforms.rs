@@ -445,3 +445,15 @@ fn a_renamed_deployment_loses_its_data_on_every_platform() {
         assert!(run.out.contains("worst risk: data-loss"), "{platform:?}: {run:?}");
     }
 }
+
+#[test]
+fn import_names_the_arguments_that_it_leaves_out() {
+    let resource = "resource \"aws_elasticache_replication_group\" \"a\" {\n  replication_group_id = \"a\"\n  \
+        engine_version = \"7.1\"\n  node_type = \"cache.m7g.large\"\n  network_type = \"dual_stack\"\n  \
+        maintenance_window = \"sun:05:00-sun:09:00\"\n}\n";
+    let dir = cachewright_test_servers::files::temp_dir_with(&[("main.tf", resource)]);
+    let notes = run_in(dir.path(), &["import", "main.tf"]).err;
+    let expected = "leaves out `maintenance_window`, `network_type`, so compare them with what `render` writes; \
+        a change of `network_type` replaces the cache";
+    assert!(notes.contains(expected), "{notes}");
+}

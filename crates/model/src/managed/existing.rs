@@ -68,6 +68,8 @@ pub struct OtherKey {
     /// A hash of its value, which may be secret. Only comparable within one run.
     pub fingerprint: Spanned<u64>,
     pub effect: KeyEffect,
+    /// Whether it is the name of the cache, which is the only such key that a spec has too.
+    pub is_name: bool,
 }
 
 /// What an edit of a key does.

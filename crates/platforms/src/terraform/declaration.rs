@@ -18,6 +18,8 @@ pub(crate) struct ResourceKeys {
     pub covered: &'static [&'static str],
     /// Those that the provider cannot change in place.
     pub replacing: &'static [&'static str],
+    /// Those that name the cache. They cannot be changed either.
+    pub names: &'static [&'static str],
 }
 
 fn count(resource: &Resource) -> Option<u64> {
@@ -40,12 +42,13 @@ pub(crate) fn declaration(
     }
     let mut other_keys = BTreeMap::new();
     for (key, value) in resource.body.entries().iter().filter(|(_, value)| !value.is_null()) {
+        let is_name = keys.names.contains(&key.as_str());
         let effect = match key.as_str() {
             // Terraform keeps a single resource when it gets or loses a `count`.
             "count" if count(resource) == Some(1) => continue,
             "count" | "for_each" => KeyEffect::Instances,
             "provider" => KeyEffect::NewCache,
-            name if keys.replacing.contains(&name) => KeyEffect::NewCache,
+            name if is_name || keys.replacing.contains(&name) => KeyEffect::NewCache,
             name if keys.covered.contains(&name) || WITHOUT_EFFECT.contains(&name) => continue,
             _ => KeyEffect::InPlace,
         };
@@ -53,7 +56,7 @@ pub(crate) fn declaration(
         hash(value, &mut hasher);
         other_keys.insert(
             key.to_string(),
-            OtherKey { fingerprint: Spanned::new(hasher.finish(), key.span()), effect },
+            OtherKey { fingerprint: Spanned::new(hasher.finish(), key.span()), effect, is_name },
         );
     }
     let address = format!("{}.{}", resource.kind, resource.name.as_str());

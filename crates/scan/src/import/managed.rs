@@ -8,7 +8,7 @@ use cachewright_lint::compile;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_model::spec::{Date, ManagedSpec, MemoryFiles, SecretRef, UserSpec, is_name};
 use cachewright_model::{
-    Deployment, ExistingCache, Model, Origin, Property, Setting, SettingValue, UnknownScope,
+    Deployment, ExistingCache, KeyEffect, Model, Origin, Property, Setting, SettingValue, UnknownScope,
     WrittenParameter, lower_cache,
 };
 use cachewright_servers::value::Value;
@@ -59,6 +59,9 @@ pub fn import_caches(name: &str, stack: &Stack, today: Date) -> ImportedCaches {
             let missing = RawValue::Text(missing.into_iter().collect::<Vec<_>>().join(", "));
             to_do.push(([cache.version.engine.name(), name, TO_DO], missing));
         }
+        if let Some(message) = left_out(cache) {
+            note(Severity::Warning, &message);
+        }
         if !cache.platform.capabilities().reports_parameters {
             note(Severity::Warning, "the API does not show what was set with CONFIG SET");
         }
@@ -81,6 +84,26 @@ pub fn import_caches(name: &str, stack: &Stack, today: Date) -> ImportedCaches {
         set_path(&mut root, &path, missing);
     }
     ImportedCaches { text: comments + &format::to_toml(&root), notes, variables }
+}
+
+/// Names the keys of its declaration that a spec does not have. `None` if there are none.
+fn left_out(cache: &ExistingCache) -> Option<String> {
+    let (mut all, mut replacing) = (Vec::new(), Vec::new());
+    for (name, key) in cache.resource.as_ref()?.other_keys.iter().filter(|(_, key)| !key.is_name) {
+        all.push(format!("`{}`", name.escape_debug()));
+        if key.effect == KeyEffect::NewCache {
+            replacing.push(format!("`{name}`"));
+        }
+    }
+    if all.is_empty() {
+        return None;
+    }
+    let risk = if replacing.is_empty() {
+        String::new()
+    } else {
+        format!("; a change of {} replaces the cache and loses its data", replacing.join(" or "))
+    };
+    Some(format!("the spec leaves out {}, so compare them with what `render` writes{risk}", all.join(", ")))
 }
 
 /// The table of a cache in a spec.

@@ -57,15 +57,14 @@ const KEYS: ResourceKeys = ResourceKeys {
         "transit_encryption_enabled",
         "user_group_ids",
     ],
+    names: &["cluster_id", "replication_group_id"],
     replacing: &[
         "availability_zone",
-        "cluster_id",
         "global_replication_group_id",
         "network_type",
         "outpost_mode",
         "preferred_outpost_arn",
         "region",
-        "replication_group_id",
         "snapshot_arns",
         "snapshot_name",
         "subnet_group_name",
@@ -442,6 +441,10 @@ impl<'a> Module<'a> {
             argument::<bool>(&body["at_rest_encryption_enabled"]).or(is_default_on),
             text(&body["kms_key_id"]),
         ) {
+            // A key has no effect then.
+            (Argument::Known(flag), _) if !flag.value && !body["at_rest_encryption_enabled"].is_null() => {
+                cache.details.encryption_at_rest = Some(flag);
+            }
             // No rule depends on it.
             (Argument::Unknown(span), _) | (_, Argument::Unknown(span)) => {
                 cache.add_unknown(Property::EncryptionAtRest, span, String::new());
