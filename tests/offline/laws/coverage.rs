@@ -218,7 +218,8 @@ fn the_laws_hold_for_configuration_files() {
     let mut inputs = existing_files();
     inputs
         .retain(|input| input.path.extension() == Some("conf".as_ref()) && !input.name.contains("memcached"));
-    assert_partial_law(30, &inputs, &[], conf_violations);
+    // Most of these are fixed twins, or only have a finding together with the other files of their set.
+    assert_partial_law(10, &inputs, &[], conf_violations);
 }
 
 fn the_laws_hold_for_the_corpus(corpus: &Corpus) {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, builtin, quoted_list};
 use cachewright_model::peers::{Network, Peer};
+use cachewright_model::runtime::{PortScope, PublishedPort};
 use cachewright_model::{Deployment, HostId, Model, Node};
 use cachewright_servers::value::BUS_PORT_OFFSET;
 
@@ -65,6 +66,39 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for clash in clashes.values() {
         if let Some(((first, other), further_clashes)) = clash.split_first() {
             diagnostics.push(diagnostic(model, *first, *other, further_clashes));
+        }
+    }
+    check_published(model, diagnostics);
+}
+
+/// The containers of one project also compete for the ports that they publish on their machine.
+fn check_published(model: &Model, diagnostics: &mut Diagnostics) {
+    let mut claims: BTreeMap<_, Vec<(&Peer, &PublishedPort)>> = BTreeMap::new();
+    for peer in model.peers.iter().filter(|peer| peer.has_own_network()) {
+        let Some(runtime) = &peer.runtime else { continue };
+        if !runtime.is_on_one_machine() || runtime.may_run_apart {
+            continue;
+        }
+        for port in runtime.ports.iter().filter(|port| port.scope != PortScope::Unknown) {
+            let Some(number) = port.published else { continue };
+            let earlier = claims.entry((peer.endpoint.project, port.is_udp, number)).or_default();
+            // Two specific addresses may differ, but all interfaces include each of them.
+            let clashes = |(other, theirs): &&(&Peer, &PublishedPort)| {
+                other.name.span != peer.name.span
+                    && [port.scope, theirs.scope].contains(&PortScope::AllInterfaces)
+            };
+            if let Some((other, theirs)) = earlier.iter().find(clashes) {
+                let title =
+                    format!("`{}` and `{}` both publish port {number}", other.name.value, peer.name.value);
+                let mut diagnostic = Diagnostic::new(RULE, port.span, title);
+                // A YAML anchor can give both the same line.
+                if theirs.span != port.span {
+                    diagnostic =
+                        diagnostic.related(theirs.span, format!("the port of `{}`", other.name.value));
+                }
+                diagnostics.push(diagnostic.help("publish another port for one of them"));
+            }
+            earlier.push((peer, port));
         }
     }
 }

@@ -57,7 +57,8 @@ impl Inventory {
         let counts = LevelCounts::from_levels(diagnostics.map(|diagnostic| diagnostic.level));
         let is_clean = counts == LevelCounts::default();
         if is_clean && self.servers.is_empty() && self.silenced == 0 {
-            return "no Redis, Valkey or memcached servers found\n".to_owned();
+            return "no Redis, Valkey or memcached servers found (the output of `render` is skipped)\n"
+                .to_owned();
         }
         let with_coverage = |coverage| {
             self.servers.iter().filter(|server| server.coverage == coverage).map(|server| server.copies).sum()

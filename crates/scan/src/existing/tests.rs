@@ -153,6 +153,21 @@ fn a_port_clash_on_the_host_network_is_an_error_unless_the_services_may_run_apar
 }
 
 #[test]
+fn services_that_run_together_cannot_publish_one_port() {
+    for (keys, expected) in [
+        ("ports: ['6379:6379']", "port-clash compose.yaml:3"),
+        ("ports: ['127.0.0.1:6379:6379']", "port-clash compose.yaml:3"),
+        ("ports: ['6380:6379']", ""),
+        ("ports: ['6379:6379'], profiles: [other]", ""),
+    ] {
+        let service = "image: redis:8.2, command: --requirepass x";
+        let compose =
+            format!("services:\n  a: {{{service}, ports: ['6379:6379']}}\n  b: {{{service}, {keys}}}\n");
+        assert_eq!(findings(&[("compose.yaml", &compose)]), expected, "{compose}");
+    }
+}
+
+#[test]
 fn sentinels_that_bind_one_address_fail_together() {
     let sentinel = |host, port| {
         format!("bind 10.0.0.{host}\nport {port}\nrequirepass s\nsentinel monitor m 10.0.0.1 6379 2\n")
