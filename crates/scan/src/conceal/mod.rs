@@ -141,6 +141,17 @@ mod tests {
     }
 
     #[test]
+    fn the_name_of_a_primary_is_not_hidden_with_its_password() {
+        let compose = "services:\n  s:\n    image: bitnami/redis-sentinel:7.4\n    \
+                       environment: {REDIS_MASTER_PASSWORD: hunter2, REDIS_MASTER_SET: mym}\n";
+        let stack = Stack::from_memory(&[("compose.yaml", compose)]);
+        let stack = stack.concealed();
+        let text: String =
+            stack.servers[0].docs.iter().map(|(id, _)| stack.sources.get(*id).text.trim()).collect();
+        assert!(text.contains("auth-pass") && !text.contains("HIDDEN"), "{text}");
+    }
+
+    #[test]
     fn a_password_is_never_taken_for_a_number() {
         for command in [
             "--requirepass a $A",

@@ -76,12 +76,30 @@ pub(crate) fn add_config(
     ranges.extend(secret_spans_in_conf(id, sources.get(id)).into_iter().map(Span::range));
     ranges.extend(in_directives(doc));
     if !ranges.is_empty() {
-        let typed: Vec<Span> =
-            ranges.iter().flat_map(|range| as_written(&text.slice(range.clone()), sources)).collect();
+        let names = names_before_passwords(doc);
+        let after_name = |range: &Range<usize>| match names.iter().find(|name| name.contains(&range.start)) {
+            Some(name) => name.end.min(range.end)..range.end,
+            None => range.clone(),
+        };
+        let typed = ranges.iter().map(after_name).filter(|range| !range.is_empty());
+        let typed: Vec<Span> = typed.flat_map(|range| as_written(&text.slice(range), sources)).collect();
         sources.mark_secrets(typed);
         sources.replace_mapped(id, &text.with_secrets(ranges));
     }
     id
+}
+
+/// The name in each `sentinel auth-pass NAME PASSWORD`, if a `monitor` line has it too. Both lines may take it from one
+/// variable, which must then stay readable.
+fn names_before_passwords(doc: &ConfDoc) -> Vec<Range<usize>> {
+    let names = |setting: &'static str| {
+        let lines = doc.directives().map(|(_, line)| line);
+        lines
+            .filter(move |line| line.setting_name() == setting && line.args.len() > 2)
+            .map(|line| &line.args[1])
+    };
+    let is_monitored = |name: &&Arg| names("sentinel monitor").any(|other| other.value == name.value);
+    names("sentinel auth-pass").filter(is_monitored).map(|name| name.span.range()).collect()
 }
 
 /// Whether an argument is where a password goes. `setting` is the line's [`ConfDirective::setting_name`].
