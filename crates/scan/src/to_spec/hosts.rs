@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
 
-use cachewright_model::peers::{Network, is_host, same_host};
+use cachewright_model::peers::{Address, Network, is_host, same_host};
 use cachewright_model::spec::raw::RawValue;
 use cachewright_servers::value::format_size;
 
@@ -44,10 +44,12 @@ impl<'i, 's> Hosts<'i, 's> {
         if (is_withheld && !is_declared) || !is_host(address) {
             return self.add_placeholder(fallback);
         }
+        // As in a spec, `localhost` and `127.0.0.1` are one machine.
+        let machine = |host: &str| Address::new(host, 0).canonical();
         if let Some((name, _)) = self
             .by_name
             .iter()
-            .find(|(_, host)| host.address.as_deref().is_some_and(|own| same_host(own, address)))
+            .find(|(_, host)| host.address.as_deref().is_some_and(|own| machine(own) == machine(address)))
         {
             return name.clone();
         }
