@@ -161,7 +161,7 @@ impl ReplicationComparison<'_> {
     }
 }
 
-/// Completes the difference of a disconnected replica. During its first sync, this is an expected change.
+/// Completes the difference of a disconnected replica. Right after its start and during a sync, this is an expected change.
 pub(super) fn explain_link(
     difference: Change,
     role: &Role,
@@ -170,13 +170,19 @@ pub(super) fn explain_link(
     primary: &ObservedServer<'_>,
     reports: &[NodeReport<'_>],
 ) -> Change {
-    if role.link() != Some(Link::Syncing) && !replica.reported.observed.is_connecting() {
-        return difference.action(broken_link_advice(deployment, replica, primary, reports));
+    if role.link() == Some(Link::Syncing) {
+        let live = ComparedValue::Text(format!("{}, sync in progress", difference.wanted));
+        return Change { class: ChangeClass::Expected, live, ..difference }
+            .action(Action::Manual("nothing to do: wait until the replica has all data".to_owned()))
+            .note("it is copying the data of its primary (first sync)");
     }
-    let live = ComparedValue::Text(format!("{}, sync in progress", difference.wanted));
-    Change { class: ChangeClass::Expected, live, ..difference }
-        .action(Action::Manual("nothing to do: wait until the replica has all data".to_owned()))
-        .note("it is copying the data of its primary (first sync)")
+    if replica.reported.observed.is_connecting() {
+        let advice = "run this again in a few seconds: if it still has no link then, that counts as drift";
+        return Change { class: ChangeClass::Expected, ..difference }
+            .action(Action::Manual(advice.to_owned()))
+            .note("it has just started, and has not connected to its primary yet");
+    }
+    difference.action(broken_link_advice(deployment, replica, primary, reports))
 }
 
 /// What to do about a link that is down. The cause is probably the login, if it differs from the spec on either side.
