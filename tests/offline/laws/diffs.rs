@@ -47,6 +47,11 @@ impl Diff {
         self.changes().next().is_none() && self.steps().is_empty()
     }
 
+    /// Whether it says that a server could not be read in full.
+    pub(super) fn is_partial(&self) -> bool {
+        list(&self.0["findings"]).iter().any(|finding| finding["rule"] == "partly-checked")
+    }
+
     /// The kind and the name of each change, for messages.
     pub(super) fn subjects(&self) -> BTreeSet<String> {
         self.changes().map(|change| format!("{} {}", change["kind"], change["name"])).collect()

@@ -231,29 +231,26 @@ fn rules(input: &Input) -> BTreeSet<String> {
 #[test]
 #[ignore = "is slow: run scripts/test"]
 fn a_fix_is_a_change() {
-    let exceptions = [
-        Exception {
-            input: "cases/misspelled-ignore-comment/fixed/compose.yaml",
-            why: "only a comment changes",
-        },
-        Exception {
-            input: "cases/probe-expects-pong/fixed/compose.yaml",
-            why: "the new variable is for the health check, and the server stays the same",
-        },
-        Exception {
-            input: "cases/script-without-exec/fixed/compose.yaml",
-            why: "the same server starts, without a shell as its parent",
-        },
-    ];
+    let exceptions = [Exception {
+        input: "cases/misspelled-ignore-comment/fixed/compose.yaml",
+        why: "only a comment changes",
+    }];
     let (twins, cases): (Vec<Input>, Vec<Input>) =
         existing_files().into_iter().partition(|input| input.name.contains("/fixed/"));
     assert_partial_law(60, &twins, &exceptions, |twin| {
         let case = cases.iter().find(|case| case.name == twin.name.replace("/fixed/", "/"))?;
         let [old, new] = [case, twin].map(|input| input.with_text(&input.text()));
-        if !Diff::run(&old, &new, &[]).ok()?.is_empty() {
+        let diff = Diff::run(&old, &new, &[]).ok()?;
+        if !diff.is_empty() {
             return Some(Vec::new());
         }
-        let (before, after) = (rules(&old), rules(&new));
+        let (mut before, mut after) = (rules(&old), rules(&new));
+        // If a side cannot be read, `diff` can only say so.
+        if diff.is_partial() {
+            let rule = Value::from("partly-checked").to_string();
+            before.remove(&rule);
+            after.remove(&rule);
+        }
         (before != after).then(|| vec![format!("`diff` is empty, but {before:?} becomes {after:?}")])
     });
 }
