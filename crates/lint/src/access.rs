@@ -83,7 +83,9 @@ pub(super) fn authentication(deployment: &Deployment, node: &Node) -> Authentica
 /// Whether users are set in `user` lines or an ACL file that is neither rendered nor read.
 pub(super) fn has_unmanaged_users(deployment: &Deployment, node: &Node) -> bool {
     let is_explicit = |name| {
-        deployment.setting(node, name).is_some_and(|setting| !matches!(setting.origin, Origin::Derived(..)))
+        deployment
+            .setting(node, name)
+            .is_some_and(|setting| is_non_empty(setting) && !matches!(setting.origin, Origin::Derived(..)))
     };
     is_explicit("aclfile") && !deployment.declares_users() || is_explicit("user")
 }

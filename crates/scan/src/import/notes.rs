@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use cachewright_diagnostic::{Level, Sources, Span, Tag};
+use cachewright_diagnostic::{Level, Sources, Span, Tag, quoted_list};
 use cachewright_lint::Compiled;
 use cachewright_model::peers::Resolver;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{Setting, UnknownScope};
+use cachewright_platforms::image;
+use cachewright_servers::catalog::image::ImageReference;
 
 use super::ImportedSpec;
 use super::lines::{LineOutcome, LineReport, Place};
@@ -168,6 +170,39 @@ pub(super) fn shared_variables(
     deployments.into_keys().map(note).collect()
 }
 
+/// An image loads its modules without a line, so the comparison of the lines does not show that they are gone.
+fn lost_modules(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> Option<(Severity, String)> {
+    let version = Some(instance.target.versions.first);
+    let own: Vec<&str> = instance.server.module_image?.modules(version).collect();
+    if own.is_empty() || instance.server.kind != ConfigKind::Server {
+        return None;
+    }
+    let official = ImageReference::parse(&image(&node.node)).image();
+    let kept: Vec<&str> = official.iter().flat_map(|image| image.modules(version)).collect();
+    let lost: Vec<&str> = own.iter().copied().filter(|name| !kept.contains(name)).collect();
+    if !lost.is_empty() {
+        let help = if instance.platform.has_containers() {
+            "set `container.image` and `loadmodule`"
+        } else {
+            "install them, and set `loadmodule`"
+        };
+        let lost = quoted_list(&lost);
+        Some((
+            Severity::Error,
+            format!(
+                "the spec lacks the modules of its image, {lost}, so their data cannot be loaded: {help}"
+            ),
+        ))
+    } else if instance.platform.has_hosts() {
+        Some((
+            Severity::Warning,
+            format!("its image loads {}: make sure that the host's package does too", quoted_list(&own)),
+        ))
+    } else {
+        None
+    }
+}
+
 /// What comparing settings does not show about one server.
 pub(super) fn about_server(
     instance: &ImportedInstance<'_>,
@@ -213,6 +248,9 @@ pub(super) fn about_server(
             "it shares its directory with another server, which a spec cannot express: they would overwrite \
              each other's files. Set its `data-dir`, and copy its data there",
         );
+    }
+    if let Some((severity, message)) = node.and_then(|node| lost_modules(instance, node)) {
+        add(severity, &message);
     }
     let is_expanded = |span| sources.line(sources.resolve(span)).contains('$');
     if let Some(password) = instance.deployment.shared_settings.get("requirepass")
