@@ -108,7 +108,13 @@ fn violations(input: &Input) -> Option<Vec<String>> {
 #[test]
 #[ignore = "is slow: run scripts/test"]
 fn the_output_of_a_spec_has_its_findings() {
-    assert_partial_law(60, &sample(specs(), 3), &[], violations);
+    // Most specs have no finding that their output could lose, so each gets one where the platform allows that.
+    let with_finding = |input: Input| {
+        let edited = input.replaced("maxmemory = \"256mb\"\n", "maxmemory = \"256mb\"\nhz = 1\n");
+        edited.filter(|edited| !compile_file(&edited.path).diagnostics.has_errors()).unwrap_or(input)
+    };
+    let inputs: Vec<Input> = sample(specs(), 3).into_iter().map(with_finding).collect();
+    assert_partial_law(60, &inputs, &[], violations);
 }
 
 /// Most specs have few findings. These have one for each rule.

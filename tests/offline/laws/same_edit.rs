@@ -1,6 +1,7 @@
 //! The same edit has the same changes and risks on every platform, and in files without a spec. Only the cost differs.
 //! If two inputs start different servers, their diff is not empty.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
@@ -161,8 +162,8 @@ const SERVER_LINES: [&str; 7] = [
 const SENTINEL_LINES: [&str; 3] =
     ["sentinel deny-scripts-reconfig no", "sentinel announce-port 7373", "logfile /var/log/probe.log"];
 
-/// Adds a line to a file, and removes it again. Neither diff may be empty.
-fn missed_edits(input: &Input) -> Option<Vec<String>> {
+/// Adds a line to a file, and removes it again. Neither diff may be empty. `turn` picks the line, unless the run is long.
+fn missed_edits(input: &Input, turn: &Cell<usize>) -> Option<Vec<String>> {
     let text = input.text();
     let lines: &[&str] = match ConfigKind::detect(&input.path, &text)? {
         ConfigKind::Server => &SERVER_LINES,
@@ -171,7 +172,8 @@ fn missed_edits(input: &Input) -> Option<Vec<String>> {
     };
     let (original, mut violations) = (input.with_text(&text), Vec::new());
     let count = if is_exhaustive() { lines.len() } else { 1 };
-    for line in lines.iter().cycle().skip(text.len()).take(count).filter(|line| !text.contains(**line)) {
+    let first = turn.replace(turn.get() + 1);
+    for line in lines.iter().cycle().skip(first).take(count).filter(|line| !text.contains(**line)) {
         let edited = input.with_text(&format!("{text}\n{line}\n"));
         for (old, new, verb) in [(&original, &edited, "adding"), (&edited, &original, "removing")] {
             // To refuse a file that no server starts with is not to miss an edit.
@@ -183,17 +185,22 @@ fn missed_edits(input: &Input) -> Option<Vec<String>> {
     Some(violations)
 }
 
+fn assert_no_edit_is_missed(inputs: &[Input]) {
+    let turn = Cell::new(0);
+    assert_partial_law(50, inputs, &[], |input| missed_edits(input, &turn));
+}
+
 #[test]
 fn an_edit_of_an_example_is_never_missed() {
     let mut inputs = existing_files();
     inputs.retain(|input| input.path.extension() == Some("conf".as_ref()));
-    assert_partial_law(50, &sample(inputs, 8), &[], missed_edits);
+    assert_no_edit_is_missed(&sample(inputs, 8));
 }
 
 fn an_edit_of_a_public_file_is_never_missed(corpus: &Corpus) {
     let inputs = corpus_files(corpus, &["redis", "sentinel"]);
     let one_in = inputs.len().div_ceil(6);
-    assert_partial_law(50, &sample(inputs, one_in), &[], missed_edits);
+    assert_no_edit_is_missed(&sample(inputs, one_in));
 }
 
 cachewright_test_servers::corpus_tests!(an_edit_of_a_public_file_is_never_missed);

@@ -14,7 +14,7 @@ use cachewright_test_servers::corpus::Corpus;
 use cachewright_test_servers::corpus_tests;
 
 use super::inputs::{corpus_files, existing_files, generated_specs, sample};
-use super::{assert_law, assert_partial_law};
+use super::{Exception, assert_law, assert_partial_law};
 use crate::support::canary::{Canary, find_leak};
 
 const CANARY: Canary = Canary(1);
@@ -60,7 +60,10 @@ fn another_secret_gives_the_same_output() {
         let spec = import("shop", &stack, None, EXAMPLE_DAY).unwrap().text;
         findings(&check(&stack)) + &spec
     };
-    for service in &sample(services(), 8) {
+    let mut services = sample(services(), 8);
+    // Here the secret is in the place of a name, which messages repeat without asking for its mark.
+    services.push("image: redis:8.0\n    command: --sentinel $A".to_owned());
+    for service in &services {
         let (one, other) = (printed(service, &CANARY.marker()), printed(service, "xq9-zzt"));
         assert_eq!(find_leak(one.as_bytes(), &[CANARY]), None, "{service}\n{one}");
         assert_eq!(one, other, "{service}");
@@ -96,8 +99,8 @@ fn rules_in_pod(kind: &str, config: &str) -> BTreeSet<&'static str> {
     };
     let manifests = format!(
         "apiVersion: v1\nkind: Pod\nmetadata: {{name: kv}}\nspec:\n  volumes: [{{name: c, {volume}}}]\n  \
-         containers: [{{name: kv, image: 'redis:7.0', args: [/c/file], volumeMounts: [{{name: c, mountPath: /c}}]}}]\n\
-         ---\napiVersion: v1\nkind: {kind}\nmetadata: {{name: c}}\n{field}:\n  file: {}\n",
+         containers: [{{name: kv, image: 'redis:7.0', args: [/c/redis.conf], volumeMounts: [{{name: c, mountPath: /c}}]}}]\n\
+         ---\napiVersion: v1\nkind: {kind}\nmetadata: {{name: c}}\n{field}:\n  redis.conf: {}\n",
         serde_json::Value::from(config)
     );
     let checked = check(&Stack::from_memory(&[("pod.yaml", &manifests)]));
@@ -105,10 +108,15 @@ fn rules_in_pod(kind: &str, config: &str) -> BTreeSet<&'static str> {
 }
 
 fn configuration_in_a_secret_has_the_same_findings(corpus: &Corpus) {
+    assert!(rules_in_pod("ConfigMap", "hz 1\n").contains("low-hz"), "the pod does not read its file");
     let mut inputs = existing_files();
     inputs.retain(|input| input.path.extension() == Some("conf".as_ref()));
     inputs.extend(sample(corpus_files(corpus, &["redis"]), 4));
-    assert_partial_law(50, &inputs, &[], |input| {
+    let exceptions = [Exception {
+        input: "corpus/redis/099.conf",
+        why: "all lines of a Secret have one place, so the error about one missing file also stands for the other",
+    }];
+    assert_partial_law(50, &inputs, &exceptions, |input| {
         let text = input.text();
         if ConfigKind::detect(Path::new(&input.name), &text) != Some(ConfigKind::Server) {
             return None;
@@ -116,6 +124,10 @@ fn configuration_in_a_secret_has_the_same_findings(corpus: &Corpus) {
         // Comments can silence a rule only where we may read them, and they take most of the time.
         let lines: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
         let config = lines.join("\n") + "\n";
+        // What looks like a placeholder in a Secret may be a part of a password, so there it is taken as it is.
+        if config.contains(['$', '%']) {
+            return None;
+        }
         let (open, secret) = (rules_in_pod("ConfigMap", &config), rules_in_pod("Secret", &config));
         let mut violations = Vec::new();
         if open != secret {

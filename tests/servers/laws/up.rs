@@ -41,7 +41,8 @@ fn start_in_production(server: &Server, spec: &str, port: &Port) -> (RunningServ
     let passwords = Passwords { fixed_value: Some(PASSWORD.to_owned()) };
     let fleet = LocalFleet::render(&files, path, Some(passwords)).unwrap();
     let deployment = fleet.model.servers().next().unwrap();
-    let launch = fleet.launch(server, deployment, &deployment.nodes[0]);
+    let file = fleet.artifact("cache", &deployment.nodes[0].id.0, &format!("{}.conf", server.engine.name()));
+    let launch = server.launch().file(fleet.root().join("out").join(&file.path));
     let launch = launch.listening_at(SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number()));
     let launch = launch.arg("--bind").arg("127.0.0.1").arg("--port").arg(port.number().to_string());
     (launch.start(), fleet)
@@ -101,7 +102,7 @@ fn a_command_that_works_under_up_works_in_production_or_up_says_so() {
     let admin = "users.admin = { passwords.env = 'P', rules = '~* +@all' }";
     let observer = "observer = { user = 'observer', password.env = 'P' }";
     let mut failures = 0;
-    for logins in [&[][..], &[app], &[app, admin], &[app, observer]] {
+    for logins in [&[][..], &[app], &[app, admin], &[app, admin, observer]] {
         let (server, port) = (server_of(&fleet), Port::reserve());
         let keys = format!(".cache]\nport = {}\n{}\n", port.number(), logins.join("\n"));
         let spec = fleet.spec("hosts").unwrap().replace(".cache]\n", &keys);
@@ -110,7 +111,7 @@ fn a_command_that_works_under_up_works_in_production_or_up_says_so() {
         let _production = start_in_production(server, &spec, &port);
         std::fs::write(rehearsal.dir.path().join("production.toml"), &spec).unwrap();
 
-        // `plan` logs in as `apply` does, and changes nothing.
+        // Without ssh, `apply` would change nothing here. `plan` shows whether it can log in.
         for (command, options, name) in [("drift", "", "`drift`"), ("plan", " --no-ssh", "`apply`")] {
             let local = rehearsal.run(&format!("{command} spec.toml --local"));
             assert_eq!(local.code, Some(0), "{}", local.combined_output());
