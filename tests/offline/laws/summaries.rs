@@ -195,10 +195,7 @@ fn only_the_slots_of_new_or_removed_shards_move() {
     for resharding in sample(all, 11) {
         let [old, new] = resharding.shards.map(|shards| resharding.spec(shards, ""));
         let diff = Diff::of_texts("spec.toml", [&old, &new], &[]);
-        // Without pins, more hosts can give a placement with two old primaries in one shard. `diff` must then say so.
-        let advises_pins = diff.changes().any(|change| change.to_string().contains("cachewright place"));
-        let is_exception = resharding.place == Place::HostForEachNode && advises_pins;
-        assert!(resharding.is_minimal(&diff) || is_exception, "{resharding:?}: {}", diff.summary());
+        assert!(resharding.is_minimal(&diff), "{resharding:?}: {}", diff.summary());
         if resharding.place == Place::HostForEachNode {
             let diff = resharding.diff_with_pins();
             assert!(resharding.is_minimal(&diff), "with pins, {resharding:?}: {}", diff.summary());
