@@ -84,6 +84,18 @@ fn a_single_sentinel_stays_on_loopback() {
     assert_eq!(conf.lines().find(|line| line.starts_with("bind ")), Some("bind 127.0.0.1"), "{conf}");
 }
 
+/// The primary lists its replica by IP address. As two hosts, `check` would find them on one machine.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn localhost_and_its_address_are_one_host() {
+    let servers = replicated(Servers::get(Engine::Redis, "7.0"), 1, &[]);
+    let address = format!("localhost:{}", servers.primary.port());
+    let imported = run_cli(Path::new("."), &["import", "--url", &address, "--follow"]);
+    let spec = String::from_utf8(imported.stdout).unwrap();
+    assert!(spec.contains("topology = \"replicated\""), "{spec}");
+    assert_eq!(spec.matches("{ address = ").count(), 1, "{spec}");
+}
+
 /// Imports servers that no spec can describe, and returns the errors. `drift` must agree that they differ.
 #[track_caller]
 fn import_with_errors(first: &RunningServer) -> Vec<String> {

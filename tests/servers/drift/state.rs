@@ -120,3 +120,30 @@ fn the_first_sync_of_a_replica_is_not_an_error() {
         );
     }
 }
+
+/// Right after its start this is an expected change, and later it is drift. At no time is it a sync.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_replica_that_cannot_log_in_is_not_said_to_sync() {
+    let server = Servers::redis_and_valkey().last().unwrap();
+    let engine = server.engine.name();
+    let port = Port::reserve_range(2, false);
+    let fleet = render(&format!(
+        "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.2\" }}\n\
+         b = {{ address = \"127.0.0.3\" }}\n[{engine}.set]\ntopology = \"replicated\"\n\
+         initial-primary = \"a\"\nreplicas = [\"b\"]\nport = {}\n{}",
+        port[0].number(),
+        version_and_build(server)
+    ));
+    let nodes = start_all(&fleet, server, &fleet.model.deployments[0]);
+    let (host, number) = (nodes[0].socket_addr().ip().to_string(), nodes[0].port().to_string());
+    nodes[1].command(&["CONFIG", "SET", "masteruser", "missing"]);
+    nodes[1].command(&["CONFIG", "SET", "masterauth", "wrong"]);
+    nodes[1].command(&["REPLICAOF", &host, &number]);
+    let reported = differences(&fleet, &DriftOptions::default());
+    let role: Vec<&String> = reported.iter().filter(|line| line.contains(" role: ")).collect();
+    assert!(
+        role.len() == 1 && role[0].contains("link down") && !role[0].contains("sync in progress"),
+        "{server}: {reported:?}"
+    );
+}
