@@ -138,6 +138,34 @@ fn the_laws_hold_for_examples_and_cases() {
     assert_partial_law(50, &inputs.map(|(_, input)| input).collect::<Vec<_>>(), &exceptions, violations_of);
 }
 
+/// The same mistake at the same level, but under the name of another rule.
+#[test]
+fn two_mistakes_between_files_are_another_rule_in_their_import() {
+    let exceptions = [
+        Exception {
+            input: "protected-mode",
+            why: "files do not show the build, and so the default: they only get the warning `clients-locked-out`. \
+                  The spec has hosts, where the replica is refused too: `peers-locked-out`, lowered to a warning",
+        },
+        Exception {
+            input: "plain-text-to-tls",
+            why: "the files start, and get `peers-locked-out`. A spec derives the port that replicas use, and has \
+                  none to derive: `incomplete-tls`, which no lint level may let through",
+        },
+    ];
+    let tls = "requirepass a\nmasterauth a\nport 0\ntls-port 6379\n\
+               tls-cert-file /a\ntls-key-file /b\ntls-ca-cert-file /c\n";
+    let inputs = [("protected-mode", ""), ("plain-text-to-tls", tls)].map(|(name, lines)| {
+        let primary = format!("bind 10.0.0.1\n{lines}");
+        let replica = format!("bind 10.0.0.2\n{lines}replicaof 10.0.0.1 6379\n");
+        Input::with_files(name.to_owned(), &[("a.conf", primary.as_str()), ("b.conf", replica.as_str())])
+    });
+    assert_partial_law(100, &inputs, &exceptions, |input| {
+        let paths = [input.path.clone(), input.path.with_file_name("b.conf")];
+        violations(&read_stack(&paths, AccessPolicy::Repository { allowed: &[] }).ok()?)
+    });
+}
+
 #[test]
 #[ignore = "is slow: run scripts/test"]
 fn the_laws_hold_for_rendered_fleets() {
