@@ -20,9 +20,9 @@ pub(super) fn compare(reported: &ServerState) -> Vec<Change> {
 }
 
 /// A server that refuses writes with an error.
-fn write_error_change(error: &str, reason: String, fix: &str) -> Change {
+fn write_error_change(error: &'static str, reason: String, fix: &str) -> Change {
     let fix = format!("{fix}{}", explain_hint(error));
-    let [wanted, live] =
-        ["accepts writes".to_owned(), format!("refuses writes ({error})")].map(ComparedValue::Text);
+    let (wanted, live) =
+        (ComparedValue::Text("accepts writes".to_owned()), ComparedValue::RefusesWrites(error));
     Change::new(Subject::State, ChangeClass::Changed, wanted, live).note(reason).action(Action::Manual(fix))
 }

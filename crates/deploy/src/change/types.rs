@@ -3,6 +3,7 @@
 use std::fmt;
 
 use cachewright_diagnostic::{Help, Span, Syntax};
+use cachewright_model::peers::Address;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::AccessDifference;
 use cachewright_servers::text::acl::AclRule;
@@ -160,7 +161,7 @@ impl ChangeClass {
 /// One side of a difference, as reports show it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ComparedValue {
-    /// A description, such as `replica of 10.0.0.1 6379`. Nothing is decided on it.
+    /// A description, such as `valid until 2027-03-01`. Risks and costs are never decided on it.
     Text(String),
     /// The value of each line of a setting, and how they are printed.
     Setting {
@@ -178,6 +179,13 @@ pub enum ComparedValue {
     Reference(SecretRef),
     /// The role of a server that replicates from no other.
     Primary,
+    /// The role of a running server that replicates from this address.
+    Replica {
+        primary: Address,
+        is_link_down: bool,
+    },
+    /// The state of a server that answers writes with this error code.
+    RefusesWrites(&'static str),
     Absent,
     Unknown,
 }
@@ -197,6 +205,11 @@ impl fmt::Display for ComparedValue {
             ComparedValue::Secret => f.write_str("(secret)"),
             ComparedValue::Reference(reference) => write!(f, "{reference}"),
             ComparedValue::Primary => f.write_str("primary"),
+            ComparedValue::Replica { primary, is_link_down } => {
+                let state = if *is_link_down { ", link down" } else { "" };
+                write!(f, "replica of {} {}{state}", primary.host, primary.port)
+            }
+            ComparedValue::RefusesWrites(code) => write!(f, "refuses writes ({code})"),
             ComparedValue::Absent => f.write_str("(none)"),
             ComparedValue::Unknown => f.write_str("(unknown)"),
         }

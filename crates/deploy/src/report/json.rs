@@ -54,7 +54,9 @@ impl ValueJson {
             ComparedValue::Text(text)
             | ComparedValue::Setting { text, .. }
             | ComparedValue::Rules { text, .. } => ("text", Some(text.clone())),
-            ComparedValue::Primary => ("text", Some(value.to_string())),
+            ComparedValue::Primary | ComparedValue::Replica { .. } | ComparedValue::RefusesWrites(_) => {
+                ("text", Some(value.to_string()))
+            }
             ComparedValue::Reference(reference) => ("secret", Some(reference.to_string())),
             ComparedValue::Secret => ("secret", None),
             ComparedValue::Absent => ("absent", None),

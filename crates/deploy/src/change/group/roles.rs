@@ -1,6 +1,7 @@
 //! Compares the roles of a deployment's servers: which one is the primary, and whether the others replicate from it.
 
 use cachewright_live::{Link, ObservedSet, Role, ServerState};
+use cachewright_model::peers::Address;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model, Node, Topology};
 use cachewright_render::{port_setting, text_setting};
@@ -22,8 +23,8 @@ impl ObservedServer<'_> {
         let Some(upstream) = self.reported.observed.upstream() else {
             return ComparedValue::Primary;
         };
-        let state = if role.is_disconnected() { ", link down" } else { "" };
-        ComparedValue::Text(format!("replica of {} {}{state}", upstream.host, upstream.port))
+        let primary = Address::new(&upstream.host, upstream.port);
+        ComparedValue::Replica { primary, is_link_down: role.is_disconnected() }
     }
 }
 

@@ -1,13 +1,16 @@
 //! Whether an entry of a baseline means a difference. People edit entries, so these are read as a server would read
 //! them: `1gb` is `1073741824`, and a setting can have any of its names.
+//!
+//! The forms of roles and states are a part of the file format. They must stay readable if reports change their words.
 
 use std::collections::BTreeMap;
 
 use cachewright_model::SettingKey;
+use cachewright_model::peers::Address;
 use cachewright_model::users::{AclDialect, Users, compare_users};
-use cachewright_servers::catalog::{Engine, Target, directive, memcached};
+use cachewright_servers::catalog::{Engine, Target, directive, memcached, sentinel};
 use cachewright_servers::text::acl::{AclRule, read_rules};
-use cachewright_servers::value::{Value, combine_lines, option_value};
+use cachewright_servers::value::{Value, combine_lines, option_value, sentinel_value};
 
 use super::BaselineEntry;
 use crate::change::{Change, ChangeClass, ComparedValue, Subject};
@@ -31,18 +34,42 @@ impl BaselineEntry {
     }
 
     fn has_value(&self, difference: &Change, target: &Target) -> bool {
-        // What `--write-baseline` wrote always matches. Roles, states and secrets have no other form.
-        if difference.live.to_string() == self.live {
-            return true;
-        }
-        match (&difference.subject, &difference.live) {
+        let is_same_value = match (&difference.subject, &difference.live) {
             (Subject::Setting(name), ComparedValue::Setting { lines, .. }) => {
                 read_setting(name, &self.live, target).is_some_and(|accepted| accepted == *lines)
             }
+            (Subject::Watch { part: Some(name), .. }, ComparedValue::Setting { lines, .. }) => {
+                read_sentinel_option(name, &self.live, target).is_some_and(|accepted| *lines == [accepted])
+            }
             (_, ComparedValue::Rules { rules, .. }) => grants_the_same(&self.live, rules, target),
+            (_, ComparedValue::Primary) => self.live == "primary",
+            (_, ComparedValue::Replica { primary, is_link_down }) => {
+                read_replica(&self.live) == Some((primary.canonical(), *is_link_down))
+            }
+            (_, ComparedValue::RefusesWrites(code)) => read_error_code(&self.live) == Some(*code),
             _ => false,
-        }
+        };
+        // What `--write-baseline` wrote always matches. Secrets and descriptions have no other form.
+        is_same_value || difference.live.to_string() == self.live
     }
+}
+
+/// Reads `replica of HOST PORT` into a canonical address, and whether `, link down` follows.
+fn read_replica(text: &str) -> Option<(Address, bool)> {
+    let rest = text.strip_prefix("replica of ")?;
+    let without_link = rest.strip_suffix(", link down");
+    let (host, port) = without_link.unwrap_or(rest).split_once(' ')?;
+    Some((Address::new(host, port.parse().ok()?).canonical(), without_link.is_some()))
+}
+
+/// Reads `refuses writes (CODE)`.
+fn read_error_code(text: &str) -> Option<&str> {
+    text.strip_prefix("refuses writes (")?.strip_suffix(')')
+}
+
+fn read_sentinel_option(name: &str, text: &str, target: &Target) -> Option<Value> {
+    let facts = sentinel::directive(target, name)?.at(target.versions.last)?;
+    Some(sentinel_value(facts, text.split(' ').map(Vec::from).collect()))
 }
 
 /// `None` if the catalog does not have the setting, or if the text is no value for it.

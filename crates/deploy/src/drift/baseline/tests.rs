@@ -1,5 +1,6 @@
 use cachewright_lint::example::compile_example;
 use cachewright_live::Error;
+use cachewright_model::peers::Address;
 use cachewright_servers::text::acl::read_rules;
 use cachewright_servers::value::Value;
 
@@ -78,7 +79,21 @@ fn an_entry_is_read_as_a_server_would_read_it() {
     let rules = "on ~a:* resetchannels -@all +get +set";
     let live = ComparedValue::Rules { rules: read_rules(rules).without_spans(), text: rules.to_owned() };
     let user = Change { subject: Subject::User("app".to_owned()), ..changed("", live) };
+    let replica = ComparedValue::Replica { primary: Address::new("db.example", 6379), is_link_down: false };
+    let role = Change { subject: Subject::Role, ..changed("", replica) };
+    let state = Change { subject: Subject::State, ..changed("", ComparedValue::RefusesWrites("OOM")) };
+    let syncs = setting("", Value::Integer(2));
+    let syncs = Change { subject: Subject::watch("s", Some("parallel-syncs")), ..syncs };
     for (change, subject, live, is_accepted) in [
+        (&role, "role", "replica of db.example 6379", true),
+        (&role, "role", "replica of DB.example 6379", true),
+        (&role, "role", "replica of db.example 6380", false),
+        (&role, "role", "replica of db.example 6379, link down", false),
+        (&role, "role", "primary", false),
+        (&state, "state", "refuses writes (OOM)", true),
+        (&state, "state", "refuses writes (MISCONF)", false),
+        (&syncs, "watch s parallel-syncs", "02", true),
+        (&syncs, "watch s parallel-syncs", "3", false),
         (&memory, "maxmemory", "1gb", true),
         (&memory, "maxmemory", "1073741824", true),
         (&memory, "maxmemory", "1024MB", true),
