@@ -457,3 +457,16 @@ fn import_names_the_arguments_that_it_leaves_out() {
         a change of `network_type` replaces the cache";
     assert!(notes.contains(expected), "{notes}");
 }
+
+#[test]
+fn import_names_the_fields_of_a_response_that_it_leaves_out() {
+    let mut responses = aws_responses();
+    responses["groups"]["ReplicationGroups"][0]["NetworkType"] = json!("dual_stack");
+    responses["clusters"]["CacheClusters"][0]["CacheSubnetGroupName"] = json!("private");
+    let dir = tempfile::tempdir().unwrap();
+    for (name, response) in responses.as_object().unwrap() {
+        write(&dir.path().join(format!("aws/{name}.json")), response.to_string().as_bytes(), 0o644);
+    }
+    let notes = run_in(dir.path(), &["import", "aws"]).err;
+    assert!(notes.contains("leaves out `network_type`, `subnet_group_name`, so"), "{notes}");
+}

@@ -63,6 +63,9 @@ pub(super) fn changes(old: &Stack, new: &Stack) -> Vec<(String, Change)> {
 
 /// Adds the edits of a declaration that its model does not show. Values may be secret, so only keys are named.
 fn add_resource_changes(old: &CacheResource, new: &CacheResource, changes: &mut Vec<Change>) {
+    if old.is_generated || new.is_generated {
+        return;
+    }
     let fingerprint =
         |resource: &CacheResource, key: &str| Some(resource.other_keys.get(key)?.fingerprint.value);
     let all: BTreeMap<&String, &OtherKey> = old.other_keys.iter().chain(&new.other_keys).collect();

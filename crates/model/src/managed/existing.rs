@@ -43,7 +43,7 @@ pub struct ExistingCache {
     pub users: NameMap<UserSpec>,
     /// The passwords that its files contain, so that a comparison sees when they change.
     pub literals: BTreeMap<SecretRef, Secret>,
-    /// Set if a file declares it for a tool that creates and deletes it.
+    /// Set if it is read as the resource of a tool that creates and deletes it.
     pub resource: Option<CacheResource>,
     /// False if it is declared but not created, or only holds users that belong to no known cache. It is still checked for
     /// mistakes.
@@ -61,6 +61,8 @@ pub struct CacheResource {
     pub former_addresses: Vec<String>,
     /// The keys that no other field covers, such as its network.
     pub other_keys: BTreeMap<String, OtherKey>,
+    /// Whether it is made from a plan or a response. Its address and keys cannot be compared with those of a file then.
+    pub is_generated: bool,
 }
 
 #[derive(Debug, Clone, Copy)]

@@ -20,6 +20,8 @@ pub(crate) struct ResourceKeys {
     pub replacing: &'static [&'static str],
     /// Those that name the cache. They cannot be changed either.
     pub names: &'static [&'static str],
+    /// Those that count in a plan or a response, which also have much that nobody chose.
+    pub reported: &'static [&'static str],
 }
 
 fn count(resource: &Resource) -> Option<u64> {
@@ -31,17 +33,13 @@ pub(crate) fn is_created(resource: &Resource) -> bool {
     count(resource) != Some(0)
 }
 
-/// `None` for a generated resource, whose address and other arguments say nothing about an edit.
-pub(crate) fn declaration(
-    resource: &Resource,
-    module: &[Resource],
-    keys: &ResourceKeys,
-) -> Option<CacheResource> {
-    if resource.is_generated {
-        return None;
-    }
+pub(crate) fn declaration(resource: &Resource, module: &[Resource], keys: &ResourceKeys) -> CacheResource {
     let mut other_keys = BTreeMap::new();
     for (key, value) in resource.body.entries().iter().filter(|(_, value)| !value.is_null()) {
+        let is_empty = value.as_str().is_none_or(str::is_empty) && value.items().is_empty();
+        if resource.is_generated && (is_empty || !keys.reported.contains(&key.as_str())) {
+            continue;
+        }
         let is_name = keys.names.contains(&key.as_str());
         let effect = match key.as_str() {
             // Terraform keeps a single resource when it gets or loses a `count`.
@@ -61,7 +59,8 @@ pub(crate) fn declaration(
     }
     let address = format!("{}.{}", resource.kind, resource.name.as_str());
     let former_addresses = former_addresses(&address, module);
-    Some(CacheResource { address: Spanned::new(address, resource.name.span()), former_addresses, other_keys })
+    let address = Spanned::new(address, resource.name.span());
+    CacheResource { address, former_addresses, other_keys, is_generated: resource.is_generated }
 }
 
 fn hash(value: &Yaml, hasher: &mut DefaultHasher) {

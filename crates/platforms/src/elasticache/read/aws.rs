@@ -16,6 +16,19 @@ const RESPONSES: [(&str, &str); 5] = [
     ("UserGroups", "UserGroupId"),
 ];
 
+/// The arguments that a spec does not have, so that `import` can name them, and where a response has each.
+const OTHER_FIELDS: [(&str, &str); 9] = [
+    ("durability", "/Durability"),
+    ("global_replication_group_id", "/GlobalReplicationGroupInfo/GlobalReplicationGroupId"),
+    ("log_delivery_configuration", "/LogDeliveryConfigurations/0/LogType"),
+    ("maintenance_window", "/PreferredMaintenanceWindow"),
+    ("network_type", "/NetworkType"),
+    ("notification_topic_arn", "/NotificationConfiguration/TopicArn"),
+    ("security_group_ids", "/SecurityGroups/0/SecurityGroupId"),
+    ("snapshot_window", "/SnapshotWindow"),
+    ("subnet_group_name", "/CacheSubnetGroupName"),
+];
+
 pub(super) fn is_response(text: &str) -> bool {
     let is_in = |name: &str| text.contains(&format!("\"{name}\""));
     let is_kind = |response: &Value, (list, field): &(&str, &str)| {
@@ -131,7 +144,7 @@ fn replication_group(group: &Value, member: &Value) -> Value {
 
 fn common_arguments(own: &Value, member: &Value, endpoint: &Value) -> Value {
     let either = |field: &str| reported(if own[field].is_null() { &member[field] } else { &own[field] });
-    json!({
+    let mut arguments = json!({
         "engine": either("Engine"),
         "engine_version": either("EngineVersion"),
         "node_type": either("CacheNodeType"),
@@ -144,7 +157,15 @@ fn common_arguments(own: &Value, member: &Value, endpoint: &Value) -> Value {
         "at_rest_encryption_enabled": either("AtRestEncryptionEnabled"),
         "kms_key_id": own["KmsKeyId"],
         "auth_token": (either("AuthTokenEnabled") == true).then_some(UNKNOWN),
-    })
+    });
+    for (name, pointer) in OTHER_FIELDS {
+        let value = [own, member].into_iter().find_map(|item| item.pointer(pointer));
+        // What `render` writes gets IPv4 too.
+        if let Some(value) = value.filter(|value| !value.is_null() && value.as_str() != Some("ipv4")) {
+            arguments[name] = value.clone();
+        }
+    }
+    arguments
 }
 
 /// Those that the user has set, and those of our table, in case their defaults have changed.

@@ -30,7 +30,9 @@ const DEFAULT_PORT: u16 = 6379;
 const SHARDS: RangeInclusive<u16> = 1..=1000;
 const REPLICAS: RangeInclusive<u16> = 0..=100;
 const SNAPSHOT_DAYS: RangeInclusive<u16> = 0..=35;
-/// Of replication groups and clusters, according to the AWS provider 6.
+/// Of replication groups and clusters. Those that replace a cache have `ForceNew` in the AWS provider, in
+/// `replication_group.go` (commit 011f55e3) or `cluster.go` of `internal/service/elasticache`. That was not checked for
+/// `region`, which all resources have. An edit of `node_group_configuration` may or may not replace it.
 const KEYS: ResourceKeys = ResourceKeys {
     covered: &[
         "apply_immediately",
@@ -60,13 +62,27 @@ const KEYS: ResourceKeys = ResourceKeys {
     names: &["cluster_id", "replication_group_id"],
     replacing: &[
         "availability_zone",
+        "durability",
         "global_replication_group_id",
         "network_type",
+        "node_group_configuration",
         "outpost_mode",
         "preferred_outpost_arn",
         "region",
+        "security_group_names",
         "snapshot_arns",
         "snapshot_name",
+        "subnet_group_name",
+    ],
+    reported: &[
+        "durability",
+        "global_replication_group_id",
+        "log_delivery_configuration",
+        "maintenance_window",
+        "network_type",
+        "notification_topic_arn",
+        "security_group_ids",
+        "snapshot_window",
         "subnet_group_name",
     ],
 };
@@ -216,7 +232,7 @@ impl<'a> Module<'a> {
         let (version, is_stated) = self.version(name, body, group)?;
         let stated = Spanned::new(version, is_stated.unwrap_or(name.span));
         let mut cache = ExistingCache::new(name, platform(), service(), stated);
-        cache.resource = declaration(resource, self.resources, &KEYS);
+        cache.resource = Some(declaration(resource, self.resources, &KEYS));
         cache.is_server = is_created(resource);
         if is_stated.is_none() {
             let span = Some(&body["engine_version"])
