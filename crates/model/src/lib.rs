@@ -84,6 +84,7 @@
 mod any_node;
 mod artifacts;
 mod checked;
+mod checksum;
 mod effective_config;
 mod explain;
 pub mod failover;
@@ -112,6 +113,7 @@ pub mod users;
 pub use self::any_node::{AnyNode, NodeLookupError};
 pub use self::artifacts::{CustomArtifact, CustomTemplates};
 pub use self::checked::Checked;
+pub use self::checksum::sha256_hex;
 pub use self::effective_config::{EffectiveConfig, OUTPUT_LIMITS};
 pub use self::explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, SettingSource};
 pub use self::keyspace::{Application, Grant, Keyspace, Tag, identifier};

@@ -1,10 +1,10 @@
 //! The content of a file.
 
 use std::borrow::Cow;
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::ops::Deref;
 
-use sha2::{Digest, Sha256};
+pub use cachewright_model::sha256_hex;
 
 /// File content that `Debug` does not print, because it may contain secrets.
 #[derive(Clone, PartialEq, Eq)]
@@ -48,24 +48,9 @@ impl fmt::Debug for Bytes {
     }
 }
 
-/// The SHA-256 of bytes, in 64 lower-case hexadecimal digits.
-pub fn sha256_hex(bytes: &[u8]) -> String {
-    Sha256::digest(bytes).iter().fold(String::with_capacity(64), |mut digits, byte| {
-        // Writing to a String cannot fail.
-        let _ = write!(digits, "{byte:02x}");
-        digits
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn checksums_match_the_standard() {
-        let expected = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
-        assert_eq!(sha256_hex(b"abc"), expected);
-    }
 
     #[test]
     fn debug_output_shows_no_content() {

@@ -2,17 +2,15 @@
 //! 7.0.15, 7.2.6) as far as earlier rules affect which later ones are allowed.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 
 use cachewright_servers::catalog::{Catalog, Version, acl};
 use cachewright_servers::text::ByteRange;
 use cachewright_servers::text::acl::{AclRule, SpannedRule};
-use sha2::{Digest, Sha256};
 
 use super::AclDialect;
 use super::problem::AclRuleError;
-use crate::Secret;
 use crate::spec::UserPassword;
+use crate::{Secret, sha256_hex};
 
 /// A rule that a server rejects.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -92,11 +90,7 @@ fn apply_password_rule(rule: &AclRule, known: &mut BTreeSet<String>) -> Option<R
 
 /// The hash of a password as `ACL LIST` prints it, without `#`.
 pub fn password_hash(password: &[u8]) -> String {
-    Sha256::digest(password).iter().fold(String::new(), |mut text, byte| {
-        // Writing to a String cannot fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    sha256_hex(password)
 }
 
 impl UserPassword {
