@@ -420,6 +420,13 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
     }
 
     #[test]
+    fn an_annotation_of_a_pod_replaces_it() {
+        let edits = [("metadata: {labels:", "metadata: {annotations: {restarted: now}, labels:")];
+        let text = describe_edits("pods.yaml", PODS, &edits);
+        assert!(text.contains(": other keys"), "{text}");
+    }
+
+    #[test]
     fn edits_of_manifests() {
         let edits =
             [("name: cache", "name: store"), ("name: front", "name: back"), ("replicas: 1", "replicas: 2")];

@@ -35,6 +35,13 @@ pub(super) fn add_mapping(runtime: &mut Runtime, mapping: &Yaml, interpreted: &[
     }
 }
 
+/// Like [`add_mapping`], for only these keys of a mapping.
+pub(super) fn add_keys(runtime: &mut Runtime, mapping: &Yaml, keys: &[&str]) {
+    let all = mapping.entries().iter().map(|(key, _)| key.as_str());
+    let ignored: Vec<&str> = all.filter(|key| !keys.contains(key)).collect();
+    add_mapping(runtime, mapping, &ignored);
+}
+
 /// Adds a value to the fingerprint of a key. The order of the values does not matter.
 pub(crate) fn add(runtime: &mut Runtime, key: &str, value: impl Hash, span: Span) {
     let mut hasher = DefaultHasher::new();

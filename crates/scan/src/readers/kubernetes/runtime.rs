@@ -46,9 +46,9 @@ impl Pod<'_> {
         other_keys::add_mapping(&mut runtime, container, &INTERPRETED_IN_CONTAINER);
         // The workload's other keys only say how many pods there are, and how they are replaced.
         let workload = self.workload.spec();
-        let keys = workload.entries().iter().map(|(key, _)| key.as_str());
-        let ignored: Vec<&str> = keys.filter(|key| !Runtime::FIXED_KEYS.contains(key)).collect();
-        other_keys::add_mapping(&mut runtime, workload, &ignored);
+        other_keys::add_keys(&mut runtime, workload, &Runtime::FIXED_KEYS);
+        // Any edit of the template replaces the pods, which is how `kubectl rollout restart` works.
+        other_keys::add_keys(&mut runtime, &workload["template"]["metadata"], &["annotations", "labels"]);
         runtime
     }
 
