@@ -8,6 +8,7 @@ use cachewright_lint::fix::EditedFile;
 use cachewright_lint::{Compiled, compile, compile_modified, fix};
 use cachewright_model::placement::repin;
 use cachewright_model::spec::Date;
+use cachewright_render::MANIFEST;
 use cachewright_servers::catalog::Release;
 
 use super::discover::{Discovery, discover, remove_alternatives};
@@ -33,6 +34,8 @@ pub enum InputError {
     ManagedService(PathBuf),
     #[error("{0} is not the configuration of a server")]
     NotServerConfig(PathBuf),
+    #[error("{0} was written by `render`, so its files are skipped: pass its spec, or one of the files")]
+    RenderedDirectory(PathBuf),
     /// `title` is that of the first diagnostic, which may say why.
     #[error(
         "no Redis, Valkey or memcached server found in {}{}",
@@ -147,6 +150,9 @@ fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) ->
         loader.diagnostics.push(file.diagnose(reader, &mut loader.sources));
     }
     if servers.is_empty() && !loader.has_caches() && !paths.is_empty() {
+        if let Some(dir) = paths.iter().find(|path| path.join(MANIFEST).is_file()) {
+            return Err(InputError::RenderedDirectory(dir.clone()));
+        }
         return Err(InputError::NoServers {
             paths: paths.iter().map(|path| ConfinedReader::input_name(path).to_owned()).collect(),
             title: loader.diagnostics.iter().next().map(|diagnostic| diagnostic.title.clone()),

@@ -70,6 +70,11 @@ pub(crate) fn removal_hazard(deployment: &Deployment) -> Hazard {
         NodeKind::Server if deployment.is_standalone() => {
             "no other server has its data; make sure that no client uses it"
         }
+        // Only `apply` on hosts moves the slots by itself.
+        NodeKind::Server if deployment.in_cluster() => {
+            "keys are lost with the last node of their shard: its slots must move away first; make sure that no client \
+             depends on its address"
+        }
         NodeKind::Server | NodeKind::Sentinel => "make sure that no client depends on its address",
         NodeKind::Memcached => "its items are lost; remove it from the clients first",
     };
