@@ -11,6 +11,15 @@ rule!("cluster-down", group: Health, level: Error, category: "availability");
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let observed = node.observed()?;
     let health = observed.cluster.as_ref()?.health.as_ref().ok()?;
+    // Its view is of itself alone, and says nothing about the cluster.
+    if node.is_outside_cluster() {
+        let title =
+            "it is not part of a cluster and serves no keys: it has no slots, and knows no other node";
+        let tool = if node.spec_node.is_some() { "cachewright apply" } else { "redis-cli --cluster" };
+        return Some(
+            node.diagnostic(RULE, title).help(format!("it is new or was reset: add it with `{tool}`")),
+        );
+    }
     let title = match (health.is_ok, health.unserved_slots) {
         (true, None | Some(0)) => return None,
         (true, Some(slots)) => {

@@ -9,7 +9,7 @@ use crate::MeasuredNode;
 rule!("no-replica", group: Health, level: Warning, category: "replication");
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    if !node.is_primary() || node.online_replicas().next().is_some() {
+    if !node.is_primary() || node.is_outside_cluster() || node.online_replicas().next().is_some() {
         return None;
     }
     let expects_replicas = node.deployment().map(Deployment::has_replicas).or_else(|| {
