@@ -150,6 +150,21 @@ fn a_wrong_login_stays_with_its_replica() {
     assert!(spec.matches("masterauth = ").count() == 1 && !spec.contains("the spec adds"), "{spec}");
 }
 
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn an_open_slot_and_a_reset_node_are_errors() {
+    let nodes = cluster_nodes(Servers::get(Engine::Redis, "7.0"), 4, &["repl-diskless-sync-delay 0"]);
+    form_cluster(&nodes);
+    let source = nodes[0].command_text(&["CLUSTER", "MYID"]);
+    nodes[1].command(&["CLUSTER", "SETSLOT", "0", "IMPORTING", &source]);
+    nodes[3].command(&["CLUSTER", "RESET"]);
+    let address = format!("127.0.0.1:{}", nodes[0].port());
+    let imported = run_cli(Path::new("."), &["import", "--url", &address, "--follow"]);
+    let spec = String::from_utf8(imported.stdout).unwrap();
+    assert!(spec.contains("# error: slot 0 of `cluster` is being moved"), "{spec}");
+    assert!(!spec.contains("standalone") && !spec.contains("was not read"), "{spec}");
+}
+
 /// The first three nodes become primaries, and the others their replicas, in the same order.
 fn form_cluster(nodes: &[RunningServer]) {
     let replicas = &nodes[3..];

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use cachewright_live::ClusterNodes;
 use cachewright_model::peers::{Address, Primary, ReplicaSet, Resolver};
 use cachewright_model::spec::{Platform, TopologyKind};
 
@@ -53,6 +54,7 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>], resolver: &Resol
         let name = cluster.name.unwrap_or_else(|| UNNAMED_CLUSTER.to_owned());
         groups.push(ServerGroup::new(name, cluster.nodes, TopologyKind::Cluster));
     }
+    add_listed_nodes(instances, &mut groups);
     let clustered: BTreeSet<usize> = groups.iter().flat_map(|group| group.members.clone()).collect();
     for set in resolver.sets() {
         let members: Vec<usize> = set.servers().filter(|index| !clustered.contains(index)).collect();
@@ -79,6 +81,24 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>], resolver: &Resol
         taken.insert(group.name.clone());
     }
     groups
+}
+
+/// After `CLUSTER RESET`, a node knows no others, but its cluster still lists it. It must not be in the spec twice.
+fn add_listed_nodes(instances: &[ImportedInstance<'_>], clusters: &mut [ServerGroup]) {
+    let view = |index: &usize| instances[*index].server.live.as_ref()?.observed.cluster_nodes();
+    for index in 0..instances.len() {
+        let Some(own) = view(&index) else { continue };
+        if clusters.iter().any(|cluster| cluster.members.contains(&index)) {
+            continue;
+        }
+        for cluster in &mut *clusters {
+            let views: Vec<&ClusterNodes> = cluster.members.iter().filter_map(view).collect();
+            if views.iter().any(|nodes| nodes.others().any(|node| node.id == own.myself().id)) {
+                cluster.members.push(index);
+                break;
+            }
+        }
+    }
 }
 
 /// The indexes of the sentinels of each set. Sentinels that monitor the same group are in the same set.

@@ -19,7 +19,7 @@ pub(super) struct ObservedLayout {
     /// The hosts of the nodes that only the others report.
     pub(super) more_hosts: Vec<String>,
     pub(super) assumptions: Vec<String>,
-    /// What had to change, because all shards of a spec have the same size.
+    /// What a spec cannot express: shards of different sizes, and slots that are being moved.
     pub(super) deviations: Vec<String>,
 }
 
@@ -100,6 +100,12 @@ pub(super) fn observed_layout(
             pin.set("slots", RawValue::Text(node.slots.to_string()), Span::default());
         }
         pins.set(&format!("{host}-{port}"), RawValue::Table(pin), Span::default());
+    }
+    if let Some(open) = views.iter().find_map(|view| view.myself().open_slots.first()) {
+        deviations.push(format!(
+            "slot {} of `{name}` is being moved, which a spec cannot express: finish the move, and import again",
+            open.slot
+        ));
     }
     if sizes.iter().any(|own| *own < size) {
         deviations.push(format!(
