@@ -12,7 +12,7 @@ use crate::{Deployment, Host, HostId, Knowledge, Model, Monitor, Node, NodeId, T
 /// No rule distinguishes larger numbers of identical nodes.
 const MAX_COPIES: usize = 100;
 
-/// How to count a server or sentinel whose primary could not be read.
+/// How to count a server or sentinel whose primary could not be read, or is at an address that no input has.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Unread {
     MayBelong,
@@ -66,19 +66,29 @@ impl Peers {
     }
 
     /// The servers whose replicas, and the sentinels whose number, would be known if the primary of some other server
-    /// could be read.
+    /// could be read and found. Also the sentinels whose quorum needs more of them than their containers declare.
     pub fn uncounted(&self) -> impl Iterator<Item = (&Peer, Fact)> {
         let mut found = Vec::new();
         for set in &self.sets {
             if self.has_all_servers(set, Unread::Ignore) && !self.has_all_servers(set, Unread::MayBelong) {
                 found.extend(set.servers().map(|index| (&self.all[index], Fact::Replicas)));
             }
-            if self.has_all_sentinels(set, Unread::Ignore) && !self.has_all_sentinels(set, Unread::MayBelong)
-            {
+            let may_be_more = self.has_all_sentinels(set, Unread::Ignore) || self.needs_more_sentinels(set);
+            if may_be_more && !self.has_all_sentinels(set, Unread::MayBelong) {
                 found.extend(set.sentinels.iter().map(|(index, _)| (&self.all[*index], Fact::Roles)));
             }
         }
         found.into_iter()
+    }
+
+    /// Whether a container's quorum is above the number of sentinels. A file is one machine of any number anyway.
+    fn needs_more_sentinels(&self, set: &ReplicaSet) -> bool {
+        let count: usize = sentinel_indexes(set).iter().map(|index| self.all[*index].endpoint.copies).sum();
+        set.sentinels.iter().any(|(index, name)| {
+            let peer = &self.all[*index];
+            let quorum = peer.monitor(name).and_then(|monitor| usize::try_from(monitor.quorum.value).ok());
+            peer.has_own_network() && quorum.is_some_and(|quorum| quorum > count)
+        })
     }
 
     fn has_all_servers(&self, set: &ReplicaSet, unread: Unread) -> bool {
@@ -86,8 +96,9 @@ impl Peers {
         let may_be_replica = |peer: &Peer| {
             peer.sentinel.is_none()
                 && ((unread == Unread::MayBelong && peer.is_unknown("replicaof"))
-                    || peer.replicaof().is_some_and(|address| {
-                        self.resolve(peer, &address).is_none_or(|(index, _)| members.contains(&index))
+                    || peer.replicaof().is_some_and(|address| match self.resolve(peer, &address) {
+                        Some((index, _)) => members.contains(&index),
+                        None => unread == Unread::MayBelong,
                     }))
         };
         match members[..] {

@@ -367,12 +367,27 @@ fn what_import_has_to_guess_does_not_change_the_verdict() {
 
 #[test]
 fn a_server_is_not_fully_checked_if_a_neighbor_may_be_its_replica() {
-    for (primary, gaps) in [("main", &[][..]), ("${PRIMARY:?}", &["replicas"])] {
+    for (primary, gaps) in
+        [("main", &[][..]), ("${PRIMARY:?}", &["replicas"]), ("192.168.1.5", &["replicas"])]
+    {
         let compose = format!(
             "services:\n  main: {{image: redis:8.2}}\n  copy: {{image: redis:8.2, command: '--replicaof {primary} 6379'}}\n"
         );
         let checked = check_example(&[("compose.yaml", &compose)]);
         let main = checked.servers.iter().find(|server| server.name.value == "main").unwrap();
         assert_eq!(main.gaps.iter().map(Gap::name).collect::<Vec<_>>(), gaps);
+    }
+}
+
+#[test]
+fn a_sentinel_is_not_fully_checked_if_its_quorum_needs_others() {
+    for (quorum, gaps) in [(1, &[][..]), (2, &["roles"])] {
+        let compose = format!(
+            "services:\n  main: {{image: redis:7.4}}\n  watch:\n    image: bitnami/redis-sentinel:7.4\n    \
+             environment: {{REDIS_MASTER_HOST: main, REDIS_SENTINEL_QUORUM: {quorum}}}\n"
+        );
+        let checked = check_example(&[("compose.yaml", &compose)]);
+        let watch = checked.servers.iter().find(|server| server.name.value == "watch").unwrap();
+        assert_eq!(watch.gaps.iter().map(Gap::name).collect::<Vec<_>>(), gaps);
     }
 }

@@ -62,6 +62,14 @@ pub(crate) fn build_skeleton(
     for group in &groups {
         builder.add_deployment(group);
     }
+    // The address that no input has may be that of any server whose files we read.
+    if groups.iter().any(|group| group.unimported_primary.is_some()) {
+        for group in &groups {
+            if group.members.iter().all(|index| instances[*index].server.live.is_none()) {
+                builder.draft.may_have_more_replicas.insert(group.name.clone());
+            }
+        }
+    }
     let sets = group_sentinels(instances, &groups);
     for members in &sets {
         let is_monitored = |group: &&ServerGroup| group.sentinels.iter().any(|index| members.contains(index));
