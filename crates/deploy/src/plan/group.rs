@@ -271,7 +271,7 @@ impl Group {
     pub fn primary(&self) -> Option<&Member> {
         let GroupKind::Replicated { initial_primary } = &self.kind else { return None };
         let views = || self.watchers.iter().filter_map(|watcher| watcher.view.as_ref());
-        // A server that is down and has left the spec will not come back, so nobody waits for it.
+        // A server that is down and has left the spec will not come back, so do not wait for it.
         let members = self.members.iter().filter(|member| member.is_declared || member.is_running());
         let contenders = members.map(|member| Contender {
             name: &member.name,

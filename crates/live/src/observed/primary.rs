@@ -44,7 +44,7 @@ pub fn choose_primary<'a>(servers: &[Contender<'a>]) -> Option<&'a str> {
     {
         return Some(name);
     }
-    // An empty primary that nobody follows may have just restarted, while the replicas still wait for the real one.
+    // An empty primary without replicas may have just restarted, while the replicas still wait for the real one.
     let silent = servers.iter().filter(|server| server.role.is_none());
     let awaited = silent.map(claim).filter(|(claim, _)| claim.replicas > 0);
     awaited.max_by_key(|(claim, _)| *claim).or(best).map(|(_, name)| name)

@@ -141,7 +141,7 @@ impl<'a> ObservedSet<'a> {
         self.at(sentinel, &instance.address()).or_else(by_run_id)
     }
 
-    /// The member that a line in the `CLUSTER NODES` of `reporter` stands for. One that has told us its ID is only
+    /// The member that a line in the `CLUSTER NODES` of `reporter` stands for. One that has reported its ID is only
     /// known by that: after a reset, the others still list its old ID at its address.
     pub fn cluster_member(&self, reporter: &Endpoint, node: &ClusterNode) -> Option<&SetMember<'a>> {
         let by_address =

@@ -19,7 +19,7 @@ use crate::{
 #[derive(Debug, Clone)]
 pub struct ReportedServer {
     /// Without the settings that only have their defaults. Each of the others has a span of its own as its origin, since
-    /// findings are told apart by their places.
+    /// findings are distinguished by their locations.
     pub config: ServerConfig,
     /// The users in `config`, or none if it only has the default user that every server starts with.
     pub declared_users: Vec<Spanned<String>>,

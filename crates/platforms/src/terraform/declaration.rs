@@ -20,7 +20,7 @@ pub(crate) struct ResourceKeys {
     pub replacing: &'static [&'static str],
     /// Those that name the cache. They cannot be changed either.
     pub names: &'static [&'static str],
-    /// Those that count in a plan or a response, which also have much that nobody chose.
+    /// The keys to keep from a plan or a response, which also list many computed values.
     pub reported: &'static [&'static str],
 }
 

@@ -23,7 +23,7 @@ pub(crate) struct Resource {
     pub kind: String,
     pub name: MappedText,
     pub body: Yaml,
-    /// Whether it is made from a plan or a response, and nobody has written it.
+    /// Whether it is generated from a plan or a response, rather than written by hand.
     pub is_generated: bool,
 }
 
