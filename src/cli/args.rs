@@ -54,7 +54,7 @@ pub(super) enum CliCommand {
     Render(super::render::RenderArgs),
     /// Check the hosts, and show the steps that `apply` would take
     ///
-    /// Changes nothing. Exit codes: 0 nothing to do, 1 there are steps, 2 wrong usage or a spec with errors, 3 a host or
+    /// Also shows the role and state of each server, and new warnings of `check`. Changes nothing. Exit codes: 0 nothing to do, 1 there are steps, 2 wrong usage or a spec with errors, 3 a host or
     /// server could not be read.
     Plan(Box<super::apply::PlanArgs>),
     /// Make the hosts and servers match the spec, without losing a write

@@ -46,13 +46,15 @@ const GROUPS: &[(&str, &[Entry])] = &[
             ("", "show the plan, ask, and carry it out"),
             ("--local", "rehearse on the servers of `up`"),
             ("sessions --yes --accept eviction", "one deployment, in CI"),
+            ("sessions --restart", "a rolling restart"),
+            ("--without cache-b1", "while a host is down"),
         ]),
         ("render", &[
             ("-o out", "write all files"),
             ("-o out --check", "are they up to date?"),
             ("sessions/cache-a1/redis.conf", "print one file"),
         ]),
-        ("failover", &[("sessions", "to the best replica"), ("sessions --to cache-b1", "to this one")]),
+        ("failover", &[("sessions", "to the best replica"), ("sessions --to cache-b1", "to this one"), ("@cache-a1", "all primaries of a host, before its reboot")]),
     ]),
     ("Watch running servers", &[
         ("drift", &[("", "all servers"), ("@cache-a1 --format json", "one host, for programs")]),

@@ -33,6 +33,8 @@ pub(super) struct LoadedSpec {
     pub(super) local: Option<LocalFleet>,
     /// What the rewrite has changed.
     pub(super) deviations: Vec<Deviation>,
+    /// The findings from before the rewrite.
+    original: Option<Compiled>,
     input: Input,
 }
 
@@ -74,7 +76,14 @@ impl LoadedSpec {
             Strictness::AllowLints => false,
         };
         if !is_refused && let Some(model) = compiled.take_checked_model() {
-            return Ok(LoadedSpec { model, compiled, local: None, deviations: Vec::new(), input });
+            return Ok(LoadedSpec {
+                model,
+                compiled,
+                local: None,
+                deviations: Vec::new(),
+                original: None,
+                input,
+            });
         }
         output.print_diagnostics(&compiled);
         if !compiled.unreadable {
@@ -107,6 +116,7 @@ impl LoadedSpec {
         Ok(LoadedSpec {
             local: Some(fleet),
             deviations: spec.deviations,
+            original: Some(self.compiled),
             ..Self::new(self.input, spec.compiled, Strictness::AllowLints, output)?
         })
     }
@@ -129,6 +139,11 @@ impl LoadedSpec {
             output.eprint("note: for the servers that `cachewright up` has started, add `--local`\n");
         }
         exit
+    }
+
+    /// What `check` finds in the spec as it is written, also if it was rewritten for this machine.
+    pub(super) fn as_written(&self) -> &Compiled {
+        self.original.as_ref().unwrap_or(&self.compiled)
     }
 
     pub(super) fn path(&self) -> &Path {

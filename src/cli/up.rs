@@ -37,8 +37,13 @@ pub(super) fn up(args: &LocalArgs, output: &mut Output) -> Exit {
     // Nothing here is worth keeping.
     let execute = ExecuteArgs { yes: true, accept: Risk::value_variants().to_vec(), wait: WAIT };
     let hosts = HostArgs::default();
-    let job =
-        Job { selectors: &[], hosts: &hosts, mode: Mode::Execute(&execute), goal: &|_| Ok(Goal::Everything) };
+    let job = Job {
+        selectors: &[],
+        hosts: &hosts,
+        mode: Mode::Execute(&execute),
+        restart: false,
+        goal: &|_| Ok(Goal::Everything),
+    };
     let exit = apply::run(&spec, &job, output);
     if let (Exit::Clean, Some(fleet)) = (exit, &spec.local) {
         match local_clients(&spec.model, &fleet.secrets_dir()).map(|files| fleet.write_clients(&files)) {

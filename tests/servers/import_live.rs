@@ -194,7 +194,11 @@ fn a_primary_with_two_names_is_one_server() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("shop.toml"), import("redis", &servers.primary)).unwrap();
     let plan = run_cli(dir.path(), &["plan", "shop.toml", "--no-ssh"]);
-    assert_eq!(String::from_utf8_lossy(&plan.stdout), "nothing to do\n");
+    let printed = String::from_utf8_lossy(&plan.stdout);
+    assert!(
+        printed.ends_with("\n\nnothing to do\n") && printed.matches("  primary  ").count() == 1,
+        "{printed}"
+    );
 }
 
 #[test]

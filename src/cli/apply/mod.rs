@@ -1,20 +1,22 @@
 //! `cachewright plan`, `cachewright apply` and `cachewright failover`.
 
 mod console;
+mod vacate;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
 use cachewright_deploy::apply::host::ssh::Ssh;
-use cachewright_deploy::apply::host::{Connector, Host};
+use cachewright_deploy::apply::host::{Connector, Host, HostError};
 use cachewright_deploy::apply::{Error, Fleet, Options, Run};
 use cachewright_deploy::change::Risk;
-use cachewright_deploy::plan::{self, Goal, Operation};
-use cachewright_diagnostic::output::HumanOptions;
+use cachewright_deploy::plan::{self, Goal, Operation, Step};
+use cachewright_diagnostic::output::{HumanOptions, PrintOptions, human};
 use cachewright_diagnostic::pluralize;
+use cachewright_lint::Compiled;
 use cachewright_live::{KnownSecrets, select};
-use cachewright_model::AnyNode;
+use cachewright_model::{AnyNode, Model};
 use cachewright_render::Artifact;
 use cachewright_servers::value::parse_duration;
 
@@ -50,15 +52,15 @@ pub(super) struct ApplyArgs {
 }
 
 #[derive(Debug, clap::Args)]
-#[command(override_usage = "cachewright failover [OPTIONS] [SPEC] <DEPLOYMENT>")]
+#[command(override_usage = "cachewright failover [OPTIONS] [SPEC] <DEPLOYMENT|@HOST>")]
 #[command(mut_arg("format", |format| format.requires("dry_run").help("How to print the plan of `--dry-run`")))]
 pub(super) struct FailoverArgs {
     /// The spec. Default: cachewright.toml
     #[arg(value_name = "SPEC")]
     spec: PathBuf,
 
-    /// The deployment
-    #[arg(value_name = "DEPLOYMENT")]
+    /// The deployment, or a host (`@cache-a1`) to move all primaries off it
+    #[arg(value_name = "DEPLOYMENT|@HOST")]
     deployment: String,
 
     /// The replica that becomes the primary. Default: the one with the best `replica-priority`. A cluster needs it
@@ -90,6 +92,11 @@ struct SelectionArgs {
     /// (`@cache-a1`). Default: everything
     #[arg(value_name = "SELECTOR")]
     selectors: Vec<String>,
+
+    /// Also restart the servers that match the spec, one at a time. If that is interrupted, a run without this flag
+    /// restarts the rest
+    #[arg(long, conflicts_with = "no_ssh")]
+    restart: bool,
 
     #[command(flatten)]
     allow: AllowArgs,
@@ -138,6 +145,10 @@ pub(super) struct HostArgs {
     #[arg(long, value_name = "FILE")]
     ssh_config: Option<PathBuf>,
 
+    /// Go on without these hosts, separated by commas, because they are down
+    #[arg(long, value_name = "HOST", value_delimiter = ',')]
+    without: Vec<String>,
+
     #[command(flatten)]
     file_access: FileAccessArgs,
 
@@ -157,6 +168,8 @@ pub(super) struct Job<'a> {
     pub(super) selectors: &'a [String],
     pub(super) hosts: &'a HostArgs,
     pub(super) mode: Mode<'a>,
+    /// Whether every selected server is to restart.
+    pub(super) restart: bool,
     /// Chooses the goal once the state is known.
     pub(super) goal: &'a dyn Fn(&Fleet<'_>) -> anyhow::Result<Goal>,
 }
@@ -171,8 +184,10 @@ pub(super) fn apply(args: &ApplyArgs, output: &mut Output) -> Exit {
 
 fn match_spec(selection: &SelectionArgs, hosts: &HostArgs, mode: Mode<'_>, output: &mut Output) -> Exit {
     let goal = if hosts.no_ssh { Goal::Topology } else { Goal::Everything };
-    let job = Job { selectors: &selection.selectors, hosts, mode, goal: &|_| Ok(goal.clone()) };
-    load_and_run(&selection.spec, Strictness::NoErrors { allowed: &selection.allow.rules }, &job, output)
+    let SelectionArgs { spec, selectors, restart, allow } = selection;
+    let job = Job { selectors, hosts, mode, restart: *restart, goal: &|_| Ok(goal.clone()) };
+    let strictness = Strictness::NoErrors { allowed: &allow.rules };
+    with_spec(spec, strictness, hosts, output, |spec, output| run(spec, &job, output))
 }
 
 pub(super) fn failover(args: &FailoverArgs, output: &mut Output) -> Exit {
@@ -184,17 +199,44 @@ pub(super) fn failover(args: &FailoverArgs, output: &mut Output) -> Exit {
         Ok(Goal::Failover { group: group.name.clone(), to })
     };
     let mode = if args.dry_run { Mode::Report(&args.report) } else { Mode::Execute(&args.execute) };
-    let job =
-        Job { selectors: std::slice::from_ref(&args.deployment), hosts: &args.hosts, mode, goal: &goal };
+    let (selectors, hosts) = (std::slice::from_ref(&args.deployment), &args.hosts);
+    let is_host = args.deployment.starts_with('@');
+    if is_host && args.to.is_some() {
+        return output
+            .usage_error("`--to` names the replica of one deployment, so it cannot be used with a host");
+    }
     // A lint must not get in the way in an emergency.
-    load_and_run(&args.spec, Strictness::AllowLints, &job, output)
+    with_spec(&args.spec, Strictness::AllowLints, hosts, output, |spec, output| {
+        if is_host {
+            vacate::vacate(spec, &args.deployment, hosts, mode, output)
+        } else {
+            run(spec, &Job { selectors, hosts, mode, restart: false, goal: &goal }, output)
+        }
+    })
 }
 
-fn load_and_run(path: &Path, strictness: Strictness<'_>, job: &Job<'_>, output: &mut Output) -> Exit {
-    let spec = LoadedSpec::load(path, &job.hosts.file_access, strictness, output);
-    match spec.and_then(|spec| if job.hosts.local { spec.into_running_local(output) } else { Ok(spec) }) {
-        Ok(spec) => spec.suggest_local(run(&spec, job, output), output),
+fn with_spec(
+    path: &Path,
+    strictness: Strictness<'_>,
+    hosts: &HostArgs,
+    output: &mut Output,
+    work: impl FnOnce(&LoadedSpec, &mut Output) -> Exit,
+) -> Exit {
+    let spec = LoadedSpec::load(path, &hosts.file_access, strictness, output);
+    match spec.and_then(|spec| if hosts.local { spec.into_running_local(output) } else { Ok(spec) }) {
+        Ok(spec) => spec.suggest_local(work(&spec, output), output),
         Err(exit) => exit,
+    }
+}
+
+impl HostArgs {
+    /// The addresses of the hosts in `--without`.
+    fn left_out<'m>(&self, model: &'m Model) -> anyhow::Result<Vec<&'m str>> {
+        let address = |name: &String| {
+            let host = model.hosts.iter().find(|host| host.name.value == name.trim_start_matches('@'));
+            host.map(|host| host.address.as_str()).with_context(|| format!("the spec has no host `{name}`"))
+        };
+        self.without.iter().map(address).collect()
     }
 }
 
@@ -207,8 +249,11 @@ fn try_run(spec: &LoadedSpec, job: &Job<'_>, output: &mut Output) -> anyhow::Res
     let is_reachable = |node: &AnyNode<'_>| {
         node.platform().has_hosts() || job.hosts.no_ssh && node.platform().has_containers()
     };
-    let (selected, others): (Vec<_>, Vec<_>) =
-        select::nodes_with_sentinels(model, job.selectors)?.into_iter().partition(is_reachable);
+    let (mut nodes, left_out) =
+        (select::nodes_with_sentinels(model, job.selectors)?, job.hosts.left_out(model)?);
+    nodes.retain(|node| !left_out.contains(&model.host(node.host()).address.as_str()));
+    anyhow::ensure!(!nodes.is_empty(), "`--without` leaves no node to work on");
+    let (selected, others): (Vec<_>, Vec<_>) = nodes.into_iter().partition(is_reachable);
     let rendered = match spec.render(output) {
         Ok(rendered) => rendered,
         Err(exit) => return Ok(exit),
@@ -244,7 +289,9 @@ fn run_on_hosts(
         _ => None,
     };
     let ssh = Ssh { spec: &model.name, config: job.hosts.ssh_config.as_deref(), takes_lock };
+    let left_out = job.hosts.left_out(model)?;
     let connect = |name: &str, address: &str, may_prompt: bool, secrets: &KnownSecrets| match &spec.local {
+        _ if left_out.contains(&address) => Err(HostError::Unreachable("it is left out".to_owned())),
         Some(local) => Ok(local.host(address, secrets)),
         None => ssh.connect(name, address, may_prompt, secrets).map(|host| Box::new(host) as Box<dyn Host>),
     };
@@ -253,7 +300,29 @@ fn run_on_hosts(
         Ok(fleet) => fleet,
         Err(error) => return Ok(fail(&error, output)),
     };
-    let exit = match ((job.goal)(&fleet), job.mode) {
+    if !left_out.is_empty()
+        && let Err(error) = fleet.leave_out(&left_out)
+    {
+        return Ok(fail(&error, output));
+    }
+    if job.restart
+        && let Err(error) = fleet.request_restart()
+    {
+        return Ok(fail(&error, output));
+    }
+    let goal = (job.goal)(&fleet);
+    // Only this goal installs files.
+    if matches!(goal, Ok(Goal::Everything)) {
+        let Compiled { diagnostics, sources, .. } = spec.as_written();
+        let new = fleet.compare_warnings(diagnostics);
+        // `up` only records them, so that a later `--local` shows what an edit adds.
+        let is_up = spec.local.is_some() && !job.hosts.local;
+        if !new.is_empty() && !is_up {
+            let warnings = human::render(&new, sources, &PrintOptions { color: output.stderr_uses_color() });
+            output.eprint(format!("New since the files on the hosts were installed:\n\n{warnings}\n"));
+        }
+    }
+    let exit = match (goal, job.mode) {
         (Ok(goal), Mode::Report(args)) => report(&fleet, &goal, args, output),
         (Ok(goal), Mode::Execute(args)) => {
             let options = Options { goal, accepted: args.accept.clone(), wait: args.wait };
@@ -263,10 +332,19 @@ fn run_on_hosts(
     };
     // A run that succeeds has done its job even so, such as a failover away from a dead primary.
     let is_done = exit == Exit::Clean && takes_lock;
+    if is_done && !left_out.is_empty() {
+        let hosts = job.hosts.without.join(", ");
+        output.eprint(format!(
+            "note: nothing was changed on {hosts}: run `apply` again once all hosts are up\n"
+        ));
+    }
     Ok(if !is_done && fleet.has_unresponsive_server() { Exit::Unchecked } else { exit })
 }
 
 fn report(fleet: &Fleet<'_>, goal: &Goal, args: &ReportArgs, output: &mut Output) -> Exit {
+    if args.format == PlainFormat::Human {
+        output.print(format!("{}\n", plan::report::state(&fleet.groups, output.human_options())));
+    }
     let steps = plan::plan(&fleet.groups, goal);
     // With the wrong program on a host, the plan is wrong too.
     if let Err(error) = fleet.preflight(&steps) {
@@ -297,23 +375,31 @@ fn report(fleet: &Fleet<'_>, goal: &Goal, args: &ReportArgs, output: &mut Output
 fn carry_out(fleet: &mut Fleet<'_>, options: &Options, yes: bool, output: &mut Output) -> Exit {
     let mut terminal = Terminal::new(output, yes);
     let mut run = Run::new(fleet, options, &mut terminal);
-    let (result, has_changed) = (run.finish(), !run.attempted.is_empty());
+    let (result, attempted) = (run.finish(), run.attempted);
     let summary = terminal.finish();
     let Err(error) = result else {
+        show_ways_back(fleet, &attempted, output);
         output.print(summary);
         return Exit::Clean;
     };
     let exit = fail(&error, output);
-    if !has_changed {
+    if attempted.is_empty() {
         output.eprint("nothing was changed\n");
     } else if fleet.refresh() {
         let (remaining, style) = (plan::plan(&fleet.groups, &options.goal), output.human_options());
-        output.print(format!("\n{}\n", plan::report::state(&fleet.groups, &remaining, style)));
+        output.print(format!("\n{}\n", plan::report::unfinished(&fleet.groups, &remaining, style)));
         output.print(plan::report::human("The next run continues with", &remaining, style));
+        show_ways_back(fleet, &attempted, output);
     } else {
         output.eprint("the plan is only partly done: the next run continues it\n");
     }
     exit
+}
+
+fn show_ways_back(fleet: &Fleet<'_>, attempted: &[Step], output: &mut Output) {
+    for way_back in fleet.ways_back(attempted) {
+        output.print(format!("\n{}", plan::report::way_back(&way_back, output.human_options())));
+    }
 }
 
 pub(super) fn fail(error: &Error, output: &mut Output) -> Exit {
@@ -322,5 +408,9 @@ pub(super) fn fail(error: &Error, output: &mut Output) -> Exit {
     }
     let style = HumanOptions { color: output.stderr_uses_color(), ..output.human_options() };
     output.eprint(plan::report::error(error, style));
-    if matches!(error, Error::Unreachable(_)) { Exit::Unchecked } else { Exit::Findings }
+    if matches!(error, Error::Unreachable(_) | Error::HostsDown(_)) {
+        Exit::Unchecked
+    } else {
+        Exit::Findings
+    }
 }

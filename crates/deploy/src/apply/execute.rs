@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cachewright_live::memcached::MemcachedClient;
 use cachewright_live::redis::RedisClient;
-use cachewright_live::{ClientError, Masked, Timeouts};
+use cachewright_live::{ClientError, Timeouts};
 use cachewright_model::peers::Address;
 use cachewright_model::users::password_hash;
 use cachewright_model::{AnyNode, Deployment, NodeKind, Topology};
@@ -15,7 +15,7 @@ use cachewright_servers::text::conf::write_directive;
 use super::fleet::{Fleet, in_parallel};
 use super::host::{Host, HostError};
 use super::node::DeclaredNode;
-use crate::change::{Risk, ServerCommand, monitor_commands};
+use crate::change::{ServerCommand, monitor_commands};
 use crate::plan::{Group, GroupKind, Member, ObservedNode, Operation, RestartReason, Step, UnitState};
 
 /// Longer than the timeout of `MIGRATE`, and than a server's wait for its replicas in `CLUSTER SETSLOT`.
@@ -43,6 +43,10 @@ pub(super) enum StepError {
     NotConnected(String),
     #[error("the secret {0} is missing")]
     MissingSecret(String),
+    #[error("{0} does not report where its data files are")]
+    UnknownDataFiles(String),
+    #[error("{0} could not write a snapshot: check its log and its free disk space")]
+    NotSaved(String),
     #[error("{0} did not catch up in time, so the roles are unchanged")]
     SwitchoverAborted(String),
     #[error("the sentinels have not accepted {0} as the primary yet")]
@@ -73,6 +77,7 @@ impl<'a> Fleet<'a> {
     fn install(&self, group: &str, names: &[String]) -> Result<(), StepError> {
         let job = |name: &String| Ok((self.on_host(group, name)?, self.is_own_process(group, name)));
         let jobs = names.iter().map(job).collect::<Result<Vec<_>, StepError>>()?;
+        jobs.iter().try_for_each(|((node, host), _)| self.back_up(node, *host))?;
         let results = in_parallel(&jobs, self.access.concurrency, |((node, host), enable)| {
             node.install(*host, *enable)
         });
@@ -90,6 +95,7 @@ impl<'a> Fleet<'a> {
             }
             Operation::SetPriority(priority) => self.set_priority(group, name, *priority),
             Operation::Start => on_host().and_then(|(node, host)| self.start(node, host, None)),
+            Operation::Snapshot => on_host().and_then(|(node, host)| self.keep_snapshot(group, node, host)),
             Operation::Restart(reasons) => {
                 let (node, host) = on_host()?;
                 // Check first, so that the server keeps running if the new files are refused.
@@ -300,34 +306,6 @@ impl<'a> Fleet<'a> {
         Ok(host.start(&node.layout.unit, replaces)?)
     }
 
-    /// Starts the node of a failed restart as it was, unless the new server may have changed its data files. Returns
-    /// whether it did.
-    pub(super) fn roll_back(&self, step: &Step) -> Result<bool, HostError> {
-        let (Operation::Restart(reasons), Some(node)) =
-            (&step.operation, self.declared(&step.group, &step.nodes[0]))
-        else {
-            return Ok(false);
-        };
-        let has_risk = |risk| step.risks.iter().any(|warning| warning.risk == risk);
-        if has_risk(Risk::Irreversible) {
-            return Ok(false);
-        }
-        let Some(host) = node.host.as_deref() else { return Ok(false) };
-        match replaced_unit(reasons) {
-            // `start.sh` renames data files, and the old unit would not rename them back.
-            Some(_) if has_risk(Risk::DataLoss) => Ok(false),
-            Some(old) => host.start(old, Some(&node.layout.unit)).map(|()| true),
-            None if node.restore(host)? => host.start(&node.layout.unit, None).map(|()| true),
-            None => Ok(false),
-        }
-    }
-
-    pub(super) fn log(&self, group: &str, name: &str) -> Masked {
-        let log =
-            self.declared(group, name).and_then(|node| Some(node.host.as_ref()?.log(&node.layout.unit)));
-        log.unwrap_or_default()
-    }
-
     /// All sentinels forget the old address first. Otherwise one with a higher epoch would spread it again.
     fn monitor(&self, group: &Group, watchers: &[String], primary: &str) -> Result<(), StepError> {
         let (host, port) = self.replication_address(group, primary)?;
@@ -441,7 +419,7 @@ pub(super) fn node_id<'g>(group: &'g Group, name: &str) -> Result<&'g str, StepE
     state.map(|state| state.id.as_str()).ok_or_else(|| StepError::NotConnected(name.to_owned()))
 }
 
-fn replaced_unit(reasons: &[RestartReason]) -> Option<&str> {
+pub(super) fn replaced_unit(reasons: &[RestartReason]) -> Option<&str> {
     reasons.iter().find_map(|reason| {
         if let RestartReason::Takeover(unit) = reason { Some(unit.as_str()) } else { None }
     })

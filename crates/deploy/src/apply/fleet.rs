@@ -5,7 +5,7 @@ use std::net::{IpAddr, ToSocketAddrs};
 use std::sync::Arc;
 
 use cachewright_live::redis::RedisClient;
-use cachewright_live::{ConnectOptions, FleetAccess, KnownSecrets};
+use cachewright_live::{ConnectOptions, FleetAccess, KnownSecrets, NodeState};
 use cachewright_model::{AnyNode, Checked, Model};
 use cachewright_render::Artifact;
 
@@ -144,7 +144,30 @@ impl<'a> Fleet<'a> {
             }
             self.hosts.insert(address.clone(), opened);
         }
-        if problems.is_empty() { Ok(()) } else { Err(Error::Unreachable(problems)) }
+        if problems.is_empty() {
+            Ok(())
+        } else if self.nodes.iter().any(|node| node.is_selected && node.host.is_some()) {
+            Err(Error::HostsDown(problems))
+        } else {
+            Err(Error::Unreachable(problems))
+        }
+    }
+
+    /// Stops asking the servers on the hosts with these addresses, and stops waiting for them. A server that has answered
+    /// is still part of its set, and remains a node that is not selected.
+    pub fn leave_out(&mut self, addresses: &[&str]) -> Result<(), Error> {
+        for (node, logins) in self.nodes.iter_mut().zip(&mut self.logins) {
+            let is_same =
+                |server: &&ObservedNode<'_>| server.node.is_some_and(|own| own.name() == node.node.name());
+            if let Some(server) = self.observed.iter().find(is_same)
+                && addresses.contains(&server.host.as_str())
+                && let NodeState::Unknown(error) = &server.state
+            {
+                // Each observation would wait for the timeout again.
+                (node.is_absent, *logins) = (true, Err(error.clone()));
+            }
+        }
+        self.observe(None)
     }
 
     fn resolve_names(&mut self) {

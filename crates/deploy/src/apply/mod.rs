@@ -8,9 +8,13 @@ pub mod host;
 pub(crate) mod node;
 mod observe;
 mod preflight;
+mod records;
+mod rollback;
 mod secrets;
 mod slots;
+mod snapshot;
 mod switchover;
+mod warnings;
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -18,6 +22,7 @@ use std::time::{Duration, Instant};
 use cachewright_live::Masked;
 
 pub use self::fleet::Fleet;
+pub use self::snapshot::WayBack;
 use crate::change::Risk;
 use crate::plan::{self, Condition, Goal, Operation, Problem, Step, Unmet};
 
@@ -53,6 +58,8 @@ pub struct HostProblem {
 #[derive(Debug)]
 pub enum Error {
     Unreachable(Vec<HostProblem>),
+    /// Some hosts of the spec could not be opened, and others could.
+    HostsDown(Vec<HostProblem>),
     /// Holds who the other run is.
     Locked(String),
     NotReady(Vec<HostProblem>),
@@ -73,7 +80,12 @@ pub enum Error {
     DidNotStart {
         node: String,
         log: Masked,
-        is_restored: bool,
+        /// Whether it runs again as it did before.
+        is_running: bool,
+        /// The other nodes that got their previous files back.
+        restored: Vec<String>,
+        /// The hosts on which that has failed.
+        problems: Vec<HostProblem>,
     },
 }
 
@@ -229,6 +241,7 @@ impl<'r, 'a> Run<'r, 'a> {
 
         self.fleet.claim(&step.group)?;
         self.attempted.push(step.clone());
+        self.fleet.before_step(step)?;
         self.console.started(step);
         let start = Instant::now();
         self.waited = Waited::default();
@@ -254,6 +267,7 @@ impl<'r, 'a> Run<'r, 'a> {
         }
         self.fleet.observe(Some(&step.group))?;
         self.await_result(step)?;
+        self.fleet.after_step(step)?;
         self.console.finished(step, start.elapsed());
         self.waited = Waited::default();
         Ok(())
@@ -264,39 +278,18 @@ impl<'r, 'a> Run<'r, 'a> {
             if reason.problem == Problem::Stopped
                 && matches!(step.operation, Operation::Start | Operation::Restart(_))
             {
-                let log = self.fleet.log(&step.group, &reason.node);
-                let is_restored = self.roll_back(step);
-                return Err(Error::DidNotStart {
-                    node: format!("{}/{}", step.group, reason.node),
-                    log,
-                    is_restored,
-                });
+                return Err(self.roll_back(step, &reason.node));
             }
             self.pause(&step.group, reason)?;
         }
         Ok(())
     }
-
-    /// Returns whether the node of a restart runs again with its previous files.
-    fn roll_back(&mut self, step: &Step) -> bool {
-        if !matches!(self.fleet.roll_back(step), Ok(true)) || self.fleet.observe(Some(&step.group)).is_err() {
-            return false;
-        }
-        while let Err(reason) = self.check(step, &[Condition::Responds]) {
-            // The unit of a server that was not taken over is not ours, so it seems stopped until it answers.
-            if reason.problem == Problem::Stopped && self.waited.general > 5 * RETRY_DELAY
-                || self.pause(&step.group, reason).is_err()
-            {
-                return false;
-            }
-        }
-        true
-    }
 }
 
 impl Fleet<'_> {
     pub fn first_unhealthy(&self) -> Option<(String, Unmet)> {
-        let mut selected = self.groups.iter().filter(|group| group.is_fully_selected());
+        let mut selected =
+            self.groups.iter().filter(|group| group.declared().all(|member| member.is_selected));
         selected.find_map(|group| Some((group.name.clone(), group.check(group.health(), &[]).err()?)))
     }
 

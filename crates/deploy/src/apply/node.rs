@@ -1,7 +1,9 @@
 //! A declared node on its host: its files, its unit, and what the host must provide.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use cachewright_model::peers::Address;
 use cachewright_model::spec::SecretRef;
@@ -10,12 +12,10 @@ use cachewright_render::{Artifact, NodeLayout, start_stamp};
 use cachewright_servers::catalog::{Engine, Release, Version, VersionRange};
 use cachewright_servers::text::conf::ConfDoc;
 
-use super::host::{Host, HostError, HostFile};
+use super::host::{Host, HostError, HostFile, RESTART_REQUESTED};
 use super::secrets::{NodeSecrets, SECRETS_FILE};
 use crate::plan::{OnHost, UnitState};
 
-/// In a node's install directory, the files from before the last change.
-const PREVIOUS_DIR: &str = ".previous";
 const PRIVATE_MODE: u32 = 0o600;
 
 /// Prints what the service's user lacks. Arguments: directories to write to, `--`, and files to read.
@@ -27,9 +27,20 @@ const CHECK_PATHS: &str = r#"for path; do
     esac
 done"#;
 
+/// Prints the file behind the links to a program. For a script it prints nothing, because the process runs another file.
+const RESOLVE_PROGRAM: &str = r#"[ "$(head -c 2 "$1")" = '#!' ] || readlink -f "$1""#;
+
 pub(super) struct DeclaredNode<'m> {
     pub(super) node: AnyNode<'m>,
     pub(super) is_selected: bool,
+    /// See [`Fleet::leave_out`](super::Fleet::leave_out).
+    pub(super) is_absent: bool,
+    /// Whether `--restart` names it, and its host does not know that yet.
+    pub(super) has_unsaved_restart_request: bool,
+    /// Whether this run has kept a snapshot of its data.
+    pub(super) has_snapshot: AtomicBool,
+    /// A line for each warning of `check` about it.
+    pub(super) warnings: String,
     pub(super) layout: NodeLayout,
     /// Its rendered files, by name.
     files: BTreeMap<String, Artifact>,
@@ -38,6 +49,8 @@ pub(super) struct DeclaredNode<'m> {
     pub(super) secrets: NodeSecrets,
     /// The version of its program, or why that is unknown.
     pub(super) binary: Option<Result<Release, String>>,
+    /// The file that its program leads to. Empty if that is unknown.
+    program_file: String,
     pub(super) certificate: Option<Vec<u8>>,
     stamp: String,
 }
@@ -51,11 +64,16 @@ impl<'m> DeclaredNode<'m> {
         DeclaredNode {
             node,
             is_selected,
+            is_absent: false,
+            has_unsaved_restart_request: false,
+            has_snapshot: AtomicBool::new(false),
+            warnings: String::new(),
             layout,
             files: own.collect(),
             host: None,
             secrets: NodeSecrets::default(),
             binary: None,
+            program_file: String::new(),
             certificate: None,
             stamp: start_stamp(model, &node),
         }
@@ -88,10 +106,13 @@ impl<'m> DeclaredNode<'m> {
             Some(version.and_then(|text| {
                 parse_version(&text).ok_or_else(|| format!("{binary} is not a known server"))
             }));
+        // If the program is missing, `binary` says so.
+        self.program_file =
+            host.run(self.service(), &["sh", "-c", RESOLVE_PROGRAM, "sh", binary]).unwrap_or_default();
     }
 
     /// Its rendered files in a directory.
-    fn files_in(&self, dir: &str) -> impl Iterator<Item = HostFile> {
+    pub(super) fn files_in(&self, dir: &str) -> impl Iterator<Item = HostFile> {
         self.files.iter().map(move |(name, file)| HostFile {
             path: format!("{dir}/{name}"),
             mode: file.mode,
@@ -176,6 +197,10 @@ impl<'m> DeclaredNode<'m> {
                 _ => None,
             }),
             has_old_stamp: unit.stamp.as_ref() != Some(&self.stamp),
+            has_old_program: unit.program.is_some_and(|running| is_replaced(&running, &self.program_file)),
+            is_restart_requested: self.has_unsaved_restart_request
+                || unit.stamp.as_deref() == Some(RESTART_REQUESTED),
+            has_snapshot: self.has_snapshot.load(Ordering::Relaxed),
             open_files_limit: unit.open_files_limit,
             binary: self.binary.clone().and_then(Result::ok),
             has_old_secrets,
@@ -245,44 +270,17 @@ impl<'m> DeclaredNode<'m> {
 
     /// `enable` is false while another unit has the port, because both would start at boot.
     pub(super) fn install(&self, host: &dyn Host, enable: bool) -> Result<(), HostError> {
-        let (files, dir) = (self.installed_files(host), &self.layout.install_dir);
+        let files = self.installed_files(host);
         let secrets_file = self.data_file(SECRETS_FILE).and_then(|path| self.read(&path));
         if let Some(bytes) = self.secrets.updated_file(secrets_file.as_deref()) {
             self.write_data_file(host, SECRETS_FILE, bytes)?;
         }
         let found =
             host.read(self.service(), &files.iter().map(|file| file.path.as_str()).collect::<Vec<_>>())?;
-        let backup = self
-            .files_in(&format!("{dir}/{PREVIOUS_DIR}"))
-            .zip(&found)
-            .filter_map(|(file, old)| Some(HostFile { bytes: old.clone()?, ..file }))
-            .collect::<Vec<_>>();
         let changed = files.iter().zip(&found).filter(|(file, found)| found.as_ref() != Some(&file.bytes));
-        let changed: Vec<HostFile> = changed.map(|(file, _)| file.clone()).collect();
-        // If nothing has changed, keep the backup: it would be replaced with the current files.
-        if !changed.is_empty() {
-            host.install(self.service(), &[backup, changed].concat())?;
-        }
+        let changed = changed.map(|(file, _)| file.clone()).chain([self.warnings_file()]);
+        host.install(self.service(), &changed.collect::<Vec<_>>())?;
         host.reload(&self.layout.unit, enable)
-    }
-
-    /// Puts back the files from before the last change. Returns whether there were any.
-    pub(super) fn restore(&self, host: &dyn Host) -> Result<bool, HostError> {
-        let backup: Vec<HostFile> =
-            self.files_in(&format!("{}/{PREVIOUS_DIR}", self.layout.install_dir)).collect();
-        let found =
-            host.read(self.service(), &backup.iter().map(|file| file.path.as_str()).collect::<Vec<_>>())?;
-        let mut files: Vec<HostFile> = self
-            .files_in(&self.layout.install_dir)
-            .zip(found)
-            .filter_map(|(file, old)| Some(HostFile { bytes: old?, ..file }))
-            .collect();
-        let Some(unit) = files.iter().find(|file| file.path.ends_with(&self.layout.unit)).cloned() else {
-            return Ok(false);
-        };
-        files.push(HostFile { path: host.unit_path(&self.layout.unit), ..unit });
-        host.install(self.service(), &files)?;
-        host.reload(&self.layout.unit, true).map(|()| true)
     }
 
     /// Writes a working file from which the first start takes the role and the names of the data files.
@@ -301,6 +299,16 @@ impl<'m> DeclaredNode<'m> {
     }
 }
 
+/// Whether a process, for which `/proc/PID/exe` shows `running`, would get other code from `program_file`.
+fn is_replaced(running: &str, program_file: &str) -> bool {
+    // A link such as /opt/redis/current now leads to another installation. A file with another name is a launcher, as
+    // with snap, and would differ after every restart.
+    let is_relinked =
+        running != program_file && Path::new(running).file_name() == Path::new(program_file).file_name();
+    // A package manager replaces a file by renaming the new one over it. See proc_pid_exe(5).
+    running.ends_with(" (deleted)") || is_relinked
+}
+
 /// Reads `Redis server v=7.2.11 sha=…`, `Valkey server v=8.1.1 …` or `memcached 1.6.38`. Valkey 7.2 starts with `Server`.
 pub(crate) fn parse_version(text: &str) -> Option<Release> {
     let (engine, rest) = match text.split_once(' ')? {
@@ -311,4 +319,18 @@ pub(crate) fn parse_version(text: &str) -> Option<Release> {
     };
     let version: Version = rest.split_whitespace().next()?.parse().ok()?;
     Some(Release { engine, versions: VersionRange::exactly(version) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_replaced;
+
+    #[test]
+    fn a_program_is_replaced_if_its_file_is_gone_or_its_link_has_moved() {
+        assert!(is_replaced("/usr/bin/redis-check-rdb (deleted)", "/usr/bin/redis-check-rdb"));
+        assert!(is_replaced("/opt/build-1/redis-server", "/opt/build-2/redis-server"));
+        for program_file in ["/opt/build-1/redis-server", "/usr/bin/snap", ""] {
+            assert!(!is_replaced("/opt/build-1/redis-server", program_file), "{program_file}");
+        }
+    }
 }

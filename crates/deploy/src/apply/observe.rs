@@ -270,7 +270,8 @@ impl<'a> Fleet<'a> {
             server.endpoint.addresses.extend(resolved.into_iter().flatten().cloned());
             self.connections
                 .extend(options.map(|options| ((server.group.clone(), server.name.clone()), options)));
-            self.observed.push(ObservedNode { is_selected: node.is_selected, on_host, ..server });
+            let (is_selected, is_absent) = (node.is_selected, node.is_absent);
+            self.observed.push(ObservedNode { is_selected, is_absent, on_host, ..server });
         }
         Ok(())
     }
@@ -485,6 +486,7 @@ fn undeclared<'m>(
         name,
         node: None,
         is_selected: false,
+        is_absent: false,
         host: host.to_owned(),
         // The label of a unit lists them in this order.
         port: ports.first().copied(),

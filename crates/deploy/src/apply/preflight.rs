@@ -66,6 +66,10 @@ impl Fleet<'_> {
             }
             problems.extend(found.into_iter().map(|text| self.problem(node, text)));
         }
+        // The check runs as the server's user, which may be one of the things that a host lacks.
+        if problems.is_empty() {
+            problems.extend(self.check_room(steps)?);
+        }
         if problems.is_empty() { Ok(()) } else { Err(Error::NotReady(problems.into_iter().collect())) }
     }
 

@@ -46,8 +46,12 @@ pub struct DeclaredShard {
 pub struct Member {
     /// The node's name in its group, or the address of a server that has none.
     pub name: String,
+    /// The address of its host. Empty if it is unknown.
+    pub host: String,
     pub is_declared: bool,
     pub is_selected: bool,
+    /// Whether it does not answer, and `--without` names its host. Nothing waits for it, and nothing removes it.
+    pub is_absent: bool,
     /// Whether it has a unit that cachewright rendered.
     pub has_unit: bool,
     /// Whether it has never run, and has no data.
@@ -68,6 +72,8 @@ pub struct Member {
     /// Whether it has the `FAILOVER` command.
     pub can_hand_over: bool,
     pub data: Data,
+    /// Whether this run has kept a snapshot of its data. One from an earlier run may be of any age.
+    pub has_snapshot: bool,
     /// `None` outside a cluster, and before its first start.
     pub cluster: Option<ClusterState>,
 }
@@ -246,8 +252,9 @@ impl Group {
         self.members.iter().find(|member| member.name == name)
     }
 
-    pub(super) fn declared(&self) -> impl Iterator<Item = &Member> {
-        self.members.iter().filter(|member| member.is_declared)
+    /// The nodes of the spec, except for those that are absent.
+    pub(crate) fn declared(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| member.is_declared && !member.is_absent)
     }
 
     pub(crate) fn running(&self) -> impl Iterator<Item = &Member> {
@@ -260,7 +267,7 @@ impl Group {
 
     /// Whether the command applies to all of its nodes.
     pub(crate) fn is_fully_selected(&self) -> bool {
-        self.declared().all(|member| member.is_selected)
+        self.members.iter().all(|member| member.is_selected || !member.is_declared)
     }
 
     pub fn is_cluster(&self) -> bool {

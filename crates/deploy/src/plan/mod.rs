@@ -15,6 +15,7 @@ mod restart;
 mod step;
 #[cfg(test)]
 mod tests;
+mod vacate;
 mod work;
 
 use cachewright_live::{Link, Role};
@@ -39,6 +40,10 @@ pub enum Goal {
         group: String,
         to: String,
     },
+    /// Leaves no primary on the host with this address.
+    Vacate {
+        host: String,
+    },
 }
 
 /// The steps for all groups, in the order in which to take them. Empty if there is nothing to do.
@@ -55,12 +60,20 @@ pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
             .any(|member| member.is_selected && (changes_login(member) || restarts_sentinel(member)))
     });
 
+    let mut members = groups.iter().flat_map(|group| &group.members);
+    let is_login_changing =
+        *goal == Goal::Everything && members.any(|member| member.is_selected && changes_login(member));
+
     let mut steps = Vec::new();
     for group in groups {
         let mut planner = Planner { group: group.clone(), goal, steps: Vec::new() };
         if is_login_at_risk {
             let left_out = planner.names(|member| !member.is_selected && changes_login(member));
             planner.add(Phase::Blocked, left_out, Operation::Manual(Blocker::PartialLoginChange));
+        }
+        if is_login_changing {
+            let absent = planner.names(|member| member.is_absent);
+            planner.add(Phase::Blocked, absent, Operation::Manual(Blocker::AbsentDuringLoginChange));
         }
         planner.run();
         steps.extend(planner.steps);
@@ -103,6 +116,11 @@ impl Planner<'_> {
             self.restore_priorities();
             return Ok(());
         }
+        if let Goal::Vacate { host } = self.goal {
+            self.vacate(host)?;
+            self.restore_priorities();
+            return Ok(());
+        }
         if *self.goal == Goal::Everything {
             self.update_nodes();
             self.start_nodes()?;
@@ -110,6 +128,7 @@ impl Planner<'_> {
         self.join_cluster()?;
         self.monitor();
         if *self.goal == Goal::Everything {
+            self.keep_snapshots();
             self.restart_nodes();
         }
         // Moving slots and removing members affects every node, so a partial selection starts neither.
@@ -126,7 +145,10 @@ impl Planner<'_> {
         let Some(index) = self.steps.iter().position(|step| step.operation == Operation::Install) else {
             return;
         };
-        let mut others = self.steps.iter().filter(|step| step.operation != Operation::Install);
+        let mut others = self
+            .steps
+            .iter()
+            .filter(|step| !matches!(step.operation, Operation::Install | Operation::Snapshot));
         // Any other kind of step, such as a start or a new password, may be what makes the group healthy.
         if others.next().is_some_and(|next| next.is_disruptive() && next.requires == self.group.health()) {
             self.steps[index].requires(self.group.health());
@@ -147,6 +169,7 @@ impl Planner<'_> {
             requires: Vec::new(),
             until: Vec::new(),
             risks: Vec::new(),
+            note: None,
             phase,
         })
     }

@@ -1,5 +1,7 @@
 //! The roles in a replicated deployment, and what its sentinels know.
 
+use cachewright_live::Link;
+
 use super::group::{GroupKind, Member, Status, Watcher};
 use super::restart::TARGET_PRIORITY;
 use super::step::{Blocker, Operation, Phase, Warning};
@@ -94,10 +96,16 @@ impl Planner<'_> {
 
         // Only replicas are left. Sentinel promotes one; without it, a person must choose.
         let replicas = self.names(Member::is_running);
-        match replicas.first() {
-            Some(first) if self.group.watchers.is_empty() => Err(self.block(first, Blocker::NoPrimary)),
-            _ => self.wait(Phase::Settle, replicas, &[Condition::Monitored]),
+        if !group.watchers.is_empty() {
+            return self.wait(Phase::Settle, replicas, &[Condition::Monitored]);
         }
+        // Perhaps only we are cut off from it. Promoting a replica would then give two primaries.
+        let is_reached =
+            |member: &Member| group.replicas_of(&member.name).any(|replica| replica.has_link(Link::Up));
+        if let Some(primary) = self.names(|member| member.is_absent && is_reached(member)).first() {
+            return Err(self.block(primary, Blocker::AbsentPrimary));
+        }
+        replicas.first().map_or(Ok(()), |first| Err(self.block(first, Blocker::NoPrimary)))
     }
 
     /// Tells the sentinels about a primary that the servers have chosen.

@@ -11,7 +11,7 @@ use cachewright_diagnostic::pluralize;
 use cachewright_live::{Link, Role};
 use serde::Serialize;
 
-use crate::apply::{Error, HostProblem};
+use crate::apply::{Error, HostProblem, WayBack};
 use crate::change::{Risk, Subject};
 use crate::plan::{Activity, Group, GroupKind, Member, Operation, Problem, Status, Step, Update};
 use crate::report::human::write_warning;
@@ -27,6 +27,7 @@ pub fn describe(step: &Step) -> String {
         Operation::Configure(updates) => format!("{} on {nodes}", list(updates.iter().map(describe_update))),
         Operation::SetPriority(priority) => format!("set replica-priority to {priority} on {nodes}"),
         Operation::Start => format!("start {nodes}"),
+        Operation::Snapshot => format!("keep a snapshot of {nodes}, as the way back"),
         Operation::Restart(reasons) => format!("restart {nodes} for {}", list(reasons.iter())),
         Operation::Remove => format!("stop {nodes} and remove its unit; its data files stay"),
         Operation::SwitchOver { from, .. } => format!("switch the primary from {from} to {nodes}"),
@@ -97,6 +98,10 @@ pub fn human(title: &str, steps: &[Step], options: HumanOptions) -> String {
             write_warning(&mut page, &" ".repeat(width + 4), &line);
         }
         shown.extend(new);
+        let is_repeated = |note| steps[..number - 1].iter().any(|earlier| earlier.note == Some(note));
+        if let Some(note) = step.note.filter(|note| !is_repeated(*note)) {
+            page.paragraph(&format!("{}note: ", " ".repeat(width + 4)), note, Style::new());
+        }
     }
     page.text + "\n"
 }
@@ -126,6 +131,8 @@ pub(crate) struct StepJson<'a> {
     requires: Vec<&'static str>,
     until: Vec<&'static str>,
     risks: Vec<RiskJson<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<&'static str>,
 }
 
 /// The output of `plan --format json`.
@@ -159,6 +166,7 @@ pub(crate) fn json(steps: &[Step]) -> Vec<StepJson<'_>> {
                 .iter()
                 .map(|warning| RiskJson::new(Some(warning.risk), &warning.reason))
                 .collect(),
+            note: step.note,
         }
     }
     steps.iter().map(step_json).collect()
@@ -169,6 +177,7 @@ pub fn error(error: &Error, options: HumanOptions) -> String {
     let by_host = |problems: &[HostProblem]| -> Vec<String> {
         problems.iter().map(|problem| format!("{}: {}", problem.host, problem.text)).collect()
     };
+    let mut notes = Vec::new();
     let (title, details, help) = match error {
         Error::Unreachable(problems) => (
             "cannot work on all hosts".to_owned(),
@@ -176,6 +185,14 @@ pub fn error(error: &Error, options: HumanOptions) -> String {
             "`ssh HOST sudo -n true` must work. If a host is gone for good, replace it in the spec"
                 .to_owned(),
         ),
+        Error::HostsDown(problems) => {
+            let hosts = list(problems.iter().map(|problem| &problem.host)).replace(", ", ",");
+            let help = format!(
+                "`ssh HOST sudo -n true` must work. To go on without a host that is down, add `--without={hosts}`. If it is \
+                 gone for good, replace it in the spec"
+            );
+            ("cannot work on all hosts".to_owned(), by_host(problems), help)
+        }
         Error::Locked(holder) => (
             format!("another run is changing these servers: {holder}"),
             Vec::new(),
@@ -209,8 +226,17 @@ pub fn error(error: &Error, options: HumanOptions) -> String {
         Error::Failed { step, reason } => {
             (format!("{}: could not {}", step.group, describe(step)), vec![reason.clone()], String::new())
         }
-        Error::DidNotStart { node, log, is_restored } => {
-            let outcome = if *is_restored { "it runs again with its previous files" } else { "it is down" };
+        Error::DidNotStart { node, log, is_running, restored, problems } => {
+            if !restored.is_empty() {
+                let nodes = restored.join(", ");
+                notes.push(format!(
+                    "these nodes have not restarted, and have their previous files back: {nodes}"
+                ));
+            }
+            for HostProblem { host, text } in problems {
+                notes.push(format!("{host} may still have files that cannot start: {text}"));
+            }
+            let outcome = if *is_running { "it runs again with its previous files" } else { "it is down" };
             (
                 format!("{node} did not start, and {outcome}. The end of its log:"),
                 log.lines().map(str::to_owned).collect(),
@@ -223,9 +249,32 @@ pub fn error(error: &Error, options: HumanOptions) -> String {
     for line in &details {
         page.line(&format!("  {}", escape_controls_inline(line)));
     }
+    for note in &notes {
+        page.paragraph("note: ", note, Style::new());
+    }
     if !help.is_empty() {
         page.paragraph("help: ", &help, Style::new());
     }
+    page.text
+}
+
+/// How to undo an irreversible upgrade.
+pub fn way_back(WayBack { group, commands }: &WayBack, options: HumanOptions) -> String {
+    let mut page = TerminalText::new(options);
+    let title = format!("To undo the upgrade of `{group}`, which drops the writes since its snapshots:");
+    page.paragraph("", &title, BOLD);
+    page.line("  1. Stop the upgraded servers, and restore their data:");
+    for command in commands {
+        // Not wrapped, so that it can be pasted.
+        page.line(&format!("       {command}"));
+    }
+    page.line("  2. Change the spec back, and install the old version again.");
+    page.line("  3. Run `apply` with `--accept unchecked,data-loss`.");
+    page.paragraph(
+        "",
+        "Once you no longer need them, delete the directories of these scripts.",
+        Style::new(),
+    );
     page.text
 }
 
@@ -233,7 +282,8 @@ fn way_out(problem: &Problem) -> &'static str {
     match problem {
         Problem::Unresponsive(_) => {
             "if it hangs or has a broken configuration, stop its unit: the next run starts it with the spec's files. If it has a password \
-             that is not in the spec, put that into REDISCLI_AUTH, with `--user` for its user"
+             that is not in the spec, put that into REDISCLI_AUTH, with `--user` for its user. If its host is down, add \
+             `--without HOST`"
         }
         Problem::Stopped => "start it, or remove it from the spec",
         Problem::Busy(Activity::FailingOver) => {
@@ -247,18 +297,23 @@ fn way_out(problem: &Problem) -> &'static str {
     }
 }
 
-/// The role and health of each server in the groups that are not done.
-pub fn state(groups: &[Group], remaining: &[Step], options: HumanOptions) -> String {
+/// A table with the role and health of each server.
+pub fn state<'g>(groups: impl IntoIterator<Item = &'g Group>, options: HumanOptions) -> String {
     let mut table = TextTable::with_header(["NODE", "ROLE", "STATE"]);
-    let is_done = |group: &&Group| {
-        group.check(group.health(), &[]).is_ok() && remaining.iter().all(|step| step.group != group.name)
-    };
-    for group in groups.iter().filter(|group| !is_done(group)) {
+    for group in groups {
         for member in &group.members {
             table.row([format!("{}/{}", group.name, member.name), role(group, member), status(member)]);
         }
     }
     table.render(options.width)
+}
+
+/// Like [`state`], for the groups that are unhealthy or have steps left.
+pub fn unfinished(groups: &[Group], remaining: &[Step], options: HumanOptions) -> String {
+    let is_done = |group: &Group| {
+        group.check(group.health(), &[]).is_ok() && remaining.iter().all(|step| step.group != group.name)
+    };
+    state(groups.iter().filter(|group| !is_done(group)), options)
 }
 
 fn role(group: &Group, member: &Member) -> String {
@@ -275,6 +330,7 @@ fn role(group: &Group, member: &Member) -> String {
 
 fn status(member: &Member) -> String {
     let state = match (&member.status, &member.role) {
+        _ if member.is_absent => "left out by `--without`".to_owned(),
         (Status::Stopped, _) => "stopped".to_owned(),
         (Status::Busy(activity), _) => activity.to_string(),
         (Status::Unresponsive(error), _) => error.clone(),

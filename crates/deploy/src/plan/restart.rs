@@ -16,6 +16,9 @@ pub(super) const TARGET_PRIORITY: u32 = 1;
 /// For another replica that would tie with the target.
 const RUNNER_UP_PRIORITY: u32 = 2;
 
+const COLD_CACHE: &str = "every memcached server comes back empty, and the next restart does not wait until it has filled again. \
+                          To spread the misses, apply to one node at a time";
+
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TargetError {
     #[error("a cluster has several primaries: name a replica with `--to`. Its replicas are {0}")]
@@ -43,6 +46,14 @@ impl Group {
 
     /// The replica that should take over from a primary: the one that Sentinel would choose.
     pub(crate) fn successor<'g>(&'g self, primary: &'g str) -> Option<&'g Member> {
+        self.successor_among(primary, |_| true)
+    }
+
+    pub(super) fn successor_among<'g>(
+        &'g self,
+        primary: &'g str,
+        is_wanted: impl Fn(&Member) -> bool,
+    ) -> Option<&'g Member> {
         // Only Sentinel refuses to promote a replica with priority 0. Without it, such a replica just comes
         // last.
         let is_eligible =
@@ -51,7 +62,7 @@ impl Group {
         let rank = |member: &&Member| {
             (member.wanted_priority == 0, member.priority != TARGET_PRIORITY, member.wanted_priority)
         };
-        self.replicas_of(primary).filter(is_eligible).min_by_key(rank)
+        self.replicas_of(primary).filter(|member| is_wanted(member)).filter(is_eligible).min_by_key(rank)
     }
 
     /// The node that `failover` makes a primary.
@@ -96,6 +107,18 @@ impl Group {
 }
 
 impl Planner<'_> {
+    /// One step before the first irreversible restart, while all servers still write the old format.
+    pub(super) fn keep_snapshots(&mut self) {
+        let due = self.members(|member| {
+            member.is_selected && member.is_running() && member.work.is_irreversible() && !member.has_snapshot
+        });
+        // As for the restart that follows: it may be what fixes a broken link.
+        let has_broken_link = due.iter().any(|member| member.has_link(Link::Down));
+        let requires = if has_broken_link { &[Condition::AllRespond] } else { self.group.health() };
+        self.add(Phase::Restart, due.into_iter().map(|member| member.name), Operation::Snapshot)
+            .requires(requires);
+    }
+
     /// Restarts all replicas first: an old version may be unable to copy the data of a new one.
     pub(super) fn restart_nodes(&mut self) {
         let is_due =
@@ -119,8 +142,7 @@ impl Planner<'_> {
                 };
                 // After this upgrade, a replica that stays on the old version could not load what its primary
                 // sends.
-                if primary.work.restart_risks.iter().any(|warning| warning.risk == Risk::Irreversible)
-                    && self.group.replicas_of(&primary.name).any(is_left_behind)
+                if primary.work.is_irreversible() && self.group.replicas_of(&primary.name).any(is_left_behind)
                 {
                     self.block(&primary.name, Blocker::ReplicasFirst);
                     break;
@@ -174,10 +196,12 @@ impl Planner<'_> {
             if member.has_link(Link::Down) { &[Condition::AllRespond] } else { self.group.health() };
         let phase = if is_sentinel { Phase::RestartSentinels } else { Phase::Restart };
 
-        self.add(phase, [name], Operation::Restart(member.work.restart.clone()))
-            .requires(requires)
-            .until(&[Condition::Responds])
-            .risks(risks);
+        let is_memcached = self.group.kind == GroupKind::Memcached;
+        let step = self.add(phase, [name], Operation::Restart(member.work.restart.clone()));
+        step.requires(requires).until(&[Condition::Responds]).risks(risks);
+        if is_memcached {
+            step.note = Some(COLD_CACHE);
+        }
         self.simulate(name, |member| {
             member.work.restart.clear();
             member.priority = member.wanted_priority;

@@ -18,6 +18,8 @@ pub struct Step {
     /// What must hold before it is done.
     pub until: Vec<Condition>,
     pub risks: Vec<Warning>,
+    /// An effect that needs no `--accept`, but may surprise.
+    pub note: Option<&'static str>,
     pub(super) phase: Phase,
 }
 
@@ -34,6 +36,8 @@ pub enum Operation {
     Configure(Vec<Update>),
     SetPriority(u32),
     Start,
+    /// Saves the data, and keeps that file on the host as the way back from an upgrade.
+    Snapshot,
     Restart(Vec<RestartReason>),
     /// Stops a server and removes its unit and rendered files, but not its data.
     Remove,
@@ -91,7 +95,9 @@ impl Warning {
 pub enum Blocker {
     #[error("cannot read its {0}: declare a user with `~* +@all`, and do not disable CONFIG or ACL")]
     Unreadable(Subject),
-    #[error("{to} cannot load the data of {from}: set up a new deployment, and copy the keys")]
+    #[error(
+        "{to} cannot load the data of {from}: set up a new deployment, and copy the keys. To undo an upgrade, follow `cachewright explain upgrade#go-back`"
+    )]
     IncompatibleData { from: Release, to: Release },
     #[error("cluster mode cannot be turned on or off: set up a new deployment, and copy the keys")]
     ClusterMode,
@@ -101,6 +107,16 @@ pub enum Blocker {
         "the spec changes how the servers and sentinels log in to each other: apply it to all of them, without a selector"
     )]
     PartialLoginChange,
+    #[error(
+        "the spec changes how the servers and sentinels log in to each other, which would lock it out: wait for its host, or replace that in the spec"
+    )]
+    AbsentDuringLoginChange,
+    #[error(
+        "it is the primary, and its replicas report a link to it: fix the connection to its host. If that is down, they notice within `repl-timeout`"
+    )]
+    AbsentPrimary,
+    #[error("it stays the primary, because no replica on another host can take over: add one to the spec")]
+    NoReplicaElsewhere,
     #[error("a process that systemd does not manage has its port: stop that process")]
     UnmanagedProcess,
     #[error(
@@ -168,6 +184,8 @@ pub(super) enum Phase {
     Remove,
     Forget,
     Finish,
+    /// Manual steps that nothing else has to wait for.
+    LeftOver,
 }
 
 impl Step {
@@ -188,6 +206,10 @@ impl Step {
             }
         }
         self
+    }
+
+    pub(crate) fn has_risk(&self, risk: Risk) -> bool {
+        self.risks.iter().any(|warning| warning.risk == risk)
     }
 
     /// Whether it restarts or stops a server, changes a primary or moves data.

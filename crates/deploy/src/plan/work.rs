@@ -49,6 +49,12 @@ pub enum RestartReason {
     /// The stamp of the running process is not that of the spec.
     #[error("its program, user or startup options")]
     Startup,
+    /// The file that it was started from has been deleted or replaced, as by a security update.
+    #[error("its updated program")]
+    Program,
+    /// `apply --restart`, in this run or in an interrupted one.
+    #[error("`--restart`")]
+    Requested,
     #[error("new secrets")]
     Secrets,
     /// Holds the unit that runs it now.
@@ -208,7 +214,7 @@ impl Work {
                     .push(Warning::new(Risk::Takeover, format!("{unit} is stopped and disabled")));
             }
             // Any other reason explains it.
-            RestartReason::Startup if !self.restart.is_empty() => return,
+            RestartReason::Startup | RestartReason::Program if !self.restart.is_empty() => return,
             _ => {}
         }
         self.restart.push(reason);
@@ -224,6 +230,11 @@ impl Work {
             std::mem::take(&mut self.updates).into_iter().partition(|update| update.is_urgent);
         self.restart_risks.extend(deferred.into_iter().filter_map(|update| update.risk));
         self.updates = urgent;
+    }
+
+    /// Whether the running version cannot load what the server writes after its restart.
+    pub(crate) fn is_irreversible(&self) -> bool {
+        self.restart_risks.iter().any(|warning| warning.risk == Risk::Irreversible)
     }
 
     /// Whether the server gets the persistence of the spec before it restarts.

@@ -13,6 +13,9 @@ use crate::plan::UnitState;
 /// Opens the host with a name and an address in the spec. The flag is whether it may ask for a password or a host key.
 pub type Connector<'a> = dyn Fn(&str, &str, bool, &KnownSecrets) -> Result<Box<dyn Host>, HostError> + 'a;
 
+/// The stamp of a unit after [`Host::request_restart`].
+pub(super) const RESTART_REQUESTED: &str = "restart-requested";
+
 /// An open host holds the spec's lock on its machine.
 ///
 /// Whatever is in a data directory is read and written as the service's user, so that a compromised server cannot use a
@@ -41,8 +44,16 @@ pub trait Host: Send + Sync {
     fn start(&self, unit: &str, replaces: Option<&str>) -> Result<(), HostError>;
     /// Stops, disables and deletes a unit.
     fn remove(&self, unit: &str) -> Result<(), HostError>;
+    /// Replaces the stamp of a running unit until its next start, so that every run finds its restart due.
+    fn request_restart(&self, unit: &str) -> Result<(), HostError>;
     /// The last lines of a unit's log.
     fn log(&self, unit: &str) -> Masked;
+    /// A shell command for the operator, which stops a unit and then runs a script as the service's user. `None` if a path
+    /// cannot be quoted.
+    fn command_to_stop_and_run(&self, service: &Service, unit: &str, script: &str) -> Option<String>;
+
+    /// Writes a line to the system's log, with who runs cachewright. A failure must not hold up a step, so it is ignored.
+    fn write_journal(&self, _line: &str) {}
 
     /// The unit whose main process this is.
     fn unit_of(&self, pid: &str) -> Result<Option<String>, HostError>;
@@ -77,6 +88,8 @@ pub struct Unit {
     pub needs_reload: bool,
     pub stamp: Option<String>,
     pub open_files_limit: Option<u64>,
+    /// What `/proc/PID/exe` shows for its process. `None` if it is stopped, or without `/proc`.
+    pub program: Option<String>,
 }
 
 #[derive(Default)]

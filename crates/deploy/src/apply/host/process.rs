@@ -13,9 +13,10 @@ use cachewright_live::{KnownSecrets, Masked};
 use cachewright_model::Service;
 use cachewright_scan::files::write_atomic;
 use cachewright_servers::text::conf::split_args;
+use cachewright_servers::text::shell;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
-use super::{Host, HostError, HostFile, Unit};
+use super::{Host, HostError, HostFile, RESTART_REQUESTED, Unit};
 use crate::plan::UnitState;
 
 /// Arguments: the file for the process ID, the stamp, the command that prepares the start, and the server's command.
@@ -171,7 +172,11 @@ impl Host for ProcessHost {
             (true, None) => UnitState::Changing,
             (true, Some(_)) => UnitState::Active,
         };
-        Ok(Unit { state, stamp, is_enabled: true, ..Unit::default() })
+        let link = self
+            .process(unit)
+            .and_then(|(pid, _)| fs::read_link(format!("/proc/{}/exe", pid.as_raw_nonzero())).ok());
+        let program = link.map(|path| path.to_string_lossy().into_owned());
+        Ok(Unit { state, stamp, program, is_enabled: true, ..Unit::default() })
     }
 
     fn reload(&self, _: &str, _: bool) -> Result<(), HostError> {
@@ -207,6 +212,21 @@ impl Host for ProcessHost {
     fn remove(&self, unit: &str) -> Result<(), HostError> {
         self.stop(unit)?;
         Ok(fs::remove_file(self.dir.join(unit))?)
+    }
+
+    fn request_restart(&self, unit: &str) -> Result<(), HostError> {
+        let Some((pid, _)) = self.process(unit) else { return Ok(()) };
+        // In place, because the server holds its lock on this very file.
+        Ok(fs::write(self.file(unit, "pid"), format!("{} {RESTART_REQUESTED}\n", pid.as_raw_nonzero()))?)
+    }
+
+    fn command_to_stop_and_run(&self, _: &Service, unit: &str, script: &str) -> Option<String> {
+        let pid_file = self.file(unit, "pid");
+        let (pid_file, script) = (shell::quote(pid_file.to_str()?).ok()?, shell::quote(script).ok()?);
+        let stop = format!(
+            "until flock -w 1 {pid_file} true; [ $? != 1 ]; do kill \"$(cut -d ' ' -f 1 {pid_file})\"; done"
+        );
+        Some(format!("{stop}; flock {pid_file} sh {script}"))
     }
 
     fn log(&self, unit: &str) -> Masked {

@@ -15,9 +15,10 @@ use base64::prelude::BASE64_STANDARD;
 use cachewright_live::{Address, KnownSecrets, Masked};
 use cachewright_model::peers::same_host;
 use cachewright_model::{Service, is_loopback};
+use cachewright_servers::text::shell;
 use tempfile::TempDir;
 
-use super::{Host, HostError, HostFile, ProvidedSecrets, Unit};
+use super::{Host, HostError, HostFile, ProvidedSecrets, RESTART_REQUESTED, Unit};
 use crate::plan::UnitState;
 
 const SCRIPT: &str = include_str!("ssh.sh");
@@ -34,6 +35,8 @@ pub struct SshHost {
     spec: String,
     /// The name or address that ssh was given.
     target: String,
+    /// The file that ssh was given instead of `~/.ssh/config`.
+    config: Option<PathBuf>,
     child: Child,
     requests: Arc<Mutex<Option<ChildStdin>>>,
     replies: Mutex<BufReader<ChildStdout>>,
@@ -91,10 +94,7 @@ impl Ssh<'_> {
         if !self.takes_lock {
             return Ok(host);
         }
-        let user = std::env::var("USER").unwrap_or_default();
-        let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
-        let holder = format!("process {} of {user} on {machine}", std::process::id());
-        match host.exchange(&["lock", &holder])? {
+        match host.exchange(&["lock", &operator()])? {
             Ok(_) => Ok(host),
             Err(failure) => Err(HostError::Locked(failure.output.to_string())),
         }
@@ -166,6 +166,7 @@ impl Ssh<'_> {
         let host = SshHost {
             spec: self.spec.to_owned(),
             target: target.to_owned(),
+            config: self.config.map(Path::to_owned),
             child,
             requests,
             replies: Mutex::new(BufReader::new(stdout)),
@@ -190,6 +191,15 @@ impl Ssh<'_> {
         });
         Ok(host)
     }
+}
+
+/// Who runs cachewright, and where.
+fn operator() -> String {
+    // Containers and CI jobs often have neither variable.
+    let user = std::env::var("USER").or_else(|_| std::env::var("LOGNAME"));
+    let user = user.unwrap_or_else(|_| format!("user {}", rustix::process::getuid().as_raw()));
+    let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    format!("process {} of {user} on {machine}", std::process::id())
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -329,6 +339,7 @@ impl Host for SshHost {
             needs_reload: fact("NeedDaemonReload") == "yes",
             stamp: Some(fact("Stamp").to_owned()).filter(|stamp| !stamp.is_empty()),
             open_files_limit: fact("OpenFiles").parse().ok(),
+            program: Some(fact("Program").to_owned()).filter(|program| !program.is_empty()),
         })
     }
 
@@ -343,6 +354,26 @@ impl Host for SshHost {
 
     fn remove(&self, unit: &str) -> Result<(), HostError> {
         self.call(&["remove", unit]).map(drop)
+    }
+
+    fn request_restart(&self, unit: &str) -> Result<(), HostError> {
+        self.call(&["ln", "-sfn", RESTART_REQUESTED, &format!("/run/{unit}.started")]).map(drop)
+    }
+
+    fn command_to_stop_and_run(&self, service: &Service, unit: &str, script: &str) -> Option<String> {
+        let quote = |word: &str| shell::quote(word).ok().map(String::from);
+        let (unit, user, script) = (quote(unit)?, quote(&service.user)?, quote(script)?);
+        let remote = quote(&format!("sudo systemctl stop {unit} && sudo -u {user} sh {script}"))?;
+        let config = match &self.config {
+            Some(path) => format!(" -F {}", quote(path.to_str()?)?),
+            None => String::new(),
+        };
+        // Without `-n`, ssh would read the next of several pasted lines as its input.
+        Some(format!("ssh -n{config} {} {remote}", quote(&self.target)?))
+    }
+
+    fn write_journal(&self, line: &str) {
+        let _ = self.call(&["write_journal", line, &operator()]);
     }
 
     fn log(&self, unit: &str) -> Masked {

@@ -56,12 +56,18 @@ rendered_units() {
     done
 }
 
+# program_of PID. In a container, root may lack the capability to look at the processes of other users.
+program_of() {
+    readlink "/proc/$1/exe" || as_user "$(stat -c %U "/proc/$1")" "$(stat -c %G "/proc/$1")" readlink "/proc/$1/exe" | grep ^/
+} 2>/dev/null
+
 unit() {
     local facts pid
     facts=$(systemctl show -p ActiveState,SubState,Job,UnitFileState,NeedDaemonReload,MainPID -- "$1") || return
     pid=$(sed -n 's/^MainPID=//p' <<<"$facts")
     echo "$facts"
     echo "Stamp=$(readlink "/run/$1.started")"
+    [ "$pid" = 0 ] || echo "Program=$(program_of "$pid")"
     awk '/^Max open files/ { print "OpenFiles=" $4 }' "/proc/$pid/limits" 2>/dev/null || true
 }
 
@@ -87,6 +93,11 @@ remove() {
 
 log() {
     journalctl -q --no-pager -o cat -n 12 -u "$1"
+}
+
+# write_journal LINE OPERATOR
+write_journal() {
+    echo "$1 (by $2, logged in as ${SUDO_USER:-root})" | systemd-cat -t cachewright -p notice
 }
 
 unit_of() {

@@ -68,9 +68,14 @@ pub(crate) fn groups(model: &Model, all: &[ObservedNode<'_>]) -> Vec<Group> {
         }
         if let Some((set, master_name)) = Group::monitor(model, name) {
             let sentinels = Servers::of(all, &set);
-            let declared = sentinels.nodes.iter().filter(|sentinel| sentinel.node.is_some());
+            let mut declared: Vec<_> =
+                sentinels.nodes.iter().filter(|sentinel| sentinel.node.is_some()).collect();
+            // Without any watcher, the group would count as one that Sentinel does not manage.
+            if !declared.iter().all(|sentinel| sentinel.is_absent) {
+                declared.retain(|sentinel| !sentinel.is_absent);
+            }
             group.watchers =
-                declared.map(|sentinel| servers.watcher(sentinel, master_name, &sentinels)).collect();
+                declared.iter().map(|sentinel| servers.watcher(sentinel, master_name, &sentinels)).collect();
         }
         group
     };
@@ -107,7 +112,10 @@ impl<'a, 'm> Servers<'a, 'm> {
         let replication = server.state.observed().and_then(|observed| observed.replication.as_ref());
         let mut member = Member {
             name: server.name.clone(),
+            host: server.host.clone(),
             is_selected: server.is_selected,
+            is_absent: server.is_absent,
+            has_snapshot: host.is_some_and(|host| host.has_snapshot),
             has_unit: host.is_some(),
             is_new: status == Status::Stopped && host.is_some_and(|host| host.is_new),
             can_hand_over: replication.is_some_and(|state| state.is_handing_over.is_some())

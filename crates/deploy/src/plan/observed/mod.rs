@@ -24,6 +24,8 @@ pub(crate) struct ObservedNode<'m> {
     /// `None` if it is not in the spec.
     pub node: Option<AnyNode<'m>>,
     pub is_selected: bool,
+    /// See [`Member::is_absent`](super::Member::is_absent).
+    pub is_absent: bool,
     /// The address of its host, as the spec or its peers have it.
     pub host: String,
     /// The TLS port if it has no plain one. `None` for an old unit that does not name its ports.
@@ -55,6 +57,11 @@ pub(crate) struct OnHost {
     pub saved_primary: Option<Address>,
     /// Whether its unit recorded another stamp at the last start than the spec has.
     pub has_old_stamp: bool,
+    /// Whether its process runs a file that is no longer its program.
+    pub has_old_program: bool,
+    pub is_restart_requested: bool,
+    /// See [`Member::has_snapshot`](super::Member::has_snapshot).
+    pub has_snapshot: bool,
     pub open_files_limit: Option<u64>,
     /// The version of its program.
     pub binary: Option<Release>,
@@ -82,6 +89,7 @@ impl<'m> ObservedNode<'m> {
             name: node.id().to_string(),
             node: Some(node),
             is_selected: true,
+            is_absent: false,
             host: model.host(node.host()).address.value.clone(),
             port: Some(node.node.port),
             tls_port: Some(node.client_port()).filter(|port| *port != node.node.port),
@@ -240,8 +248,10 @@ impl<'m> ObservedNode<'m> {
                 // It answers although our unit is stopped, so another process has its port.
                 (UnitState::Stopped, Some(unit)) => known.restart.push(RestartReason::Takeover(unit.clone())),
                 (UnitState::Stopped, None) => blockers.push(Blocker::UnmanagedProcess),
+                _ if host.is_restart_requested => known.restart.push(RestartReason::Requested),
                 _ if host.has_old_stamp => known.restart.push(RestartReason::Startup),
                 _ if host.has_old_secrets => known.restart.push(RestartReason::Secrets),
+                _ if host.has_old_program => known.restart.push(RestartReason::Program),
                 _ => {}
             }
         }

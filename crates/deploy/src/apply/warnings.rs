@@ -1,0 +1,47 @@
+//! Finds the warnings of `check` that a change brings. Each node's files are installed with the warnings of that time.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Owner};
+use cachewright_model::sentinels_dir;
+
+use super::fleet::Fleet;
+use super::host::HostFile;
+use super::node::DeclaredNode;
+
+/// In a node's install directory, a line for each warning.
+const WARNINGS_FILE: &str = ".warnings";
+
+impl DeclaredNode<'_> {
+    pub(super) fn warnings_file(&self) -> HostFile {
+        let path = format!("{}/{WARNINGS_FILE}", self.layout.install_dir);
+        HostFile { path, mode: 0o644, bytes: self.warnings.clone().into_bytes() }
+    }
+
+    fn is_subject_of(&self, diagnostic: &Diagnostic) -> bool {
+        match &diagnostic.owner {
+            Some(Owner::Deployment(name)) => *name == self.node.group_dir(),
+            Some(Owner::Sentinels(name)) => sentinels_dir(name) == self.node.group_dir(),
+            None => true,
+        }
+    }
+}
+
+impl Fleet<'_> {
+    /// Takes the findings of the spec, to install them with its files. Returns the warnings about selected nodes that no
+    /// node was installed with.
+    pub fn compare_warnings(&mut self, findings: &Diagnostics) -> Diagnostics {
+        let warnings = || findings.iter().filter(|finding| finding.level == Level::Warning);
+        let line = |warning: &Diagnostic| format!("{}: {}\n", warning.rule.name, warning.title);
+        let (mut relevant, mut installed) = (String::new(), String::new());
+        for node in self.nodes.iter_mut().filter(|node| node.is_selected && node.host.is_some()) {
+            node.warnings = warnings().filter(|warning| node.is_subject_of(warning)).map(line).collect();
+            if !node.warnings.is_empty() {
+                relevant += &node.warnings;
+                installed +=
+                    &String::from_utf8_lossy(&node.read(&node.warnings_file().path).unwrap_or_default());
+            }
+        }
+        let is_new =
+            |warning: &&Diagnostic| relevant.contains(&line(warning)) && !installed.contains(&line(warning));
+        warnings().filter(is_new).cloned().collect()
+    }
+}
