@@ -19,7 +19,6 @@ pub(super) fn runtime() -> io::Result<Runtime> {
 pub(super) struct BlockingConnection {
     runtime: Runtime,
     connection: Connection,
-    timeout: Duration,
 }
 
 impl BlockingConnection {
@@ -30,7 +29,11 @@ impl BlockingConnection {
     pub(super) fn with_timeouts(server: &ConnectOptions, timeouts: Timeouts) -> Result<Self, ClientError> {
         let runtime = runtime().map_err(|error| ClientError::ConnectionLost(io_error_message(&error)))?;
         let connection = runtime.block_on(Connection::open(server, timeouts))?;
-        Ok(BlockingConnection { runtime, connection, timeout: timeouts.reply })
+        Ok(BlockingConnection { runtime, connection })
+    }
+
+    pub(super) fn set_reply_timeout(&mut self, limit: Duration) {
+        self.connection.reply_timeout = limit;
     }
 
     /// Blocks until `work` finishes or the reply timeout passes.
@@ -38,7 +41,8 @@ impl BlockingConnection {
         &mut self,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, Error>,
     ) -> Result<T, ClientError> {
-        let work = async { timeout(self.timeout, work(&mut self.connection)).await };
+        let limit = self.connection.reply_timeout;
+        let work = async { timeout(limit, work(&mut self.connection)).await };
         Ok(self.runtime.block_on(work).unwrap_or(Err(Error::Timeout))?)
     }
 }

@@ -12,7 +12,7 @@ use cachewright_diagnostic::output::table::truncate;
 use cachewright_model::spec::secrets::{is_secret_directive, mentions_secret};
 use tracing::Level;
 
-use crate::{Address, ConnectOptions};
+use crate::{Address, ConnectOptions, HELLO_CHANNEL};
 
 /// `CLUSTER ADDSLOTS` has thousands of arguments.
 const MAX_COMMAND_WIDTH: usize = 200;
@@ -119,7 +119,8 @@ fn describe(words: &[String]) -> String {
             "client" | "cluster" | "command" | "config" | "failover" | "info" | "pubsub" | "replicaof"
             | "scan" | "select" | "sentinel" | "slaveof" | "slowlog" | "wait",
             ..,
-        ] => words.len(),
+        ]
+        | ["publish", HELLO_CHANNEL, _] => words.len(),
         ["acl" | "function" | "hotkeys" | "latency" | "memory" | "module" | "object" | "script", ..] => 2,
         _ => 1,
     };

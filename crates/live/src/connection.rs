@@ -53,7 +53,7 @@ type Stream = Box<dyn AsyncStream + Send + Unpin>;
 pub(super) struct Connection {
     reader: BufReader<Take<ReadHalf<Stream>>>,
     writer: WriteHalf<Stream>,
-    reply_timeout: Duration,
+    pub(super) reply_timeout: Duration,
     /// The server may echo them.
     pub(super) known_secrets: KnownSecrets,
     pub(super) certificate: Option<PeerCertificate>,
@@ -118,9 +118,18 @@ impl Connection {
     /// because they drop a reply that precedes the first command, which is how servers report `maxclients` and
     /// protected mode.
     pub(super) async fn query(&mut self, commands: &Pipeline) -> Vec<Result<Reply, Error>> {
-        let mut replies = Vec::with_capacity(commands.len());
+        self.query_first(commands, commands.len()).await
+    }
+
+    /// Like [`Self::query`], but only reads the first `count` replies.
+    pub(super) async fn query_first(
+        &mut self,
+        commands: &Pipeline,
+        count: usize,
+    ) -> Vec<Result<Reply, Error>> {
+        let mut replies = Vec::with_capacity(count);
         let limit = self.reply_timeout;
-        let read = timeout(limit, self.read_replies(commands, &mut replies)).await;
+        let read = timeout(limit, self.read_replies(commands, count, &mut replies)).await;
         replies.extend(read.unwrap_or(Err(Error::Timeout)).err().map(Err));
         replies
     }
@@ -128,6 +137,7 @@ impl Connection {
     async fn read_replies(
         &mut self,
         commands: &Pipeline,
+        count: usize,
         replies: &mut Vec<Result<Reply, Error>>,
     ) -> Result<(), Error> {
         if commands.is_empty() {
@@ -135,11 +145,14 @@ impl Connection {
         }
         self.log.sent_pipeline(commands);
         self.send(&commands.get_packed_pipeline()).await;
+        if count == 0 {
+            return Ok(());
+        }
         let first_bytes = self.reader.fill_buf().await?;
         let line = first_bytes.split(|byte| *byte == b'\n').next().unwrap_or_default();
         let line = String::from_utf8_lossy(line).into_owned();
         let mut decoder = <_>::default();
-        for _ in commands.cmd_iter() {
+        for _ in 0..count {
             let reply = parse_redis_value_async(&mut decoder, &mut self.reader).await;
             let reply = match reply.map_err(|error| self.read_error(&error, &line))? {
                 Value::ServerError(error) => Err(ErrorReply::new(

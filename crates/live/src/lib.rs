@@ -99,7 +99,7 @@ pub use self::observed::{
 pub use self::query::{ConnectOptions, Credentials, RequestError};
 pub use self::reading::{Reading, read};
 pub use self::refusals::refused_writes;
-pub use self::request::Request;
+pub use self::request::{HELLO_CHANNEL, Request};
 pub use self::route::ConnectionDetails;
 pub use self::sentinel::SentinelState;
 pub(crate) use self::sentinel::observe_sentinel;

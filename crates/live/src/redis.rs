@@ -1,12 +1,14 @@
 //! A synchronous client for Redis, Valkey and Sentinel.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use ::redis::{Pipeline, Value};
 
 use super::blocking::BlockingConnection;
 use super::connection::Reply;
-use super::observed::{ClusterNodes, Replication, Rows};
+use super::error::ErrorReply;
+use super::observed::{ClusterNodes, Observed, Replication, Rows};
 pub use super::query::Credentials;
 use super::query::{ConnectOptions, log_in_and_query};
 use super::{Address, ClientError, Error, Identity, TIMEOUT, Timeouts};
@@ -28,6 +30,10 @@ impl RedisClient {
         Ok(RedisClient { connection, server })
     }
 
+    pub fn set_reply_timeout(&mut self, limit: Duration) {
+        self.connection.set_reply_timeout(limit);
+    }
+
     pub fn command<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Value, ClientError> {
         self.pipeline([arguments])?.pop().ok_or(ClientError::Malformed("a command"))
     }
@@ -37,6 +43,16 @@ impl RedisClient {
     pub fn pipeline<A: AsRef<[u8]>>(
         &mut self,
         commands: impl IntoIterator<Item = impl AsRef<[A]>>,
+    ) -> Result<Vec<Value>, ClientError> {
+        self.send(commands, usize::MAX)
+    }
+
+    /// Like [`Self::pipeline`], but only waits for the first `count` replies. If the server answers the other commands,
+    /// the connection cannot be used for queries afterwards.
+    pub fn send<A: AsRef<[u8]>>(
+        &mut self,
+        commands: impl IntoIterator<Item = impl AsRef<[A]>>,
+        count: usize,
     ) -> Result<Vec<Value>, ClientError> {
         let mut pipeline = Pipeline::new();
         for words in commands {
@@ -49,10 +65,23 @@ impl RedisClient {
             }
             pipeline.add_command(command);
         }
-        let replies = self.connection.block_on(async |connection| Ok(connection.query(&pipeline).await))?;
+        let count = count.min(pipeline.len());
+        let replies = self
+            .connection
+            .block_on(async |connection| Ok(connection.query_first(&pipeline, count).await))?;
+        // The generic `ERR` prefix adds no information.
+        let rejected =
+            |error: ErrorReply| ClientError::Rejected(error.text.trim_start_matches("ERR ").to_owned());
         let check = |reply: Result<Reply, Error>| {
-            // The generic `ERR` prefix adds no information.
-            reply?.map_err(|error| ClientError::Rejected(error.text.trim_start_matches("ERR ").to_owned()))
+            let value = reply?.map_err(rejected)?;
+            // `EXEC` has the errors of its commands in its reply.
+            for item in value.as_sequence().unwrap_or_default() {
+                if let Value::ServerError(error) = item {
+                    let details = error.details().unwrap_or_default();
+                    return Err(rejected(ErrorReply::new(error.code(), details, &self.server.known_secrets)));
+                }
+            }
+            Ok(value)
         };
         replies.into_iter().map(check).collect()
     }
@@ -80,6 +109,11 @@ impl RedisClient {
     pub fn identity(&mut self) -> Result<Identity, ClientError> {
         let rows = Rows::from_lines(&self.query_strings(&["INFO"])?.concat());
         Identity::from_info(&rows).ok_or(ClientError::Malformed("INFO"))
+    }
+
+    /// What `INFO` shows.
+    pub fn info(&mut self) -> Result<Observed, ClientError> {
+        Ok(Observed::from_rows(&Rows::from_lines(&self.query_strings(&["INFO"])?.concat())))
     }
 
     /// Its role, links and offset. Fails if the role is unknown.

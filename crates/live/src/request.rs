@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 /// The channel on which sentinels announce themselves.
-pub(super) const HELLO_CHANNEL: &str = "__sentinel__:hello";
+pub const HELLO_CHANNEL: &str = "__sentinel__:hello";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {

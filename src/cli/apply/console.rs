@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use cachewright_deploy::apply::Console;
 use cachewright_deploy::plan::{Step, Unmet, report};
+use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_diagnostic::pluralize;
 
 use crate::cli::logging;
@@ -45,12 +46,14 @@ impl<'o> Terminal<'o> {
     }
 
     /// Returns the summary for a successful run.
-    pub(super) fn finish(mut self) -> String {
+    pub(super) fn finish(mut self, has_losses: bool) -> String {
         self.end_line();
-        match self.finished {
-            0 => "nothing to do\n".to_owned(),
-            count => format!("\ndone: {} in {}s\n", pluralize(count, "step"), self.start.elapsed().as_secs()),
+        if self.finished == 0 && !has_losses {
+            return "nothing to do\n".to_owned();
         }
+        let (steps, seconds) = (pluralize(self.finished, "step"), self.start.elapsed().as_secs());
+        let caveat = if has_losses { ", but writes may have been lost" } else { "" };
+        format!("\ndone: {steps} in {seconds}s{caveat}\n")
     }
 }
 
@@ -74,6 +77,11 @@ impl Console for Terminal<'_> {
             self.output.print(format!("{prefix}waiting, because {reason}\n"));
             self.reported.push(reason.clone());
         }
+    }
+
+    fn warn(&mut self, message: &str) {
+        self.end_line();
+        self.output.eprint(format!("warning: {}\n", escape_controls_inline(message)));
     }
 
     fn started(&mut self, step: &Step) {

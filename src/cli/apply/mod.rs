@@ -375,17 +375,22 @@ fn report(fleet: &Fleet<'_>, goal: &Goal, args: &ReportArgs, output: &mut Output
 fn carry_out(fleet: &mut Fleet<'_>, options: &Options, yes: bool, output: &mut Output) -> Exit {
     let mut terminal = Terminal::new(output, yes);
     let mut run = Run::new(fleet, options, &mut terminal);
-    let (result, attempted) = (run.finish(), run.attempted);
-    let summary = terminal.finish();
+    let result = run.finish();
+    // Also so that a failover that made the run fail is among the losses.
+    let is_current = result.is_err() && !run.attempted.is_empty() && run.refresh();
+    let (losses, attempted) = (run.losses(), run.attempted);
+    let summary = terminal.finish(!losses.is_empty());
+    let style = HumanOptions { color: output.stderr_uses_color(), ..output.human_options() };
+    output.eprint(plan::report::losses(&losses, style));
     let Err(error) = result else {
         show_ways_back(fleet, &attempted, output);
         output.print(summary);
-        return Exit::Clean;
+        return if losses.is_empty() { Exit::Clean } else { Exit::Findings };
     };
     let exit = fail(&error, output);
     if attempted.is_empty() {
         output.eprint("nothing was changed\n");
-    } else if fleet.refresh() {
+    } else if is_current {
         let (remaining, style) = (plan::plan(&fleet.groups, &options.goal), output.human_options());
         output.print(format!("\n{}\n", plan::report::unfinished(&fleet.groups, &remaining, style)));
         output.print(plan::report::human("The next run continues with", &remaining, style));

@@ -5,3 +5,4 @@ mod hosts;
 mod interruptions;
 mod random_edits;
 mod refusals;
+mod switchovers;

@@ -1,11 +1,10 @@
 //! Carries out one step.
 
 use std::net::IpAddr;
-use std::time::Duration;
 
 use cachewright_live::memcached::MemcachedClient;
 use cachewright_live::redis::RedisClient;
-use cachewright_live::{ClientError, Timeouts};
+use cachewright_live::ClientError;
 use cachewright_model::peers::Address;
 use cachewright_model::users::password_hash;
 use cachewright_model::{AnyNode, Deployment, NodeKind, Topology};
@@ -16,10 +15,10 @@ use super::fleet::{Fleet, in_parallel};
 use super::host::{Host, HostError};
 use super::node::DeclaredNode;
 use crate::change::{ServerCommand, monitor_commands};
-use crate::plan::{Group, GroupKind, Member, ObservedNode, Operation, RestartReason, Step, UnitState};
+use crate::plan::{
+    Group, GroupKind, Member, ObservedNode, Operation, RestartReason, Status, Step, UnitState,
+};
 
-/// Longer than the timeout of `MIGRATE`, and than a server's wait for its replicas in `CLUSTER SETSLOT`.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How many nodes introduce themselves to a new one. The others learn of it by gossip, which takes seconds.
 const MAX_INTRODUCTIONS: usize = 16;
 /// The settings from which `start.sh` learns where the data of a server is.
@@ -36,7 +35,7 @@ const DATA_SETTINGS: [&str; 7] = [
 #[derive(Debug, thiserror::Error)]
 pub(super) enum StepError {
     #[error(transparent)]
-    Host(#[from] HostError),
+    Host(HostError),
     #[error(transparent)]
     Server(#[from] ClientError),
     #[error("{0} is not connected")]
@@ -49,11 +48,35 @@ pub(super) enum StepError {
     NotSaved(String),
     #[error("{0} did not catch up in time, so the roles are unchanged")]
     SwitchoverAborted(String),
-    #[error("the sentinels have not accepted {0} as the primary yet")]
-    NotAnnounced(String),
+    #[error("no replica of {0} keeps up with the keys that it gets")]
+    ReplicasLag(String),
+    /// The step was planned for a state that no longer holds. Has the reason.
+    #[error("{0}")]
+    Outdated(String),
 }
 
-type Words = Vec<Vec<u8>>;
+impl StepError {
+    /// For a server that was expected to answer. Whether it is gone, and what follows from that, is up to the next plan.
+    pub(super) fn or_outdated(self, name: &str) -> Self {
+        match self {
+            StepError::Server(error @ ClientError::ConnectionLost(_)) => {
+                StepError::Outdated(format!("{name}: {error}"))
+            }
+            other => other,
+        }
+    }
+}
+
+impl From<HostError> for StepError {
+    fn from(error: HostError) -> Self {
+        match error {
+            HostError::TooLate => StepError::Outdated(error.to_string()),
+            other => StepError::Host(other),
+        }
+    }
+}
+
+pub(super) type Words = Vec<Vec<u8>>;
 
 pub(super) fn words(words: &[&str]) -> Words {
     words.iter().map(|word| word.as_bytes().to_vec()).collect()
@@ -64,7 +87,10 @@ impl<'a> Fleet<'a> {
         let Some(group) = self.group(&step.group) else { return Ok(()) };
         match &step.operation {
             Operation::Install => self.install(&group.name, &step.nodes),
-            Operation::Monitor { primary } => self.monitor(group, &step.nodes, primary),
+            Operation::Monitor { primary } => {
+                self.confirm(group, [primary.as_str()])?;
+                self.monitor(group, &step.nodes, primary)
+            }
             operation => step.nodes.iter().try_for_each(|name| self.execute_on(group, name, operation)),
         }
     }
@@ -86,6 +112,11 @@ impl<'a> Fleet<'a> {
 
     fn execute_on(&self, group: &Group, name: &str, operation: &Operation) -> Result<(), StepError> {
         let send = |command: &[&str]| Ok(self.client(&group.name, name)?.command(command).map(drop)?);
+        // A replica drops its keys, so it must not be about to take over.
+        let leave_shard = |command: &[&str]| {
+            self.confirm(group, group.member(name).and_then(Member::primary))?;
+            send(command)
+        };
         let on_host = || self.on_host(&group.name, name);
         match operation {
             Operation::Manual(_) | Operation::Wait | Operation::Install | Operation::Monitor { .. } => Ok(()),
@@ -93,18 +124,18 @@ impl<'a> Fleet<'a> {
                 let (node, host) = on_host()?;
                 self.configure(node, host, updates.iter().flat_map(|update| &update.commands))
             }
-            Operation::SetPriority(priority) => self.set_priority(group, name, *priority),
-            Operation::Start => on_host().and_then(|(node, host)| self.start(node, host, None)),
+            Operation::SetPriority { priority, .. } => self.set_priority(group, name, *priority),
+            Operation::Start => on_host().and_then(|(node, host)| self.start(group, node, host, None)),
             Operation::Snapshot => on_host().and_then(|(node, host)| self.keep_snapshot(group, node, host)),
             Operation::Restart(reasons) => {
                 let (node, host) = on_host()?;
                 // Check first, so that the server keeps running if the new files are refused.
                 node.check_start(host, self.seed(node).as_deref())?;
                 node.renew_at_next_start(host)?;
-                self.start(node, host, replaced_unit(reasons))
+                self.start(group, node, host, replaced_unit(reasons))
             }
             Operation::Remove => match self.leftovers.get(&(group.name.clone(), name.to_owned())) {
-                Some((host, unit)) => Ok(host.remove(unit)?),
+                Some((host, unit)) => Ok(host.remove(unit, self.stop_deadline(group, name, &**host)?)?),
                 None => Err(StepError::NotConnected(name.to_owned())),
             },
             Operation::SwitchOver { from, is_temporary } => {
@@ -115,7 +146,7 @@ impl<'a> Fleet<'a> {
                 self.send_and_save(&group.name, name, vec![words(&["REPLICAOF", "NO", "ONE"])])
             }
             Operation::Replicate { primary } if group.is_cluster() => {
-                send(&["CLUSTER", "REPLICATE", node_id(group, primary)?])
+                leave_shard(&["CLUSTER", "REPLICATE", node_id(group, primary)?])
             }
             Operation::Replicate { primary } => self.replicate(group, name, primary),
             Operation::SaveRole => self.send_and_save(&group.name, name, Vec::new()),
@@ -134,21 +165,9 @@ impl<'a> Fleet<'a> {
                 )
             }
             Operation::MoveSlots { from, slots } => self.move_slots(group, from, name, slots),
-            Operation::Detach => send(&["CLUSTER", "RESET", "SOFT"]),
+            Operation::Detach => leave_shard(&["CLUSTER", "RESET", "SOFT"]),
             Operation::Forget => self.forget(group, name),
         }
-    }
-
-    pub(super) fn client(&self, group: &str, name: &str) -> Result<RedisClient, StepError> {
-        let options = self
-            .connections
-            .get(&(group.to_owned(), name.to_owned()))
-            .ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
-        let mut client =
-            RedisClient::open(options.clone(), Timeouts { reply: REPLY_TIMEOUT, ..self.access.timeouts })?;
-        // The name only matters to `claim`, and `CLIENT` may be disabled.
-        let _ = client.command(&["CLIENT", "SETNAME", &Self::client_name()]);
-        Ok(client)
     }
 
     /// A connection to a watcher of a deployment, and its name for that deployment.
@@ -168,9 +187,19 @@ impl<'a> Fleet<'a> {
         &self,
         group: &str,
         name: &str,
+        commands: Vec<Words>,
+    ) -> Result<(), StepError> {
+        self.send_and_save_on(&mut self.client(group, name)?, group, name, commands)
+    }
+
+    pub(super) fn send_and_save_on(
+        &self,
+        client: &mut RedisClient,
+        group: &str,
+        name: &str,
         mut commands: Vec<Words>,
     ) -> Result<(), StepError> {
-        let (mut client, rewrite) = (self.client(group, name)?, words(&["CONFIG", "REWRITE"]));
+        let rewrite = words(&["CONFIG", "REWRITE"]);
         if self.is_own_process(group, name) {
             commands.push(rewrite);
             return Ok(client.pipeline(commands).map(drop)?);
@@ -237,7 +266,12 @@ impl<'a> Fleet<'a> {
 
     pub(super) fn replicate(&self, group: &Group, name: &str, primary: &str) -> Result<(), StepError> {
         let (host, port) = self.replication_address(group, primary)?;
-        self.send_and_save(&group.name, name, vec![words(&["REPLICAOF", &host, &port])])
+        // In this order: a failover after the check makes Sentinel close the connection.
+        let mut client = self.client(&group.name, name)?;
+        if !self.connect(&group.name, primary)?.replication()?.is_primary() {
+            return Err(StepError::Outdated(format!("{primary} is no longer the primary")));
+        }
+        self.send_and_save_on(&mut client, &group.name, name, vec![words(&["REPLICAOF", &host, &port])])
     }
 
     /// The working file for a node's first start under its unit. It has what only the running servers know.
@@ -289,25 +323,32 @@ impl<'a> Fleet<'a> {
 
     fn start(
         &self,
+        group: &Group,
         node: &DeclaredNode<'_>,
         host: &dyn Host,
         replaces: Option<&str>,
     ) -> Result<(), StepError> {
-        let (group, name) = (node.node.group_dir(), &node.node.id().0);
-        let own_file = self.observed(&group, name).and_then(ObservedNode::config_file);
+        let name = &node.node.id().0;
+        let own_file = self.observed(&group.name, name).and_then(ObservedNode::config_file);
         if replaces.is_some() && node.node.deployment.is_server() {
-            self.send_and_save(&group, name, Vec::new())?;
+            self.send_and_save(&group.name, name, Vec::new())?;
         }
         // A server that already runs on our working file has more in it than a seed would.
         let runs_on_working_file = own_file == node.layout.working_file().as_deref();
         if !runs_on_working_file && let Some(seed) = self.seed(node) {
             node.seed(host, &seed)?;
         }
-        Ok(host.start(&node.layout.unit, replaces)?)
+        let deadline = self.stop_deadline(group, name, host)?;
+        // systemd may have started it, and by now it may have any role.
+        let was_stopped = group.member(name).is_some_and(|member| member.status == Status::Stopped);
+        if was_stopped && host.unit(&node.layout.unit)?.state != UnitState::Stopped {
+            return Err(StepError::Outdated(format!("{name} has started by itself")));
+        }
+        Ok(host.start(&node.layout.unit, replaces, Some(deadline))?)
     }
 
     /// All sentinels forget the old address first. Otherwise one with a higher epoch would spread it again.
-    fn monitor(&self, group: &Group, watchers: &[String], primary: &str) -> Result<(), StepError> {
+    pub(super) fn monitor(&self, group: &Group, watchers: &[String], primary: &str) -> Result<(), StepError> {
         let (host, port) = self.replication_address(group, primary)?;
         for watcher in
             group.watchers.iter().filter(|watcher| watchers.contains(&watcher.name) && watcher.view.is_some())
@@ -375,7 +416,7 @@ impl<'a> Fleet<'a> {
             .filter(|member| member.is_running() && member.is_declared || member.name == seed.name)
             .take(MAX_INTRODUCTIONS)
         {
-            self.client(&group.name, &member.name)?.command(&command)?;
+            self.connect(&group.name, &member.name)?.command(&command)?;
         }
         Ok(())
     }
@@ -390,7 +431,7 @@ impl<'a> Fleet<'a> {
             group.running().filter(|peer| peer.name != name && peer.knows(member) && member.knows(peer));
         let commands =
             peers.map(|peer| self.meet_command(group, &peer.name)).collect::<Result<Vec<_>, _>>()?;
-        Ok(self.client(&group.name, name)?.pipeline(commands).map(drop)?)
+        Ok(self.connect(&group.name, name)?.pipeline(commands).map(drop)?)
     }
 
     fn meet_command(&self, group: &Group, name: &str) -> Result<Vec<String>, StepError> {
@@ -401,6 +442,7 @@ impl<'a> Fleet<'a> {
     fn forget(&self, group: &Group, name: &str) -> Result<(), StepError> {
         let (id, Some(member)) = (node_id(group, name)?, group.member(name)) else { return Ok(()) };
         if member.is_running() && member.knows(member) {
+            self.confirm(group, member.primary())?;
             self.client(&group.name, name)?.command(&["CLUSTER", "RESET", "HARD"])?;
         }
         for other in group.running().filter(|other| other.name != name && other.knows(member)) {

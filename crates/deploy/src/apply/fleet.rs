@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, ToSocketAddrs};
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ConnectOptions, FleetAccess, KnownSecrets, NodeState};
@@ -38,6 +39,8 @@ pub struct Fleet<'a> {
     pub(super) logins: Vec<Result<Vec<ConnectOptions>, cachewright_live::Error>>,
 
     pub(super) observed: Vec<ObservedNode<'a>>,
+    /// When the last observation of each group began.
+    pub(super) observed_at: BTreeMap<String, SystemTime>,
     /// The way that worked.
     pub(super) connections: BTreeMap<MemberKey, ConnectOptions>,
     /// The host and unit of each member that is no longer declared.
@@ -75,6 +78,7 @@ impl<'a> Fleet<'a> {
             secret_problems: Vec::new(),
             logins: Vec::new(),
             observed: Vec::new(),
+            observed_at: BTreeMap::new(),
             connections: BTreeMap::new(),
             leftovers: BTreeMap::new(),
             old_units: BTreeMap::new(),

@@ -3,7 +3,9 @@
 //! It keeps no state. After each step it observes the fleet and plans again.
 
 mod execute;
+mod fence;
 mod fleet;
+mod hello;
 pub mod host;
 pub(crate) mod node;
 mod observe;
@@ -21,14 +23,17 @@ use std::time::{Duration, Instant};
 
 use cachewright_live::Masked;
 
+use self::execute::StepError;
 pub use self::fleet::Fleet;
 pub use self::snapshot::WayBack;
 use crate::change::Risk;
-use crate::plan::{self, Condition, Goal, Operation, Problem, Step, Unmet};
+use crate::plan::{self, Condition, Goal, Loss, LossDetector, Operation, Problem, Step, Unmet};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How often a step may fail or have no effect. Servers refuse some commands while gossip is under way.
 const MAX_ATTEMPTS: usize = 3;
+/// How often a step may turn out to be planned for a state that no longer holds.
+const MAX_POSTPONEMENTS: usize = 5;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How many times longer than `--wait` a server may take to copy, load or save its data.
 const DATA_WAIT_FACTOR: u32 = 10;
@@ -45,6 +50,7 @@ pub trait Console {
     /// Shows a plan, and returns whether to carry it out.
     fn confirm(&mut self, steps: &[Step]) -> bool;
     fn waiting(&mut self, group: &str, reason: &Unmet, elapsed: Duration);
+    fn warn(&mut self, message: &str);
     fn started(&mut self, step: &Step);
     fn finished(&mut self, step: &Step, elapsed: Duration);
 }
@@ -105,6 +111,10 @@ pub struct Run<'r, 'a> {
     /// The groups and kinds of the steps that the operator has seen. `None` before the first plan.
     approved: Option<BTreeSet<(String, &'static str)>>,
     waited: Waited,
+    /// The steps that were put off, because the state had changed.
+    postponed: Vec<Step>,
+    /// Starts with the first approval: what happens before is not during a change.
+    detector: LossDetector,
 }
 
 /// The time spent on the current wait. The two parts have separate limits, so a long sync does not use up `--wait`.
@@ -117,7 +127,34 @@ struct Waited {
 
 impl<'r, 'a> Run<'r, 'a> {
     pub fn new(fleet: &'r mut Fleet<'a>, options: &'r Options, console: &'r mut dyn Console) -> Self {
-        Run { fleet, options, console, attempted: Vec::new(), approved: None, waited: Waited::default() }
+        Run {
+            fleet,
+            options,
+            console,
+            attempted: Vec::new(),
+            approved: None,
+            waited: Waited::default(),
+            postponed: Vec::new(),
+            detector: LossDetector::default(),
+        }
+    }
+
+    /// Reads the state once more after a failure. Returns whether that was possible.
+    pub fn refresh(&mut self) -> bool {
+        self.fleet.forget_inspections(|_| true);
+        self.fleet.observe(None).is_ok()
+    }
+
+    /// The events so far in which the servers may have lost writes.
+    pub fn losses(&mut self) -> Vec<Loss> {
+        self.look_for_losses();
+        self.detector.losses().to_vec()
+    }
+
+    fn look_for_losses(&mut self) {
+        if self.approved.is_some() {
+            self.detector.observe(&self.fleet.groups);
+        }
     }
 
     /// Takes steps until there are none left, and the selected groups are healthy.
@@ -125,6 +162,7 @@ impl<'r, 'a> Run<'r, 'a> {
         // The group that was observed since the last change. `None` stands for all.
         let mut fresh: Option<String> = None;
         loop {
+            self.look_for_losses();
             let steps = plan::plan(&self.fleet.groups, &self.options.goal);
             let Some(step) = steps.first() else {
                 match (fresh.take(), self.fleet.first_unhealthy()) {
@@ -225,7 +263,8 @@ impl<'r, 'a> Run<'r, 'a> {
             (&other.group, &other.nodes) == (&step.group, &step.nodes)
                 && (other.operation == step.operation || is_restart(other) && is_restart(step))
         };
-        let attempts = self.attempted.iter().filter(is_same).count();
+        let postponements = self.postponed.iter().filter(is_same).count();
+        let attempts = self.attempted.iter().filter(is_same).count() - postponements;
         // Clients notice every restart and switchover, so these are never repeated.
         let max_attempts = if is_restart(step) || matches!(step.operation, Operation::SwitchOver { .. }) {
             1
@@ -239,13 +278,19 @@ impl<'r, 'a> Run<'r, 'a> {
             ));
         }
 
-        self.fleet.claim(&step.group)?;
+        let claim = self.fleet.claim(&step.group)?;
+        for server in &claim.unknown {
+            self.console.warn(&format!("cannot tell whether another run is changing {server}"));
+        }
+        if claim.has_taken_over {
+            return self.fleet.observe(Some(&step.group));
+        }
         self.attempted.push(step.clone());
         self.fleet.before_step(step)?;
         self.console.started(step);
         let start = Instant::now();
         self.waited = Waited::default();
-        let result = self.fleet.execute(step);
+        let result = self.fleet.check_age(&step.group).and_then(|()| self.fleet.execute(step));
 
         // Even a step that failed may have changed a host. A switchover also rewrites the working file of the
         // old primary, which is not among the nodes of the step.
@@ -258,13 +303,17 @@ impl<'r, 'a> Run<'r, 'a> {
         }
 
         if let Err(error) = result {
-            if attempts + 1 == max_attempts {
+            if matches!(error, StepError::Outdated(_)) && postponements < MAX_POSTPONEMENTS {
+                self.console.warn(&format!("planning again, because {error}"));
+                self.postponed.push(step.clone());
+            } else if attempts + 1 == max_attempts {
                 return Err(failed(error.to_string()));
             }
             // The next plan has the step again if it is still needed.
             std::thread::sleep(RETRY_DELAY);
             return self.fleet.observe(Some(&step.group));
         }
+        self.detector.expect(step);
         self.fleet.observe(Some(&step.group))?;
         self.await_result(step)?;
         self.fleet.after_step(step)?;
@@ -298,11 +347,5 @@ impl Fleet<'_> {
         let mut members = self.groups.iter().flat_map(|group| &group.members);
         members
             .any(|member| member.is_selected && matches!(member.status, crate::plan::Status::Unresponsive(_)))
-    }
-
-    /// Reads the state once more after a failure, as far as that is possible.
-    pub fn refresh(&mut self) -> bool {
-        self.forget_inspections(|_| true);
-        self.observe(None).is_ok()
     }
 }

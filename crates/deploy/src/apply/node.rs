@@ -143,11 +143,20 @@ impl<'m> DeclaredNode<'m> {
         let mut found = host.read(self.service(), &paths)?;
         let (secrets_file, working_file) = (found.pop().flatten(), found.pop().flatten());
 
-        let entries = match &self.layout.data_dir {
+        let listing = match &self.layout.data_dir {
             Some(dir) if working_file.is_none() || unit.state == UnitState::Stopped => {
-                host.run(self.service(), &["ls", dir]).unwrap_or_default()
+                host.run(self.service(), &["ls", dir])
             }
-            _ => String::new(),
+            _ => Ok(String::new()),
+        };
+        let (entries, data_dir_error) = match listing {
+            Ok(entries) => (entries, None),
+            // Programs run without a locale. `test -e` would not tell this from a parent that cannot be searched.
+            Err(HostError::Failed(error)) if error.ends_with("No such file or directory") => {
+                (String::new(), None)
+            }
+            Err(HostError::Failed(error)) => (String::new(), Some(error)),
+            Err(error) => return Err(error),
         };
         // Neither is a sign of an earlier start: `install` writes the secrets, and a new file system has
         // `lost+found`.
@@ -188,8 +197,9 @@ impl<'m> DeclaredNode<'m> {
                 || self.secrets.updated_file(secrets_file.as_deref()).is_some()
                 || unit.needs_reload
                 || (unit.state == UnitState::Active && !unit.is_enabled),
-            is_new,
-            has_saved_data,
+            is_new: is_new && data_dir_error.is_none(),
+            has_saved_data: has_saved_data || data_dir_error.is_some(),
+            data_dir_error,
             saved_primary: role.and_then(|(_, line)| match &line.args[..] {
                 [host, port] => {
                     Some(Address::new(&host.to_string_lossy(), port.to_string_lossy().parse().ok()?))

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use cachewright_live::{
     Address, ClusterNode, ClusterNodes, ConnectOptions, Credentials, ErrorKind, FleetAccess, NodeState,
@@ -221,6 +222,7 @@ impl<'a> Fleet<'a> {
     pub(super) fn observe(&mut self, group: Option<&str>) -> Result<(), Error> {
         let related = group.map(|group| related_groups(self.model, group));
         let is_due = |group: &String| related.as_ref().is_none_or(|related| related.contains(group));
+        let start = SystemTime::now();
         let previous: Vec<_> = self.observed.extract_if(.., |server| is_due(&server.group)).collect();
         self.connections.retain(|(group, _), _| !is_due(group));
         self.leftovers.retain(|(group, _), _| !is_due(group));
@@ -234,6 +236,8 @@ impl<'a> Fleet<'a> {
         self.observed
             .sort_by_cached_key(|server| (position(server).unwrap_or(usize::MAX), server.name.clone()));
         self.groups = plan::groups(self.model, &self.observed);
+        let observed = self.groups.iter().map(|group| group.name.clone()).filter(is_due);
+        self.observed_at.extend(observed.map(|group| (group, start)));
         Ok(())
     }
 
@@ -466,7 +470,7 @@ impl<'a> Fleet<'a> {
     }
 }
 
-fn has_same_process_and_role(before: &Observed, now: &Observed) -> bool {
+pub(super) fn has_same_process_and_role(before: &Observed, now: &Observed) -> bool {
     let upstream = |observed: &Observed| observed.upstream().map(Upstream::address);
     before.run_id == now.run_id && before.process_id == now.process_id && upstream(before) == upstream(now)
 }

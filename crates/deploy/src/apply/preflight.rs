@@ -3,8 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cachewright_live::ClientError;
-
 use super::fleet::Fleet;
 use super::host::HostError;
 use super::{Error, HostProblem};
@@ -40,6 +38,13 @@ impl Fleet<'_> {
                 continue;
             };
             let mut found = node.check_host(host).map_err(|error| self.host_error(node, &error))?;
+            let on_host = self.observed(group, name).and_then(|server| server.on_host.as_ref());
+            // A missing user explains it, and is already among the problems.
+            if let Some(error) = on_host.and_then(|on_host| on_host.data_dir_error.as_ref())
+                && !found.iter().any(|problem| problem.starts_with(error))
+            {
+                found.push(format!("cannot tell whether {group}/{name} has data: {error}"));
+            }
             let deployment = node.node.deployment;
             if deployment.is_server()
                 && !deployment.users.is_empty()
@@ -82,34 +87,69 @@ impl Fleet<'_> {
     }
 
     /// Keeps a named connection to each server of a group, and fails if another run has one. The lock on the hosts does not
-    /// cover runs without ssh.
-    pub(super) fn claim(&mut self, group: &str) -> Result<(), Error> {
+    /// cover runs without ssh. Closes the connections of a run that has been silent for long, in case it wakes up.
+    pub(super) fn claim(&mut self, group: &str) -> Result<Claim, Error> {
         let servers =
             self.observed.iter().filter(|server| server.group == group && server.server().is_some());
         let keys: Vec<_> = servers.map(|server| (server.group.clone(), server.name.clone())).collect();
+        let (mut claim, mut abandoned) = (Claim::default(), Vec::new());
         for key in keys {
             if self.claims.get_mut(&key).is_some_and(|client| client.command(&["PING"]).is_ok()) {
                 continue;
             }
-            let Ok(mut client) = self.client(&key.0, &key.1) else { continue };
-            let list = client
-                .query_strings(&["CLIENT", "LIST", "TYPE", "normal"])
-                .map_err(|_: ClientError| ())
-                .unwrap_or_default()
-                .concat();
-            if let Some(other) = list.lines().find_map(other_run) {
-                return Err(Error::Locked(format!("process {}", other.replacen('@', " on ", 1))));
+            let listed = self.connect(&key.0, &key.1).and_then(|mut client| {
+                let list = client.query_strings(&["CLIENT", "LIST", "TYPE", "normal"]);
+                self.claims.insert(key.clone(), client);
+                Ok(list?.concat())
+            });
+            match listed {
+                Ok(list) => {
+                    for other in list.lines().filter_map(OtherRun::parse) {
+                        if other.idle < CLAIM_TIMEOUT {
+                            return Err(Error::Locked(format!(
+                                "process {}",
+                                other.name.replacen('@', " on ", 1)
+                            )));
+                        }
+                        abandoned.push((key.clone(), other.id.to_owned()));
+                    }
+                }
+                Err(error) => claim.unknown.push(format!("{group}/{}: {error}", key.1)),
             }
-            self.claims.insert(key, client);
         }
-        Ok(())
+        // Only now: a run that moves slots is idle on the other servers.
+        for (key, id) in abandoned {
+            claim.has_taken_over = true;
+            if let Some(Err(error)) =
+                self.claims.get_mut(&key).map(|client| client.command(&["CLIENT", "KILL", "ID", &id]))
+            {
+                claim.unknown.push(format!("{group}/{}: {error}", key.1));
+            }
+        }
+        Ok(claim)
     }
 }
 
-/// The run that a line of `CLIENT LIST` belongs to, unless it is this one.
-fn other_run(line: &str) -> Option<&str> {
-    let field = |key: &str| line.split(' ').find_map(|field| field.strip_prefix(key));
-    let name = field("name=").filter(|name| *name != Fleet::client_name())?;
-    (field("idle=")?.parse::<u64>().ok()? < CLAIM_TIMEOUT.as_secs())
-        .then_some(name.strip_prefix(CLIENT_NAME)?)
+#[derive(Default)]
+pub(super) struct Claim {
+    /// Whether it has closed connections of another run, which may have used them since the last observation.
+    pub(super) has_taken_over: bool,
+    /// Each server on which another run would go unnoticed, and why.
+    pub(super) unknown: Vec<String>,
+}
+
+/// A connection of another run.
+struct OtherRun<'l> {
+    id: &'l str,
+    name: &'l str,
+    idle: Duration,
+}
+
+impl<'l> OtherRun<'l> {
+    /// Parses a line of `CLIENT LIST`. `None` for any other connection.
+    fn parse(line: &'l str) -> Option<Self> {
+        let field = |key: &str| line.split(' ').find_map(|field| field.strip_prefix(key));
+        let name = field("name=").filter(|name| *name != Fleet::client_name())?.strip_prefix(CLIENT_NAME)?;
+        Some(OtherRun { id: field("id=")?, name, idle: Duration::from_secs(field("idle=")?.parse().ok()?) })
+    }
 }

@@ -154,8 +154,8 @@ impl Run<'_, '_> {
                 _ if step.has_risk(Risk::Irreversible) => false,
                 // `start.sh` renames data files, and the old unit would not rename them back.
                 Some(_) if step.has_risk(Risk::DataLoss) => false,
-                Some(old) => host.start(old, Some(unit)).is_ok(),
-                None => has_previous_files && host.start(unit, None).is_ok(),
+                Some(old) => host.start(old, Some(unit), None).is_ok(),
+                None => has_previous_files && host.start(unit, None, None).is_ok(),
             }
         });
         let is_running = is_started && self.comes_back(step);

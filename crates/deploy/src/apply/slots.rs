@@ -1,6 +1,11 @@
 //! Moves slots between the primaries of a cluster, key by key.
 //!
 //! An open slot is a valid state: clients follow `ASK`. So this can be interrupted anywhere, and repeated.
+//!
+//! Both sides are [`Leased`]. A source that thaws after its failover would otherwise overwrite keys with old values. And
+//! `CLUSTER SETSLOT NODE` raises the epoch of the target, which then could take its shard back from its successor.
+
+use std::time::Duration;
 
 use ::redis::{Value, from_redis_value};
 use cachewright_live::ClientError;
@@ -10,7 +15,9 @@ use cachewright_model::users::DEFAULT_USER;
 use cachewright_servers::catalog::Engine;
 
 use super::execute::{StepError, node_id, words};
+use super::fence::Leased;
 use super::fleet::{Fleet, in_parallel};
+use super::switchover::{offset, poll};
 use crate::plan::Group;
 
 /// Slots that are open at the same time. Commands with several keys in them get `TRYAGAIN` meanwhile.
@@ -18,16 +25,18 @@ const MAX_OPEN_SLOTS: usize = 64;
 /// `MIGRATE` blocks both servers, so each round trip moves at most this many keys and, going by their average size, bytes.
 const MAX_KEYS: u64 = 1000;
 const MAX_BYTES: u64 = 4 << 20;
-/// Well below the default `cluster-node-timeout`, because the source does not answer while it waits.
-const MIGRATE_TIMEOUT_MILLISECONDS: &str = "5000";
+/// The least time that each `MIGRATE` of a pipeline gets.
+const MIN_MIGRATE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the replicas of the target may take for one batch.
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Valkey runs one `CLUSTER SETSLOT` per connection at a time: it waits for its replicas, and saves `nodes.conf`. Redis runs
 /// a whole pipeline at once.
 const VALKEY_CONNECTIONS: usize = 16;
 
 struct Migration {
-    source: Vec<RedisClient>,
-    target: Vec<RedisClient>,
+    source: Leased,
+    target: Leased,
     source_id: String,
     target_id: String,
     /// The address of the target.
@@ -38,13 +47,20 @@ struct Migration {
     databases: Vec<String>,
     /// For each round trip.
     max_keys: u64,
+    /// How many `MIGRATE`s the source gets at once, and the timeout of each.
+    depth: usize,
+    timeout: Duration,
 }
 
 fn decode<T: ::redis::FromRedisValue>(replies: Vec<Value>) -> Result<T, ClientError> {
     from_redis_value(Value::Array(replies)).map_err(|_| ClientError::Malformed("a command about slots"))
 }
 
-fn set_slots(clients: &mut [RedisClient], slots: &[String], state: &[&str]) -> Result<(), ClientError> {
+fn set_slots(
+    Leased { clients, .. }: &mut Leased,
+    slots: &[String],
+    state: &[&str],
+) -> Result<(), ClientError> {
     let shares = slots.chunks(slots.len().div_ceil(clients.len()).max(1));
     let jobs: Vec<_> = clients.iter_mut().zip(shares).collect();
     let send = |(client, slots): (&mut RedisClient, &[String])| {
@@ -64,9 +80,9 @@ impl Fleet<'_> {
         let is_valkey =
             self.deployment(&group.name).is_some_and(|deployment| deployment.target.engine == Engine::Valkey);
         let count = if is_valkey { VALKEY_CONNECTIONS } else { 1 };
-        let connect =
-            |name| (0..count).map(|_| self.client(&group.name, name)).collect::<Result<Vec<_>, _>>();
-        let (mut source, mut target) = (connect(from)?, connect(to)?);
+        let replicas = group.replicas_of(to).map(|replica| self.connect(&group.name, &replica.name));
+        let mut replicas = replicas.collect::<Result<Vec<_>, _>>()?;
+        let (mut source, mut target) = (self.lease(group, from, count)?, self.lease(group, to, count)?);
         let owns = |name: &str, slot: u16| {
             group
                 .member(name)
@@ -89,9 +105,17 @@ impl Fleet<'_> {
         let observed = self.observed(&group.name, from).and_then(|server| server.state.observed());
         let databases = observed.into_iter().flat_map(|observed| observed.counters.databases.keys().copied());
         let databases = databases.filter(|number| *number > 0);
-        let [keys]: [u64; 1] = decode(source[0].pipeline([["DBSIZE"]])?)?;
+        let [keys]: [u64; 1] = decode(source.client().pipeline([["DBSIZE"]])?)?;
         let bytes = group.member(from).map_or(0, |member| member.data.dataset_size);
+        // If the target hangs, the source answers nobody until each `MIGRATE` of a pipeline has timed out. It must not seem
+        // dead too. An open slot may have a large key that has already timed out, so it gets all the time.
+        let budget = (self.failure_timeout(group) / 2).max(MIN_MIGRATE_TIMEOUT);
+        let state = group.member(from).and_then(|member| member.cluster.as_ref());
+        let is_resumed = state.is_some_and(|state| !state.open_slots.is_empty());
+        let timeout = if is_resumed { budget } else { MIN_MIGRATE_TIMEOUT };
         let mut migration = Migration {
+            depth: usize::try_from(budget.as_millis() / timeout.as_millis()).unwrap_or(1),
+            timeout,
             source,
             max_keys: (MAX_BYTES * keys / bytes.max(1)).clamp(1, MAX_KEYS),
             target,
@@ -110,8 +134,11 @@ impl Fleet<'_> {
 
         migration.copy_functions()?;
         for chunk in matching(&is_pending).chunks(MAX_OPEN_SLOTS) {
+            migration.renew()?;
             let counts: Vec<u64> = decode(
-                migration.source[0]
+                migration
+                    .source
+                    .client()
                     .pipeline(chunk.iter().map(|slot| ["CLUSTER", "COUNTKEYSINSLOT", slot]))?,
             )?;
             // Open only as many slots as one round trip can empty, so that each is open for a short time.
@@ -120,41 +147,72 @@ impl Fleet<'_> {
                 .and_then(|largest| usize::try_from(migration.max_keys / largest).ok())
                 .unwrap_or(MAX_OPEN_SLOTS)
                 .max(1);
-            chunk.chunks(size).try_for_each(|batch| migration.move_batch(batch))?;
+            for batch in chunk.chunks(size) {
+                migration.move_batch(batch, from)?;
+                if largest.is_some() && !migration.await_replicas(&mut replicas)? {
+                    return Err(StepError::ReplicasLag(to.to_owned()));
+                }
+            }
         }
         self.hasten_gossip(&group.name, to)
     }
 }
 
 impl Migration {
+    fn renew(&mut self) -> Result<(), ClientError> {
+        self.source.renew()?;
+        self.target.renew()
+    }
+
+    /// Returns whether a replica of the target has the moved keys. Until then they have one copy, so no more may follow.
+    fn await_replicas(&mut self, replicas: &mut [RedisClient]) -> Result<bool, StepError> {
+        let written = offset(self.target.client())?;
+        poll(REPLICATION_TIMEOUT, || {
+            self.renew()?;
+            for replica in replicas.iter_mut() {
+                if offset(replica)? >= written {
+                    return Ok(true);
+                }
+            }
+            Ok(replicas.is_empty())
+        })
+    }
+
     /// A new primary has none of the cluster's functions. Versions before 7.0 refuse `FUNCTION`.
     fn copy_functions(&mut self) -> Result<(), ClientError> {
         let has_none = |client: &mut RedisClient| {
             client.query_strings(&["FUNCTION", "LIST"]).map(|list| list.is_empty())
         };
-        if has_none(&mut self.source[0]) == Ok(false) && has_none(&mut self.target[0]) == Ok(true) {
-            let [dump]: [Vec<u8>; 1] = decode(self.source[0].pipeline([["FUNCTION", "DUMP"]])?)?;
-            self.target[0].command(&[b"FUNCTION".to_vec(), b"RESTORE".to_vec(), dump])?;
+        if has_none(self.source.client()) == Ok(false) && has_none(self.target.client()) == Ok(true) {
+            let [dump]: [Vec<u8>; 1] = decode(self.source.client().pipeline([["FUNCTION", "DUMP"]])?)?;
+            self.target.client().command(&[b"FUNCTION".to_vec(), b"RESTORE".to_vec(), dump])?;
         }
         Ok(())
     }
 
-    fn move_batch(&mut self, slots: &[String]) -> Result<(), ClientError> {
+    fn move_batch(&mut self, slots: &[String], from: &str) -> Result<(), StepError> {
+        self.renew()?;
         // The target first: once the source is migrating, it redirects clients there with `ASK`.
         set_slots(&mut self.target, slots, &["IMPORTING", &self.source_id])?;
         set_slots(&mut self.source, slots, &["MIGRATING", &self.target_id])?;
         for database in self.databases.clone() {
             if self.databases.len() > 1 {
-                self.source[0].command(&["SELECT", &database])?;
+                self.source.client().command(&["SELECT", &database])?;
             }
             self.move_keys(slots, &database)?;
+        }
+        // With `NODE`, the target gets the slots, and any other owner deletes its keys in them. A successor of the source
+        // may have new ones. There is none before the lease of the target ends, if the source answers after its renewal.
+        self.renew()?;
+        if !self.source.client().replication()?.is_primary() {
+            return Err(StepError::Outdated(format!("{from} is no longer a primary")));
         }
         // The target first: if we stop here, its higher epoch still convinces the others.
         set_slots(&mut self.target, slots, &["NODE", &self.target_id])?;
         match set_slots(&mut self.source, slots, &["NODE", &self.target_id]) {
             // A primary that has lost its last slot becomes a replica, and replicas refuse this.
             Err(ClientError::Rejected(reply)) if reply.contains("SETSLOT only with") => Ok(()),
-            result => result,
+            result => Ok(result?),
         }
     }
 
@@ -166,19 +224,22 @@ impl Migration {
             &self.address[1],
             "",
             database,
-            MIGRATE_TIMEOUT_MILLISECONDS,
+            &self.timeout.as_millis().to_string(),
             "REPLACE",
         ]);
         let head = [options, self.login.clone(), words(&["KEYS"])].concat();
         let count = self.max_keys.div_ceil(slots.len() as u64).to_string();
         loop {
             let requests = slots.iter().map(|slot| ["CLUSTER", "GETKEYSINSLOT", slot, &count]);
-            let mut keys: Vec<Vec<Vec<u8>>> = decode(self.source[0].pipeline(requests)?)?;
+            let mut keys: Vec<Vec<Vec<u8>>> = decode(self.source.client().pipeline(requests)?)?;
             keys.retain(|keys| !keys.is_empty());
             if keys.is_empty() {
                 return Ok(());
             }
-            self.source[0].pipeline(keys.into_iter().map(|keys| [head.clone(), keys].concat()))?;
+            for share in keys.chunks(self.depth) {
+                self.renew()?;
+                self.source.client().pipeline(share.iter().map(|keys| [&head[..], keys].concat()))?;
+            }
         }
     }
 }

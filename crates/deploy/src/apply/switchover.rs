@@ -1,7 +1,8 @@
 //! Moves the primary role to a replica without losing a write.
 //!
 //! The servers do the critical part themselves: `FAILOVER` and `CLUSTER FAILOVER` pause writes, wait for the replica, and
-//! either finish or abort. So nothing is lost wherever this code is interrupted.
+//! either finish or abort. The old primary also tells the sentinels, in the same transaction. So this code may stop
+//! anywhere, and neither loses a write nor leaves clients without a primary.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
@@ -12,21 +13,26 @@ use cachewright_live::redis::RedisClient;
 use cachewright_model::peers::Address;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
-use super::execute::{StepError, node_id, words};
+use super::execute::{StepError, Words, node_id, words};
 use super::fleet::Fleet;
+use super::hello::{Hello, with_hello_channel};
 use crate::plan::Group;
 
 /// How long writes may be paused for a replica that lags.
 const CATCH_UP_MILLISECONDS: &str = "2000";
+/// That timeout does not cover a replica that stops answering after it has caught up. If it has crashed, systemd starts it
+/// after five seconds, and it must not become the primary then.
+const ABORT_AFTER: Duration = Duration::from_millis(2500);
 /// After `CLUSTER_MF_TIMEOUT` (cluster.h), a replica gives up a manual failover.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(6);
-const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Without `FAILOVER`: how long the last writes get to reach the replica.
-const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
+/// Without `FAILOVER`: how long the last writes get to leave the primary, and to be applied by the replica.
+const DRAIN_TIME: Duration = Duration::from_millis(300);
+/// Clients only ask the sentinels again when they reconnect.
+const KILL_CLIENTS: [&str; 4] = ["CLIENT", "KILL", "TYPE", "normal"];
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Returns whether the condition came true in time.
-fn poll(
+pub(super) fn poll(
     timeout: Duration,
     mut condition: impl FnMut() -> Result<bool, StepError>,
 ) -> Result<bool, StepError> {
@@ -41,11 +47,11 @@ fn poll(
 }
 
 /// Fails if the offset is unknown: as 0, it would make any replica seem to have caught up.
-fn offset(client: &mut RedisClient) -> Result<u64, StepError> {
+pub(super) fn offset(client: &mut RedisClient) -> Result<u64, StepError> {
     Ok(client.replication()?.offset.ok_or(ClientError::Malformed("INFO replication"))?)
 }
 
-/// Delays Ctrl-C until `work` is done. Half a switchover loses nothing, but stalls clients until Sentinel notices.
+/// Delays Ctrl-C until `work` is done. On Redis 6.0, and if the handover fails, clients depend on what comes next.
 fn uninterrupted<T>(work: impl FnOnce() -> T) -> T {
     static FLAGS: LazyLock<[Arc<AtomicBool>; 2]> = LazyLock::new(|| {
         let [may_exit, is_pending] = [true, false].map(|value| Arc::new(AtomicBool::new(value)));
@@ -66,6 +72,10 @@ fn uninterrupted<T>(work: impl FnOnce() -> T) -> T {
     result
 }
 
+fn transaction(commands: Vec<Words>) -> Vec<Words> {
+    [vec![words(&["MULTI"])], commands, vec![words(&["EXEC"])]].concat()
+}
+
 impl Fleet<'_> {
     pub(super) fn switch_over(
         &self,
@@ -78,97 +88,155 @@ impl Fleet<'_> {
         if is_temporary {
             self.set_priority(group, to, group.stand_in_priority(from))?;
         }
+        // After a lost connection, only a new observation can tell how far the servers got.
+        self.switch_roles(group, from, to).map_err(|error| error.or_outdated(&format!("{from} or {to}")))?;
+        for sibling in group.replicas_of(from).filter(|member| member.name != to) {
+            // The switch has happened. The next plan deals with a replica that does not follow.
+            let _ = if group.is_cluster() {
+                self.connect(&group.name, &sibling.name)
+                    .and_then(|mut client| follow(&mut client, node_id(group, to)?))
+            } else {
+                self.replicate(group, &sibling.name, to)
+            };
+        }
+        Ok(())
+    }
+
+    fn switch_roles(&self, group: &Group, from: &str, to: &str) -> Result<(), StepError> {
         let (mut old, mut new) = (self.client(&group.name, from)?, self.client(&group.name, to)?);
+        for client in [&mut old, &mut new] {
+            client.set_reply_timeout(self.access.timeouts.reply);
+        }
         // After a full sync, a replica counts as online up to a second before it gets writes. Clients need not wait for that.
         let written = offset(&mut old)?;
-        poll(HANDOVER_TIMEOUT, || Ok(offset(&mut new)? >= written))?;
-        if group.is_cluster() {
-            hand_over_shard(&mut old, &mut new, to)?;
-            for sibling in group.replicas_of(from).filter(|member| member.name != to) {
-                // The switch has happened. The next step waits for a replica that does not follow, and names it.
-                let _ = self
-                    .client(&group.name, &sibling.name)
-                    .and_then(|mut client| follow(&mut client, node_id(group, to)?));
-            }
-            return Ok(());
+        if !poll(HANDOVER_TIMEOUT, || Ok(offset(&mut new)? >= written))? {
+            return Err(StepError::SwitchoverAborted(to.to_owned()));
         }
-        // Connect before the roles change: an unreachable sentinel then stops the step while that is
-        // harmless.
-        let mut sentinels = self.sentinels(group)?;
+        if group.is_cluster() {
+            return hand_over_shard(&mut old, &mut new, to);
+        }
+
+        let (is_watched, hello) = (!group.watchers.is_empty(), self.hello(group, to));
+        let mut leased = if is_watched { Some(self.lease(group, from, 1)?) } else { None };
+        let old = leased.as_mut().map_or(&mut old, |leased| leased.client());
+        self.check_unchanged(&group.name, to, &mut new)?;
         uninterrupted(|| {
             match group.member(to).and_then(|to| to.listed_address.as_ref()) {
-                Some(address) if group.member(from).is_some_and(|from| from.can_hand_over) => {
-                    hand_over(&mut old, address, to)?;
+                Some(address) if can_hand_over(group, from) => {
+                    self.hand_over(group, old, (to, address), hello.as_ref())?;
                 }
-                _ => demote_and_promote(&mut old, &mut new, &self.replication_address(group, to)?)?,
+                _ => self.demote_and_promote(group, old, (to, &mut new), hello.as_ref())?,
             }
-            self.finish_switchover(group, &mut sentinels, from, to)
+            if is_watched && hello.is_none() {
+                let watchers: Vec<String> =
+                    group.watchers.iter().map(|watcher| watcher.name.clone()).collect();
+                self.monitor(group, &watchers, to)?;
+            }
+            // Again, for the clients that were faster than their sentinel.
+            let kill = if is_watched { vec![words(&KILL_CLIENTS)] } else { Vec::new() };
+            self.send_and_save_on(old, &group.name, from, kill)?;
+            self.send_and_save_on(&mut new, &group.name, to, Vec::new())
         })
     }
 
-    pub(super) fn announce(&self, group: &Group, primary: &str) -> Result<(), StepError> {
-        let old = group
-            .watchers
-            .iter()
-            .find_map(|watcher| watcher.view.as_ref()?.primary.as_deref())
-            .unwrap_or(primary);
-        self.finish_switchover(group, &mut self.sentinels(group)?, old, primary)
-    }
-
-    fn sentinels(&self, group: &Group) -> Result<Vec<(RedisClient, &str)>, StepError> {
-        group
-            .watchers
-            .iter()
-            .filter(|watcher| watcher.view.is_some())
-            .map(|watcher| self.sentinel(group, &watcher.name))
-            .collect()
-    }
-
-    fn finish_switchover(
+    fn hand_over(
         &self,
         group: &Group,
-        sentinels: &mut [(RedisClient, &str)],
-        from: &str,
-        to: &str,
+        old: &mut RedisClient,
+        (to, Address { host, port }): (&str, &Address),
+        hello: Option<&Hello<'_>>,
     ) -> Result<(), StepError> {
-        let address = |(sentinel, name): &mut (RedisClient, &str)| {
-            sentinel.query_strings(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name])
+        let failover = words(&["FAILOVER", "TO", host, &port.to_string(), "TIMEOUT", CATCH_UP_MILLISECONDS]);
+        let commands = match hello {
+            // The message comes first, because `PUBLISH` waits while writes are paused. For a moment, the sentinels name a
+            // server that still refuses writes. `CLIENT KILL` also ends the lease.
+            Some(hello) => {
+                let commands = [hello.through_server(), vec![failover, words(&KILL_CLIENTS)]].concat();
+                with_hello_channel(old, transaction(commands))?
+            }
+            None => vec![failover],
         };
-        // The servers have already switched. On `SENTINEL FAILOVER`, one sentinel chooses the same server,
-        // because of its priority, and tells the others without waiting for a timeout.
-        let before: Vec<Vec<String>> = sentinels.iter_mut().map(address).collect::<Result<_, _>>()?;
-        let mut results =
-            sentinels.iter_mut().map(|(sentinel, name)| sentinel.command(&["SENTINEL", "FAILOVER", name]));
-        // One is enough. Another is only asked if the first has just lost its connection to the replica.
-        if let Some(Err(error)) = results.next()
-            && !results.any(|result| result.is_ok())
-        {
-            return Err(error.into());
+        let mut target = self.connect(&group.name, to)?;
+        // The sentinels replace a target that does not answer. They must have the old primary back before that.
+        let limit = ABORT_AFTER.min(self.failure_timeout(group) / 2);
+        let refusal = match old.pipeline(commands) {
+            Err(error @ ClientError::Rejected(_)) => Some(error),
+            result => result.map(|_| None)?,
+        };
+        let is_over = || {
+            // By itself, a replica only reports its offset once a second. This command has no reply.
+            let _ = target.send([["REPLCONF", "GETACK", "*"]], 0);
+            Ok(old.replication()?.is_handing_over == Some(false))
+        };
+        if !poll(limit, is_over)? {
+            // It is refused if the handover has just ended.
+            let _ = old.command(&["FAILOVER", "ABORT"]);
         }
-        for (sentinel, before) in sentinels.iter_mut().zip(before) {
-            if !poll(ANNOUNCE_TIMEOUT, || Ok(address(sentinel)? != before))? {
-                return Err(StepError::NotAnnounced(to.to_owned()));
+        if !old.replication()?.is_primary() {
+            return Ok(());
+        }
+
+        if let Some(hello) = hello {
+            target.set_reply_timeout(limit / 4);
+            match target.replication() {
+                // The sentinels have promoted it, or it has thawed. Either way, it is the one that they name.
+                Ok(state) if state.is_primary() => {
+                    return Err(StepError::Outdated(format!("{to} is already a primary")));
+                }
+                _ => self.retract(group, hello)?,
+            }
+            // Its clients now have to go back. If it is down or frozen, they notice.
+            let _ = target.command(&KILL_CLIENTS);
+        }
+        Err(refusal.map_or_else(|| StepError::SwitchoverAborted(to.to_owned()), StepError::from))
+    }
+
+    /// For Redis 6.0. Writes that have not reached the replica after [`DRAIN_TIME`] are lost. If this is interrupted, both
+    /// servers stay replicas until the next run, or until Sentinel promotes one.
+    fn demote_and_promote(
+        &self,
+        group: &Group,
+        old: &mut RedisClient,
+        (to, new): (&str, &mut RedisClient),
+        hello: Option<&Hello<'_>>,
+    ) -> Result<(), StepError> {
+        let (host, port) = self.replication_address(group, to)?;
+        let mut promote = vec![words(&["REPLICAOF", "NO", "ONE"])];
+        if let Some(hello) = hello {
+            promote = transaction([promote, hello.through_server()].concat());
+            // In an upgrade, the replica already has the new version.
+            if can_hand_over(group, to) {
+                promote = with_hello_channel(new, promote)?;
             }
         }
-        if from != to && !sentinels.is_empty() {
-            // Clients only ask the sentinels again when they reconnect.
-            self.client(&group.name, from)?.pipeline([words(&["CLIENT", "KILL", "TYPE", "normal"])])?;
+        // The pause holds up our own commands too. Other clients may come first after it, but `CLIENT KILL` drops the
+        // replies to their writes.
+        let pause = words(&["CLIENT", "PAUSE", &DRAIN_TIME.as_millis().to_string()]);
+        let demote = transaction(vec![words(&["REPLICAOF", &host, &port]), words(&KILL_CLIENTS)]);
+        old.pipeline([vec![pause], demote].concat())?;
+        poll(DRAIN_TIME, || Ok(!new.replication()?.upstream.is_some_and(|upstream| upstream.is_up)))?;
+        Ok(new.pipeline(promote).map(drop)?)
+    }
+
+    pub(super) fn announce(&self, group: &Group, primary: &str) -> Result<(), StepError> {
+        let hello = self.hello(group, primary).ok_or_else(|| StepError::NotConnected(primary.to_owned()))?;
+        // The sentinels may have been read after a failover, and the servers before it.
+        self.confirm(group, group.running().map(|member| member.name.as_str()))?;
+        self.tell_sentinels(group, &hello, &[])?;
+        let is_named = |name: &str| {
+            group.watchers.iter().any(|watcher| {
+                watcher.view.as_ref().is_some_and(|view| view.primary.as_deref() == Some(name))
+            })
+        };
+        for member in group.running().filter(|member| member.name != primary && is_named(&member.name)) {
+            self.connect(&group.name, &member.name)?.command(&KILL_CLIENTS)?;
         }
-        for name in [from, to] {
-            self.send_and_save(&group.name, name, Vec::new())?;
-        }
-        // The next plan makes the other replicas follow.
         Ok(())
     }
 }
 
-fn hand_over(old: &mut RedisClient, Address { host, port }: &Address, to: &str) -> Result<(), StepError> {
-    old.command(&["FAILOVER", "TO", host, &port.to_string(), "TIMEOUT", CATCH_UP_MILLISECONDS])?;
-    // The timeout does not cover a replica that stops answering after it has caught up.
-    if !poll(HANDOVER_TIMEOUT, || Ok(old.replication()?.is_handing_over == Some(false)))? {
-        old.command(&["FAILOVER", "ABORT"])?;
-    }
-    if old.replication()?.is_primary() { Err(StepError::SwitchoverAborted(to.to_owned())) } else { Ok(()) }
+fn can_hand_over(group: &Group, name: &str) -> bool {
+    group.member(name).is_some_and(|member| member.can_hand_over)
 }
 
 fn hand_over_shard(old: &mut RedisClient, new: &mut RedisClient, to: &str) -> Result<(), StepError> {
@@ -190,15 +258,4 @@ fn follow(replica: &mut RedisClient, primary_id: &str) -> Result<(), StepError> 
         replica.command(&["CLUSTER", "REPLICATE", primary_id])?;
     }
     Ok(())
-}
-
-/// For Redis 6.0. Writes that the old primary has not sent when it becomes a replica are lost.
-fn demote_and_promote(
-    old: &mut RedisClient,
-    new: &mut RedisClient,
-    (host, port): &(String, String),
-) -> Result<(), StepError> {
-    old.command(&["REPLICAOF", host, port])?;
-    poll(DRAIN_TIMEOUT, || Ok(!new.replication()?.upstream.is_some_and(|upstream| upstream.is_up)))?;
-    Ok(new.command(&["REPLICAOF", "NO", "ONE"]).map(drop)?)
 }

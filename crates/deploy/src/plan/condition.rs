@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use cachewright_live::{Link, Role};
 
 use super::group::{Activity, Group, GroupKind, Member, PeerView, SentinelView, Status};
-use super::restart::TARGET_PRIORITY;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
@@ -22,8 +21,6 @@ pub enum Condition {
     Discovered,
     /// Also, they are enough for a failover.
     Monitored,
-    /// All sentinels would promote the step's node.
-    Preferred,
     /// All cluster nodes reach each other, and agree on roles, slots and epochs.
     Agreed,
     /// Also, all of them serve clients.
@@ -68,8 +65,6 @@ pub enum Problem {
     Unreachable(String),
     #[error("does not reach enough of the other sentinels")]
     NoQuorum,
-    #[error("has not seen the priority of {0} yet")]
-    NotPreferred(String),
     #[error("disagrees with {0} about its role or slots")]
     Disagrees(String),
     #[error("has the same epoch as another primary")]
@@ -124,7 +119,6 @@ impl Group {
             Condition::Monitored => self.discovered().and_then(|()| {
                 self.for_each_view(|name, view| ensure(view.has_quorum, name, Problem::NoQuorum))
             }),
-            Condition::Preferred => named().try_for_each(|member| self.preferred(member)),
             Condition::Agreed => self.agreed(),
             Condition::ClusterUp => self.agreed().and_then(|()| self.declared().try_for_each(serves_clients)),
             Condition::Primary => {
@@ -184,20 +178,6 @@ impl Group {
             }
             // `peers` does not count the sentinel itself.
             ensure(view.peers + 1 >= self.watchers.len(), name, Problem::NoQuorum)
-        })
-    }
-
-    /// Sentinel promotes the replica with the lowest priority above 0 (`sentinelSelectSlave` in sentinel.c).
-    fn preferred(&self, member: &Member) -> Outcome {
-        self.for_each_view(|name, view| {
-            // `Planner::switch_over` marks the target, and no other replica may have the same mark. Sentinels
-            // only learn priorities from `INFO`, so their view lags behind the servers.
-            let first = view
-                .replicas
-                .iter()
-                .filter(|(_, priority)| **priority == TARGET_PRIORITY)
-                .map(|(name, _)| name);
-            ensure(first.eq([&member.name]), name, Problem::NotPreferred(member.name.clone()))
         })
     }
 

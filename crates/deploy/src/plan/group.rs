@@ -107,6 +107,8 @@ pub struct Data {
     pub survives_restart: bool,
     pub is_rewriting_aof: bool,
     pub cannot_save: bool,
+    /// Changes at each start. `None` if the server does not answer.
+    pub run_id: Option<String>,
     /// The current replication ID, then the previous one.
     pub history: Vec<String>,
     /// `None` if it is unknown.
@@ -161,8 +163,10 @@ pub struct SentinelView {
     /// `None` if that is not a member.
     pub primary: Option<String>,
     pub reaches_primary: bool,
-    /// The replicas that it reaches, with their priorities.
-    pub replicas: BTreeMap<String, u32>,
+    /// The replicas that it reaches, with the addresses by which it knows them.
+    pub replicas: BTreeMap<String, Address>,
+    /// The epoch of its configuration. `None` if it is unknown.
+    pub epoch: Option<u64>,
     /// The number of other sentinels that it reaches.
     pub peers: usize,
     pub has_quorum: bool,

@@ -6,6 +6,7 @@
 mod cluster;
 mod condition;
 mod group;
+mod losses;
 mod nodes;
 mod observed;
 mod predicted;
@@ -23,6 +24,8 @@ use cachewright_live::{Link, Role};
 pub use self::condition::Unmet;
 pub(crate) use self::condition::{Condition, Problem};
 pub(crate) use self::group::{Activity, Group, GroupKind, Member, Status};
+pub use self::losses::Loss;
+pub(crate) use self::losses::LossDetector;
 pub(crate) use self::observed::{ObservedNode, OnHost, UnitState, for_drift, groups};
 pub use self::predicted::for_diff;
 pub(crate) use self::predicted::moved_slots;

@@ -1,12 +1,42 @@
 //! The roles in a replicated deployment, and what its sentinels know.
 
 use cachewright_live::Link;
+use cachewright_model::peers::Address;
 
-use super::group::{GroupKind, Member, Status, Watcher};
-use super::restart::TARGET_PRIORITY;
+use super::group::{Group, GroupKind, Member, SentinelView, Status, Watcher};
 use super::step::{Blocker, Operation, Phase, Warning};
 use super::{Condition, Planner, Unpredictable};
 use crate::change::Risk;
+
+impl Group {
+    fn views(&self) -> impl Iterator<Item = &SentinelView> {
+        self.watchers.iter().filter_map(|watcher| watcher.view.as_ref())
+    }
+
+    /// The address and epoch with which the sentinels accept a member as their primary. `None` if they do not know it, or
+    /// each other: a sentinel only listens to another one.
+    pub(crate) fn announcement(&self, primary: &str) -> Option<(&Address, u64)> {
+        let knows_it = |view: &SentinelView| {
+            view.primary.as_deref() == Some(primary) || view.replicas.contains_key(primary)
+        };
+        if !self.views().all(|view| view.peers > 0 && view.epoch.is_some() && knows_it(view)) {
+            return None;
+        }
+        let address = self.views().find_map(|view| view.replicas.get(primary))?;
+        Some((address, self.views().filter_map(|view| view.epoch).max()? + 1))
+    }
+
+    /// The target of a switchover whose primary died after it had told the sentinels. They only replace it with another
+    /// replica, and there may be none.
+    fn announced_replica(&self) -> Option<&Member> {
+        let target = self.member(self.views().next()?.primary.as_ref()?)?;
+        let is_agreed = self.views().all(|view| view.primary.as_ref() == Some(&target.name));
+        let is_orphan = target.is_running() && self.member(target.primary()?)?.status == Status::Stopped;
+        let offset = target.data.offset?;
+        let is_newest = self.running().all(|member| member.data.offset.is_some_and(|other| other <= offset));
+        (is_agreed && is_orphan && is_newest).then_some(target)
+    }
+}
 
 impl Planner<'_> {
     /// Gets to one primary that all replicas and sentinels follow. This also finishes an interrupted switchover.
@@ -77,10 +107,9 @@ impl Planner<'_> {
             let name = unknown.name.clone();
             return Err(self.block(&name, Blocker::NoPrimary));
         }
-        // The higher offset has all writes. On a tie, finish the switchover to the marked target.
-        let newest = candidates
-            .into_iter()
-            .max_by_key(|member| (member.data.offset, member.priority == TARGET_PRIORITY));
+        // The higher offset has all writes.
+        let newest = candidates.into_iter().max_by_key(|member| member.data.offset);
+        let newest = newest.or_else(|| group.announced_replica());
         if let Some(name) = newest.map(|member| member.name.clone()) {
             self.add(Phase::Repair, [name], Operation::Promote).until(&[Condition::Primary]);
             return Err(Unpredictable);
@@ -110,14 +139,15 @@ impl Planner<'_> {
 
     /// Tells the sentinels about a primary that the servers have chosen.
     fn announce(&mut self, primary: &Member) -> Result<(), Unpredictable> {
-        let views = || self.group.watchers.iter().filter_map(|watcher| watcher.view.as_ref());
-        let correct = views().filter(|view| view.primary.as_ref() == Some(&primary.name)).count();
+        let views = || self.group.views();
+        let is_correct = |view: &SentinelView| view.primary.as_ref() == Some(&primary.name);
         let name = [primary.name.clone()];
-        if correct == views().count() {
+        if views().all(is_correct) {
             return Ok(());
         }
-        if correct > 0 {
-            // The sentinel with the newest configuration is about to tell the others.
+        // The sentinels with the newest configuration are about to tell the others. With equal epochs, none gives in.
+        let newest = views().map(|view| view.epoch).max();
+        if views().filter(|view| Some(view.epoch) == newest).all(is_correct) {
             return self.wait(Phase::Settle, name.into(), &[Condition::Monitored]);
         }
         // If they monitor a server that is down or unknown, an empty primary may be the wrong one.
@@ -127,12 +157,11 @@ impl Planner<'_> {
         if !primary.data.has_keys && !views().all(|view| view.primary.as_ref().is_none_or(follows)) {
             return Ok(());
         }
-        // `Announce` runs `SENTINEL FAILOVER`, which is only safe if the sentinels would choose this server.
-        // Otherwise they must forget the deployment and monitor it again.
-        let wrong = self.watchers(|watcher| watcher.view.is_some());
-        if self.group.check(&[Condition::Preferred], &name).is_ok() {
-            self.add(Phase::Repair, name, Operation::Announce).until(&[Condition::Monitored]);
+        if self.group.announcement(&primary.name).is_some() {
+            self.add(Phase::Repair, name, Operation::Announce);
         } else {
+            // They must forget the deployment, and monitor it again.
+            let wrong = self.watchers(|watcher| watcher.view.is_some());
             self.add(Phase::Repair, wrong, Operation::Monitor { primary: primary.name.clone() });
         }
         Ok(())

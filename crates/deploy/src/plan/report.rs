@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use crate::apply::{Error, HostProblem, WayBack};
 use crate::change::{Risk, Subject};
-use crate::plan::{Activity, Group, GroupKind, Member, Operation, Problem, Status, Step, Update};
+use crate::plan::{Activity, Group, GroupKind, Loss, Member, Operation, Problem, Status, Step, Update};
 use crate::report::human::write_warning;
 use crate::report::json::RiskJson;
 
@@ -25,7 +25,10 @@ pub fn describe(step: &Step) -> String {
         Operation::Wait => format!("wait for {nodes}; the next steps depend on the result"),
         Operation::Install => format!("install files for {nodes}"),
         Operation::Configure(updates) => format!("{} on {nodes}", list(updates.iter().map(describe_update))),
-        Operation::SetPriority(priority) => format!("set replica-priority to {priority} on {nodes}"),
+        Operation::SetPriority { priority, ends_stand_in: true } => {
+            format!("unmark {nodes} as a temporary primary (replica-priority {priority})")
+        }
+        Operation::SetPriority { priority, .. } => format!("set replica-priority to {priority} on {nodes}"),
         Operation::Start => format!("start {nodes}"),
         Operation::Snapshot => format!("keep a snapshot of {nodes}, as the way back"),
         Operation::Restart(reasons) => format!("restart {nodes} for {}", list(reasons.iter())),
@@ -275,6 +278,21 @@ pub fn way_back(WayBack { group, commands }: &WayBack, options: HumanOptions) ->
         "Once you no longer need them, delete the directories of these scripts.",
         Style::new(),
     );
+    page.text
+}
+
+/// The events of a run in which the servers may have dropped writes. Empty if there are none.
+pub fn losses(losses: &[Loss], options: HumanOptions) -> String {
+    let mut page = TerminalText::new(options);
+    if !losses.is_empty() {
+        page.paragraph("warning: ", "acknowledged writes may have been lost during this run", BOLD);
+        for loss in losses {
+            page.line(&format!("  {}", escape_controls_inline(&loss.to_string())));
+        }
+        let help = "replication is asynchronous, so a primary that fails or is cut off takes its last writes along. The \
+                    logs of these servers show when it happened";
+        page.paragraph("help: ", help, Style::new());
+    }
     page.text
 }
 

@@ -11,11 +11,6 @@ use crate::change::Risk;
 /// reads the setting, and it needs no temporary primaries. So the servers themselves remember what is left to do.
 const STAND_IN_PRIORITY: u32 = 900_000;
 
-/// Sentinel promotes the replica with the lowest priority above 0, so this one marks the target of a switchover.
-pub(super) const TARGET_PRIORITY: u32 = 1;
-/// For another replica that would tie with the target.
-const RUNNER_UP_PRIORITY: u32 = 2;
-
 const COLD_CACHE: &str = "every memcached server comes back empty, and the next restart does not wait until it has filled again. \
                           To spread the misses, apply to one node at a time";
 
@@ -58,10 +53,7 @@ impl Group {
         // last.
         let is_eligible =
             |member: &&Member| member.is_declared && (self.watchers.is_empty() || member.wanted_priority > 0);
-        // An interrupted run may already have marked a target. Keep that choice.
-        let rank = |member: &&Member| {
-            (member.wanted_priority == 0, member.priority != TARGET_PRIORITY, member.wanted_priority)
-        };
+        let rank = |member: &&Member| (member.wanted_priority == 0, member.wanted_priority);
         self.replicas_of(primary).filter(|member| is_wanted(member)).filter(is_eligible).min_by_key(rank)
     }
 
@@ -222,18 +214,6 @@ impl Planner<'_> {
     pub(super) fn switch_over(&mut self, phase: Phase, primary: &Member, to: &str, is_temporary: bool) {
         let (from, health) = (&primary.name, self.group.health());
         let (is_watched, is_cluster) = (!self.group.watchers.is_empty(), self.group.is_cluster());
-        // If we are interrupted, Sentinel finishes the switchover by itself. It must then choose the same server.
-        for replica in
-            self.members(|member| is_watched && member.primary() == Some(from) && member.is_running())
-        {
-            let is_target = replica.name == to;
-            if is_target != (replica.priority == TARGET_PRIORITY) {
-                let priority = if is_target { TARGET_PRIORITY } else { RUNNER_UP_PRIORITY };
-                self.add_disruptive(phase, &replica.name, Operation::SetPriority(priority));
-                self.simulate(&replica.name, |member| member.priority = priority);
-            }
-        }
-
         let is_return = self.group.replaced_by(primary).is_some_and(|original| original.name == to);
         let is_requested = matches!(self.goal, super::Goal::Failover { .. });
         let mut risks = Vec::new();
@@ -248,9 +228,8 @@ impl Planner<'_> {
             let reason = "Redis 6.0 cannot hand over its role, so the writes of the last moment may be lost";
             risks.push(Warning::new(Risk::DataLoss, reason));
         }
-        // `health[1..]` leaves out `Synchronized`: the other replicas may only follow in the next plan.
+        // `health[1..]` leaves out `Synchronized`: a replica that has not followed is left to the next plan.
         self.add_disruptive(phase, to, Operation::SwitchOver { from: from.clone(), is_temporary })
-            .requires(if is_watched { &[Condition::Preferred] } else { &[] })
             .until(&[Condition::Primary])
             .until(&health[1..])
             .risks(risks);
@@ -285,10 +264,9 @@ impl Planner<'_> {
         }) {
             // What a switchover has left is always cleaned up. Any other value is an ordinary change of a
             // setting.
-            let is_ours =
-                matches!(member.priority, TARGET_PRIORITY | RUNNER_UP_PRIORITY | STAND_IN_PRIORITY..);
-            if is_ours || (member.is_selected && *self.goal == super::Goal::Everything) {
-                self.add(Phase::Finish, [member.name], Operation::SetPriority(member.wanted_priority));
+            let (priority, ends_stand_in) = (member.wanted_priority, member.priority >= STAND_IN_PRIORITY);
+            if ends_stand_in || (member.is_selected && *self.goal == super::Goal::Everything) {
+                self.add(Phase::Finish, [member.name], Operation::SetPriority { priority, ends_stand_in });
             }
         }
     }

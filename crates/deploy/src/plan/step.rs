@@ -34,7 +34,12 @@ pub enum Operation {
     Install,
     /// Changes running servers, in a way that survives a restart.
     Configure(Vec<Update>),
-    SetPriority(u32),
+    /// Sets `replica-priority` to the spec's value.
+    SetPriority {
+        priority: u32,
+        /// Whether the current value only marks the node as a temporary primary.
+        ends_stand_in: bool,
+    },
     Start,
     /// Saves the data, and keeps that file on the host as the way back from an upgrade.
     Snapshot,
@@ -46,7 +51,7 @@ pub enum Operation {
         from: String,
         is_temporary: bool,
     },
-    /// Finishes a switchover that the servers have made, but the sentinels have not.
+    /// Tells the sentinels that the node is the primary, when they have it as a replica.
     Announce,
     /// Finishes a switchover that left no primary.
     Promote,

@@ -1,5 +1,6 @@
 //! States that are hard to reach or to hold on real servers. `tests/servers/apply` covers the rest.
 
+use cachewright_model::peers::Address;
 use cachewright_model::{SLOT_COUNT, Slots};
 
 use super::group::{ClusterState, Data, DeclaredShard, OpenSlot, PeerView, SentinelView, Watcher};
@@ -42,11 +43,15 @@ fn replicated() -> Group {
 
 /// Adds three sentinels that know the current state.
 fn watched(mut group: Group) -> Group {
-    let replicas = group.replicas_of("a").map(|member| (member.name.clone(), member.priority)).collect();
+    let replicas = group
+        .replicas_of("a")
+        .map(|member| (member.name.clone(), Address::new(&member.name, 6379)))
+        .collect();
     let view = SentinelView {
         primary: Some("a".to_owned()),
         reaches_primary: true,
         replicas,
+        epoch: Some(7),
         peers: 2,
         has_quorum: true,
         has_stale: false,
@@ -125,15 +130,10 @@ fn healthy_groups_need_nothing() {
 }
 
 #[test]
-fn with_sentinel_the_successor_is_pinned_before_the_switchover() {
+fn with_sentinel_the_new_primary_stays() {
     let group = needing_restart(watched(replicated()));
-    assert_eq!(
-        outline(&group),
-        ["restart b", "restart c", "set-priority b", "switch-over b", "restart a", "set-priority b"]
-    );
-    let switchover = &steps(&group)[3];
-    assert_eq!(switchover.requires, [Condition::Synchronized, Condition::Monitored, Condition::Preferred]);
-    assert!(group.check(&[Condition::Preferred], &switchover.nodes).is_err());
+    assert_eq!(outline(&group), ["restart b", "restart c", "switch-over b", "restart a"]);
+    assert_eq!(steps(&group)[2].requires, [Condition::Synchronized, Condition::Monitored]);
 }
 
 #[test]
@@ -152,11 +152,80 @@ fn without_sentinel_the_primary_gets_its_role_back_even_after_an_interruption() 
 
 #[test]
 fn a_switchover_that_the_sentinels_missed_is_announced() {
-    let mut group = replicated();
-    group.members[1].priority = 1;
-    group = watched(group);
+    let mut group = watched(replicated());
     (group.members[0].role, group.members[1].role) = (follows("b"), Role::Primary);
-    assert_eq!(outline(&group), ["announce b", "replicate c", "set-priority b"]);
+    assert_eq!(outline(&group), ["announce b", "replicate c"]);
+    assert_eq!(group.announcement("b"), Some((&Address::new("b", 6379), 8)));
+
+    // One of them knows better, but only a higher epoch convinces the others.
+    group.watchers[0].view.as_mut().unwrap().primary = Some("b".to_owned());
+    assert_eq!(first_operation(&group), Operation::Announce);
+    group.watchers[0].view.as_mut().unwrap().epoch = Some(8);
+    assert_eq!(first_operation(&group), Operation::Wait);
+
+    // A single sentinel has nobody to listen to.
+    group.watchers.drain(..2);
+    group.watchers[0].view.as_mut().unwrap().peers = 0;
+    assert_eq!(outline(&group), ["monitor s3", "replicate c"]);
+}
+
+#[test]
+fn the_announced_replica_is_promoted_if_its_primary_died_in_the_switchover() {
+    let mut group = watched(replicated());
+    for view in group.watchers.iter_mut().filter_map(|watcher| watcher.view.as_mut()) {
+        view.primary = Some("b".to_owned());
+    }
+    group.members[0].status = Status::Stopped;
+    (group.members[1].data.offset, group.members[2].data.offset) = (Some(10), Some(10));
+    assert_eq!(outline(&group), ["promote b"]);
+    group.members[2].data.offset = Some(11);
+    assert_ne!(first_operation(&group), Operation::Promote);
+}
+
+/// What a run reports if `change` happens between two observations, after `step` if there is one.
+fn losses(step: Option<&Step>, change: fn(&mut Group)) -> Vec<String> {
+    let (mut group, mut detector) = (replicated(), LossDetector::default());
+    group.members.iter_mut().for_each(|member| member.data.run_id = Some(member.name.clone()));
+    detector.observe(std::slice::from_ref(&group));
+    if let Some(step) = step {
+        detector.expect(step);
+    }
+    // A server that does not answer for a while must not hide anything.
+    let mut silent = group.clone();
+    silent.members.iter_mut().for_each(|member| member.status = Status::Unresponsive(String::new()));
+    change(&mut group);
+    for group in [silent, group.clone(), group] {
+        detector.observe(&[group]);
+    }
+    detector.losses().iter().map(ToString::to_string).collect()
+}
+
+#[test]
+fn only_unplanned_changes_of_a_primary_are_losses() {
+    let switch = |group: &mut Group| {
+        (group.members[0].role, group.members[1].role) = (follows("b"), Role::Primary);
+        group.members[1].data.history.insert(0, "second".to_owned());
+    };
+    let plan = steps(&needing_restart(watched(replicated())));
+    assert_eq!(
+        losses(None, switch),
+        [
+            "cache/a was a primary, and is now a replica",
+            "cache/b became a primary in a failover that was not planned"
+        ]
+    );
+    assert_eq!(losses(Some(&plan[2]), switch), [""; 0]);
+    assert_eq!(losses(Some(&plan[2]), |_| {}).len(), 2, "the switchover was undone");
+
+    let restart = |group: &mut Group| group.members[0].data.run_id = Some("new".to_owned());
+    assert_eq!(losses(None, restart), ["cache/a stopped while it was a primary"]);
+    assert_eq!(losses(None, |group| group.members[0].status = Status::Stopped), losses(None, restart));
+    assert_eq!(losses(Some(&plan[3]), restart), [""; 0]);
+    assert_eq!(losses(None, |group| group.members[1].data.run_id = Some("new".to_owned())), [""; 0]);
+    assert_eq!(
+        losses(None, |group| group.members[0].data.history.insert(0, "third".to_owned())),
+        ["cache/a became a primary in a failover that was not planned"]
+    );
 }
 
 #[test]

@@ -15,6 +15,9 @@ pub struct Monitored {
     pub quorum: Option<usize>,
     /// How many other sentinels it knows, reachable or not.
     pub other_sentinels: Option<usize>,
+    /// The version of this configuration. Of two sentinels that disagree, the one with the higher epoch wins.
+    pub epoch: Option<u64>,
+    pub down_after_milliseconds: Option<u64>,
     /// `None` if they were not requested.
     pub peers: Option<MonitoredPeers>,
 }
@@ -38,8 +41,6 @@ pub struct Instance {
     pub port: u16,
     /// The `run_id` of a server, or the ID of a sentinel. `None` until it has answered once.
     pub run_id: Option<String>,
-    /// The `replica-priority` of a replica.
-    pub priority: Option<u32>,
     /// `s_down`: it has not answered this sentinel for `down-after-milliseconds`.
     pub is_down: bool,
     /// `o_down`: a quorum agrees.
@@ -60,6 +61,8 @@ impl Monitored {
                 primary: Instance::parse(&rows)?,
                 quorum: rows.parse("quorum"),
                 other_sentinels: rows.parse("num-other-sentinels"),
+                epoch: rows.parse("config-epoch"),
+                down_after_milliseconds: rows.parse("down-after-milliseconds"),
                 peers: None,
             };
             Some((name, monitored))
@@ -95,7 +98,6 @@ impl Instance {
             host: rows.text("ip")?.to_owned(),
             port: rows.parse("port")?,
             run_id: rows.text("runid").filter(|id| !id.is_empty()).map(str::to_owned),
-            priority: rows.parse("slave-priority"),
             is_down: flags.contains(&"s_down"),
             is_agreed_down: flags.contains(&"o_down"),
             is_disconnected: flags.contains(&"disconnected"),

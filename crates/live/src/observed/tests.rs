@@ -109,8 +109,14 @@ fn sentinels_that_name_different_primaries_can_monitor_one_set() {
             sentinels: Ok(Vec::new()),
             quorum_check: Ok(String::new()),
         };
-        let monitored =
-            Monitored { primary: instance(primary), quorum: None, other_sentinels: None, peers: Some(peers) };
+        let monitored = Monitored {
+            primary: instance(primary),
+            quorum: None,
+            other_sentinels: None,
+            epoch: None,
+            down_after_milliseconds: None,
+            peers: Some(peers),
+        };
         Some(Observed { monitored: Some(Ok([("main".to_owned(), monitored)].into())), ..Observed::default() })
     };
     let primary = || Some(observed(WITH_KEYS));

@@ -4,6 +4,7 @@ pub(crate) mod process;
 pub mod ssh;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use cachewright_live::{Address, KnownSecrets, Masked};
 use cachewright_model::Service;
@@ -40,10 +41,13 @@ pub trait Host: Send + Sync {
     fn unit(&self, unit: &str) -> Result<Unit, HostError>;
     /// Loads an installed unit and the kernel settings.
     fn reload(&self, unit: &str, enable: bool) -> Result<(), HostError>;
+    /// The moment `term` from now, on the host's clock. After it, [`Self::start`] and [`Self::remove`] do nothing but fail
+    /// with [`HostError::TooLate`].
+    fn deadline(&self, term: Duration) -> Result<Deadline, HostError>;
     /// Enables and starts or restarts a unit, after stopping and disabling `replaces`. Does not wait for the start.
-    fn start(&self, unit: &str, replaces: Option<&str>) -> Result<(), HostError>;
+    fn start(&self, unit: &str, replaces: Option<&str>, deadline: Option<Deadline>) -> Result<(), HostError>;
     /// Stops, disables and deletes a unit.
-    fn remove(&self, unit: &str) -> Result<(), HostError>;
+    fn remove(&self, unit: &str, deadline: Deadline) -> Result<(), HostError>;
     /// Replaces the stamp of a running unit until its next start, so that every run finds its restart due.
     fn request_restart(&self, unit: &str) -> Result<(), HostError>;
     /// The last lines of a unit's log.
@@ -73,6 +77,10 @@ pub trait Host: Send + Sync {
         Ok(None)
     }
 }
+
+/// A reading of a host's clock, which only that host can compare with.
+#[derive(Debug, Clone, Copy)]
+pub struct Deadline(Duration);
 
 #[derive(Clone)]
 pub struct HostFile {
@@ -106,6 +114,8 @@ pub enum HostError {
     Unreachable(String),
     #[error("another run of cachewright is changing this spec's servers: {0}")]
     Locked(String),
+    #[error("the request reached the host too late")]
+    TooLate,
     /// Has the output of the command, which is already masked.
     #[error("{0}")]
     Failed(String),

@@ -6,7 +6,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use cachewright_diagnostic::io_error_message;
 use cachewright_live::{KnownSecrets, Masked};
@@ -16,7 +16,7 @@ use cachewright_servers::text::conf::split_args;
 use cachewright_servers::text::shell;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
-use super::{Host, HostError, HostFile, RESTART_REQUESTED, Unit};
+use super::{Deadline, Host, HostError, HostFile, RESTART_REQUESTED, Unit};
 use crate::plan::UnitState;
 
 /// Arguments: the file for the process ID, the stamp, the command that prepares the start, and the server's command.
@@ -47,6 +47,15 @@ fn clean_command(program: &str) -> Command {
         .envs(std::env::vars_os().filter(|(name, _)| name == "PATH" || name == "LD_LIBRARY_PATH"))
         .current_dir("/");
     command
+}
+
+/// The wall clock, because `Instant` stands still while a laptop sleeps.
+fn clock() -> Duration {
+    UNIX_EPOCH.elapsed().unwrap_or(Duration::ZERO)
+}
+
+fn check(Deadline(time): Deadline) -> Result<(), HostError> {
+    if clock() <= time { Ok(()) } else { Err(HostError::TooLate) }
 }
 
 /// The words of a command in a unit.
@@ -183,7 +192,12 @@ impl Host for ProcessHost {
         Ok(())
     }
 
-    fn start(&self, unit: &str, replaces: Option<&str>) -> Result<(), HostError> {
+    fn deadline(&self, term: Duration) -> Result<Deadline, HostError> {
+        Ok(Deadline(clock() + term))
+    }
+
+    fn start(&self, unit: &str, replaces: Option<&str>, deadline: Option<Deadline>) -> Result<(), HostError> {
+        deadline.map_or(Ok(()), check)?;
         replaces.into_iter().chain([unit]).try_for_each(|unit| self.stop(unit))?;
         let text = fs::read_to_string(self.dir.join(unit))?;
         // `ExecStartPost=-+/bin/ln -sfn STAMP PATH`
@@ -209,7 +223,8 @@ impl Host for ProcessHost {
         Ok(())
     }
 
-    fn remove(&self, unit: &str) -> Result<(), HostError> {
+    fn remove(&self, unit: &str, deadline: Deadline) -> Result<(), HostError> {
+        check(deadline)?;
         self.stop(unit)?;
         Ok(fs::remove_file(self.dir.join(unit))?)
     }

@@ -18,7 +18,7 @@ use cachewright_model::{Service, is_loopback};
 use cachewright_servers::text::shell;
 use tempfile::TempDir;
 
-use super::{Host, HostError, HostFile, ProvidedSecrets, RESTART_REQUESTED, Unit};
+use super::{Deadline, Host, HostError, HostFile, ProvidedSecrets, RESTART_REQUESTED, Unit};
 use crate::plan::UnitState;
 
 const SCRIPT: &str = include_str!("ssh.sh");
@@ -28,6 +28,8 @@ const REMOTE_COMMAND: &str = r#"sh -c 'test "$(id -u)" = 0 || set -- sudo -n; ex
 const HEARTBEAT: Duration = Duration::from_secs(10);
 /// The exit status with which functions of the script say "no".
 const NEGATIVE: i32 = 3;
+/// The exit status of `before` once its time is up.
+const TOO_LATE: i32 = 75;
 /// The options in the output of `ssh -G` that show that a name has its own entry.
 const HOST_OPTIONS: [&str; 5] = ["user", "port", "identityfile", "proxyjump", "proxycommand"];
 
@@ -272,6 +274,15 @@ impl SshHost {
         self.exchange(words)?.map_err(|failure| HostError::Failed(failure.output.to_string()))
     }
 
+    fn call_before(&self, deadline: Option<Deadline>, words: &[&str]) -> Result<(), HostError> {
+        let Some(Deadline(time)) = deadline else { return self.call(words).map(drop) };
+        match self.exchange(&[&["before", &time.as_millis().to_string()], words].concat())? {
+            Ok(_) => Ok(()),
+            Err(Failure { status: TOO_LATE, .. }) => Err(HostError::TooLate),
+            Err(Failure { output, .. }) => Err(HostError::Failed(output.to_string())),
+        }
+    }
+
     fn text(&self, words: &[&str]) -> Result<String, HostError> {
         self.call(words).map(|output| lossy(&output))
     }
@@ -348,12 +359,18 @@ impl Host for SshHost {
             .map(drop)
     }
 
-    fn start(&self, unit: &str, replaces: Option<&str>) -> Result<(), HostError> {
-        self.call(&["start", unit, replaces.unwrap_or_default()]).map(drop)
+    fn deadline(&self, term: Duration) -> Result<Deadline, HostError> {
+        let now = self.text(&["clock"])?.parse();
+        let now = now.map_err(|_| HostError::Failed("cannot read /proc/uptime".to_owned()))?;
+        Ok(Deadline(Duration::from_millis(now) + term))
     }
 
-    fn remove(&self, unit: &str) -> Result<(), HostError> {
-        self.call(&["remove", unit]).map(drop)
+    fn start(&self, unit: &str, replaces: Option<&str>, deadline: Option<Deadline>) -> Result<(), HostError> {
+        self.call_before(deadline, &["start", unit, replaces.unwrap_or_default()])
+    }
+
+    fn remove(&self, unit: &str, deadline: Deadline) -> Result<(), HostError> {
+        self.call_before(Some(deadline), &["remove", unit])
     }
 
     fn request_restart(&self, unit: &str) -> Result<(), HostError> {

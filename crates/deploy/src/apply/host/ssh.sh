@@ -79,6 +79,18 @@ reload() {
     systemctl daemon-reload
 }
 
+# Prints the milliseconds since the boot, including the time in which the machine was suspended.
+clock() {
+    local seconds _
+    read -r seconds _ </proc/uptime && echo "$((10#${seconds/./} * 10))"
+}
+
+# before CLOCK FUNCTION...: fails with 75 instead of calling the function if the clock is past that.
+before() {
+    [ "$(clock)" -le "$1" ] || return 75
+    "${@:2}"
+}
+
 # start UNIT REPLACED-UNIT
 start() {
     [ -z "$2" ] || systemctl disable -q --now -- "$2" || return

@@ -258,7 +258,7 @@ impl<'a, 'm> Servers<'a, 'm> {
         let monitored = sentinel.state.observed().and_then(|observed| observed.monitor(master_name));
         let view = monitored.map(|monitored| {
             let replica = |instance: &Instance| {
-                Some((self.known_as(sentinel, instance)?.name.clone(), instance.priority?))
+                Some((self.known_as(sentinel, instance)?.name.clone(), instance.address()))
             };
             SentinelView {
                 primary: self.known_as(sentinel, &monitored.primary).map(|server| server.name.clone()),
@@ -268,6 +268,7 @@ impl<'a, 'm> Servers<'a, 'm> {
                     .filter(|instance| instance.is_reachable())
                     .filter_map(replica)
                     .collect(),
+                epoch: monitored.epoch,
                 peers: monitored.sentinels().filter(|instance| instance.is_reachable()).count(),
                 has_quorum: monitored.peers.as_ref().is_some_and(|peers| peers.quorum_check.is_ok()),
                 has_stale: monitored.replicas().any(|instance| self.is_stale(sentinel, instance))

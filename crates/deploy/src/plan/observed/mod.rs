@@ -53,6 +53,8 @@ pub(crate) struct OnHost {
     pub is_new: bool,
     /// Whether it is stopped, and has data files or an installed unit with another data directory.
     pub has_saved_data: bool,
+    /// Why its data directory could not be listed. It then counts as having data.
+    pub data_dir_error: Option<String>,
     /// The `replicaof` of its working file.
     pub saved_primary: Option<Address>,
     /// Whether its unit recorded another stamp at the last start than the spec has.
@@ -214,6 +216,7 @@ impl<'m> ObservedNode<'m> {
             cannot_save: self.saves_data() && persistence.has_failed_snapshot
                 || persistence.is_aof_enabled
                     && (persistence.has_failed_aof_write || persistence.has_failed_aof_rewrite),
+            run_id: observed.run_id.clone(),
             history: replication.map(|replication| replication.history.clone()).unwrap_or_default(),
             offset: replication.and_then(|replication| replication.offset),
             dataset_size: bytes("used_memory")

@@ -1,0 +1,77 @@
+//! What a switchover leaves behind, and what a run says about things that it did not plan or cannot see.
+
+use std::path::Path;
+use std::process::Stdio;
+
+use cachewright_test_servers::sampling::is_exhaustive;
+use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::wait::until;
+
+use super::changes::newest;
+use super::refusals::assert_refused;
+use crate::support::site::{Site, Spec, Topology};
+
+/// These two take other paths than the servers in the other tests.
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_the_sentinels_follow_a_switchover() {
+    let oldest = Servers::get(Engine::Redis, "6.0");
+    let mut specs = vec![
+        Spec::new(oldest, Topology::Sentinel),
+        Spec { sentinels: vec![1], ..Spec::new(newest(Engine::Valkey), Topology::Sentinel) },
+    ];
+    if is_exhaustive() {
+        let servers =
+            Servers::all().iter().filter(|server| matches!(server.engine, Engine::Redis | Engine::Valkey));
+        specs.extend(servers.map(|server| Spec::new(server, Topology::Sentinel)));
+    }
+    for spec in specs {
+        let site = Site::local(spec);
+        let (writer, users) = (site.writer(), site.query::<Vec<String>>("h1", "ACL LIST"));
+        for to in ["h3", "h1"] {
+            site.succeed(&["failover", "cache", "--to", to, "--yes", "--accept=data-loss"]);
+            assert_eq!(site.primaries(), [to]);
+        }
+        assert_eq!(site.query::<Vec<String>>("h1", "ACL LIST"), users);
+        assert_eq!(site.run(&["plan"]).out, "nothing to do\n");
+        println!("{}: {:?}", site.spec.server, writer.finish());
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_run_reports_a_failover_that_it_did_not_plan_and_what_it_cannot_see() {
+    let mut site = Site::local(Spec::new(newest(Engine::Redis), Topology::Replicated));
+    site.writer().finish();
+    // This holds the run after its first restart.
+    let () = site.query("h1", "CONFIG SET repl-diskless-sync-delay 1000");
+    let () = site.query("h1", "ACL SETUSER admin -client|list");
+    site.spec.set("databases", 20);
+    let mut command = site.command(&["apply", "cache/h2", "cache/h3", "--yes", "--accept=downtime"]);
+    let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    until("h2 waits for its data", || site.query::<String>("h1", "INFO replication").contains("wait_bgsave"));
+    let () = site.query("h1", "FAILOVER");
+
+    let output = child.wait_with_output().unwrap();
+    let [out, err] = [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
+    assert!(out.ends_with(", but writes may have been lost\n"), "{out}{err}");
+    assert_eq!(output.status.code(), Some(1));
+    assert!(
+        err.contains("cannot tell whether another run is changing cache/h1: the server refuses: NOPERM"),
+        "{err}"
+    );
+    assert!(err.contains("cache/h3 became a primary in a failover that was not planned"), "{err}");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_data_directory_that_cannot_be_listed_does_not_count_as_empty() {
+    let site = Site::local(Spec::new(newest(Engine::Redis), Topology::Standalone));
+    let (_, dir): (String, String) = site.query("h1", "CONFIG GET dir");
+    site.crash("h1");
+    // Permissions would not stop root.
+    let parent = Path::new(&dir).parent().unwrap();
+    std::fs::rename(parent, parent.with_extension("old")).unwrap();
+    std::fs::write(parent, "").unwrap();
+    assert_refused(&site.run(&["plan"]), "cannot tell whether cache/h1 has data: ls: cannot access");
+}
