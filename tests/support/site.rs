@@ -115,8 +115,10 @@ impl Spec {
                     secret("SENTINEL")
                 );
                 format!(
-                    "topology = \"sentinel\"\nsentinel = {{ set = \"main\", quorum = 2, down-after-milliseconds = {}{} }}\n{replicas}",
-                    self.down_after, self.sentinel_options
+                    "topology = \"sentinel\"\nsentinel = {{ set = \"main\", quorum = {}, down-after-milliseconds = {}{} }}\n{replicas}",
+                    self.sentinels.len().min(2),
+                    self.down_after,
+                    self.sentinel_options
                 )
             }
         };
