@@ -1,6 +1,7 @@
 //! What a switchover leaves behind, and what a run says about things that it did not plan or cannot see.
 
-use std::path::Path;
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
 
 use cachewright_test_servers::sampling::is_exhaustive;
@@ -9,6 +10,7 @@ use cachewright_test_servers::wait::until;
 
 use super::changes::newest;
 use super::refusals::assert_refused;
+use crate::support::cli::capture;
 use crate::support::site::{Site, Spec, Topology};
 
 /// These two take other paths than the servers in the other tests.
@@ -43,7 +45,9 @@ fn heavy_the_sentinels_follow_a_switchover() {
 fn a_run_reports_a_failover_that_it_did_not_plan_and_what_it_cannot_see() {
     let mut site = Site::local(Spec::new(newest(Engine::Redis), Topology::Replicated));
     site.writer().finish();
-    // This holds the run after its first restart.
+    // Without the snapshot of its first sync, h2 needs a full one. That holds the run after its first restart.
+    let (_, dir): (String, String) = site.query("h2", "CONFIG GET dir");
+    std::fs::remove_file(format!("{dir}/dump.rdb")).unwrap();
     let () = site.query("h1", "CONFIG SET repl-diskless-sync-delay 1000");
     let () = site.query("h1", "ACL SETUSER admin -client|list");
     site.spec.set("databases", 20);
@@ -67,11 +71,13 @@ fn a_run_reports_a_failover_that_it_did_not_plan_and_what_it_cannot_see() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_data_directory_that_cannot_be_listed_does_not_count_as_empty() {
     let site = Site::local(Spec::new(newest(Engine::Redis), Topology::Standalone));
-    let (_, dir): (String, String) = site.query("h1", "CONFIG GET dir");
     site.crash("h1");
-    // Permissions would not stop root.
-    let parent = Path::new(&dir).parent().unwrap();
-    std::fs::rename(parent, parent.with_extension("old")).unwrap();
-    std::fs::write(parent, "").unwrap();
-    assert_refused(&site.run(&["plan"]), "cannot tell whether cache/h1 has data: ls: cannot access");
+    // Real permissions would not stop root.
+    let (dir, ls) = (site.path("bin"), site.path("bin/ls"));
+    std::fs::create_dir(&dir).unwrap();
+    std::fs::write(&ls, "#!/bin/sh\necho 'ls: Permission denied' >&2\nexit 2\n").unwrap();
+    std::fs::set_permissions(&ls, Permissions::from_mode(0o755)).unwrap();
+    let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap());
+    let run = capture(site.command(&["plan"]).env("PATH", path));
+    assert_refused(&run, "cannot tell whether cache/h1 has data: ls: Permission denied");
 }

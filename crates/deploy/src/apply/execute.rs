@@ -2,9 +2,9 @@
 
 use std::net::IpAddr;
 
+use cachewright_live::ClientError;
 use cachewright_live::memcached::MemcachedClient;
 use cachewright_live::redis::RedisClient;
-use cachewright_live::ClientError;
 use cachewright_model::peers::Address;
 use cachewright_model::users::password_hash;
 use cachewright_model::{AnyNode, Deployment, NodeKind, Topology};
