@@ -1,9 +1,15 @@
-//! States that are hard to reach or to hold on real servers. `tests/servers/apply` covers the rest.
+//! The planner's decisions, on states that are written down. `tests/servers/apply` carries them out on real servers.
+
+mod day_two;
+mod nodes;
+mod shards;
+mod specs;
 
 use cachewright_model::peers::Address;
 use cachewright_model::{SLOT_COUNT, Slots};
 
 use super::group::{ClusterState, Data, DeclaredShard, OpenSlot, PeerView, SentinelView, Watcher};
+use super::work::Work;
 use super::*;
 use crate::change::Risk;
 
@@ -95,6 +101,36 @@ fn cluster(shards: &[(&str, Slots, Slots)]) -> Group {
     Group { kind, members: shards.iter().map(member).collect(), ..replicated() }
 }
 
+/// Two primaries with half of the slots each.
+fn two_shards([first, second]: [&str; 2]) -> Group {
+    let (low, high) = (slots(0..8192), slots(8192..SLOT_COUNT));
+    cluster(&[(first, low.clone(), low), (second, high.clone(), high)])
+}
+
+/// Adds a replica to a cluster, and to the shard of its primary.
+fn with_replica(mut group: Group, name: &str, of: &str) -> Group {
+    let state = ClusterState {
+        id: name.to_owned(),
+        slots: Slots::default(),
+        ..group.members[0].cluster.clone().unwrap()
+    };
+    group.members.push(Member { cluster: Some(state), ..replica(name, of) });
+    let peer = PeerView { primary_id: Some(of.to_owned()), is_reachable: true, ..PeerView::default() };
+    for state in group.members.iter_mut().filter_map(|member| member.cluster.as_mut()) {
+        state.view.insert(name.to_owned(), peer.clone());
+    }
+    if let GroupKind::Cluster(shards) = &mut group.kind {
+        shards.iter_mut().find(|shard| shard.members[0] == of).unwrap().members.push(name.to_owned());
+    }
+    group
+}
+
+/// The servers `a` and `b`, which do not replicate and report no keys.
+fn independent(kind: GroupKind) -> Group {
+    let members = ["a", "b"].map(|name| Member { data: Data::default(), ..primary(name) }).into();
+    Group { name: "other".to_owned(), kind, members, ..replicated() }
+}
+
 fn needing_restart(mut group: Group) -> Group {
     group.members.iter_mut().for_each(|member| member.work.restart.push(RestartReason::Startup));
     group
@@ -104,8 +140,12 @@ fn steps(group: &Group) -> Vec<Step> {
     plan(std::slice::from_ref(group), &Goal::Everything)
 }
 
-/// The operation, nodes and risks of each step.
 fn outline(group: &Group) -> Vec<String> {
+    lines(&steps(group))
+}
+
+/// The operation, nodes and risks of each step.
+fn lines(steps: &[Step]) -> Vec<String> {
     let line = |step: &Step| {
         let risks = step.risks.iter().map(|warning| format!("!{}", warning.risk));
         [step.operation.name().to_owned(), step.nodes.join(",")]
@@ -114,7 +154,7 @@ fn outline(group: &Group) -> Vec<String> {
             .collect::<Vec<_>>()
             .join(" ")
     };
-    steps(group).iter().map(line).collect()
+    steps.iter().map(line).collect()
 }
 
 fn first_operation(group: &Group) -> Operation {

@@ -1,0 +1,94 @@
+//! Emptying a host, going on without one, and the way back from an upgrade.
+
+use cachewright_diagnostic::output::HumanOptions;
+
+use super::*;
+
+/// Puts each member on the host with the first letter of its name.
+fn on_hosts(mut group: Group) -> Group {
+    group.members.iter_mut().for_each(|member| member.host = member.name[..1].to_owned());
+    group
+}
+
+fn vacate(groups: &[Group], host: &str) -> Vec<String> {
+    lines(&plan(groups, &Goal::Vacate { host: host.to_owned() }))
+}
+
+fn leave_out(member: &mut Member) {
+    member.status = Status::Unresponsive("no connection".to_owned());
+    (member.is_selected, member.is_absent, member.role) = (false, true, Role::Primary);
+    member.data = Data::default();
+}
+
+fn upgrading(group: Group) -> Group {
+    let mut group = needing_restart(group);
+    for member in &mut group.members {
+        member.work.restart_risks.push(step::Warning::new(Risk::Irreversible, ""));
+    }
+    group
+}
+
+#[test]
+fn a_primary_leaves_its_host_for_a_replica_on_another() {
+    let mut group = on_hosts(replicated());
+    assert_eq!(vacate(&[group.clone()], "b"), [""; 0]);
+    group.members[1].host = "a".to_owned();
+    // The user has not named this deployment, and its clients do not learn of the new primary.
+    assert_eq!(vacate(&[group.clone()], "a"), ["switch-over c !downtime"]);
+    assert!(vacate(&[watched(group)], "a").contains(&"switch-over c".to_owned()));
+}
+
+#[test]
+fn a_primary_that_cannot_leave_its_host_does_not_hold_up_the_others() {
+    let group = on_hosts(with_replica(two_shards(["a1", "a2"]), "b", "a2"));
+    let queue = Group { name: "queue".to_owned(), ..on_hosts(replicated()) };
+    assert_eq!(vacate(&[group, queue], "a"), ["switch-over b", "switch-over b !downtime", "manual a1"]);
+}
+
+#[test]
+fn a_host_is_not_empty_while_a_dead_node_on_it_has_slots() {
+    let mut group = on_hosts(two_shards(["a", "b"]));
+    leave_out(&mut group.members[0]);
+    assert_eq!(vacate(&[group], "a"), ["wait a"]);
+}
+
+#[test]
+fn nothing_waits_for_an_absent_replica() {
+    let mut group = needing_restart(replicated());
+    leave_out(&mut group.members[2]);
+    assert_eq!(outline(&group)[..3], ["restart b", "switch-over b !downtime", "restart a"]);
+    assert_eq!(group.check(group.health(), &[]), Ok(()));
+    assert!(!group.is_fully_selected(), "it must not reshape or remove anything");
+}
+
+#[test]
+fn no_replica_restarts_or_is_promoted_while_its_primary_is_absent() {
+    let mut group = needing_restart(replicated());
+    leave_out(&mut group.members[0]);
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::AbsentPrimary));
+    for replica in &mut group.members[1..] {
+        replica.role = Role::Replica { primary: Some("a".to_owned()), link: Link::Down };
+    }
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::NoPrimary));
+    assert_eq!(outline(&watched(group)), ["wait b,c"]);
+}
+
+#[test]
+fn snapshots_come_once_and_before_the_first_irreversible_restart() {
+    let mut group = upgrading(replicated());
+    assert_eq!(outline(&group)[..2], ["snapshot a,b,c", "restart b !irreversible"]);
+    assert_eq!(steps(&group)[0].requires, group.health());
+    // An earlier run has upgraded `b`, so a snapshot of it would have the new format.
+    group.members[1].work = Work::default();
+    assert_eq!(outline(&group)[0], "snapshot a,c");
+    group.members.iter_mut().for_each(|member| member.has_snapshot = true);
+    assert_eq!(outline(&group)[0], "restart c !irreversible");
+}
+
+#[test]
+fn a_memcached_roll_says_once_that_it_empties_the_servers() {
+    let group = needing_restart(independent(GroupKind::Memcached));
+    assert_eq!(outline(&group), ["restart a", "restart b"]);
+    let text = report::human("Plan", &steps(&group), HumanOptions::default());
+    assert_eq!(text.matches("note: every memcached server comes back empty").count(), 1, "{text}");
+}

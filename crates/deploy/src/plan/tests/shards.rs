@@ -1,0 +1,107 @@
+//! Forming a cluster, and changing its nodes.
+
+use super::*;
+
+fn state(member: &mut Member) -> &mut ClusterState {
+    member.cluster.as_mut().unwrap()
+}
+
+fn shards(group: &mut Group) -> &mut Vec<DeclaredShard> {
+    let GroupKind::Cluster(shards) = &mut group.kind else { panic!("not a cluster") };
+    shards
+}
+
+/// Adds an empty node that knows only itself to the first shard.
+fn with_outsider(mut group: Group) -> Group {
+    let view = [("x".to_owned(), PeerView::default())].into();
+    let cluster = Some(ClusterState { id: "x".to_owned(), view, ..ClusterState::default() });
+    group.members.push(Member { cluster, data: Data::default(), ..primary("x") });
+    shards(&mut group)[0].members.push("x".to_owned());
+    group
+}
+
+#[test]
+fn a_new_node_joins_and_becomes_a_replica() {
+    let mut group = with_outsider(two_shards(["a", "b"]));
+    assert_eq!(outline(&group), ["meet x", "replicate x"]);
+    // Roles and slots concern all nodes.
+    group.members[0].is_selected = false;
+    assert_eq!(outline(&group), ["meet x"]);
+}
+
+#[test]
+fn a_node_with_keys_or_peers_of_its_own_does_not_join() {
+    let faults: [fn(&mut Member); 2] = [
+        |member| member.data.has_keys = true,
+        |member| _ = state(member).view.insert("other".to_owned(), PeerView::default()),
+    ];
+    for fault in faults {
+        let mut group = with_outsider(two_shards(["a", "b"]));
+        fault(&mut group.members[2]);
+        assert_eq!(first_operation(&group), Operation::Manual(Blocker::ForeignCluster));
+    }
+}
+
+#[test]
+fn the_slots_of_a_node_that_is_down_are_not_given_away() {
+    let mut group = two_shards(["a", "b"]);
+    (group.members[1].is_selected, group.members[1].status) = (false, Status::Stopped);
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::SlotsOnStoppedNode));
+    group.members[1].status = Status::Unresponsive("timeout".to_owned());
+    assert_eq!(outline(&group), ["wait b"]);
+}
+
+#[test]
+fn a_slot_without_an_owner_only_counts_as_lost_once_all_nodes_agree() {
+    let mut group = two_shards(["a", "b"]);
+    state(&mut group.members[0]).slots = slots(1..8192);
+    state(&mut group.members[0]).view.get_mut("a").unwrap().slots = slots(1..8192);
+    assert_eq!(outline(&group), ["wait a"]);
+}
+
+#[test]
+fn a_shard_restarts_without_a_risk_and_keeps_its_primary() {
+    let mut group = needing_restart(with_replica(two_shards(["a", "b"]), "c", "a"));
+    group.members[1].work.restart.clear();
+    assert_eq!(outline(&group)[..4], ["restart c", "switch-over c", "restart a", "switch-over a"]);
+}
+
+#[test]
+fn a_shard_that_leaves_gives_away_its_slots_and_its_replica_is_forgotten_first() {
+    let mut group = with_replica(two_shards(["a", "b"]), "c", "b");
+    shards(&mut group).pop();
+    shards(&mut group)[0].slots = slots(0..SLOT_COUNT);
+    group.members[1..].iter_mut().for_each(|member| member.is_declared = false);
+    assert_eq!(
+        outline(&group),
+        ["move-slots a", "remove b !removal", "remove c !removal", "forget c", "forget b"]
+    );
+    // Without ssh they keep running, so leaving the cluster is the risk.
+    let without_ssh = lines(&plan(&[group], &Goal::Topology));
+    assert_eq!(without_ssh, ["move-slots a", "forget c !removal", "forget b !removal"]);
+}
+
+#[test]
+fn a_replica_that_gets_a_shard_of_its_own_is_detached() {
+    let mut group = with_replica(two_shards(["a", "b"]), "c", "a");
+    let own = DeclaredShard { members: vec!["c".to_owned()], slots: slots(0..100), has_pinned_slots: true };
+    shards(&mut group)[0] = DeclaredShard { members: vec!["a".to_owned()], slots: slots(100..8192), ..own };
+    shards(&mut group).push(own);
+    assert_eq!(outline(&group), ["detach c", "meet c", "move-slots c"]);
+}
+
+#[test]
+fn a_cluster_is_only_healthy_if_its_nodes_agree() {
+    type Fault = fn(&mut ClusterState);
+    let faults: [(Fault, Problem); 4] = [
+        (|b| b.view.get_mut("a").unwrap().is_reachable = false, Problem::Unreachable("a".to_owned())),
+        (|b| b.view.get_mut("a").unwrap().slots = Slots::default(), Problem::Disagrees("a".to_owned())),
+        (|b| b.view.get_mut("b").unwrap().epoch = 1, Problem::EpochCollision),
+        (|b| b.is_ok = false, Problem::ClusterDown),
+    ];
+    for (fault, problem) in faults {
+        let mut group = two_shards(["a", "b"]);
+        fault(state(&mut group.members[1]));
+        assert_eq!(group.check(group.health(), &[]).unwrap_err().problem, problem);
+    }
+}
