@@ -1,6 +1,7 @@
 //! `apply`, `failover` and `up` on real servers, while a client writes. The tests in `hosts` use ssh and systemd.
 
 mod changes;
+mod day_two;
 mod hosts;
 mod interruptions;
 mod random_edits;

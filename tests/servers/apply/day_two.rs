@@ -1,0 +1,237 @@
+//! Running a fleet: updated programs, restarts, reboots, hosts that are down, and the way back from an upgrade.
+
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+
+use cachewright_test_servers::servers::{Engine, Server, Servers};
+use cachewright_test_servers::tools::run_successfully;
+
+use super::changes::newest;
+use super::refusals::assert_refused;
+use crate::support::site::{Site, Spec, Topology, password_on_hosts};
+
+/// Runs `apply`, and kills it once it has finished a step with this text.
+fn interrupt_after(site: &Site, args: &[&str], step: &str) {
+    let mut child = site.command(args).stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert!(lines.any(|line| line.contains(step) && line.contains("done")), "no step `{step}`");
+    child.kill().unwrap();
+    child.wait().unwrap();
+}
+
+/// The word in backticks that starts with `flag`, and its value if that is a second word.
+fn printed_flag(text: &str, flag: &str) -> String {
+    let found = text.split('`').rfind(|part| part.starts_with(flag));
+    found.unwrap_or_else(|| panic!("no {flag} in:\n{text}")).split_whitespace().collect::<Vec<_>>().join("=")
+}
+
+/// A script that copies the installation of a server to `dir`, and the server there.
+fn copy_of(server: &Server, dir: &str) -> (String, &'static Server) {
+    let script = format!("cp -R {}/../. {dir}", server.binary.parent().unwrap().display());
+    let binary = format!("{dir}/bin/redis-server").into();
+    (script, Box::leak(Box::new(Server { binary, client: None, ..*server })))
+}
+
+/// A script that replaces the program, as a package manager does.
+fn update(server: &Server) -> String {
+    format!("cp {0} {0}.new && mv {0}.new {0}", server.binary.display())
+}
+
+fn shell(script: &str) {
+    run_successfully(Command::new("sh").args(["-ec", script]));
+}
+
+/// Upgrades the site, writes a key, and follows the way back that `apply` has printed.
+fn upgrade_and_go_back(site: &mut Site) {
+    let (old, keys) = (site.spec.server, site.key_count());
+    site.spec.server = newest(old.engine);
+    let printed = site.apply("irreversible,lockout,downtime");
+    // Each primary of a cluster takes its own share.
+    site.fill(2, 5000);
+    assert!(site.key_count() > keys);
+
+    let commands: Vec<&str> = printed.lines().filter(|line| line.contains("restore.sh")).collect();
+    assert_eq!(commands.len(), site.addresses("cache").len(), "{printed}");
+    shell(&commands.join("\n"));
+    site.spec.server = old;
+    site.succeed(&["apply", "--yes", &printed_flag(&printed, "--accept")]);
+    site.apply("");
+    assert_eq!(site.key_count(), keys);
+    for node in site.addresses("cache").keys() {
+        assert_eq!(site.info(node, "redis_version"), old.version.to_string());
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn an_updated_program_and_an_interrupted_restart_each_restart_every_server_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let (copy, server) = copy_of(Servers::get(Engine::Redis, "7.2"), dir.path().to_str().unwrap());
+    shell(&copy);
+    let site = Site::local(Spec::new(server, Topology::Replicated));
+    let starts =
+        || ["h1", "h2", "h3"].map(|node| site.unit_file(node, "log").matches("Server initialized").count());
+    let writer = site.writer();
+    shell(&update(server));
+    assert!(site.apply("downtime").contains("restart h1 for its updated program"));
+    assert_eq!(starts(), [2; 3]);
+
+    // Neither a plan nor a refusal leaves a request behind.
+    assert!(site.run(&["plan", "--restart"]).out.contains("restart h1 for `--restart`"));
+    assert_refused(&site.run(&["apply", "--yes", "--restart"]), "--accept downtime");
+    site.succeed(&["plan"]);
+
+    interrupt_after(&site, &["apply", "--yes", "--restart", "--accept=downtime"], "restart h2");
+    site.apply("downtime");
+    assert_eq!((starts(), site.primaries()), ([3; 3], vec!["h1".to_owned()]));
+    writer.finish();
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_primaries_of_all_deployments_leave_a_host() {
+    let mut spec = Spec::new(newest(Engine::Valkey), Topology::Cluster);
+    spec.extra = format!(
+        r#"[valkey.queue]
+        version = "{0}"
+        topology = "replicated"
+        initial-primary = "h1"
+        replicas = ["h3"]
+        config.repl-diskless-sync-delay = 0
+        [valkey.single]
+        version = "{0}"
+        topology = "standalone"
+        port = 6400
+        hosts = ["h1"]"#,
+        spec.server.version
+    );
+    let site = Site::local(spec);
+    let writer = site.writer();
+    assert_refused(&site.run(&["failover", "@h1", "--yes"]), "--accept downtime");
+    site.succeed(&["failover", "@h1", "--yes", "--accept=downtime"]);
+    writer.finish();
+    let again = site.run(&["failover", "@h1", "--dry-run"]);
+    insta::assert_snapshot!(again.combined_output(), @"");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_plan_shows_the_nodes_and_only_the_warnings_that_an_edit_adds() {
+    let mut spec = Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Replicated);
+    (spec.hosts, spec.extra) = (vec![1, 2], "lints.high-hz = \"warn\"".to_owned());
+    spec.set("hz", 200);
+    let mut site = Site::local(spec);
+    assert_eq!(site.run(&["plan"]).err, "");
+    site.spec.set("hz", 500);
+    insta::assert_snapshot!(site.run(&["plan"]).combined_output(), @"");
+    assert!(site.run(&["apply", "--yes"]).err.contains("high-hz"));
+    assert_eq!(site.run(&["plan"]).err, "");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_failed_start_restores_the_files_that_interrupted_runs_have_replaced() {
+    let mut site = Site::local(Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Replicated));
+    let (good, apply) = (site.spec.clone(), ["apply", "--yes", "--accept=downtime"]);
+    for is_stopped in [false, true] {
+        site.spec.set("databases", 20);
+        site.spec.set("locale-collate", "\"no-such-locale\"");
+        interrupt_after(&site, &apply, "install files");
+        if is_stopped {
+            site.crash("h3");
+        } else {
+            // The files that this run replaces cannot start either.
+            site.spec.set("databases", 30);
+        }
+        let run = site.run(&["apply", "--yes", "--accept=downtime,unchecked"]);
+        assert_refused(&run, "did not start, and it runs again with its previous files");
+        assert_refused(&run, "have their previous files back: cache/h1");
+        site.spec = good.clone();
+        assert_eq!(site.succeed(&["apply"]), "nothing to do\n");
+    }
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_the_way_back_from_an_upgrade_works_as_printed() {
+    let specs = [
+        // It starts empty if it finds only the AOF of a newer version.
+        Spec {
+            persists: true,
+            hosts: vec![1, 2],
+            ..Spec::new(Servers::get(Engine::Redis, "6.2"), Topology::Replicated)
+        },
+        // It cannot read the cluster file of a newer version.
+        Spec::new(Servers::get(Engine::Redis, "7.0"), Topology::Cluster),
+    ];
+    for spec in specs {
+        let mut site = Site::local(spec);
+        site.writer().finish();
+        upgrade_and_go_back(&mut site);
+    }
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn a_sentinel_set_is_updated_rolled_back_and_run_without_a_host_as_root() {
+    let (copy, server) = copy_of(Servers::get(Engine::Redis, "7.2"), "/opt/redis");
+    // Sentinel must not choose another primary while the servers are stopped for the way back.
+    let spec = Spec { persists: true, down_after: 120_000, ..Spec::new(server, Topology::Sentinel) };
+    let mut site = Site::on_hosts(spec, 3);
+    let on =
+        |site: &Site, number: usize, script: &str| site.hosts.as_ref().unwrap().hosts[number - 1].run(script);
+    for number in 1..=3 {
+        on(&site, number, &copy);
+    }
+    on(&site, 3, "mkdir /var/lib/cache && mount -t tmpfs -o size=30m,uid=redis tmpfs /var/lib/cache");
+    site.apply("");
+
+    on(&site, 2, &update(server));
+    site.apply("");
+    site.succeed(&["apply", "cache/h2", "--restart", "--yes"]);
+    // A step that is postponed on a slow machine has a line for each attempt.
+    let journal = on(&site, 2, "journalctl -t cachewright -o cat | uniq | tail -n 3");
+    let (steps, operators): (Vec<_>, Vec<_>) =
+        journal.lines().filter_map(|line| line.split_once(" (by ")).unzip();
+    assert_eq!(
+        steps,
+        [
+            "site/sentinels-main: restart h2 for its updated program",
+            "site/cache: restart h2 for its updated program",
+            "site/cache: restart h2 for `--restart`"
+        ]
+    );
+    assert!(operators.iter().all(|operator| operator.ends_with("logged in as ops)")), "{journal}");
+
+    // The cause is only in the server's own log. `Site::run` checks that no password is printed.
+    let good = site.spec.clone();
+    let log = "/var/lib/cache/cache.log";
+    on(&site, 2, &format!("echo 'it echoed {}' >{log} && chown redis {log}", password_on_hosts("APP")));
+    site.spec.set("logfile", "\"cache.log\"");
+    site.spec.set("locale-collate", "\"no-such-locale\"");
+    let failed = site.run(&["apply", "--yes"]);
+    for text in ["it echoed", "invalid locale name", "previous files back: cache/h1, cache/h3"] {
+        assert_refused(&failed, text);
+    }
+    site.spec = good;
+    site.apply("");
+
+    site.fill(2, 10_000);
+    site.wait_for_replicas();
+    on(&site, 3, "cd /var/lib/cache; cat /dev/zero >filler || truncate -s -1M filler");
+    site.spec.server = newest(Engine::Redis);
+    assert_refused(&site.run(&["plan"]), "the snapshot before the upgrade may need");
+    on(&site, 3, "rm /var/lib/cache/filler");
+    site.spec.server = server;
+    upgrade_and_go_back(&mut site);
+
+    site.succeed(&["failover", "cache", "--to=h1", "--yes"]);
+    site.hosts.as_ref().unwrap().hosts[2].try_run("systemctl poweroff --force");
+    site.spec.set("maxmemory", "\"48mb\"");
+    let down = site.run(&["apply", "--yes"]);
+    assert_eq!(down.code, Some(3), "{}", down.combined_output());
+    let without = printed_flag(&down.err, "--without");
+    site.succeed(&["apply", "--yes", &without]);
+    site.succeed(&["failover", "@h1", "--yes", &without]);
+    assert_eq!([site.info("h2", "role"), site.info("h2", "maxmemory")], ["master", "50331648"]);
+}
