@@ -14,9 +14,12 @@ use redis::{ClientTlsConfig, Connection, FromRedisValue, TlsCertificates};
 use serde_json::Value;
 
 use super::cli::{MOST_VERBOSE, Run, capture};
-use super::hosts::TestHosts;
+use super::hosts::{TestHost, TestHosts};
 use super::local_dir::LocalDir;
-use super::writer::{Access, Route, Writer};
+use super::writer::{Access, Load, Route, Writer};
+
+/// The group of the sentinels. That of the servers is `cache`.
+pub(crate) const SENTINELS: &str = "sentinels-main";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Topology {
@@ -122,7 +125,13 @@ impl Spec {
                 )
             }
         };
-        let persistence = if self.persists { "appendonly = true\nsave = [\"3600 1\"]" } else { "save = []" };
+        let persistence = if self.config.contains_key("save") {
+            ""
+        } else if self.persists {
+            "appendonly = true\nsave = [\"3600 1\"]"
+        } else {
+            "save = []"
+        };
         let config: String = self.config.iter().map(|(name, value)| format!("{name} = {value}\n")).collect();
         format!(
             "format = 1\nname = \"site\"\n[hosts]\n{hosts}{sentinels}\n[{engine}.cache]\n{topology}\n{common}\n\
@@ -139,8 +148,6 @@ impl Spec {
 pub(crate) struct Site {
     pub(crate) spec: Spec,
     pub(crate) hosts: Option<TestHosts>,
-    /// How many edits a test has made.
-    pub(crate) edits: usize,
     dir: LocalDir,
     certificates: Option<Certificates>,
     /// A drift report for each set of nodes, which has their addresses.
@@ -164,9 +171,10 @@ impl Site {
         site
     }
 
-    fn new(spec: Spec, hosts: Option<TestHosts>) -> Self {
+    /// Deploys nothing yet. Without hosts, commands work on this machine.
+    pub(crate) fn new(spec: Spec, hosts: Option<TestHosts>) -> Self {
         let dir = LocalDir::new("site");
-        Site { spec, hosts, edits: 0, reports: RefCell::default(), dir, certificates: None }
+        Site { spec, hosts, reports: RefCell::default(), dir, certificates: None }
     }
 
     /// Gives the hosts a new certificate from the same authority.
@@ -322,6 +330,11 @@ impl Site {
         self.try_connect(node).unwrap()
     }
 
+    pub(crate) fn connect_sentinel(&self, node: &str) -> redis::RedisResult<Connection> {
+        self.access("sentinel", &format!("SENTINEL_{}", self.spec.secrets))
+            .connect(&self.addresses(SENTINELS)[node], true)
+    }
+
     /// Keeps the nodes and slots of a cluster where they are, as far as its spec allows.
     pub(crate) fn pin(&self) {
         self.succeed(&["place", "-o", "pins.toml"]);
@@ -340,16 +353,46 @@ impl Site {
 
     /// The `log` or `pid` of a node on this machine.
     pub(crate) fn unit_file(&self, node: &str, extension: &str) -> String {
-        std::fs::read_to_string(self.unit_path(node, extension)).unwrap()
+        std::fs::read_to_string(self.unit_path("cache", node, extension)).unwrap()
     }
 
-    fn unit_path(&self, node: &str, extension: &str) -> PathBuf {
-        let address = &self.addresses("cache")[node];
-        let (host, port) = address.split_once(':').unwrap();
-        self.path(&format!(
-            "site/units/{host}/{}-cache-{port}.service.{extension}",
-            self.spec.server.engine.name()
-        ))
+    fn unit_name(&self, group: &str, node: &str) -> String {
+        let addresses = self.addresses(group);
+        let (_, port) = addresses[node].split_once(':').unwrap();
+        let name = if group == SENTINELS { "sentinel-main" } else { group };
+        format!("{}-{name}-{port}.service", self.spec.server.engine.name())
+    }
+
+    fn unit_path(&self, group: &str, node: &str, extension: &str) -> PathBuf {
+        let addresses = self.addresses(group);
+        let (host, _) = addresses[node].split_once(':').unwrap();
+        self.path(&format!("site/units/{host}/{}.{extension}", self.unit_name(group, node)))
+    }
+
+    /// `None` on this machine.
+    fn host_of(&self, node: &str) -> Option<&TestHost> {
+        self.hosts.as_ref()?.hosts.iter().find(|host| node.split('-').next() == Some(&host.name))
+    }
+
+    /// Everything that a node has logged.
+    pub(crate) fn log(&self, group: &str, node: &str) -> String {
+        match self.host_of(node) {
+            Some(host) => host.run(&format!("journalctl -q -o cat -u {}", self.unit_name(group, node))),
+            None => std::fs::read_to_string(self.unit_path(group, node, "log")).unwrap(),
+        }
+    }
+
+    /// Moves the data directory of a node aside.
+    pub(crate) fn rename_data_dir(&self, node: &str) {
+        let rename = |dir: &str| format!("mv {dir} {dir}.{}", fastrand::u32(..));
+        if let Some(host) = self.host_of(node) {
+            host.run(&rename("/var/lib/cache"));
+        } else {
+            let addresses = self.addresses("cache");
+            let dir =
+                self.path(&format!("site/data/{}/var/lib/cache", addresses[node].split_once(':').unwrap().0));
+            run_successfully(Command::new("sh").args(["-c", &rename(dir.to_str().unwrap())]));
+        }
     }
 
     pub(crate) fn primaries(&self) -> Vec<String> {
@@ -376,20 +419,32 @@ impl Site {
     #[track_caller]
     pub(crate) fn crash(&self, node: &str) {
         self.signal(node, "KILL");
-        // The server and its children hold a lock on this file until they have exited.
-        let pid_file = std::fs::File::open(self.unit_path(node, "pid")).unwrap();
-        until("the server has exited", || pid_file.try_lock_shared().is_ok());
+        until("the server has exited", || !self.is_running("cache", node));
+    }
+
+    pub(crate) fn is_running(&self, group: &str, node: &str) -> bool {
+        if let Some(host) = self.host_of(node) {
+            return host.run(&format!("systemctl show -p MainPID --value {}", self.unit_name(group, node)))
+                != "0";
+        }
+        // The server and its children hold a lock on this file until they have exited. Its launcher fills it.
+        let pid_file = std::fs::File::open(self.unit_path(group, node, "pid")).unwrap();
+        pid_file.metadata().unwrap().len() > 0 && pid_file.try_lock_shared().is_err()
     }
 
     /// Sends a signal, such as `STOP`, to a node of `cache`.
     pub(crate) fn signal(&self, node: &str, signal: &str) {
-        let (host, port) = node[1..].split_once('-').unwrap_or((&node[1..], "6379"));
-        if let Some(all) = &self.hosts {
-            let unit = format!("{}-cache-{port}", self.spec.server.engine.name());
-            all.hosts[host.parse::<usize>().unwrap() - 1]
-                .try_run(&format!("systemctl kill --kill-whom=main -s {signal} {unit}"));
+        self.signal_in("cache", node, signal);
+    }
+
+    pub(crate) fn signal_in(&self, group: &str, node: &str, signal: &str) {
+        if let Some(host) = self.host_of(node) {
+            host.try_run(&format!(
+                "systemctl kill --kill-whom=main -s {signal} {}",
+                self.unit_name(group, node)
+            ));
         } else {
-            let pid = self.unit_file(node, "pid");
+            let pid = std::fs::read_to_string(self.unit_path(group, node, "pid")).unwrap();
             run_successfully(
                 Command::new("sh")
                     .args(["-c", &format!("kill -{signal} {}", pid.split(' ').next().unwrap())]),
@@ -399,11 +454,18 @@ impl Site {
 
     /// The client only knows the nodes that the spec has now.
     pub(crate) fn writer(&self) -> Writer {
+        self.writer_with(Load::default())
+    }
+
+    /// Returns once every key has a value.
+    pub(crate) fn writer_with(&self, load: Load) -> Writer {
         let route = match self.spec.topology {
-            Topology::Sentinel => Route::Sentinels(self.addresses("sentinels-main").into_values().collect()),
+            Topology::Sentinel => Route::Sentinels(self.addresses(SENTINELS).into_values().collect()),
             _ => Route::Servers(self.addresses("cache").into_values().collect()),
         };
-        Writer::start(route, self.access("app", "APP"))
+        let writer = Writer::with_load(route, self.access("app", "APP"), load);
+        writer.wait_for_round();
+        writer
     }
 
     /// Adds random data, which does not compress.

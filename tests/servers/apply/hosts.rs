@@ -6,7 +6,6 @@ use cachewright_test_servers::servers::{Engine, Servers};
 use cachewright_test_servers::wait::until;
 
 use super::changes::newest;
-use super::interruptions::{Fault, survive};
 use super::refusals::assert_refused;
 use crate::support::cli::capture;
 use crate::support::hosts::TestHost;
@@ -125,9 +124,9 @@ fn hosts_are_checked_first_and_existing_servers_are_taken_over_as_root() {
 
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults"]
-fn a_full_disk_a_cut_connection_and_a_second_run_do_no_harm_as_root() {
+fn a_full_disk_and_a_second_run_do_no_harm_as_root() {
     let mut site =
-        Site::on_hosts(Spec { persists: true, ..Spec::new(newest(Engine::Valkey), Topology::Sentinel) }, 4);
+        Site::on_hosts(Spec { persists: true, ..Spec::new(newest(Engine::Valkey), Topology::Sentinel) }, 3);
     host(&site, 3).run("mkdir /var/lib/cache && mount -t tmpfs -o size=20m,uid=redis tmpfs /var/lib/cache");
     site.apply("");
     let writer = site.writer();
@@ -143,43 +142,4 @@ fn a_full_disk_a_cut_connection_and_a_second_run_do_no_harm_as_root() {
     assert_refused(&site.run(&["failover", "cache", "--yes"]), "another run is changing these servers");
     assert!(first.wait().unwrap().success());
     writer.finish();
-    survive(&mut site, Fault::CutConnection, 2);
-}
-
-/// More than 200 kills. docs/performance.md has the recorded results.
-#[test]
-#[ignore = "needs root, Docker and an hour: run scripts/test --faults --long"]
-fn long_run_of_kills_loses_no_write_as_root() {
-    let [old_redis, redis, old_valkey, valkey] = [
-        Servers::get(Engine::Redis, "6.2"),
-        newest(Engine::Redis),
-        Servers::get(Engine::Valkey, "8.0"),
-        newest(Engine::Valkey),
-    ];
-    let specs = [
-        Spec::new(old_redis, Topology::Sentinel),
-        Spec { persists: true, ..Spec::new(redis, Topology::Sentinel) },
-        Spec { has_tls: true, uses_host_names: true, ..Spec::new(valkey, Topology::Sentinel) },
-        Spec { has_tls: true, uses_host_names: true, ..Spec::new(redis, Topology::Replicated) },
-        Spec { persists: true, ..Spec::new(old_valkey, Topology::Replicated) },
-        Spec::new(old_redis, Topology::Cluster),
-        Spec { persists: true, has_tls: true, uses_host_names: true, ..Spec::new(redis, Topology::Cluster) },
-        Spec { persists: true, ..Spec::new(valkey, Topology::Cluster) },
-    ];
-    let run = |index: usize| {
-        let mut site = Site::on_hosts(specs[index].clone(), 4);
-        site.spec.set("maxmemory", "\"400mb\"");
-        site.apply("");
-        if index == 1 {
-            site.fill(150, 10_000);
-        }
-        for (fault, count) in [(Fault::Kill, 26), (Fault::FreezeReplica, 2), (Fault::CutConnection, 2)] {
-            survive(&mut site, fault, count);
-        }
-    };
-    std::thread::scope(|scope| {
-        for first in 0..3 {
-            scope.spawn(move || (first..8).step_by(3).for_each(run));
-        }
-    });
 }

@@ -2,8 +2,8 @@
 
 mod changes;
 mod day_two;
+mod faults;
 mod hosts;
-mod interruptions;
 mod random_edits;
 mod refusals;
 mod switchovers;

@@ -1,0 +1,100 @@
+//! Finds the scenarios in runs without a fault, and carries them out on many testbeds at a time.
+
+use std::sync::Mutex;
+
+use regex::Regex;
+
+use super::gate::Point;
+use super::scenario::{Job, Scenario, Setup};
+use super::testbed::Testbed;
+use super::{report, trial};
+
+/// A regular expression for the names of the scenarios to run.
+const FILTER_VARIABLE: &str = "CACHEWRIGHT_FAULTS";
+
+/// Runs the selected scenarios of these setups, at most `concurrency` at a time. Panics if one of them fails.
+pub(super) fn enumerate(setups: &[Setup], concurrency: usize, is_selected: impl Fn(&Scenario) -> bool) {
+    let recorded = map_in_parallel(setups, concurrency, |setup| {
+        let mut testbed = Testbed::new(*setup);
+        (record(&mut testbed), testbed)
+    });
+    let filter = Regex::new(&std::env::var(FILTER_VARIABLE).unwrap_or_default()).unwrap();
+    let (scenarios, testbeds): (Vec<_>, Vec<_>) = recorded.into_iter().unzip();
+    let mut scenarios = scenarios.concat();
+    scenarios.retain(|scenario| is_selected(scenario) && filter.is_match(&scenario.to_string()));
+    // Faults of servers take longest, so they start first.
+    scenarios.sort_by_key(|scenario| std::cmp::Reverse(scenario.fault));
+    println!("{} scenarios", scenarios.len());
+
+    let idle = Mutex::new(testbeds);
+    let results = map_in_parallel(&scenarios, concurrency, |scenario| {
+        let reused = idle.lock().unwrap().extract_if(.., |testbed| testbed.setup == scenario.setup).next();
+        let mut testbed = reused.unwrap_or_else(|| Testbed::new(scenario.setup));
+        let verdict = trial::run(&mut testbed, scenario);
+        println!("{}", report::line(scenario, &verdict));
+        if verdict.failures.is_empty() {
+            idle.lock().unwrap().push(testbed);
+        } else {
+            eprintln!("=== {scenario}\n{}", verdict.details);
+        }
+        (scenario, verdict)
+    });
+    println!("\n{}", report::table(&results));
+
+    let failed = results.iter().filter(|(_, verdict)| !verdict.failures.is_empty());
+    let failed: String = failed.map(|(scenario, verdict)| report::line(scenario, verdict) + "\n").collect();
+    assert!(failed.is_empty(), "to repeat a scenario, put its name into {FILTER_VARIABLE}:\n{failed}");
+}
+
+/// Does each job once. Returns each fault at each kind of change, in the first job that makes it.
+fn record(testbed: &mut Testbed) -> Vec<Scenario> {
+    let (setup, writer) = (testbed.setup, testbed.writer());
+    let mut points: Vec<(Job, Point)> = Vec::new();
+    for &job in setup.jobs() {
+        let task = testbed.prepare(job);
+        let mut run = testbed.start(&task, None);
+        assert_eq!(run.wait(), Some(0), "{}{}", run.output(), testbed.logs());
+        let trace: Vec<Point> = run.trace().into_iter().map(|(_, point)| point).collect();
+        // The gate would be blind if the binary used another way to send, signal or write.
+        let has = |operation: &str| trace.iter().any(|point| point.operation.contains(operation));
+        let expected: &[&str] = match job {
+            Job::Switchover => &["FAILOVER"],
+            Job::Restart if setup.is_on_hosts => &["ssh write_files", "ssh start"],
+            Job::Restart => &["rename", "signal", "run sh"],
+            Job::SlotMove => &["MIGRATE"],
+        };
+        assert!(expected.iter().all(|operation| has(operation)), "{job:?}: {trace:#?}");
+        for point in trace {
+            // The second switchover of a restart goes the other way, with the same commands.
+            let is_same = |(other_job, other): &(Job, Point)| {
+                let is_same_command = (&other.step, &other.operation, other.is_after)
+                    == (&point.step, &point.operation, point.is_after);
+                is_same_command
+                    && (*other_job != job || job == Job::Restart || other.receiver == point.receiver)
+            };
+            if !points.iter().any(is_same) {
+                points.push((job, point));
+            }
+        }
+    }
+    writer.finish();
+    let with_faults = |(job, point): (Job, Point)| {
+        setup.faults().map(move |fault| Scenario { setup, job, point: point.clone(), fault })
+    };
+    points.into_iter().flat_map(with_faults).collect()
+}
+
+/// The results are in no particular order.
+fn map_in_parallel<'i, I: Sync, T: Send>(
+    items: &'i [I],
+    concurrency: usize,
+    work: impl Fn(&'i I) -> T + Sync,
+) -> Vec<T> {
+    let queue = Mutex::new(items.iter());
+    let next = || queue.lock().unwrap().next();
+    std::thread::scope(|scope| {
+        let worker = |_| scope.spawn(|| std::iter::from_fn(&next).map(&work).collect::<Vec<_>>());
+        let workers: Vec<_> = (0..concurrency).map(worker).collect();
+        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
+    })
+}

@@ -1,0 +1,212 @@
+//! Runs `cachewright` under gate.c: records each change that it makes, and can hold it at one of them.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::fs::{self, File};
+use std::io::{Read, Write};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock, Mutex, mpsc};
+use std::time::{Duration, Instant};
+
+use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::tools::run_successfully;
+use cachewright_test_servers::wait::try_until;
+use rustix::process::{Pid, Signal, kill_process};
+use tempfile::TempDir;
+
+use super::operation;
+
+/// Longer than all timeouts of a run together.
+const RUN_TIMEOUT: Duration = Duration::from_mins(4);
+
+static LIBRARY: LazyLock<PathBuf> = LazyLock::new(|| {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    // Another test process may be loading it.
+    let (new, library) = (dir.join(format!("gate-{}.so", std::process::id())), dir.join("gate.so"));
+    let source = repo_path("tests/servers/apply/faults/gate.c");
+    run_successfully(Command::new("cc").args(["-shared", "-fPIC", "-Wall", "-o"]).args([&new, &source]));
+    fs::rename(new, &library).unwrap();
+    library
+});
+
+/// A kind of change, at which a fault can happen.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Point {
+    /// The first word of the step, such as `switch` or `restart`.
+    pub(super) step: String,
+    pub(super) operation: String,
+    /// The part that the receiver of a command has in the job. Unknown through a tunnel.
+    pub(super) receiver: Option<&'static str>,
+    /// The command has just been sent. Only a handover has such a point, because the servers go on with it.
+    pub(super) is_after: bool,
+}
+
+impl Point {
+    pub(super) fn is_handover(&self) -> bool {
+        self.operation.split('+').any(|command| matches!(command, "FAILOVER" | "CLUSTER FAILOVER"))
+    }
+
+    /// Whether it stops a server.
+    pub(super) fn is_stop(&self) -> bool {
+        matches!(self.operation.as_str(), "signal" | "ssh start")
+    }
+}
+
+impl fmt::Display for Point {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {} {}", self.step, if self.is_after { "after" } else { "before" }, self.operation)?;
+        self.receiver.map_or(Ok(()), |receiver| write!(f, " to {receiver}"))
+    }
+}
+
+#[derive(Clone, Copy)]
+#[repr(u8)]
+enum Answer {
+    Proceed = b'p',
+    ProceedAndAskAgain = b'a',
+    Fail = b'f',
+}
+
+/// What a [`GatedRun`] shares with the thread that answers.
+#[derive(Default)]
+struct Shared {
+    /// Each point that the run has reached, and when.
+    trace: Mutex<Vec<(Instant, Point)>>,
+    is_held: AtomicBool,
+    is_cut_off: AtomicBool,
+}
+
+pub(super) struct GatedRun {
+    child: Child,
+    /// Has the socket and the output.
+    dir: TempDir,
+    shared: Arc<Shared>,
+    /// The run goes on once this is dropped.
+    hold: Option<mpsc::Sender<()>>,
+}
+
+impl GatedRun {
+    /// `receivers` has the part of each server by its address.
+    pub(super) fn start(
+        mut command: Command,
+        receivers: BTreeMap<String, &'static str>,
+        hold_at: Option<Point>,
+    ) -> Self {
+        let dir = TempDir::new_in("/tmp").unwrap();
+        let (socket, output) = (dir.path().join("socket"), dir.path().join("output"));
+        let (listener, file) = (UnixListener::bind(&socket).unwrap(), File::create(&output).unwrap());
+        command.env("LD_PRELOAD", &*LIBRARY).env("GATE_SOCKET", socket);
+        let child = command.stdout(file.try_clone().unwrap()).stderr(file).spawn().unwrap();
+        let (shared, (hold, released)) = (Arc::<Shared>::default(), mpsc::channel());
+        let gate = Gate { shared: Arc::clone(&shared), output, receivers, hold_at, released };
+        std::thread::spawn(move || gate.serve(&listener));
+        GatedRun { child, dir, shared, hold: Some(hold) }
+    }
+
+    /// Returns `false` if the run has ended without reaching the point.
+    pub(super) fn wait_until_held(&mut self) -> bool {
+        let state = || match self.shared.is_held.load(Ordering::SeqCst) {
+            true => Some(true),
+            false => self.child.try_wait().unwrap().map(|_| false),
+        };
+        try_until(RUN_TIMEOUT, state).unwrap_or_else(|| panic!("the run hangs:\n{}", self.output()))
+    }
+
+    pub(super) fn release(&mut self) {
+        self.hold = None;
+    }
+
+    /// From now on, it reaches no server, process or file.
+    pub(super) fn cut_off(&self) {
+        self.shared.is_cut_off.store(true, Ordering::SeqCst);
+    }
+
+    pub(super) fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.child), signal).unwrap();
+    }
+
+    pub(super) fn has_ended(&mut self) -> bool {
+        self.child.try_wait().unwrap().is_some()
+    }
+
+    /// Returns the exit code, or `None` after a signal.
+    pub(super) fn wait(&mut self) -> Option<i32> {
+        let status = try_until(RUN_TIMEOUT, || self.child.try_wait().unwrap());
+        status.unwrap_or_else(|| panic!("the run hangs:\n{}", self.output())).code()
+    }
+
+    /// Standard output and standard error.
+    pub(super) fn output(&self) -> String {
+        fs::read_to_string(self.dir.path().join("output")).unwrap()
+    }
+
+    pub(super) fn trace(&self) -> Vec<(Instant, Point)> {
+        self.shared.trace.lock().unwrap().clone()
+    }
+}
+
+impl Drop for GatedRun {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+        // This ends the thread.
+        let _ = UnixStream::connect(self.dir.path().join("socket")).map(|mut end| end.write_all(b"end\0\0"));
+    }
+}
+
+/// Answers one question at a time, so a held run does nothing in its other threads either.
+struct Gate {
+    shared: Arc<Shared>,
+    output: PathBuf,
+    receivers: BTreeMap<String, &'static str>,
+    hold_at: Option<Point>,
+    released: mpsc::Receiver<()>,
+}
+
+impl Gate {
+    fn serve(self, listener: &UnixListener) {
+        for mut connection in listener.incoming().flatten() {
+            let mut question = Vec::new();
+            // The run may be killed at any time.
+            let _ = connection.read_to_end(&mut question);
+            match String::from_utf8_lossy(&question).splitn(3, '\0').collect::<Vec<_>>()[..] {
+                ["end", ..] => return,
+                [kind, address, data] => _ = connection.write_all(&[self.answer(kind, address, data) as u8]),
+                _ => {}
+            }
+        }
+    }
+
+    fn answer(&self, kind: &str, address: &str, data: &str) -> Answer {
+        let is_cut_off = || self.shared.is_cut_off.load(Ordering::SeqCst);
+        if is_cut_off() {
+            return Answer::Fail;
+        }
+        let Some(operation) = operation::name(kind, data) else { return Answer::Proceed };
+        let Some(step) = self.current_step() else { return Answer::Proceed };
+        let receiver = self.receivers.get(address).copied();
+        let point = Point { step, operation, receiver, is_after: kind == "sent" };
+        self.shared.trace.lock().unwrap().push((Instant::now(), point.clone()));
+        if self.hold_at.as_ref() == Some(&point) {
+            self.shared.is_held.store(true, Ordering::SeqCst);
+            let _ = self.released.recv();
+        }
+        if is_cut_off() {
+            Answer::Fail
+        } else if point.is_handover() {
+            Answer::ProceedAndAskAgain
+        } else {
+            Answer::Proceed
+        }
+    }
+
+    /// A run prints `DEPLOYMENT: STEP ...` before it takes a step.
+    fn current_step(&self) -> Option<String> {
+        let output = fs::read_to_string(&self.output).ok()?;
+        let line = output.lines().rfind(|line| line.contains(" ..."))?;
+        line.split(' ').nth(1).map(str::to_owned)
+    }
+}

@@ -1,0 +1,127 @@
+//! Each fault, before each kind of change in a switchover, a restart and a slot move, while a client writes.
+//!
+//! Nobody lists the changes: `gate` finds them in a run without a fault, and later holds the binary at one of them.
+//! `trial` then injects the fault and judges the result, and `recovery` finishes the job.
+//!
+//! ```sh
+//! scripts/test --faults --long faults::
+//! CACHEWRIGHT_FAULTS='valkey.*after FAILOVER.*frozen' scripts/test --faults --long of_sentinel_faults
+//! ```
+
+mod enumeration;
+mod gate;
+mod operation;
+mod recovery;
+mod report;
+mod scenario;
+mod testbed;
+mod trial;
+
+use std::time::Duration;
+
+use cachewright_test_servers::files::sha256;
+use cachewright_test_servers::servers::Engine;
+
+use self::enumeration::enumerate;
+use self::scenario::{Fault, Job, Scenario, Setup, Victim};
+use super::changes::newest;
+use crate::support::site::{Site, Spec, Topology};
+
+const ENGINES: [Engine; 2] = [Engine::Redis, Engine::Valkey];
+
+fn local(engine: Engine, topology: Topology) -> Setup {
+    Setup { server: newest(engine), topology, is_on_hosts: false }
+}
+
+fn on_hosts(engine: Engine, topology: Topology) -> Setup {
+    Setup { server: newest(engine), topology, is_on_hosts: true }
+}
+
+/// How many local scenarios run at a time. They mostly wait. These tests run alone: see .config/nextest.toml.
+fn concurrency() -> usize {
+    let threads = std::env::var("NEXTEST_TEST_THREADS").ok().and_then(|threads| threads.parse().ok());
+    3 * threads.unwrap_or(5).min(9)
+}
+
+/// What once lost writes, or stalled them for half a minute.
+fn is_regression(Scenario { setup, point, fault, .. }: &Scenario) -> bool {
+    if !point.is_handover() || setup.topology != Topology::Sentinel {
+        return false;
+    }
+    match fault {
+        Fault::Killed(Victim::Primary) | Fault::Frozen(Victim::Sentinel) => !point.is_after,
+        Fault::Killed(Victim::Sentinel) => false,
+        _ => point.is_after && fault.spares_servers(),
+    }
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_sample_of_faults() {
+    // By its name, so that a new kind of change leaves the rest of the sample as it is.
+    let is_sampled = |scenario: &Scenario| sha256(scenario.to_string()).as_str() < "10";
+    let setups = [
+        local(Engine::Valkey, Topology::Sentinel),
+        local(Engine::Redis, Topology::Replicated),
+        local(Engine::Redis, Topology::Cluster),
+    ];
+    enumerate(&setups, concurrency(), is_sampled);
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn sample_of_faults_as_root() {
+    enumerate(&[on_hosts(Engine::Redis, Topology::Sentinel)], 2, is_regression);
+}
+
+#[test]
+#[ignore = "needs servers and minutes: run scripts/test --faults --long"]
+fn heavy_long_run_of_sentinel_faults() {
+    enumerate(&ENGINES.map(|engine| local(engine, Topology::Sentinel)), concurrency(), |_| true);
+}
+
+#[test]
+#[ignore = "needs servers and minutes: run scripts/test --faults --long"]
+fn heavy_long_run_of_replicated_faults() {
+    enumerate(&ENGINES.map(|engine| local(engine, Topology::Replicated)), concurrency(), |_| true);
+}
+
+#[test]
+#[ignore = "needs servers and minutes: run scripts/test --faults --long"]
+fn heavy_long_run_of_cluster_faults() {
+    enumerate(&ENGINES.map(|engine| local(engine, Topology::Cluster)), concurrency(), |_| true);
+}
+
+/// What differs on hosts: ssh, timeouts as in production, and systemd, which restarts a killed primary.
+#[test]
+#[ignore = "needs root, Docker and minutes: run scripts/test --faults --long"]
+fn long_run_of_faults_as_root() {
+    let setups = [
+        on_hosts(Engine::Valkey, Topology::Sentinel),
+        on_hosts(Engine::Redis, Topology::Replicated),
+        on_hosts(Engine::Redis, Topology::Cluster),
+    ];
+    enumerate(&setups, 4, |Scenario { setup, job, point, fault }| {
+        let has_sentinels = setup.topology == Topology::Sentinel;
+        match fault {
+            Fault::Killed(Victim::Primary) => point.is_handover(),
+            Fault::ApplyCutOff if *job == Job::Restart => has_sentinels && point.step == "restart",
+            _ => fault.spares_servers() && point.step == "switch" && (has_sentinels || point.is_after),
+        }
+    });
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_client_notices_each_lost_write_and_a_stall() {
+    let site = Site::local(Spec::new(newest(Engine::Redis), Topology::Standalone));
+    let (writer, mut server) = (site.writer(), site.connect("h1"));
+    let key: Vec<u8> = site.query("h1", "RANDOMKEY");
+    writer.wait_for_round();
+    let mut removed: Vec<usize> = redis::cmd("SPOP").arg(key).arg(2).query(&mut server).unwrap();
+    removed.sort_unstable();
+    site.query::<()>("h1", "CLIENT PAUSE 500");
+    let outcome = writer.check();
+    assert_eq!(outcome.lost.iter().map(|write| write.number).collect::<Vec<_>>(), [removed[0], removed[1]]);
+    assert!(outcome.longest_stall > Duration::from_millis(400), "{outcome:?}");
+}

@@ -1,0 +1,53 @@
+//! A line for each scenario, and the table of docs/performance.md.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::scenario::{Fault, Scenario};
+use super::trial::Verdict;
+
+pub(super) fn line(scenario: &Scenario, verdict: &Verdict) -> String {
+    let mut parts = Vec::new();
+    parts.extend(verdict.skipped.map(|reason| format!("no fault, {reason}")));
+    parts.extend(verdict.outcome.as_ref().map(|outcome| {
+        let (lost, stall) = (outcome.lost.len(), outcome.longest_stall.as_secs_f32());
+        format!("{} acknowledged, {lost} lost, stall {stall:.1} s", outcome.acknowledged)
+    }));
+    parts.push(format!("first run: {}", verdict.ending));
+    parts.extend(verdict.ways_out.iter().map(|way_out| format!("then {way_out}")));
+    parts.extend(verdict.failures.iter().map(|failure| (*failure).to_owned()));
+    format!("{} {scenario} | {}", if verdict.failures.is_empty() { "ok" } else { "FAILED" }, parts.join("; "))
+}
+
+#[derive(Default)]
+struct Row {
+    scenarios: usize,
+    acknowledged: usize,
+    avoidable_losses: usize,
+    lost: usize,
+    longest_stall: Duration,
+}
+
+/// In Markdown, with a row for each kind of deployment and fault.
+pub(super) fn table(results: &[(&Scenario, Verdict)]) -> String {
+    let mut rows = BTreeMap::<(String, Fault), Row>::new();
+    for (scenario, verdict) in results {
+        let (None, Some(outcome)) = (verdict.skipped, &verdict.outcome) else { continue };
+        let row = rows.entry((scenario.setup.kind(), scenario.fault)).or_default();
+        row.scenarios += 1;
+        row.acknowledged += outcome.acknowledged;
+        row.avoidable_losses += verdict.avoidable_losses;
+        row.lost += outcome.lost.len();
+        row.longest_stall = row.longest_stall.max(outcome.longest_stall);
+    }
+    let mut text = "| deployment | fault | scenarios | acknowledged writes | lost | of these, avoidable | longest stall |\n\
+                    |---|---|---|---|---|---|---|\n"
+        .to_owned();
+    for ((kind, fault), Row { scenarios, acknowledged, avoidable_losses, lost, longest_stall }) in rows {
+        let stall = longest_stall.as_secs_f32();
+        text += &format!(
+            "| {kind} | {fault} | {scenarios} | {acknowledged} | {lost} | {avoidable_losses} | {stall:.1} s |\n"
+        );
+    }
+    text
+}

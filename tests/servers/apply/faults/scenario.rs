@@ -1,0 +1,108 @@
+//! The dimensions of the enumeration.
+
+use std::fmt;
+
+use cachewright_test_servers::servers::Server;
+
+use super::gate::Point;
+use crate::support::site::Topology;
+
+/// A kind of deployment, and where it runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Setup {
+    pub(super) server: &'static Server,
+    pub(super) topology: Topology,
+    /// With ssh, and with systemd, which restarts a killed server. Otherwise as after `up`.
+    pub(super) is_on_hosts: bool,
+}
+
+impl Setup {
+    pub(super) fn jobs(self) -> &'static [Job] {
+        match self.topology {
+            Topology::Cluster => &[Job::Switchover, Job::Restart, Job::SlotMove],
+            _ => &[Job::Switchover, Job::Restart],
+        }
+    }
+
+    pub(super) fn faults(self) -> impl Iterator<Item = Fault> {
+        let servers = [Victim::Primary, Victim::Target, Victim::Sentinel];
+        let victims = servers
+            .into_iter()
+            .filter(move |victim| *victim != Victim::Sentinel || self.topology == Topology::Sentinel);
+        let of_servers = victims.flat_map(|victim| [Fault::Killed(victim), Fault::Frozen(victim)]);
+        of_servers.chain([Fault::ApplySuspended, Fault::ApplyCutOff, Fault::ApplyKilled])
+    }
+
+    /// The topology and where it runs, without the server.
+    pub(super) fn kind(self) -> String {
+        format!("{:?}{}", self.topology, if self.is_on_hosts { " on hosts" } else { "" }).to_lowercase()
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Job {
+    /// `failover` to a replica.
+    Switchover,
+    /// A new setting for the primary. It hands over its role, restarts, and without Sentinel gets the role back.
+    Restart,
+    /// The slots with the client's keys go to another shard.
+    SlotMove,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Victim {
+    /// The server that hands over its role or its slots. While that one restarts, its successor.
+    Primary,
+    /// The server that gets the role or the slots, or that restarts.
+    Target,
+    /// The first one.
+    Sentinel,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Fault {
+    ApplyKilled,
+    /// Until the servers and sentinels have settled without it.
+    ApplySuspended,
+    /// It goes on, but reaches nothing.
+    ApplyCutOff,
+    Killed(Victim),
+    /// Until the others have reacted. Commands that were sent to it meanwhile then arrive late.
+    Frozen(Victim),
+}
+
+impl Fault {
+    /// Whether all servers with data keep running. Clients must then hardly notice it.
+    pub(super) fn spares_servers(self) -> bool {
+        use Victim::{Primary, Target};
+        !matches!(self, Fault::Killed(Primary | Target) | Fault::Frozen(Primary | Target))
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = |victim: &Victim| format!("{victim:?}").to_lowercase();
+        match self {
+            Fault::ApplyKilled => write!(f, "apply killed"),
+            Fault::ApplySuspended => write!(f, "apply suspended"),
+            Fault::ApplyCutOff => write!(f, "apply cut off"),
+            Fault::Killed(victim) => write!(f, "{} killed", name(victim)),
+            Fault::Frozen(victim) => write!(f, "{} frozen", name(victim)),
+        }
+    }
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Scenario {
+    pub(super) setup: Setup,
+    pub(super) job: Job,
+    pub(super) point: Point,
+    pub(super) fault: Fault,
+}
+
+impl fmt::Display for Scenario {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Scenario { setup, job, point, fault } = self;
+        write!(f, "{}, {}, {job:?}, {point}, {fault}", setup.server.engine.name(), setup.kind())
+    }
+}

@@ -1,0 +1,213 @@
+//! A deployment for one scenario after another, and what the tests read from its servers.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use redis::Connection;
+
+use super::gate::{GatedRun, Point};
+use super::scenario::{Job, Setup};
+use crate::support::site::{SENTINELS, Site, Spec, Topology};
+use crate::support::writer::{Load, Writer};
+
+/// When Sentinel or a cluster takes a server for dead. Less would cause failovers on a busy machine.
+const LOCAL_DOWN_AFTER: Duration = Duration::from_secs(3);
+/// As in production, this is longer than systemd takes to restart a server.
+const DOWN_AFTER_ON_HOSTS: Duration = Duration::from_secs(10);
+/// The first two shards of a cluster pass the slots of the hash tags `f` and `b` back and forth.
+const SHARDS: [[&str; 2]; 3] = [["h1-7000", "h2-7001"], ["h2-7000", "h3-7001"], ["h3-7000", "h1-7001"]];
+const SLOTS: [&str; 3] = ["0-3167,3169-3299,3301-5460", "5461-10922", "10923-16383"];
+const MOVING_SLOTS: &str = "3168,3300";
+
+pub(super) struct Testbed {
+    pub(super) setup: Setup,
+    pub(super) site: Site,
+    /// How often each node was restarted for a new setting.
+    restarts: BTreeMap<String, usize>,
+    /// The shard that has [`MOVING_SLOTS`].
+    shard: usize,
+}
+
+/// A job for the current roles.
+pub(super) struct Task {
+    pub(super) args: Vec<String>,
+    /// The primary that has the client's keys at the start.
+    pub(super) from: String,
+    /// The server that gets its role or its slots.
+    pub(super) to: String,
+}
+
+impl Testbed {
+    pub(super) fn new(setup: Setup) -> Self {
+        let mut spec = Spec::new(setup.server, setup.topology);
+        // Snapshots are the worst case: a killed server comes back with data, but not with all of it.
+        spec.set("save", "[\"3600 1\"]");
+        let down_after = if setup.is_on_hosts { DOWN_AFTER_ON_HOSTS } else { LOCAL_DOWN_AFTER };
+        spec.down_after = down_after.as_millis().try_into().unwrap();
+        // A sentinel starts no failover for twice this time after the previous one.
+        spec.sentinel_options = ", failover-timeout = 5000";
+        if setup.topology == Topology::Cluster {
+            spec.set("cluster-node-timeout", spec.down_after);
+            spec.extra = pins(0);
+        }
+        let site = if setup.is_on_hosts { Site::on_hosts(spec, 3) } else { Site::new(spec, None) };
+        let testbed = Testbed { setup, site, restarts: BTreeMap::new(), shard: 0 };
+        let start = if setup.is_on_hosts { &["apply", "--yes"][..] } else { &["up"] };
+        let run = testbed.site.run(start);
+        assert_eq!(run.code, Some(0), "{}", run.combined_output());
+        testbed
+    }
+
+    pub(super) fn down_after(&self) -> Duration {
+        Duration::from_millis(self.site.spec.down_after.into())
+    }
+
+    /// A light load, because dozens of testbeds share the machine.
+    pub(super) fn writer(&self) -> Writer {
+        let keys = (0..10).flat_map(|index| ["f", "b"].map(|tag| format!("{{{tag}}}{index}").into_bytes()));
+        self.site.writer_with(Load { keys: keys.collect(), pause: Duration::from_millis(10) })
+    }
+
+    /// Edits the spec for a job.
+    pub(super) fn prepare(&mut self, job: Job) -> Task {
+        let (from, replica) = self.primary_and_replica(self.shard);
+        let (mut to, mut args) = (replica, vec!["apply".to_owned()]);
+        match job {
+            Job::Switchover => args = ["failover", "cache", "--to", &to].map(str::to_owned).to_vec(),
+            Job::Restart => *self.restarts.entry(from.clone()).or_default() += 1,
+            Job::SlotMove => {
+                self.shard = 1 - self.shard;
+                to = self.primary_and_replica(self.shard).0;
+            }
+        }
+        if job == Job::Restart && self.setup.topology == Topology::Replicated {
+            args.push("--accept=downtime".to_owned());
+        }
+        let mut extra =
+            if self.setup.topology == Topology::Cluster { pins(self.shard) } else { String::new() };
+        for (node, count) in &self.restarts {
+            extra += &format!("nodes.{node}.config.tcp-backlog = {}\n", 200 + count);
+        }
+        self.site.spec.extra = extra;
+        Task { args, from, to }
+    }
+
+    /// Starts the first run for a task.
+    pub(super) fn start(&self, task: &Task, hold_at: Option<Point>) -> GatedRun {
+        let mut receivers = BTreeMap::new();
+        for (node, address) in self.site.addresses("cache") {
+            let parts = [(&task.from, "primary"), (&task.to, "target")];
+            let part = parts.into_iter().find(|(name, _)| **name == node);
+            receivers.insert(address, part.map_or("another server", |(_, part)| part));
+        }
+        receivers.extend(self.site.addresses(SENTINELS).into_values().map(|address| (address, "a sentinel")));
+        // A run waits this long for a server that stays dead. Sentinels take 10 seconds to notice a change of a replica.
+        let wait = format!("--wait={}s", 12 + self.down_after().as_secs());
+        let args: Vec<&str> = task.args.iter().map(String::as_str).chain(["--yes", &wait]).collect();
+        GatedRun::start(self.site.command(&args), receivers, hold_at)
+    }
+
+    fn primary_and_replica(&self, shard: usize) -> (String, String) {
+        let nodes =
+            if self.setup.topology == Topology::Cluster { &SHARDS[shard][..] } else { &["h1", "h2", "h3"] };
+        let (primaries, replicas): (Vec<&str>, Vec<&str>) =
+            nodes.iter().partition(|node| self.is_primary(node));
+        assert_eq!(primaries.len(), 1, "{primaries:?}");
+        (primaries[0].to_owned(), replicas[0].to_owned())
+    }
+
+    /// Empty if the server does not answer.
+    fn replication(&self, node: &str) -> String {
+        let info = |mut server: Connection| redis::cmd("INFO").arg("replication").query(&mut server);
+        self.site.try_connect(node).and_then(info).unwrap_or_default()
+    }
+
+    pub(super) fn is_primary(&self, node: &str) -> bool {
+        self.replication(node).contains("role:master")
+    }
+
+    pub(super) fn is_primary_without_replica(&self, node: &str) -> bool {
+        let replication = self.replication(node);
+        replication.contains("role:master") && !replication.contains("state=online")
+    }
+
+    /// Whether all sentinels name a server that is a primary, and none is in a failover.
+    pub(super) fn sentinels_have_settled(&self) -> bool {
+        self.site.addresses(SENTINELS).keys().all(|sentinel| {
+            let Some(entry) = self.sentinel_entries(sentinel, "MASTERS").pop() else { return false };
+            let mut servers = self.site.addresses("cache").into_iter();
+            entry["flags"] == "master"
+                && servers.any(|(node, at)| at == address(&entry) && self.is_primary(&node))
+        })
+    }
+
+    /// Whether a sentinel or another node of the cluster takes this node for dead.
+    pub(super) fn is_seen_as_down(&self, group: &str, node: &str) -> bool {
+        let wanted = &self.site.addresses(group)[node];
+        if self.setup.topology == Topology::Cluster {
+            // The third shard is never a victim.
+            let nodes: String = self.site.query(SHARDS[2][0], "CLUSTER NODES");
+            return nodes
+                .lines()
+                .any(|line| line.contains(&format!(" {wanted}@")) && line.contains(",fail "));
+        }
+        let lists = ["MASTERS", "SLAVES cache", "SENTINELS cache"];
+        let mut entries = lists.into_iter().flat_map(|list| self.sentinel_entries("h3", list));
+        entries.any(|entry| address(&entry) == *wanted && entry["flags"].contains("s_down"))
+    }
+
+    fn sentinel_entries(&self, sentinel: &str, list: &str) -> Vec<BTreeMap<String, String>> {
+        let words: Vec<&str> = list.split(' ').collect();
+        let query = |mut sentinel: Connection| redis::cmd("SENTINEL").arg(words).query(&mut sentinel);
+        self.site.connect_sentinel(sentinel).and_then(query).unwrap_or_default()
+    }
+
+    /// The end of each node's log, without the lines that every start and sync has.
+    pub(super) fn logs(&self) -> String {
+        const LINES: usize = 25;
+        const NOISE: [&str; 9] = [
+            "RDB",
+            "WARNING",
+            "sync:",
+            "configuration saved",
+            "connect for SYNC",
+            "PING",
+            "oO0",
+            "lock",
+            "REWRITE",
+        ];
+        let mut text = String::new();
+        for group in ["cache", SENTINELS] {
+            for (node, address) in self.site.addresses(group) {
+                let log = self.site.log(group, &node);
+                let lines: Vec<&str> =
+                    log.lines().filter(|line| !NOISE.iter().any(|noise| line.contains(noise))).collect();
+                let end = lines[lines.len().saturating_sub(LINES)..].join("\n");
+                text += &format!("--- {group}/{node} at {address}\n{end}\n");
+            }
+        }
+        text
+    }
+}
+
+fn address(entry: &BTreeMap<String, String>) -> String {
+    format!("{}:{}", entry["ip"], entry["port"])
+}
+
+/// The nodes and slots of a cluster in which this shard has [`MOVING_SLOTS`].
+fn pins(owner: usize) -> String {
+    let mut text = String::new();
+    for (shard, [primary, replica]) in SHARDS.into_iter().enumerate() {
+        let slots =
+            if shard == owner { format!("{},{MOVING_SLOTS}", SLOTS[shard]) } else { SLOTS[shard].to_owned() };
+        for (node, role) in
+            [(primary, format!("'primary', slots = '{slots}'")), (replica, "'replica'".to_owned())]
+        {
+            let ((host, port), number) = (node.split_once('-').unwrap(), shard + 1);
+            text += &format!(
+                "pins.{node} = {{ host = '{host}', port = {port}, shard = {number}, role = {role} }}\n"
+            );
+        }
+    }
+    text
+}

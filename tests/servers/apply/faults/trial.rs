@@ -1,0 +1,199 @@
+//! Carries out one scenario, and judges it.
+//!
+//! A primary sends each write to its replicas before it answers the client. So the servers alone lose nothing, unless the
+//! victim is a primary without a replica: it has just got its role, or its only replica restarts. The writes between
+//! that handover or stop and the fault may then be lost, and the run must not end with a plain "done". Any other loss is a
+//! failure.
+
+use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::{Duration, Instant};
+
+use cachewright_test_servers::wait::try_until;
+use rustix::process::Signal;
+
+use super::gate::GatedRun;
+use super::recovery::Recovery;
+use super::scenario::{Fault, Job, Scenario, Victim};
+use super::testbed::{Task, Testbed};
+use crate::support::site::{SENTINELS, Topology};
+use crate::support::writer::{Outcome, Write, Writer};
+
+/// For a fault of `apply` or of one sentinel.
+const MAX_STALL: Duration = Duration::from_secs(5);
+/// Sentinel replaces a primary that has turned into a replica 20 seconds later than a dead one.
+const SETTLE_TIMEOUT: Duration = Duration::from_mins(1);
+/// How much longer than their timeout the others get to replace a server. Not every server can be replaced.
+const FAILOVER_TIME: Duration = Duration::from_secs(7);
+
+#[derive(Default)]
+pub(super) struct Verdict {
+    /// Why there was no fault.
+    pub(super) skipped: Option<&'static str>,
+    /// `None` if the client's writes could not be checked.
+    pub(super) outcome: Option<Outcome>,
+    /// How many of the lost writes the servers alone would have kept.
+    pub(super) avoidable_losses: usize,
+    /// How the run with the fault ended.
+    pub(super) ending: String,
+    pub(super) ways_out: Vec<String>,
+    pub(super) failures: Vec<&'static str>,
+    /// The output of all runs, and after a failure the logs of the servers.
+    pub(super) details: String,
+}
+
+pub(super) fn run(testbed: &mut Testbed, scenario: &Scenario) -> Verdict {
+    let mut verdict = Verdict::default();
+    if catch_unwind(AssertUnwindSafe(|| carry_out(testbed, scenario, &mut verdict))).is_err() {
+        verdict.failures.push("the test panicked");
+    }
+    if !verdict.failures.is_empty() {
+        verdict.details += &testbed.logs();
+    }
+    verdict
+}
+
+fn carry_out(testbed: &mut Testbed, scenario: &Scenario, verdict: &mut Verdict) {
+    let (writer, task) = (testbed.writer(), testbed.prepare(scenario.job));
+    let testbed = &*testbed;
+    // A killed server comes back with this.
+    for node in [&task.from, &task.to] {
+        testbed.site.query::<()>(node, "SAVE");
+    }
+
+    let (start, mut run) = (Instant::now(), testbed.start(&task, Some(scenario.point.clone())));
+    let mut trial = Trial { testbed, scenario, task: &task, writer: &writer, without_replica: None };
+    let is_reached = run.wait_until_held();
+    verdict.skipped = if is_reached { trial.inject(&mut run).err() } else { Some("point not reached") };
+    run.release();
+    let (code, output) = (run.wait(), run.output());
+    verdict.ending = match code {
+        None => "killed".to_owned(),
+        Some(0) => "done".to_owned(),
+        Some(code) if output.contains("may have been lost") => format!("exit {code}, reports a loss"),
+        Some(code) => format!("exit {code}"),
+    };
+    let trace: String =
+        run.trace().iter().map(|(at, point)| format!("{:.2?} {point}\n", *at - start)).collect();
+    verdict.details = format!("--- from {} to {}\n{trace}--- first run\n{output}", task.from, task.to);
+    if !is_reached && code != Some(0) {
+        verdict.failures.push("a run failed without a fault");
+    }
+    // An operator takes longer than the servers. A second run right away would hide a stall.
+    trial.settle(|| true);
+    let without_replica = trial.without_replica;
+
+    let mut recovery = Recovery::new(testbed);
+    let finished = recovery.finish(&task, scenario.fault);
+    verdict.details += &recovery.transcript;
+    verdict.ways_out = recovery.ways_out;
+    if let Err(failure) = finished {
+        return verdict.failures.push(failure);
+    }
+
+    let outcome = writer.check();
+    let is_unavoidable = |write: &Write| {
+        without_replica.as_ref().is_some_and(|time| write.acknowledged > time.start && write.sent < time.end)
+    };
+    verdict.avoidable_losses = outcome.lost.iter().filter(|write| !is_unavoidable(write)).count();
+    let spares_servers = scenario.fault.spares_servers();
+    let checks = [
+        (verdict.avoidable_losses > 0, "lost writes that the servers would have kept"),
+        (!outcome.lost.is_empty() && verdict.ending == "done", "the run did not report the loss"),
+        (spares_servers && outcome.longest_stall > MAX_STALL, "writes stalled for too long"),
+        (
+            spares_servers && verdict.ways_out.iter().any(|way| way != "--accept unchecked"),
+            "it took manual steps",
+        ),
+    ];
+    verdict
+        .failures
+        .extend(checks.into_iter().filter(|(has_failed, _)| *has_failed).map(|(_, failure)| failure));
+    verdict.outcome = Some(outcome);
+}
+
+struct Trial<'t> {
+    testbed: &'t Testbed,
+    scenario: &'t Scenario,
+    task: &'t Task,
+    writer: &'t Writer,
+    /// The time before the fault in which the victim was a primary without a replica.
+    without_replica: Option<Range<Instant>>,
+}
+
+impl Trial<'_> {
+    /// Returns when the fault is over, or why it is not possible at this point.
+    fn inject(&mut self, run: &mut GatedRun) -> Result<(), &'static str> {
+        let site = &self.testbed.site;
+        match self.scenario.fault {
+            Fault::ApplyKilled => {
+                // It may have forked already, to start a program.
+                run.cut_off();
+                run.signal(Signal::KILL);
+            }
+            Fault::ApplySuspended => {
+                run.signal(Signal::STOP);
+                self.settle(|| true);
+                run.signal(Signal::CONT);
+            }
+            Fault::ApplyCutOff => match &site.hosts {
+                Some(all) => all.hosts.iter().for_each(|host| _ = host.run("pkill -KILL -u ops sshd")),
+                None => run.cut_off(),
+            },
+            Fault::Killed(victim) => _ = self.strike(run, victim, "KILL")?,
+            Fault::Frozen(victim) => {
+                let (group, node) = self.strike(run, victim, "STOP")?;
+                run.release();
+                self.settle(|| match self.scenario.setup.topology {
+                    Topology::Replicated => run.has_ended(),
+                    _ => self.testbed.is_seen_as_down(group, &node),
+                });
+                site.signal_in(group, &node, "CONT");
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the victim a signal, and returns its group and name.
+    fn strike(
+        &mut self,
+        run: &GatedRun,
+        victim: Victim,
+        signal: &str,
+    ) -> Result<(&'static str, String), &'static str> {
+        let Task { from, to, .. } = self.task;
+        let has_handed_over = self.scenario.job == Job::Restart && !self.testbed.is_primary(from);
+        let (group, node) = match (victim, has_handed_over) {
+            (Victim::Sentinel, _) => (SENTINELS, "h1"),
+            (Victim::Primary, false) | (Victim::Target, true) => ("cache", from.as_str()),
+            (Victim::Primary, true) | (Victim::Target, false) => ("cache", to.as_str()),
+        };
+        if !self.testbed.site.is_running(group, node) {
+            return Err("the victim is not running");
+        }
+        let is_only_copy = victim != Victim::Sentinel && self.testbed.is_primary_without_replica(node);
+        self.testbed.site.signal_in(group, node, signal);
+        if is_only_copy {
+            let mut trace = run.trace().into_iter();
+            let cause = trace.rfind(|(_, point)| point.is_stop() || point.is_handover() && !point.is_after);
+            self.without_replica = cause.map(|(start, _)| start..Instant::now());
+        }
+        Ok((group, node.to_owned()))
+    }
+
+    /// Waits until the client can write again and `condition` holds, if the servers get there by themselves.
+    fn settle(&self, mut condition: impl FnMut() -> bool) {
+        let (Scenario { setup, fault, .. }, has_written) = (self.scenario, self.writer.next_round());
+        let timeout = match fault {
+            _ if fault.spares_servers() => SETTLE_TIMEOUT,
+            // Nothing replaces the primary, but systemd restarts it.
+            Fault::Killed(_) if setup.topology == Topology::Replicated && !setup.is_on_hosts => {
+                Duration::ZERO
+            }
+            _ => self.testbed.down_after() + FAILOVER_TIME,
+        };
+        let is_of_apply = !matches!(fault, Fault::Killed(_) | Fault::Frozen(_));
+        let has_settled = || !is_of_apply || self.testbed.sentinels_have_settled();
+        try_until(timeout, || (has_written() && condition() && has_settled()).then_some(()));
+    }
+}
