@@ -1,11 +1,14 @@
 //! "Fully checked" means that every rule that applies has run, and one finding never hides an unrelated one.
 //!
-//! Both laws compare the findings of an input with those of a slightly changed copy.
+//! Both laws compare the findings of an input with those of a slightly changed copy. Most inputs are valid and have no finding
+//! to lose, so each first gets a setting that a rule reports.
 
 use std::collections::BTreeSet;
+use std::fmt::Write as _;
 
 use cachewright_diagnostic::Rule;
 use cachewright_lint::example::{EXAMPLE_DAY, Example};
+use cachewright_scan::ConfigKind;
 use cachewright_scan::check::{CheckOptions, CheckRun, check_inputs};
 use cachewright_scan::files::{AccessPolicy, ConfinedReader, Excludes};
 use cachewright_scan::input::check_command;
@@ -102,9 +105,41 @@ fn single_file_specs() -> Vec<Input> {
     sample(inputs, 3)
 }
 
-fn with_layer(input: &Input, layer: &str) -> Verdict {
-    let layer = format!("format = 1\nextends = [\"base.toml\"]\n{layer}");
-    Verdict::of(&[("spec.toml", &layer), ("base.toml", &input.text())])
+/// A spec with a poor setting in each deployment.
+struct FaultySpec {
+    base: String,
+    faults: String,
+    before: Verdict,
+}
+
+impl FaultySpec {
+    /// `None` if it still has no finding.
+    fn new(input: &Input) -> Option<Self> {
+        let base = input.text();
+        let faults = config_layer(&check_layers(&base, "", ""), "hz = 1\n", "conn-limit = 10\n");
+        let before = check_layers(&base, &faults, "");
+        (!before.rules.is_empty()).then_some(FaultySpec { base, faults, before })
+    }
+
+    fn with_layer(&self, layer: &str) -> Verdict {
+        check_layers(&self.base, &self.faults, layer)
+    }
+}
+
+fn check_layers(base: &str, middle: &str, top: &str) -> Verdict {
+    let on = |below: &str, layer: &str| format!("format = 1\nextends = [\"{below}\"]\n{layer}");
+    let (middle, top) = (on("base.toml", middle), on("middle.toml", top));
+    Verdict::of(&[("spec.toml", &top), ("middle.toml", &middle), ("base.toml", base)])
+}
+
+/// A layer that adds lines to the `config` of each deployment.
+fn config_layer(spec: &Verdict, for_servers: &str, for_memcached: &str) -> String {
+    let mut layer = String::new();
+    for table in &spec.tables {
+        let lines = if table.starts_with("memcached") { for_memcached } else { for_servers };
+        write!(layer, "[{table}.config]\n{lines}").unwrap();
+    }
+    layer
 }
 
 /// Whether a word names a setting of some server.
@@ -115,25 +150,19 @@ fn is_setting(word: &str) -> bool {
 #[test]
 #[ignore = "is slow: run scripts/test"]
 fn the_laws_hold_for_specs() {
-    assert_partial_law(50, &single_file_specs(), &[], |input| {
-        let before = with_layer(input, "");
-        if before.rules.is_empty() {
-            return None;
-        }
-        let layer = |lines: &dyn Fn(&str) -> String| -> String {
-            before.tables.iter().map(|table| format!("[{table}.config]\n{}", lines(table))).collect()
-        };
-        let unrelated = layer(&|table| {
-            if table.starts_with("memcached") {
-                UNRELATED_OPTIONS.map(|(name, value)| format!("{name} = {value}\n")).concat()
-            } else {
-                UNRELATED_MISTAKES.map(|(name, value)| format!("{name} = \"{value}\"\n")).concat()
-            }
-        });
-        let mut violations = before.lost_in(&with_layer(input, &unrelated), &unrelated);
+    assert_partial_law(90, &single_file_specs(), &[], |input| {
+        let spec = FaultySpec::new(input)?;
+        let before = &spec.before;
+        let unrelated = config_layer(
+            before,
+            &UNRELATED_MISTAKES.map(|(name, value)| format!("{name} = \"{value}\"\n")).concat(),
+            &UNRELATED_OPTIONS.map(|(name, value)| format!("{name} = {value}\n")).concat(),
+        );
+        let mut violations = before.lost_in(&spec.with_layer(&unrelated), &unrelated);
         for name in before.subjects.iter().filter(|name| is_setting(name)) {
-            let invalid = layer(&|_| format!("{name} = [[true]]\n"));
-            violations.extend(before.silently_lost_in(&with_layer(input, &invalid), &invalid));
+            let line = format!("{name} = [[true]]\n");
+            let invalid = config_layer(before, &line, &line);
+            violations.extend(before.silently_lost_in(&spec.with_layer(&invalid), &invalid));
         }
         Some(violations)
     });
@@ -148,25 +177,22 @@ const BROKEN_DEPLOYMENT: &str =
 fn an_error_in_another_deployment_hides_nothing() {
     let mut inputs = sample(single_file_specs(), 2);
     inputs.extend(unrenderable_specs());
-    assert_partial_law(50, &inputs, &[], |input| {
-        let before = with_layer(input, "");
-        if before.rules.is_empty() || before.tables.is_empty() {
-            return None;
-        }
-        Some(before.lost_in(&with_layer(input, BROKEN_DEPLOYMENT), "a broken deployment"))
+    assert_partial_law(80, &inputs, &[], |input| {
+        let spec = FaultySpec::new(input).filter(|spec| !spec.before.tables.is_empty())?;
+        Some(spec.before.lost_in(&spec.with_layer(BROKEN_DEPLOYMENT), "a broken deployment"))
     });
 }
 
 /// A Compose file or manifests with one more server. `None` for other files.
-fn with_neighbour(input: &Input, args: &str) -> Option<Input> {
+fn with_neighbour(input: &Input, name: &str, args: &str) -> Option<Input> {
     let text = input.text();
     if let Some((head, services)) = text.split_once("services:\n") {
         let indent = &services[..services.len() - services.trim_start_matches(' ').len()];
-        let service = format!("{indent}unrelated: {{image: 'redis:8.8', command: [{args}]}}\n");
+        let service = format!("{indent}{name}: {{image: 'redis:8.8', command: [{args}]}}\n");
         return Some(input.with_text(&format!("{head}services:\n{service}{services}")));
     }
     let pod = format!(
-        "apiVersion: v1\nkind: Pod\nmetadata: {{name: unrelated}}\n\
+        "apiVersion: v1\nkind: Pod\nmetadata: {{name: {name}}}\n\
          spec: {{containers: [{{name: kv, image: 'redis:8.8', args: [{args}]}}]}}\n"
     );
     text.contains("containers:").then(|| input.with_text(&format!("{text}\n---\n{pod}")))
@@ -178,15 +204,19 @@ fn the_laws_hold_beside_another_container() {
     let mut inputs = existing_files();
     inputs.extend(generated_files(6));
     inputs.retain(|input| input.path.extension() == Some("yaml".as_ref()) && !input.name.contains("/fixed/"));
-    assert_partial_law(40, &sample(inputs, 2), &[], |input| {
-        let broken = with_neighbour(input, "--frobnicate, '1'")?;
-        let before = Verdict::of_input(&input.with_text(&input.text()));
+    // Helm values and an operator's resources have no list of containers to add one to.
+    inputs.retain(|input| ["services:\n", "containers:"].iter().any(|key| input.text().contains(key)));
+    assert_partial_law(90, &sample(inputs, 2), &[], |input| {
+        // On the usual port, it would be assumed to be the primary at an address that no input has.
+        let input = &with_neighbour(input, "sluggish", "--port, '7999', --hz, '1'")?;
+        let broken = with_neighbour(input, "unrelated", "--frobnicate, '1'")?;
+        let before = Verdict::of_input(input);
         if before.rules.is_empty() {
             return None;
         }
         let mut violations = before.lost_in(&Verdict::of_input(&broken), "a broken server");
         // It could be a replica of any server, so a rule that counts them may stop. Then one of them is only partly checked.
-        let replica = with_neighbour(input, "--replicaof, '$(PRIMARY)${PRIMARY}', '6379'")?;
+        let replica = with_neighbour(input, "unrelated", "--replicaof, '$(PRIMARY)${PRIMARY}', '6379'")?;
         let beside = Verdict::of_input(&replica);
         if beside.fully_checked_servers >= before.fully_checked_servers.max(1) {
             violations.extend(before.lost_in(&beside, "a replica of an unknown primary"));
@@ -196,7 +226,14 @@ fn the_laws_hold_beside_another_container() {
 }
 
 fn conf_violations(input: &Input) -> Option<Vec<String>> {
-    let with_lines = |lines: &str| Verdict::of(&[("redis.conf", &format!("{}\n{lines}", input.text()))]);
+    let text = input.text();
+    let fault = match ConfigKind::detect(&input.path, &text) {
+        Some(ConfigKind::Sentinel) => {
+            "sentinel monitor hasty 127.0.0.1 1 2\nsentinel down-after-milliseconds hasty 5"
+        }
+        _ => "hz 1",
+    };
+    let with_lines = |lines: &str| Verdict::of(&[("redis.conf", &format!("{text}\n{fault}\n{lines}"))]);
     let before = with_lines("");
     if before.rules.is_empty() {
         return None;
@@ -218,12 +255,11 @@ fn the_laws_hold_for_configuration_files() {
     let mut inputs = existing_files();
     inputs
         .retain(|input| input.path.extension() == Some("conf".as_ref()) && !input.name.contains("memcached"));
-    // Most of these are fixed twins, or only have a finding together with the other files of their set.
-    assert_partial_law(10, &inputs, &[], conf_violations);
+    assert_partial_law(90, &inputs, &[], conf_violations);
 }
 
 fn the_laws_hold_for_the_corpus(corpus: &Corpus) {
-    assert_partial_law(30, &sample(corpus_files(corpus, &["redis", "sentinel"]), 5), &[], conf_violations);
+    assert_partial_law(90, &sample(corpus_files(corpus, &["redis", "sentinel"]), 5), &[], conf_violations);
 }
 
 corpus_tests!(the_laws_hold_for_the_corpus);
