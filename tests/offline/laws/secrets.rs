@@ -108,14 +108,21 @@ fn rules_in_pod(kind: &str, config: &str) -> BTreeSet<&'static str> {
 }
 
 fn configuration_in_a_secret_has_the_same_findings(corpus: &Corpus) {
+    const HIDDEN_PLACEHOLDER: &str =
+        "`bind %my_ip%` is a valid line, and rules never see the free text of a Secret: it may be a password";
+    assert_eq!(rules_in_pod("Secret", "port ${PORT}\n"), rules_in_pod("ConfigMap", "port ${PORT}\n"));
     assert!(rules_in_pod("ConfigMap", "hz 1\n").contains("low-hz"), "the pod does not read its file");
     let mut inputs = existing_files();
     inputs.retain(|input| input.path.extension() == Some("conf".as_ref()));
     inputs.extend(sample(corpus_files(corpus, &["redis"]), 4));
-    let exceptions = [Exception {
-        input: "corpus/redis/099.conf",
-        why: "all lines of a Secret have one place, so the error about one missing file also stands for the other",
-    }];
+    let exceptions = [
+        Exception {
+            input: "corpus/redis/099.conf",
+            why: "all lines of a Secret have one place, so the error about one missing file also stands for the other",
+        },
+        Exception { input: "corpus/redis/208.conf", why: HIDDEN_PLACEHOLDER },
+        Exception { input: "corpus/redis/209.conf", why: HIDDEN_PLACEHOLDER },
+    ];
     assert_partial_law(50, &inputs, &exceptions, |input| {
         let text = input.text();
         if ConfigKind::detect(Path::new(&input.name), &text) != Some(ConfigKind::Server) {
@@ -124,10 +131,6 @@ fn configuration_in_a_secret_has_the_same_findings(corpus: &Corpus) {
         // Comments can silence a rule only where we may read them, and they take most of the time.
         let lines: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
         let config = lines.join("\n") + "\n";
-        // What looks like a placeholder in a Secret may be a part of a password, so there it is taken as it is.
-        if config.contains(['$', '%']) {
-            return None;
-        }
         let (open, secret) = (rules_in_pod("ConfigMap", &config), rules_in_pod("Secret", &config));
         let mut violations = Vec::new();
         if open != secret {

@@ -189,12 +189,17 @@ fn parse_or_report(text: &MappedText, loader: &mut Loader<'_>) -> Vec<Yaml> {
     documents
 }
 
+/// A file that is written out in a manifest, where a deployment tool may fill in placeholders.
+fn templated_file(key: &str, text: MappedText) -> FileEntry {
+    // In a script, `${NAME}` is a shell variable.
+    let is_config = ["conf", "config", "acl"].iter().any(|suffix| key.ends_with(suffix));
+    FileEntry::File(if is_config { mark_placeholders(&text) } else { text })
+}
+
 fn config_map_data(map: &Yaml) -> BTreeMap<String, FileEntry> {
     let plain = map["data"].entries().iter().map(|(key, value)| {
         let text = value.text().cloned().unwrap_or_else(|| key.with_text(""));
-        // In a script, `${NAME}` is a shell variable.
-        let is_config = ["conf", "config", "acl"].iter().any(|suffix| key.ends_with(suffix));
-        (key, FileEntry::File(if is_config { mark_placeholders(&text) } else { text }))
+        (key, templated_file(key, text))
     });
     let binary = map["binaryData"].entries().iter();
     let binary = binary.map(|(key, _)| (key, FileEntry::Unknown("it is in `binaryData`".to_owned())));
@@ -215,7 +220,11 @@ fn secret_data(secret: &Yaml, loader: &mut Loader<'_>) -> BTreeMap<String, FileE
                 .and_then(|text| if field == "data" { decode(text) } else { Some(text.into()) });
             // SOPS writes `ENC[…]`.
             let entry = match text.filter(|text| !text.is_empty() && !text.starts_with("ENC[")) {
-                Some(text) => FileEntry::File(MappedText::new(text, key.span(), Provenance::Confidential)),
+                Some(text) => {
+                    let text = MappedText::new(text, key.span(), Provenance::Confidential);
+                    // No tool looks for placeholders in base64.
+                    if field == "data" { FileEntry::File(text) } else { templated_file(key, text) }
+                }
                 None => FileEntry::Unknown("its Secret is encrypted, or filled in later".to_owned()),
             };
             data.insert(key.as_str().to_owned(), entry);
