@@ -15,7 +15,7 @@ use super::ConfigKind;
 use super::groups::{ServerGroup, group_sentinels, group_servers};
 use super::hosts::Hosts;
 use super::instance::{ImportedInstance, MonitoredPrimary};
-use super::names::{deployment_name, name_on, unique_name};
+use super::names::{deployment_name, name_on, node_names, unique_name};
 use super::pins::{guessed_pins, observed_layout};
 use super::tables::{same_value, set_path, text_node};
 use crate::server::sanitize_name;
@@ -204,46 +204,40 @@ impl<'i> SkeletonBuilder<'i, '_> {
         }
     }
 
-    /// `members` has the instance for each of `hosts`, starting at the position `first`.
+    /// `hosts` has `members` from the position `first` on, and then the servers that are `down`.
     fn add_nodes(
         &mut self,
         record: RecordPath<'_>,
         hosts: &[String],
         first: usize,
         members: &[usize],
+        down: &[&Instance],
         base_port: u16,
     ) {
-        for (position, index) in (first..).zip(members) {
-            let id = self.add_node(record, hosts, position, self.instances[*index].port, base_port);
-            self.draft.nodes.insert((record.0, record.1.to_owned(), id), *index);
-        }
-    }
-
-    /// Writes the port of the node at `position` in `hosts` if the spec would give it another, and returns its name.
-    fn add_node(
-        &mut self,
-        record: RecordPath<'_>,
-        hosts: &[String],
-        position: usize,
-        port: u16,
-        base_port: u16,
-    ) -> String {
-        let host = &hosts[position];
-        let nodes_on_host = |hosts: &[String]| hosts.iter().filter(|other| *other == host).count();
-        // A spec assigns consecutive ports on each host, and names the nodes after them.
-        let derived_port =
-            base_port.saturating_add(nodes_on_host(&hosts[..position]).try_into().unwrap_or(0));
-        let id = if nodes_on_host(hosts) == 1 { host.clone() } else { format!("{host}-{derived_port}") };
-        if port != derived_port {
-            self.set(record, &["nodes", &id, "port"], RawValue::Integer(port.into()));
-            if id != *host {
+        let ports = members.iter().map(|index| self.instances[*index].port);
+        let ports: Vec<u16> = ports.chain(down.iter().map(|peer| peer.port)).collect();
+        for (number, (id, derived_port)) in
+            node_names(hosts, first, &ports, base_port).into_iter().enumerate()
+        {
+            let (host, port) = (&hosts[first + number], ports[number]);
+            if port != derived_port {
+                self.set(record, &["nodes", &id, "port"], RawValue::Integer(port.into()));
+            }
+            if port != derived_port && id != *host {
                 self.draft.assumptions.push(format!(
                     "`{id}` of `{}` is the server on port {port}: a spec names the nodes of a host by counting up from its `port`",
                     record.1
                 ));
             }
+            if let Some(index) = members.get(number) {
+                self.draft.nodes.insert((record.0, record.1.to_owned(), id), *index);
+            } else {
+                self.draft.assumptions.push(format!(
+                    "the server on port {port} of `{host}` is down: the spec has it as `{}/{id}`, because the sentinels do. If it is gone for good, remove it",
+                    record.1
+                ));
+            }
         }
-        id
     }
 
     /// What the first of the group's sentinels reports about it, if that one runs.
@@ -261,23 +255,12 @@ impl<'i> SkeletonBuilder<'i, '_> {
         known.filter(|peer| !peer.is_reachable() && !was_read(peer)).collect()
     }
 
-    /// Appends servers that are down to `hosts`, which must be complete otherwise.
-    fn add_down_nodes(
-        &mut self,
-        record: RecordPath<'_>,
-        hosts: &mut Vec<String>,
-        down: &[&Instance],
-        base_port: u16,
-    ) {
-        let first = hosts.len();
-        hosts.extend(down.iter().map(|peer| self.hosts.add(&peer.host, "cache-1")));
-        for (position, peer) in (first..).zip(down) {
-            let id = self.add_node(record, hosts, position, peer.port, base_port);
-            self.draft.assumptions.push(format!(
-                "the server on port {} of `{}` is down: the spec has it as `{}/{id}`, because the sentinels do. If it is gone for good, remove it",
-                peer.port, hosts[position], record.1
-            ));
+    /// Empty if no server of the group was read: its replicas are then all that the sentinels know.
+    fn down_replicas(&self, group: &ServerGroup) -> Vec<&'i Instance> {
+        if group.members.is_empty() {
+            return Vec::new();
         }
+        self.down(self.observed_monitor(group).into_iter().flat_map(Monitored::replicas))
     }
 
     fn add_deployment(&mut self, group: &ServerGroup) {
@@ -299,7 +282,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
         let hosts = match group.topology {
             TopologyKind::Standalone => {
                 let hosts = self.place(record, &group.name, &group.members);
-                self.add_nodes(record, &hosts, 0, &group.members, port);
+                self.add_nodes(record, &hosts, 0, &group.members, &[], port);
                 hosts
             }
             TopologyKind::Cluster if platform.has_hosts() => {
@@ -311,7 +294,8 @@ impl<'i> SkeletonBuilder<'i, '_> {
             TopologyKind::Replicated | TopologyKind::Sentinel => {
                 let hosts = self.add_roles(record, group, port);
                 // A primary that was not imported has the first host, but no instance.
-                self.add_nodes(record, &hosts, primary_port.is_some().into(), &group.members, port);
+                let down = self.down_replicas(group);
+                self.add_nodes(record, &hosts, primary_port.is_some().into(), &group.members, &down, port);
                 hosts
             }
         };
@@ -335,7 +319,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
     fn add_roles(&mut self, record: RecordPath<'_>, group: &ServerGroup, port: u16) -> Vec<String> {
         let has_hosts = group.platform(self.instances).has_hosts();
         let hosts = if has_hosts {
-            self.add_hosts(record, group, port)
+            self.add_hosts(group, port)
         } else {
             containers(&group.name, group.members.len())
         };
@@ -359,7 +343,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
     }
 
     /// The host of each node, including the nodes that only other servers mention.
-    fn add_hosts(&mut self, record: RecordPath<'_>, group: &ServerGroup, port: u16) -> Vec<String> {
+    fn add_hosts(&mut self, group: &ServerGroup, port: u16) -> Vec<String> {
         let (name, mut hosts) = (&group.name, self.hosts.add_servers(&group.members));
         if let Some(address) = &group.unimported_primary {
             hosts.insert(0, self.hosts.add(&address.host, "primary"));
@@ -372,9 +356,9 @@ impl<'i> SkeletonBuilder<'i, '_> {
         {
             let replicas = monitor.replicas.iter().filter(|replica| replica.1 == port);
             hosts.extend(replicas.map(|(address, _)| self.hosts.add(address, "replica")));
-        } else {
-            let down = self.down(self.observed_monitor(group).into_iter().flat_map(Monitored::replicas));
-            self.add_down_nodes(record, &mut hosts, &down, port);
+        }
+        for peer in self.down_replicas(group) {
+            hosts.push(self.hosts.add(&peer.host, "cache-1"));
         }
         hosts
     }
@@ -449,13 +433,13 @@ impl<'i> SkeletonBuilder<'i, '_> {
         let observed = monitored.first().and_then(|group| self.observed_monitor(group));
         let down = self.down(observed.into_iter().flat_map(Monitored::sentinels));
         if !down.is_empty() {
-            self.add_down_nodes(record, &mut hosts, &down, first.port);
+            hosts.extend(down.iter().map(|peer| self.hosts.add(&peer.host, "cache-1")));
             self.set(record, &["hosts"], list(&hosts));
         }
         self.add_unseen_sentinels(record, members, monitored, &mut hosts);
         self.add_record(record, (first.platform, self.common_target(members)), first.port, 26379);
         self.add_memory_limit(record, members);
-        self.add_nodes(record, &hosts, 0, members, first.port);
+        self.add_nodes(record, &hosts, 0, members, &down, first.port);
         let mut targets = monitored.iter().map(|group| self.target(group)).chain([first.target]);
         if targets.any(|target| target.engine != Engine::Redis) {
             self.set(record, &["engine"], text(first.target.engine.name()));
@@ -549,7 +533,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
             let hosts = self.place(record, &name, &members);
             self.add_record(record, (first.platform, self.common_target(&members)), port, 11211);
             self.add_memory_limit(record, &members);
-            self.add_nodes(record, &hosts, 0, &members, port);
+            self.add_nodes(record, &hosts, 0, &members, &[], port);
             taken.insert(name);
         }
     }

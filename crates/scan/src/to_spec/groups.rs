@@ -122,8 +122,7 @@ pub(super) fn group_sentinels(instances: &[ImportedInstance<'_>], groups: &[Serv
     sets
 }
 
-/// A spec names the nodes of one host after ports that count up from the first. Running servers are found in any
-/// order, which would give them each other's names.
+/// Running servers are found in any order, and the names of their nodes must not depend on that.
 fn sort_by_port(instances: &[ImportedInstance<'_>], members: &mut [usize]) {
     if let Some(first) = members.first().map(|index| &instances[*index])
         && first.server.live.is_some()
