@@ -2,8 +2,16 @@
 //!
 //! `import_live` has the sick sets, TLS, memcached, and the servers that no spec can describe.
 
+use std::collections::BTreeSet;
+use std::net::{Ipv4Addr, SocketAddrV4};
+
+use cachewright_test_servers::fleet::wait_for_replica;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::servers::{Engine, Servers};
+use serde_json::Value;
+
 use super::{Rehearsal, fleets, server_of};
-use crate::support::cli::capture;
+use crate::support::cli::{cachewright, capture};
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
@@ -28,12 +36,130 @@ fn the_import_of_a_generated_fleet_has_no_drift() {
         assert_eq!(import.code, Some(exit), "{}\n{fleet:?}", import.combined_output());
 
         let nodes = |report: &str| -> usize {
-            let report: serde_json::Value = serde_json::from_str(report).unwrap();
+            let report: Value = serde_json::from_str(report).unwrap();
             report["nodes"].as_array().unwrap().len()
         };
         let drift = run("drift shop.toml --format=json", Some("secrets.env"));
         assert_eq!(drift.code, Some(0), "the import has drift: {}\n{fleet:?}", drift.combined_output());
         let declared = rehearsal.run("drift spec.toml --local --format=json");
         assert_eq!(nodes(&drift.out), nodes(&declared.out), "the import has other nodes: {fleet:?}");
+    }
+}
+
+/// A primary and its replica as people set them up.
+struct Handwritten {
+    /// The lines of both files. `DATA` is the server's own directory, and `ETC` one that they share.
+    lines: &'static str,
+    /// The ACL file that the lines name.
+    acl_file: Option<&'static str>,
+    only_on_replica: &'static str,
+    /// The settings that differ until the take-over, although `import` names them, and why that has to be so.
+    exception: Option<(&'static [&'static str], &'static str)>,
+}
+
+const NO_DRIFT: Handwritten = Handwritten { lines: "", acl_file: None, only_on_replica: "", exception: None };
+
+const HANDWRITTEN: [Handwritten; 8] = [
+    Handwritten { lines: "dir DATA/\nrequirepass word\nmasterauth word", ..NO_DRIFT },
+    Handwritten { lines: "dir DATA\ndir ./\nrequirepass word\nmasterauth word", ..NO_DRIFT },
+    Handwritten {
+        lines: "dir DATA\naclfile users.acl\nmasterauth word",
+        acl_file: Some("DATA/users.acl"),
+        ..NO_DRIFT
+    },
+    Handwritten {
+        lines: "dir DATA\naclfile ./my.acl\nmasterauth word",
+        acl_file: Some("DATA/my.acl"),
+        ..NO_DRIFT
+    },
+    Handwritten {
+        lines: "dir DATA\naclfile ETC/users.acl\nmasterauth word",
+        acl_file: Some("ETC/users.acl"),
+        exception: Some((
+            &["aclfile"],
+            "start.sh writes the ACL file, and this one may be read-only or shared",
+        )),
+        ..NO_DRIFT
+    },
+    Handwritten {
+        lines: "dir DATA\nuser default on >word ~* &* +@all\nuser app on >other ~* +get\nmasterauth word",
+        exception: Some((
+            &["aclfile"],
+            "a server takes its users from lines or from a file, and a spec renders a file",
+        )),
+        ..NO_DRIFT
+    },
+    Handwritten {
+        lines: "dir DATA\nrequirepass word",
+        only_on_replica: "masterauth word",
+        exception: Some((
+            &["masterauth"],
+            "the take-over makes the primary a replica, which then has to log in",
+        )),
+        ..NO_DRIFT
+    },
+    Handwritten {
+        lines: "dir ./\nrequirepass word\nmasterauth word",
+        exception: Some((&["dir"], "a file does not show where its server was started")),
+        ..NO_DRIFT
+    },
+];
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_import_of_handwritten_files_has_no_drift() {
+    let server = Servers::get(Engine::Redis, "7.0");
+    for case in &HANDWRITTEN {
+        let root = tempfile::tempdir().unwrap();
+        let (root, ports) = (root.path(), Port::reserve_range(2, false));
+        let start = |name: &str, port: u16, own: &str| {
+            let data = root.join(name);
+            std::fs::create_dir(&data).unwrap();
+            let expand = |text: &str| {
+                text.replace("DATA", data.to_str().unwrap()).replace("ETC", root.to_str().unwrap())
+            };
+            if let Some(path) = case.acl_file {
+                std::fs::write(
+                    expand(path),
+                    "user default on >word ~* &* +@all\nuser app on >other ~* +get\n",
+                )
+                .unwrap();
+            }
+            let file = root.join(format!("{name}.conf"));
+            let text =
+                format!("port {port}\nbind 127.0.0.1\nrepl-diskless-sync-delay 0\n{}\n{own}\n", case.lines);
+            std::fs::write(&file, expand(&text)).unwrap();
+            let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
+            server.launch().file(file).listening_at(socket).login(None, "word").start()
+        };
+        let primary = start("a", ports[0].number(), "");
+        let role = format!("replicaof 127.0.0.1 {}\n{}", primary.port(), case.only_on_replica);
+        let replica = start("b", ports[1].number(), &role);
+        wait_for_replica(&replica);
+
+        let run = |line: &str| {
+            capture(
+                cachewright()
+                    .args(line.split(' '))
+                    .current_dir(root)
+                    .env("CACHEWRIGHT_SECRETS", "secrets.env"),
+            )
+        };
+        let import = run("import a.conf b.conf --version=7.0 -o shop.toml --secrets=secrets.env");
+        let context = format!("{}\n{}", case.lines, import.combined_output());
+        assert_eq!(import.code, Some(0), "{context}");
+        let drift = run("drift shop.toml --format=json");
+        let report: Value =
+            serde_json::from_str(&drift.out).unwrap_or_else(|_| panic!("{context}{}", drift.err));
+        let changes = report["nodes"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .flat_map(|node| node["differences"].as_array().unwrap());
+        let drifted: BTreeSet<&str> = changes.filter_map(|change| change["name"].as_str()).collect();
+        let (expected, why) = case.exception.unwrap_or_default();
+        assert_eq!(Vec::from_iter(drifted), expected, "{why}\n{context}{}", drift.out);
+        assert_eq!(drift.code, Some(i32::from(!expected.is_empty())), "{context}{}", drift.out);
+        assert!(expected.iter().all(|name| import.err.contains(&format!("`{name}`"))), "{context}");
     }
 }

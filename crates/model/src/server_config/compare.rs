@@ -123,6 +123,11 @@ impl ServerConfig {
                 true
             }
             (a, b) if a == b => return None,
+            _ if key.name() == "aclfile"
+                && self.acl_path().is_some_and(|old| new.acl_path() == Some(old)) =>
+            {
+                return None;
+            }
             // A setting that only one version has makes no difference unless a file has it.
             (ConfigValue::Unsupported, _) if !after.origin.is_configured() => return None,
             (_, ConfigValue::Unsupported) if !before.origin.is_configured() => return None,

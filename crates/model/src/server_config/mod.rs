@@ -14,6 +14,7 @@ mod spec;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
 use cachewright_servers::catalog::memcached::StatFormat;
 use cachewright_servers::catalog::{Target, VersionRange};
@@ -162,6 +163,12 @@ impl ServerConfig {
             Value::Text(text) if !text.is_empty() => String::from_utf8(text).ok(),
             _ => None,
         }
+    }
+
+    /// Its ACL file. A server opens that after it has changed to `dir`, so a relative path starts there.
+    pub fn acl_path(&self) -> Option<PathBuf> {
+        let file = self.text("aclfile")?;
+        Some(Path::new(&self.text("dir")?).join(file))
     }
 
     /// Whether a directive that takes several flags has this one.

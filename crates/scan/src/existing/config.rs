@@ -66,14 +66,19 @@ pub(super) fn server_config(sources: &Sources, server: &ExistingServer, target: 
     config
 }
 
-/// The data directory, if it is relative to a known working directory.
+/// The data directory, if it is relative to a known working directory, or to the `dir` of an earlier line: a server
+/// changes its directory at each of them.
 pub(crate) fn absolute_dir(server: &ExistingServer, config: &ServerConfig) -> Option<String> {
-    let working_dir = server.runtime.as_ref()?.working_dir.as_ref()?;
     let dir = match config.entry(&SettingKey::setting(&config.target, "dir")) {
         Some(entry) => entry.value.known()?.to_string(),
         None => String::new(),
     };
-    let absolute: PathBuf = working_dir.join(&dir).components().collect();
+    let mut path =
+        server.runtime.as_ref().and_then(|runtime| runtime.working_dir.clone()).unwrap_or_default();
+    for (_, line) in server.lines().filter(|(_, line)| line.has_name("dir")) {
+        path.push(&*line.args.first()?.to_string_lossy());
+    }
+    let absolute: PathBuf = path.components().collect();
     let is_usable = Path::new(&dir).is_relative() && absolute.has_root() && absolute.parent().is_some();
     absolute.to_str().filter(|path| is_usable && !path.contains('$')).map(str::to_owned)
 }

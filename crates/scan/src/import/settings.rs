@@ -1,7 +1,9 @@
 //! Adds the settings and users in which the servers differ from the skeleton spec.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
+use cachewright_diagnostic::Span;
 use cachewright_model::peers::Network;
 use cachewright_model::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
 use cachewright_model::{Derivation, LineKey, UnknownScope};
@@ -85,7 +87,12 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
         match key.name() {
             "replicaof" => continue,
             // References to files stay only if we could not read them.
-            "aclfile" if instance.config.users.incomplete_reason().is_none() => continue,
+            "aclfile" if instance.config.users.incomplete_reason().is_none() => {
+                if let Some(path) = acl_file_to_keep(instance) {
+                    settings.set("aclfile", overriding(RawValue::Text(path), span), span);
+                }
+                continue;
+            }
             "include" if server.unknowns.iter().all(|unknown| unknown.scope != UnknownScope::AnySetting) => {
                 continue;
             }
@@ -105,13 +112,32 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
         // A spec can only change a derived setting with `{ override = … }`. A platform only has defaults.
         let is_derived = node.derivation(key).is_some_and(|from| from != Derivation::Platform);
         if is_derived || key.name() == "cluster-enabled" {
-            let mut table = RawTable::default();
-            table.set("override", value, span);
-            value = RawValue::Table(table);
+            value = overriding(value, span);
         }
         settings.set(key.name_in(&node.config.target), value, span);
     }
     settings
+}
+
+fn overriding(value: RawValue, span: Span) -> RawValue {
+    let mut table = RawTable::default();
+    table.set("override", value, span);
+    RawValue::Table(table)
+}
+
+/// The path of an ACL file that can stay where it is, unless the spec derives the same. `start.sh` writes that file as
+/// the server's user, so it must be in the data directory: elsewhere, it may be read-only, or shared with other servers.
+fn acl_file_to_keep(instance: &ImportedInstance<'_>) -> Option<String> {
+    let server = instance.server;
+    if server.kind != ConfigKind::Server || server.is_named_container() || instance.users().next().is_none() {
+        return None;
+    }
+    let path: PathBuf = instance.config.acl_path()?.components().collect();
+    let is_in_data_dir = path.parent() == Some(Path::new(&instance.data_dir()?));
+    if !is_in_data_dir || path.ends_with("users.acl") {
+        return None;
+    }
+    path.to_str().map(str::to_owned)
 }
 
 /// Writes shared settings to the deployment, and the others to their nodes.
