@@ -94,7 +94,7 @@ pub use self::compile::{
 };
 pub use self::gaps::{Gap, gaps};
 pub use self::lints::{apply_lints, lint_level};
-pub use self::rules::check_running_release;
+pub use self::rules::{check_running_release, refusing_peers};
 
 /// A rule with the function that checks it.
 struct Check {

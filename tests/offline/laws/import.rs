@@ -138,32 +138,30 @@ fn the_laws_hold_for_examples_and_cases() {
     assert_partial_law(50, &inputs.map(|(_, input)| input).collect::<Vec<_>>(), &exceptions, violations_of);
 }
 
-/// The same mistake at the same level, but under the name of another rule.
+/// Files show these in the addresses and settings of two servers, and a spec in one deployment.
 #[test]
-fn two_mistakes_between_files_are_another_rule_in_their_import() {
-    let exceptions = [
-        Exception {
-            input: "protected-mode",
-            why: "files do not show the build, and so the default: they only get the warning `clients-locked-out`. \
-                  The spec has hosts, where the replica is refused too: `peers-locked-out`, lowered to a warning",
-        },
-        Exception {
-            input: "plain-text-to-tls",
-            why: "the files start, and get `peers-locked-out`. A spec derives the port that replicas use, and has \
-                  none to derive: `incomplete-tls`, which no lint level may let through",
-        },
-    ];
+fn a_mistake_between_files_is_the_same_rule_in_their_import() {
     let tls = "requirepass a\nmasterauth a\nport 0\ntls-port 6379\n\
                tls-cert-file /a\ntls-key-file /b\ntls-ca-cert-file /c\n";
-    let inputs = [("protected-mode", ""), ("plain-text-to-tls", tls)].map(|(name, lines)| {
-        let primary = format!("bind 10.0.0.1\n{lines}");
-        let replica = format!("bind 10.0.0.2\n{lines}replicaof 10.0.0.1 6379\n");
-        Input::with_files(name.to_owned(), &[("a.conf", primary.as_str()), ("b.conf", replica.as_str())])
-    });
-    assert_partial_law(100, &inputs, &exceptions, |input| {
-        let paths = [input.path.clone(), input.path.with_file_name("b.conf")];
-        violations(&read_stack(&paths, AccessPolicy::Repository { allowed: &[] }).ok()?)
-    });
+    let replica = "replicaof 10.0.0.1 6379\n";
+    let cluster = format!("{tls}cluster-enabled yes\ntls-replication yes\n");
+    for (rule, on_all, on_others) in [
+        ("peers-locked-out", "", replica),
+        ("peers-locked-out", "protected-mode yes\n", replica),
+        ("peers-locked-out", "cluster-enabled yes\n", ""),
+        ("incomplete-tls", tls, replica),
+        ("incomplete-tls", &cluster, ""),
+    ] {
+        let texts = [(1, ""), (2, on_others), (3, on_others)]
+            .map(|(n, own)| format!("bind 10.0.0.{n}\n{on_all}{own}"));
+        let files = [("1.conf", &*texts[0]), ("2.conf", &*texts[1]), ("3.conf", &*texts[2])];
+        let input = Input::with_files(String::new(), &files);
+        let paths = files.map(|(name, _)| input.path.with_file_name(name));
+        let stack = read_stack(&paths, AccessPolicy::Repository { allowed: &[] }).unwrap();
+        let found = rules(&check_stack(&stack, None, EXAMPLE_DAY));
+        assert!(found.iter().any(|found| found.name == rule), "{}", texts[1]);
+        assert_eq!(violations(&stack), Some(Vec::new()), "{}", texts[1]);
+    }
 }
 
 #[test]

@@ -1,13 +1,11 @@
 //! Detects servers that listen on the network while protected mode rejects every remote client.
 
-use std::collections::BTreeSet;
-
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::runtime::Runtime;
 use cachewright_model::{Deployment, EffectiveConfig, Model, Node, Origin, Topology, is_loopback};
 
 use super::ignored_variable::{may_be_lost, password_help};
-use super::peers_locked_out;
+use super::peers_locked_out::refusing_peers;
 use crate::access::{
     Reachability, has_invalid_auth_settings, node_reachability, password_step, refuses_other_hosts,
 };
@@ -21,8 +19,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
     }
     // If peers are refused too, `peers-locked-out` reports the same cause.
-    let refused = model.links().into_iter().filter(|link| peers_locked_out::is_refused(model, link));
-    let reported: BTreeSet<Span> = refused.map(|link| link.server.declaration().span).collect();
+    let reported = refusing_peers(model);
     for deployment in model.servers() {
         if !has_invalid_auth_settings(deployment) && !reported.contains(&deployment.name.span) {
             diagnostics.extend(check_deployment(model, deployment));

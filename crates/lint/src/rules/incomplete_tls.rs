@@ -1,16 +1,59 @@
 //! Detects TLS setups that cannot work: missing certificates, a build without TLS, or peers that disagree.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Span};
+use cachewright_model::peers::{Link, LinkKind};
 use cachewright_model::spec::TlsSpec;
 use cachewright_model::{Deployment, Model, Monitor, Tls, Topology};
 use cachewright_servers::value::StartupError;
 
+use super::peers_locked_out::broken_link;
 use crate::nodes::tls_errors;
 use crate::rule;
 
-rule!("incomplete-tls", group: Security, level: Error, enabled: Always, needs: Settings & SelfManaged);
+rule!("incomplete-tls", group: Security, level: Error, enabled: Always, needs: Settings & SelfManaged | Addresses);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if model.knowledge.known.has(Fact::Addresses) {
+        let mut reported = BTreeSet::new();
+        let links = model.links();
+        diagnostics.extend(links.iter().filter_map(check_link).filter(|found| reported.insert(found.span())));
+    }
+    if model.knowledge.known.has(Fact::Settings) {
+        check_deployments(model, diagnostics);
+    }
+}
+
+/// Reports a server or sentinel that uses TLS where its peer does not, or the other way round.
+fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
+    let (client, server) = (link.client.config, link.server.config);
+    let switch = if matches!(link.kind, LinkKind::Cluster) { "tls-cluster" } else { "tls-replication" };
+    let uses_tls = client.boolean(switch)?;
+    let port = match link.written_port {
+        Some(port) => i128::from(port),
+        // It learns the port at run time, but there is only one.
+        None if server.number("port")? == 0 => server.number("tls-port").filter(|port| *port != 0)?,
+        None => return None,
+    };
+    if uses_tls && Some(port) == server.number("port") {
+        return Some(
+            broken_link(RULE, link, link.span, "it connects to a plain-text port with TLS")
+                .related(client.setting_or_node_span(switch), "this turns on TLS")
+                .help(format!("give {} a `tls-port`, and connect to that", link.server)),
+        );
+    }
+    if uses_tls || Some(port) != server.number("tls-port") {
+        return None;
+    }
+    Some(
+        broken_link(RULE, link, link.span, "it connects to a TLS port without TLS")
+            .related(server.setting_or_node_span("tls-port"), "the TLS port")
+            .suggest("give it a certificate, and connect with TLS", switch, true),
+    )
+}
+
+fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in model.servers_and_sentinels() {
         if let Some(diagnostic) = check_build(servers) {
             diagnostics.push(diagnostic);

@@ -164,3 +164,4 @@ mod wrong_target_port;
 mod tests;
 
 pub use self::exposed_version::check_running_release;
+pub use self::peers_locked_out::refusing_peers;

@@ -1,9 +1,9 @@
-//! Detects servers and sentinels that cannot connect to each other: they lack a password or TLS, or protected mode
-//! blocks them.
+//! Detects servers and sentinels that cannot connect to each other: they lack a password, or protected mode blocks
+//! them.
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Span};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Level, Rule, Span};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind, PeerCredentials, Route};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Model, Origin, Topology};
@@ -24,9 +24,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if has_invalid_auth_settings(link.server.config.deployment) {
             continue;
         }
-        let Some(diagnostic) =
-            check_tls(link).or_else(|| check_protected_mode(model, link)).or_else(|| check_password(link))
-        else {
+        let Some(diagnostic) = check_protected_mode(model, link).or_else(|| check_password(link)) else {
             continue;
         };
         // A client that fails on several links is reported for the one that it opens first.
@@ -37,6 +35,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn diagnostic(link: &Link<'_>, span: Span, reason: &str) -> Diagnostic {
+    broken_link(RULE, link, span, reason)
+}
+
+/// Says which connection fails, and what follows from that.
+pub(super) fn broken_link(rule: &'static Rule, link: &Link<'_>, span: Span, reason: &str) -> Diagnostic {
     let Link { client, server, .. } = link;
     let (problem, note) = match link.kind {
         LinkKind::Replication => {
@@ -63,49 +66,56 @@ fn diagnostic(link: &Link<'_>, span: Span, reason: &str) -> Diagnostic {
             "a failover needs the votes of a majority of the sentinels",
         ),
     };
-    let level = if matches!(link.kind, LinkKind::LikelyReplication) { Level::Warning } else { RULE.level };
-    Diagnostic { level, owner: server.owner(), ..Diagnostic::new(RULE, span, format!("{problem}: {reason}")) }
+    let level = if matches!(link.kind, LinkKind::LikelyReplication) { Level::Warning } else { rule.level };
+    Diagnostic { level, owner: server.owner(), ..Diagnostic::new(rule, span, format!("{problem}: {reason}")) }
         .note(note)
 }
 
-fn check_tls(link: &Link<'_>) -> Option<Diagnostic> {
-    let (server, port) = (link.server.config, Some(i128::from(link.written_port?)));
-    let uses_tls = link.client.config.boolean("tls-replication")?;
-    if uses_tls && port == server.number("port") {
-        return Some(
-            diagnostic(link, link.span, "it connects to a plain-text port with TLS")
-                .related(link.client.config.setting_or_node_span("tls-replication"), "this turns on TLS")
-                .help(format!("give {} a `tls-port`, and connect to that", link.server)),
-        );
+/// The declarations of the servers whose protected mode this rule reports: those that refuse a peer, and the peers that
+/// have the same setup. That they also refuse clients has the same cause and the same fix.
+pub fn refusing_peers(model: &Model) -> BTreeSet<Span> {
+    let mut declarations = BTreeSet::new();
+    for link in model.links() {
+        if refusal(model, &link).is_some() && !has_invalid_auth_settings(link.server.config.deployment) {
+            let ends = [link.client, link.server].into_iter().filter(is_protected);
+            declarations.extend(ends.map(|end| end.declaration().span));
+        }
     }
-    if uses_tls || port != server.number("tls-port") {
-        return None;
-    }
-    Some(
-        diagnostic(link, link.span, "it connects to a TLS port without TLS")
-            .related(server.setting_or_node_span("tls-port"), "the TLS port")
-            .suggest("give it a certificate, and connect with TLS", "tls-replication", true),
-    )
+    declarations
 }
 
-/// Whether the server's protected mode refuses the client.
-pub(super) fn is_refused(model: &Model, link: &Link<'_>) -> bool {
-    let server = link.server.config;
-    // The default depends on the build. Where that is unknown, only an explicit line counts.
-    let is_known =
-        || model.knowledge.known.has(Fact::ProtectedMode) || server.span("protected-mode").is_some();
-    link.route > Route::MayBeLoopback
-        && !link.server.is_sentinel()
-        && refuses_other_hosts(server.deployment, server.node)
-        && is_known()
+fn is_protected(end: &LinkEnd<'_>) -> bool {
+    !end.is_sentinel() && refuses_other_hosts(end.config.deployment, end.config.node)
+}
+
+/// How sure it is that a server's protected mode refuses a client.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Refusal {
+    Certain,
+    /// No line turns it on, and files do not show the build.
+    ByDefault,
+}
+
+fn refusal(model: &Model, link: &Link<'_>) -> Option<Refusal> {
+    if link.route == Route::MayBeLoopback || !is_protected(&link.server) {
+        return None;
+    }
+    if model.knowledge.known.has(Fact::ProtectedMode) || link.server.config.span("protected-mode").is_some() {
+        return Some(Refusal::Certain);
+    }
+    let server = link.server.peer()?;
+    // Someone else's image may be built with another default.
+    let has_custom_image =
+        server.runtime.as_ref().is_some_and(|runtime| runtime.is_container() && runtime.image.is_none());
+    let has_known_default = server.knowledge.known.includes(Facts::of(&[Fact::ProtectedMode, Fact::Version]));
+    (has_known_default && !has_custom_image).then_some(Refusal::ByDefault)
 }
 
 fn check_protected_mode(model: &Model, link: &Link<'_>) -> Option<Diagnostic> {
-    if !is_refused(model, link) {
-        return None;
-    }
+    let refusal = refusal(model, link)?;
     let deployment = link.server.config.deployment;
     let span = match link.server.config.setting("protected-mode").map(|setting| setting.origin) {
+        _ if refusal == Refusal::ByDefault => None,
         None | Some(Origin::Derived(..)) => deployment.spec.topology.map(|topology| topology.span),
         Some(origin) => origin.span(),
     };
@@ -113,8 +123,15 @@ fn check_protected_mode(model: &Model, link: &Link<'_>) -> Option<Diagnostic> {
         Topology::Sentinel { .. } => ", and the same in `auth` of the sentinels",
         _ => "",
     };
+    let mut found =
+        diagnostic(link, span.unwrap_or(link.span), "protected mode is on, and no password is set");
+    if refusal == Refusal::ByDefault {
+        found.level = Level::Warning;
+        found = found
+            .note("that is the default, except in the official container images; it also refuses clients");
+    }
     Some(
-        diagnostic(link, span.unwrap_or(link.span), "protected mode is on, and no password is set")
+        found
             .help_for_files(
                 "set `requirepass` and `masterauth` on all servers, and give the password to sentinels and clients",
             )

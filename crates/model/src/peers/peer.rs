@@ -8,7 +8,7 @@ use cachewright_servers::value::Value;
 
 use super::{Address, Endpoint, Network};
 use crate::runtime::Runtime;
-use crate::{Deployment, EffectiveConfig, Model, Monitor, Node, Topology};
+use crate::{Deployment, EffectiveConfig, Knowledge, Model, Monitor, Node, Topology};
 
 #[derive(Debug, Clone)]
 pub struct Peer {
@@ -19,6 +19,8 @@ pub struct Peer {
     pub runtime: Option<Runtime>,
     /// Its settings and users, as a deployment with one node.
     pub deployment: Deployment,
+    /// What its own input shows.
+    pub knowledge: Knowledge,
     /// For a sentinel: a model with one sentinel set, and a deployment for each primary.
     pub sentinel: Option<Model>,
     pub sentinel_id: Option<Spanned<String>>,

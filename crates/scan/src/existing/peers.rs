@@ -6,7 +6,7 @@ use cachewright_diagnostic::{
     Diagnostic, Diagnostics, Fact, Level, RuleGroup, Sources, Span, Spanned, builtin,
 };
 
-use cachewright_lint::{apply_lints, check};
+use cachewright_lint::{apply_lints, check, refusing_peers};
 use cachewright_model::peers::{Peer, Peers};
 use cachewright_model::spec::Date;
 use cachewright_model::users::password_hash;
@@ -42,9 +42,18 @@ pub(super) fn check_together(
     let likely = peers.with_assumptions();
     let model = peers.into_model(base);
     let mut found = check(&model);
+    let mut refusing = refusing_peers(&model);
     if let Some(likely) = likely {
-        add_likely(check(&likely.into_model(base)), &mut found);
+        let likely = likely.into_model(base);
+        add_likely(check(&likely), &mut found);
+        refusing.extend(refusing_peers(&likely));
     }
+    // As in a spec, the finding about the peers also stands for the clients that protected mode refuses.
+    diagnostics.retain_mut(|alone| {
+        let is_covered =
+            alone.server.is_some_and(|index| refusing.contains(&stack.servers[index].declaration.span));
+        !(is_covered && alone.rule.needs.iter().any(|facts| facts.has(Fact::ProtectedMode)))
+    });
     apply_lints(&model, today, &mut found);
     found.sort();
     drop_overlaps(&stack.sources, &mut found, diagnostics);
@@ -101,6 +110,7 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
         endpoint,
         runtime: server.runtime.clone(),
         deployment,
+        knowledge: result.knowledge,
         sentinel: sentinel.cloned(),
         sentinel_id: id,
         password_hashes: match &server.live {

@@ -27,6 +27,7 @@ pub(super) struct ServerCheck<'s> {
 
 pub(super) struct ServerResult {
     pub choice: ReleaseChoice,
+    pub knowledge: Knowledge,
     /// With every value as it was read, even if it may be overridden.
     pub model: Option<Model>,
     /// The same as typed settings.
@@ -73,8 +74,10 @@ impl<'s> ServerCheck<'s> {
     pub(super) fn run(&self, choice: ReleaseChoice) -> ServerResult {
         let target = self.target(choice.release);
         let Lowered { model, config, diagnostics, .. } = self.lower(self.server.kind, &target);
+        let knowledge = self.knowledge(choice);
         let mut result = ServerResult {
             choice,
+            knowledge,
             model: Some(model),
             config,
             known_config: None,
@@ -90,7 +93,6 @@ impl<'s> ServerCheck<'s> {
         self.report_rejected_lines(&target, &mut result.diagnostics);
         // Before the rules run: this only filters the findings about single lines.
         self.drop_uncertain_errors(&target, &mut result);
-        let knowledge = self.knowledge(choice);
         result.diagnostics.retain_mut(|diagnostic| {
             diagnostic.rule.applies(knowledge.known) && !self.is_about_stock_line(diagnostic)
         });
