@@ -1,8 +1,9 @@
 //! The container or unit around an existing server. The readers of `cachewright-scan` fill it in, and rules compare
 //! it with the server's settings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use cachewright_diagnostic::{MappedText, Span, Spanned};
 use cachewright_servers::catalog::image::Image;
@@ -40,6 +41,9 @@ pub struct Runtime {
     pub extra_hosts: Vec<(String, String)>,
     /// The Compose networks that it is on. Empty if they are unknown.
     pub networks: Vec<String>,
+    /// The names of all services of its Compose project, whatever they run. `None` if one is unknown or confidential, or
+    /// if it can reach containers of other projects.
+    pub project_hosts: Option<Arc<BTreeSet<String>>>,
     /// The Services with an address of their own that lead to it.
     pub services: Vec<ServiceAddress>,
     /// The Kubernetes namespace.

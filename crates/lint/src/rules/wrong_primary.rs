@@ -1,8 +1,8 @@
 //! Detects a `replicaof` or `sentinel monitor` address at which there is no primary.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Spanned};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Spanned, closest_match};
 use cachewright_model::Model;
-use cachewright_model::peers::{Address, Network, Peer, Peers};
+use cachewright_model::peers::{Address, Network, Peer, Peers, is_host, same_host};
 
 use crate::rule;
 
@@ -104,7 +104,11 @@ fn check_gateway(client: &Peer, server: &Peer, address: &Spanned<Address>) -> Op
 fn check_unreached(peers: &Peers, client: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {
     let on_host: Vec<_> =
         peers.on_host(client, address).filter(|(_, other)| !std::ptr::eq(*other, client)).collect();
-    let [(_, server)] = on_host.as_slice() else { return None };
+    let server = match on_host.as_slice() {
+        [] => return check_name(peers, client, address),
+        [(_, only)] => only,
+        _ => return None,
+    };
     if server.endpoint.is_cut_off_from(&client.endpoint, &address.host) {
         let title =
             format!("`{}` cannot find `{}`: they share no network", client.name.value, server.name.value);
@@ -115,6 +119,39 @@ fn check_unreached(peers: &Peers, client: &Peer, address: &Spanned<Address>) -> 
         Some(ports) => check_service_port(client, &ports, address),
         None => check_port(client, server, address),
     }
+}
+
+/// Reports a name without a domain that Docker cannot resolve. The machine's own DNS still may.
+fn check_name(peers: &Peers, client: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {
+    let runtime = client.runtime.as_ref()?;
+    let (names, host) = (runtime.project_hosts.as_ref()?, address.host.trim_end_matches('.'));
+    if !client.has_own_network() || !is_host(host) || host.contains(['.', ':']) {
+        return None;
+    }
+    let is_known = names.iter().any(|name| same_host(name, host) || is_generated_from(name, host))
+        || runtime.extra_hosts.iter().any(|(name, _)| same_host(name, host));
+    // A file without a primary is meant to be used with something else.
+    let has_primary = peers.iter().any(|peer| {
+        peer.endpoint.project == client.endpoint.project
+            && peer.sentinel.is_none()
+            && peer.replicaof().is_none()
+    });
+    if is_known || !has_primary {
+        return None;
+    }
+    let title = format!("`{}` looks for its primary under a name that no service has", client.name.value);
+    let help = match closest_match(host, names.iter().map(String::as_str)) {
+        Some(similar) => format!("did you mean `{similar}`?"),
+        None => "use the name of the primary's service".to_owned(),
+    };
+    Some(Diagnostic { level: Level::Warning, ..Diagnostic::new(RULE, address.span, title).help(help) })
+}
+
+/// Whether `host` is `PROJECT-SERVICE-1` of Compose, or `STACK_SERVICE` of Swarm.
+fn is_generated_from(service: &str, host: &str) -> bool {
+    let unnumbered = host.trim_end_matches(|c: char| c.is_ascii_digit());
+    host.ends_with(&format!("_{service}"))
+        || ['-', '_'].iter().any(|dash| unnumbered.ends_with(&format!("{dash}{service}{dash}")))
 }
 
 fn check_service_port(client: &Peer, ports: &[u16], address: &Spanned<Address>) -> Option<Diagnostic> {

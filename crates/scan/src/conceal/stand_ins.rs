@@ -130,6 +130,8 @@ impl StandIns {
             // These keep their marks.
             secret_references: _,
             project: _,
+            // Only set if all of it is written in the open.
+            project_hosts: _,
             // No text from the input, except for the keys of its format.
             other_keys: _,
             platform: _,

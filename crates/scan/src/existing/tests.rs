@@ -66,7 +66,7 @@ fn one_mistake_in_a_replica_set_gives_one_finding() {
             "n2",
             "hz 10",
             "tls-replication yes\ntls-cert-file /a\ntls-key-file /b\ntls-ca-cert-file /c",
-            "peers-locked-out n2/redis.conf:8",
+            "incomplete-tls n2/redis.conf:8",
         ),
         ("", "hz 10", "dir /srv\npidfile /run/a", ""),
         ("n2", "hz 10", "maxmemory 1gb", "unequal-maxmemory n2/redis.conf:4"),
@@ -265,7 +265,14 @@ fn an_address_means_what_it_does_inside_the_container() {
         ("host.docker.internal 7001", "", "peers-locked-out"),
         ("host.docker.internal 6379", "", ""),
         ("box 7001", "extra_hosts: ['box:host-gateway']", "peers-locked-out"),
-        ("box 7001", "", ""),
+        ("box 7001", "", "wrong-primary"),
+        ("mian 6379", "", "wrong-primary"),
+        ("copy-main 6379", "", "wrong-primary"),
+        ("main.example.com 6379", "", ""),
+        ("shop_main 6379", "", ""),
+        ("box 6379", "extra_hosts: ['box:10.0.0.1']", ""),
+        ("box 6379", "external_links: [box]", ""),
+        ("box 6379", "container_name: '${NAME}'", ""),
         ("127.0.0.1 7001", "", "wrong-primary"),
         ("127.0.0.1 7001", "network_mode: host", "peers-locked-out"),
         ("127.0.0.1 6379", "network_mode: 'service:main'", "peers-locked-out"),
@@ -273,6 +280,24 @@ fn an_address_means_what_it_does_inside_the_container() {
         let compose = format!(
             "services:\n  main: {{image: redis:7.4, command: --requirepass a, ports: ['7001:6379']}}\n  \
              copy: {{image: redis:7.4, command: --port 6380 --requirepass a --replicaof {primary}, {keys}}}\n"
+        );
+        let found = check_example(&[("compose.yaml", &compose)]).diagnostics;
+        let rules: Vec<_> = found.iter().map(|diagnostic| diagnostic.rule.name).collect();
+        assert_eq!(rules.join(" "), expected, "{compose}");
+    }
+}
+
+#[test]
+fn a_name_may_be_that_of_a_proxy_or_of_another_project() {
+    for (more, expected) in [
+        ("", "wrong-primary"),
+        ("  proxy: {image: haproxy}\n", ""),
+        ("  other: {image: haproxy, networks: {default: {aliases: [proxy]}}}\n", ""),
+        ("networks: {default: {external: true}}\n", ""),
+    ] {
+        let compose = format!(
+            "services:\n  main: {{image: redis:7.4}}\n  \
+             copy: {{image: redis:7.4, command: --replicaof proxy 6379}}\n{more}"
         );
         let found = check_example(&[("compose.yaml", &compose)]).diagnostics;
         let rules: Vec<_> = found.iter().map(|diagnostic| diagnostic.rule.name).collect();

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use cachewright_diagnostic::{MappedText, Span, Spanned};
 use cachewright_model::runtime::{NetworkMode, PortScope, PublishedPort};
@@ -22,6 +23,7 @@ pub(super) struct Links<'p> {
     joined: BTreeMap<&'p str, (&'p Service, Span)>,
     /// The networks that each service is on. Empty if they are unknown.
     networks: BTreeMap<&'p str, Vec<String>>,
+    project_hosts: Option<Arc<BTreeSet<String>>>,
 }
 
 impl<'p> Links<'p> {
@@ -47,8 +49,27 @@ impl<'p> Links<'p> {
                 links.networks.insert(service.name.as_str(), networks(&service.definition, project));
             }
         }
+        if project.services.values().all(|service| is_self_contained(service, project)) {
+            links.project_hosts = Some(Arc::new(users.into_keys().collect()));
+        }
         links
     }
+}
+
+/// Whether we know all names of a service, and nothing gives it the names of containers outside the project.
+fn is_self_contained(service: &Service, project: &Project) -> bool {
+    let definition = &service.definition;
+    let mut networks =
+        definition["networks"].entries().iter().map(|(key, _)| key.as_str()).chain(["default"]);
+    // Another project can join a network that has a name of its own.
+    let is_private = |key: &str| {
+        let network = project.resource("networks", key);
+        network["external"].is_null() && network["name"].is_null()
+    };
+    service.unknowns.is_empty()
+        && own_names(service).all(|name| name.known().is_some() && !name.is_secret())
+        && ["external_links", "dns", "dns_search"].into_iter().all(|key| definition[key].is_null())
+        && networks.all(is_private)
 }
 
 fn joined_service(definition: &Yaml) -> Option<&str> {
@@ -63,6 +84,7 @@ pub(super) fn configure(service: &Service, links: &Links<'_>, container: &mut Co
     container.addresses = addresses(owner, links);
     container.runtime.networks = links.networks.get(owner.name.as_str()).cloned().unwrap_or_default();
     container.runtime.extra_hosts = extra_hosts(&owner.definition["extra_hosts"]);
+    container.runtime.project_hosts.clone_from(&links.project_hosts);
     // Docker ignores `ports` on the host's network.
     if mode.is_none_or(|mode| mode.value != NetworkMode::Host) {
         add_ports(&owner.definition["ports"], container);
@@ -80,13 +102,18 @@ fn network_mode(text: &MappedText) -> Option<Spanned<NetworkMode>> {
     Some(Spanned::new(mode, text.span()))
 }
 
-fn addresses(Service { name, definition, .. }: &Service, links: &Links<'_>) -> Vec<String> {
+/// The names and addresses in its own definition.
+fn own_names(Service { name, definition, .. }: &Service) -> impl Iterator<Item = &MappedText> {
     let in_networks = definition["networks"].entries().iter().flat_map(|(_, network)| {
         [&network["ipv4_address"], &network["ipv6_address"]].into_iter().chain(network["aliases"].items())
     });
     let own = [&definition["container_name"], &definition["hostname"]].into_iter().chain(in_networks);
-    let known = std::iter::once(name).chain(own.filter_map(Yaml::text)).filter_map(MappedText::known);
-    let aliases = links.aliases.get(name.as_str()).into_iter().flatten().copied();
+    std::iter::once(name).chain(own.filter_map(Yaml::text))
+}
+
+fn addresses(service: &Service, links: &Links<'_>) -> Vec<String> {
+    let known = own_names(service).filter_map(MappedText::known);
+    let aliases = links.aliases.get(service.name.as_str()).into_iter().flatten().copied();
     let mut seen = BTreeSet::new();
     known.chain(aliases).filter(|address| seen.insert(*address)).map(str::to_owned).collect()
 }
