@@ -95,6 +95,7 @@ pub(crate) use self::memcached::observe_memcached;
 pub use self::observed::{
     ClusterNode, ClusterNodes, ClusterView, Contender, Counters, Instance, Link, ListedReplica, Monitored,
     MonitoredPeers, Observed, ObservedSet, Replication, Role, SetMember, Upstream, choose_primary,
+    choose_seed,
 };
 pub use self::query::{ConnectOptions, Credentials, RequestError};
 pub use self::reading::{Reading, read};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_live::Role;
+use cachewright_live::{Role, choose_seed};
 use cachewright_model::placement::{RunningNode, ShardSlots, shard_primaries, wanted_slots};
 use cachewright_model::{SLOT_COUNT, Slots};
 
@@ -14,13 +14,8 @@ use crate::change::Risk;
 impl Group {
     /// A node of the cluster that new nodes join.
     pub fn seed(&self) -> Option<&Member> {
-        // A new node is a cluster of its own, so the real cluster is the one with the most nodes that know
-        // each other.
-        let rank = |member: &&Member| {
-            let peers = self.running().filter(|other| member.knows(other) && other.knows(member)).count();
-            (std::cmp::Reverse((peers, member.has_slots())), !member.is_declared)
-        };
-        self.running().min_by_key(rank)
+        // Declared nodes come first, so they win a tie.
+        choose_seed(&self.running().collect::<Vec<_>>(), Member::knows, Member::has_slots)
     }
 
     /// Each shard of the spec, with the primary whose slots it keeps. See [`shard_primaries`].

@@ -98,6 +98,11 @@ impl ClusterNodes {
         &self.all[self.own_index]
     }
 
+    /// Whether it lists the node that has reported `other`.
+    pub(super) fn knows(&self, other: &ClusterNodes) -> bool {
+        self.all.iter().any(|node| node.id == other.myself().id)
+    }
+
     pub fn others(&self) -> impl Iterator<Item = &ClusterNode> {
         self.all.iter().filter(|node| node.id != self.myself().id)
     }

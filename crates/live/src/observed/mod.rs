@@ -17,7 +17,7 @@ use std::str::FromStr;
 
 pub use self::cluster::{ClusterNode, ClusterNodes, ClusterView};
 pub use self::counters::Counters;
-pub use self::primary::{Contender, choose_primary};
+pub use self::primary::{Contender, choose_primary, choose_seed};
 pub use self::replication::{ListedReplica, Replication, Upstream};
 pub use self::sentinel::{Instance, Monitored, MonitoredPeers};
 pub use self::set::{Link, ObservedSet, Role, SetMember};

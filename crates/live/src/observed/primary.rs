@@ -1,4 +1,7 @@
-//! Chooses the primary of a set that should have one. The planner asks here too, about the states that it simulates.
+//! Chooses the primary of a set that should have one, and the node that stands for a cluster. The planner asks here too,
+//! about the states that it simulates.
+
+use std::cmp::Reverse;
 
 use super::Role;
 
@@ -48,4 +51,17 @@ pub fn choose_primary<'a>(servers: &[Contender<'a>]) -> Option<&'a str> {
     let silent = servers.iter().filter(|server| server.role.is_none());
     let awaited = silent.map(claim).filter(|(claim, _)| claim.replicas > 0);
     awaited.max_by_key(|(claim, _)| *claim).or(best).map(|(_, name)| name)
+}
+
+/// A node of the real cluster. A new or reset node is a cluster of its own, so the real one is the largest group of nodes
+/// that know each other. Of several such nodes, it is the first with slots, or else the first.
+pub fn choose_seed<'n, N>(
+    nodes: &[&'n N],
+    knows: impl Fn(&N, &N) -> bool,
+    has_slots: impl Fn(&N) -> bool,
+) -> Option<&'n N> {
+    nodes.iter().copied().min_by_key(|node| {
+        let peers = nodes.iter().filter(|other| knows(node, other) && knows(other, node)).count();
+        Reverse((peers, has_slots(node)))
+    })
 }

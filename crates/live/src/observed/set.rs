@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use cachewright_model::peers::{Address, Endpoint, Resolver};
 use cachewright_model::{AnyNode, Deployment, Model, Topology};
 
-use super::primary::{Contender, choose_primary};
-use super::{ClusterNode, Instance, ListedReplica, Observed, Upstream};
+use super::primary::{Contender, choose_primary, choose_seed};
+use super::{ClusterNode, ClusterNodes, Instance, ListedReplica, Observed, Upstream};
 
 /// Replicas acknowledge their offset every second (`replicationCron` in replication.c).
 const MAX_LAG_SECONDS: u64 = 2;
@@ -147,6 +147,16 @@ impl<'a> ObservedSet<'a> {
         let by_address =
             || self.at(reporter, &node.address()).filter(|member| member.cluster_node().is_none());
         self.with_cluster_id(&node.id).or_else(by_address)
+    }
+
+    /// The IDs of the members that have answered and are in the cluster. See [`choose_seed`].
+    pub fn cluster_ids(&self) -> BTreeSet<&'a str> {
+        let views: Vec<&'a ClusterNodes> =
+            self.members.iter().filter_map(|member| member.observed?.cluster_nodes()).collect();
+        let has_slots = |view: &ClusterNodes| !view.myself().slots.0.is_empty();
+        let Some(seed) = choose_seed(&views, ClusterNodes::knows, has_slots) else { return BTreeSet::new() };
+        let joined = views.into_iter().filter(|view| view.knows(seed) && seed.knows(view));
+        joined.map(|view| view.myself().id.as_str()).collect()
     }
 
     fn with_cluster_id(&self, id: &str) -> Option<&SetMember<'a>> {

@@ -134,3 +134,18 @@ fn sentinels_that_name_different_primaries_can_monitor_one_set() {
         sets.iter().map(|set| (set.members().len(), set.primary().unwrap().name.as_str())).collect();
     assert_eq!(summary, [(2, "b"), (1, "c")]);
 }
+
+#[test]
+fn the_cluster_is_the_largest_group_that_knows_each_other() {
+    let node = |own: &str, slots: &str, others: &[&str]| {
+        let mut lines = vec![format!("{own} {own}:1@2 myself,master - 0 0 1 connected {slots}")];
+        lines.extend(others.iter().map(|id| format!("{id} {id}:1@2 master - 0 0 1 connected")));
+        let view = ClusterView::parse(Ok(lines.join("\n")), Err(RequestError::NotRequested));
+        Some(Observed { cluster: Some(view), ..Observed::default() })
+    };
+    // `a` was reset, and the others still list it.
+    let states = [node("a", "0-5", &[]), node("b", "", &["a", "c"]), node("c", "", &["a", "b"]), None];
+    assert_eq!(Vec::from_iter(set(&states).cluster_ids()), ["b", "c"]);
+    let states = [node("a", "", &[]), node("b", "0-5", &[]), node("c", "6", &[])];
+    assert_eq!(Vec::from_iter(set(&states).cluster_ids()), ["b"]);
+}
