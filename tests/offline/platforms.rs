@@ -470,3 +470,17 @@ fn import_names_the_fields_of_a_response_that_it_leaves_out() {
     let notes = run_in(dir.path(), &["import", "aws"]).err;
     assert!(notes.contains("leaves out `network_type`, `subnet_group_name`, so"), "{notes}");
 }
+
+#[test]
+fn a_finding_points_into_the_response_of_aws() {
+    let mut responses = aws_responses();
+    responses["tuned"]["Parameters"][0]["ParameterValue"] = json!("soon");
+    let dir = tempfile::tempdir().unwrap();
+    for (name, response) in responses.as_object().unwrap() {
+        write(&dir.path().join(format!("aws/{name}.json")), format!("{response:#}").as_bytes(), 0o644);
+    }
+    let check = run_in(dir.path(), &["check", "aws"]);
+    let shows_line =
+        check.out.contains("--> aws/tuned.json:") && check.out.contains(r#""ParameterValue": "soon""#);
+    assert!(check.code == Some(1) && shows_line, "{check:?}");
+}

@@ -20,7 +20,7 @@ pub(crate) struct ResourceKeys {
     pub replacing: &'static [&'static str],
     /// Those that name the cache. They cannot be changed either.
     pub names: &'static [&'static str],
-    /// The keys to keep from a plan or a response, which also list many computed values.
+    /// The keys to keep from a plan, which also lists many computed values.
     pub reported: &'static [&'static str],
 }
 

@@ -23,7 +23,7 @@ pub(crate) struct Resource {
     pub kind: String,
     pub name: MappedText,
     pub body: Yaml,
-    /// Whether it is generated from a plan or a response, rather than written by hand.
+    /// Whether it is generated from a plan, rather than written by hand.
     pub is_generated: bool,
 }
 

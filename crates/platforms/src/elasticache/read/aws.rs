@@ -1,11 +1,26 @@
-//! Reads the output of `aws elasticache describe-*`, as the Terraform resources that would create the same.
+//! Finds the caches in the output of `aws elasticache describe-*`. A field that a response lacks is unknown, not a default.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use cachewright_diagnostic::{Diagnostics, MappedText, Span, Spanned};
+use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{CacheResource, ExistingCache, KeyEffect, OtherKey, Property};
 use cachewright_servers::catalog::managed::{Parameter, ParameterChange};
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 
-use crate::elasticache::{platform, service};
-use crate::terraform::UNKNOWN;
-use crate::{FamilyDefaults, FamilyError, InputFile};
+use super::description::{Description, Layout};
+use super::parameters::ParameterGroup;
+use super::terraform::KEYS;
+use super::users::{User, mark_access_strings, password_reference};
+use crate::Reading;
+use crate::elasticache::service;
+use crate::terraform::{Argument, argument, text};
+use crate::yaml::Yaml;
+
+const PARAMETER_GROUP: &str = "CacheParameterGroup/CacheParameterGroupName";
+/// The limit of the service.
+const MAX_PASSWORDS: usize = 2;
 
 /// The list in each kind of response, and a field of its items.
 const RESPONSES: [(&str, &str); 5] = [
@@ -16,17 +31,18 @@ const RESPONSES: [(&str, &str); 5] = [
     ("UserGroups", "UserGroupId"),
 ];
 
-/// The arguments that a spec does not have, so that `import` can name them, and where a response has each.
+/// The arguments that a spec does not have, so that `import` can name them, and the path of each in a response.
+/// In a list, the first item counts.
 const OTHER_FIELDS: [(&str, &str); 9] = [
-    ("durability", "/Durability"),
-    ("global_replication_group_id", "/GlobalReplicationGroupInfo/GlobalReplicationGroupId"),
-    ("log_delivery_configuration", "/LogDeliveryConfigurations/0/LogType"),
-    ("maintenance_window", "/PreferredMaintenanceWindow"),
-    ("network_type", "/NetworkType"),
-    ("notification_topic_arn", "/NotificationConfiguration/TopicArn"),
-    ("security_group_ids", "/SecurityGroups/0/SecurityGroupId"),
-    ("snapshot_window", "/SnapshotWindow"),
-    ("subnet_group_name", "/CacheSubnetGroupName"),
+    ("durability", "Durability"),
+    ("global_replication_group_id", "GlobalReplicationGroupInfo/GlobalReplicationGroupId"),
+    ("log_delivery_configuration", "LogDeliveryConfigurations/LogType"),
+    ("maintenance_window", "PreferredMaintenanceWindow"),
+    ("network_type", "NetworkType"),
+    ("notification_topic_arn", "NotificationConfiguration/TopicArn"),
+    ("security_group_ids", "SecurityGroups/SecurityGroupId"),
+    ("snapshot_window", "SnapshotWindow"),
+    ("subnet_group_name", "CacheSubnetGroupName"),
 ];
 
 pub(super) fn is_response(text: &str) -> bool {
@@ -47,178 +63,249 @@ pub(super) fn is_response(text: &str) -> bool {
             .is_ok_and(|response: Value| RESPONSES.iter().any(|kind| is_kind(&response, kind)))
 }
 
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
+/// The output of one command.
+pub(super) struct Response {
+    /// Without its extension. A response does not name its parameter group, so its file must.
+    file_name: String,
+    body: Yaml,
 }
 
-/// A field that the response lacks is unknown, not a default.
-fn reported(value: &Value) -> Value {
-    if value.is_null() { UNKNOWN.into() } else { value.clone() }
+impl Response {
+    pub(super) fn parse(path: &Path, text: &MappedText, diagnostics: &mut Diagnostics) -> Option<Self> {
+        Some(Response {
+            file_name: path.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
+            body: Yaml::parse_or_report(text, diagnostics).pop()?,
+        })
+    }
+
+    /// The parameters that the user has set, and those of our table, in case their defaults have changed. `None` for
+    /// other responses, and for one page of several.
+    fn parameter_group(&self) -> Option<ParameterGroup<'_>> {
+        let body = &self.body;
+        if body["Parameters"].is_null() || !body["Marker"].is_null() || !body["NextToken"].is_null() {
+            return None;
+        }
+        let parameters = body["Parameters"].items().iter().filter_map(|parameter| {
+            let (name, value) =
+                (text(&parameter["ParameterName"]).known()?, text(&parameter["ParameterValue"]));
+            let is_settable =
+                |known: &Parameter| known.name == name.value && known.change != ParameterChange::Never;
+            let is_needed =
+                parameter["Source"].as_str() == Some("user") || service().parameters.iter().any(is_settable);
+            (is_needed && !value.is_absent()).then_some((name, value))
+        });
+        Some(ParameterGroup::reported(parameters.collect()))
+    }
 }
 
-fn is_enabled(status: &Value) -> Value {
-    status.as_str().map_or(UNKNOWN.into(), |status| status.starts_with("enabl").into())
+/// The items of one list in all responses, sorted by the ID in `id_field`. Each is there once, with its ID.
+fn items<'a>(responses: &'a [Response], list: &str, id_field: &str) -> Vec<Item<'a>> {
+    let mut by_id = BTreeMap::new();
+    for body in responses.iter().flat_map(|response| response.body[list].items()) {
+        if let Some(id) = text(&body[id_field]).known() {
+            by_id.insert(id.value, Item { id, body });
+        }
+    }
+    by_id.into_values().collect()
 }
 
-pub(super) fn to_terraform(responses: &[(&InputFile, Value)]) -> Value {
-    let all = |list: &'static str| responses.iter().flat_map(move |(_, response)| items(&response[list]));
-    let mut resources = Value::Object(Map::new());
-    let mut add = |kind: &str, name: &Value, body: Value| {
-        resources[format!("aws_elasticache_{kind}")][name.as_str().unwrap_or_default()] = body;
-    };
-    for group in all("ReplicationGroups") {
-        let id = &group["ReplicationGroupId"];
-        let mut members = all("CacheClusters").filter(|cluster| cluster["ReplicationGroupId"] == *id);
-        let agree = |a: &Value, b: &Value| {
-            ["/EngineVersion", "/CacheParameterGroup/CacheParameterGroupName"]
-                .iter()
-                .all(|field| a.pointer(field) == b.pointer(field))
+#[derive(Clone, Copy)]
+struct Item<'a> {
+    id: Spanned<&'a str>,
+    body: &'a Yaml,
+}
+
+pub(super) fn caches(responses: &[Response], reading: &mut Reading<'_>) -> Vec<ExistingCache> {
+    let users = items(responses, "Users", "UserId");
+    mark_access_strings(users.iter().map(|user| &user.body["AccessString"]), reading);
+
+    let clusters = items(responses, "CacheClusters", "CacheClusterId");
+    let groups = items(responses, "ReplicationGroups", "ReplicationGroupId");
+    let standalone = clusters.iter().filter(|cluster| cluster.body["ReplicationGroupId"].is_null());
+    let reported = groups.iter().map(|group| ReportedCache::group(*group, &clusters));
+    let reported = reported.chain(standalone.copied().map(ReportedCache::standalone));
+
+    let (mut caches, mut attached) = (Vec::new(), BTreeSet::new());
+    for reported in reported {
+        let Some(mut cache) = reported.cache(responses, reading.diagnostics) else { continue };
+        match reported.users(&users) {
+            Some(own) => {
+                for user in own {
+                    attached.insert(user.id.value);
+                    describe_user(user).add_to(&mut cache, reading.diagnostics);
+                }
+            }
+            None => cache.add_unknown(Property::Users, cache.name.span, "its users are not known"),
+        }
+        caches.push(cache);
+    }
+    let others = users.iter().filter(|user| !attached.contains(user.id.value));
+    caches.extend(others.filter_map(|user| describe_user(*user).stand_in(reading.diagnostics)));
+    caches
+}
+
+fn describe_user(Item { id, body }: Item<'_>) -> User<'_> {
+    let count = argument::<usize>(&body["Authentication"]["PasswordCount"]).known();
+    User {
+        id,
+        name: &body["UserName"],
+        access: &body["AccessString"],
+        login: &body["Authentication"]["Type"],
+        needs_no_password: false,
+        passwords: vec![None; count.map_or(0, |count| count.value.min(MAX_PASSWORDS))],
+    }
+}
+
+/// The value at a path such as `SecurityGroups/SecurityGroupId`. In a list, it continues with the first item.
+fn at<'a>(body: &'a Yaml, path: &str) -> &'a Yaml {
+    path.split('/').fold(body, |node, key| &node.items().first().unwrap_or(node)[key])
+}
+
+/// A replication group, or a cache cluster that is in none.
+struct ReportedCache<'a> {
+    own: Item<'a>,
+    /// One of its cache clusters, which has the version and the parameter group.
+    member: Option<&'a Yaml>,
+    is_group: bool,
+}
+
+impl<'a> ReportedCache<'a> {
+    fn group(own: Item<'a>, clusters: &[Item<'a>]) -> Self {
+        let bodies = clusters.iter().map(|cluster| cluster.body);
+        let mut members = bodies.filter(|body| body["ReplicationGroupId"].as_str() == Some(own.id.value));
+        let agree = |a: &Yaml, b: &Yaml| {
+            ["EngineVersion", PARAMETER_GROUP].iter().all(|path| at(a, path).as_str() == at(b, path).as_str())
         };
         // If the members disagree, the version and the parameter group stay unknown.
         let member = members.next().filter(|first| members.all(|other| agree(first, other)));
-        add("replication_group", id, replication_group(group, member.unwrap_or(&Value::Null)));
+        ReportedCache { own, member, is_group: true }
     }
-    for cluster in all("CacheClusters").filter(|cluster| cluster["ReplicationGroupId"].is_null()) {
-        let mut body = common_arguments(cluster, cluster, &cluster["CacheNodes"][0]["Endpoint"]);
-        body["cluster_id"] = cluster["CacheClusterId"].clone();
-        add("cluster", &cluster["CacheClusterId"], body);
-    }
-    for user in all("Users") {
-        let authentication = &user["Authentication"];
-        let count = authentication["PasswordCount"].as_u64().unwrap_or(0).min(2);
-        let mode = json!({ "type": authentication["Type"], "passwords": (0..count).map(|_| UNKNOWN).collect::<Value>() });
-        let body = json!({
-            "user_id": user["UserId"], "user_name": user["UserName"], "engine": user["Engine"],
-            "access_string": reported(&user["AccessString"]), "authentication_mode": mode,
-        });
-        add("user", &user["UserId"], body);
-    }
-    // Each user lists its groups, so `describe-user-groups` is not needed.
-    for id in all("Users").flat_map(|user| items(&user["UserGroupIds"])) {
-        let members = all("Users").filter(|user| items(&user["UserGroupIds"]).any(|other| other == id));
-        add(
-            "user_group",
-            id,
-            json!({ "user_group_id": id, "user_ids": members.map(|user| user["UserId"].clone()).collect::<Value>() }),
-        );
-    }
-    // A response does not name its parameter group, so its file must.
-    let is_complete = |response: &Value| response["Marker"].is_null() && response["NextToken"].is_null();
-    for (file, response) in
-        responses.iter().filter(|(_, response)| response["Parameters"].is_array() && is_complete(response))
-    {
-        let name = file.path.file_stem().unwrap_or_default().to_string_lossy();
-        add(
-            "parameter_group",
-            &name.as_ref().into(),
-            json!({ "name": name, "family": UNKNOWN, "parameter": parameters(response) }),
-        );
-    }
-    resources
-}
 
-/// `member` is one of its cache clusters, which has the version and the parameter group.
-fn replication_group(group: &Value, member: &Value) -> Value {
-    let shards: Vec<&Value> = items(&group["NodeGroups"]).collect();
-    let endpoint = [&group["ConfigurationEndpoint"], &group["NodeGroups"][0]["PrimaryEndpoint"]]
-        .into_iter()
-        .find(|endpoint| endpoint.is_object());
-    let sizes: Vec<usize> = shards.iter().map(|shard| items(&shard["NodeGroupMembers"]).count()).collect();
-    let replicas = sizes
-        .first()
-        .filter(|first| sizes.iter().all(|size| size == *first))
-        .and_then(|size| size.checked_sub(1));
-    let mut body = common_arguments(group, member, endpoint.unwrap_or(&Value::Null));
-    body["replication_group_id"] = group["ReplicationGroupId"].clone();
-    body["cluster_mode"] = group["ClusterEnabled"]
-        .as_bool()
-        .map_or(UNKNOWN, |is_on| if is_on { "enabled" } else { "disabled" })
-        .into();
-    body["num_node_groups"] = if shards.is_empty() { UNKNOWN.into() } else { shards.len().into() };
-    body["replicas_per_node_group"] = reported(&replicas.into());
-    body["automatic_failover_enabled"] = is_enabled(&group["AutomaticFailover"]);
-    body["multi_az_enabled"] = is_enabled(&group["MultiAZ"]);
-    body["user_group_ids"] = group["UserGroupIds"].clone();
-    body
-}
+    fn standalone(own: Item<'a>) -> Self {
+        ReportedCache { own, member: None, is_group: false }
+    }
 
-fn common_arguments(own: &Value, member: &Value, endpoint: &Value) -> Value {
-    let either = |field: &str| reported(if own[field].is_null() { &member[field] } else { &own[field] });
-    let mut arguments = json!({
-        "engine": either("Engine"),
-        "engine_version": either("EngineVersion"),
-        "node_type": either("CacheNodeType"),
-        "parameter_group_name": reported(&member["CacheParameterGroup"]["CacheParameterGroupName"]),
-        "port": reported(&endpoint["Port"]),
-        "primary_endpoint_address": endpoint["Address"],
-        "snapshot_retention_limit": either("SnapshotRetentionLimit"),
-        "transit_encryption_enabled": either("TransitEncryptionEnabled"),
-        "transit_encryption_mode": own["TransitEncryptionMode"],
-        "at_rest_encryption_enabled": either("AtRestEncryptionEnabled"),
-        "kms_key_id": own["KmsKeyId"],
-        "auth_token": (either("AuthTokenEnabled") == true).then_some(UNKNOWN),
-    });
-    for (name, pointer) in OTHER_FIELDS {
-        let value = [own, member].into_iter().find_map(|item| item.pointer(pointer));
-        // What `render` writes gets IPv4 too.
-        if let Some(value) = value.filter(|value| !value.is_null() && value.as_str() != Some("ipv4")) {
-            arguments[name] = value.clone();
+    /// Its own field, or else that of its member.
+    fn field(&self, path: &str) -> &'a Yaml {
+        match (at(self.own.body, path), self.member) {
+            (own, Some(member)) if own.is_null() => at(member, path),
+            (own, _) => own,
         }
     }
-    arguments
-}
 
-/// Those that the user has set, and those of our table, in case their defaults have changed.
-fn parameters(response: &Value) -> Value {
-    let is_needed = |parameter: &&Value| {
-        let is_settable = |known: &Parameter| {
-            parameter["ParameterName"] == *known.name && known.change != ParameterChange::Never
+    fn span(&self) -> Span {
+        self.own.id.span
+    }
+
+    fn or_unknown<T>(&self, value: Argument<T>) -> Argument<T> {
+        value.or(Argument::Unknown(self.span()))
+    }
+
+    fn cache(&self, responses: &'a [Response], diagnostics: &mut Diagnostics) -> Option<ExistingCache> {
+        let group = text(self.field(PARAMETER_GROUP)).known().and_then(|name| {
+            let mut named =
+                responses.iter().filter(|response| response.file_name.eq_ignore_ascii_case(name.value));
+            named.find_map(Response::parameter_group).or_else(|| ParameterGroup::named_default(name))
+        });
+        let endpoint =
+            ["ConfigurationEndpoint", "NodeGroups/PrimaryEndpoint"].map(|path| at(self.own.body, path));
+        let endpoint = match endpoint.into_iter().find(|endpoint| !endpoint.is_null()) {
+            Some(endpoint) => endpoint,
+            None => at(self.own.body, "CacheNodes/Endpoint"),
         };
-        parameter["ParameterValue"].is_string()
-            && (parameter["Source"] == "user" || service().parameters.iter().any(is_settable))
-    };
-    let block = |parameter: &Value| json!({ "name": parameter["ParameterName"], "value": parameter["ParameterValue"] });
-    items(&response["Parameters"]).filter(is_needed).map(block).collect()
-}
+        let description = Description {
+            name: self.own.id,
+            engine: self.or_unknown(text(self.field("Engine"))),
+            version: self.or_unknown(text(self.field("EngineVersion"))),
+            group: group.as_ref().ok_or(self.span()),
+            layout: self.layout(group.as_ref()),
+            failover: self.status("AutomaticFailover"),
+            multi_az: self.status("MultiAZ"),
+            node_type: self.or_unknown(text(self.field("CacheNodeType"))),
+            port: self.or_unknown(argument(&endpoint["Port"])),
+            endpoint: text(&endpoint["Address"]),
+            snapshot_days: self.or_unknown(argument(self.field("SnapshotRetentionLimit"))),
+            tls: self.or_unknown(argument(self.field("TransitEncryptionEnabled"))),
+            tls_mode: text(&self.own.body["TransitEncryptionMode"]),
+            encryption_at_rest: self.or_unknown(argument(self.field("AtRestEncryptionEnabled"))),
+            kms_key: text(&self.own.body["KmsKeyId"]),
+        };
+        let mut cache = description.cache(diagnostics)?;
+        cache.resource = Some(self.resource());
+        let token = self.field("AuthTokenEnabled");
+        if token.is_true() {
+            cache.password =
+                Some(Spanned::new(password_reference(&mut cache, DEFAULT_USER, 0, None), token.span));
+        }
+        Some(cache)
+    }
 
-/// Reads the output of `describe-engine-default-parameters`. `None` for any other text.
-pub(crate) fn engine_defaults(
-    text: &str,
-    family: Option<&str>,
-) -> Option<Result<FamilyDefaults, FamilyError>> {
-    let response: Value = serde_json::from_str(text).ok()?;
-    let defaults = &response["EngineDefaults"];
-    defaults["Parameters"].is_array().then(|| family_defaults(defaults, family))
-}
+    fn layout(&self, group: Option<&ParameterGroup<'_>>) -> Layout {
+        if !self.is_group {
+            return Layout { is_cluster: Some(false), shards: Argument::Absent, replicas: Argument::Absent };
+        }
+        let shards = self.own.body["NodeGroups"].items();
+        let sizes: BTreeSet<usize> =
+            shards.iter().map(|shard| shard["NodeGroupMembers"].items().len()).collect();
+        let replicas =
+            if sizes.len() == 1 { sizes.first().and_then(|size| size.checked_sub(1)) } else { None };
+        let count = |count: Option<usize>| match count.and_then(|count| i64::try_from(count).ok()) {
+            Some(count) => Argument::Known(Spanned::new(count, self.span())),
+            None => Argument::Unknown(self.span()),
+        };
+        let is_cluster = match argument::<bool>(&self.own.body["ClusterEnabled"]).known() {
+            Some(flag) => Some(flag.value),
+            None if shards.len() > 1 => Some(true),
+            None => group.and_then(ParameterGroup::enables_cluster),
+        };
+        Layout {
+            is_cluster,
+            shards: count(Some(shards.len()).filter(|count| *count > 0)),
+            replicas: count(replicas),
+        }
+    }
 
-fn family_defaults(defaults: &Value, family: Option<&str>) -> Result<FamilyDefaults, FamilyError> {
-    let family = family.or(defaults["CacheParameterGroupFamily"].as_str()).ok_or(FamilyError::Missing)?;
-    let version = service().versions.iter().rfind(|version| version.family == family);
-    let version = version.ok_or_else(|| FamilyError::Unsupported(family.to_owned()))?;
-    let built_in = service().family(family);
-    let parameter = |item: &Value| {
-        let name = item["ParameterName"].as_str()?;
-        // The response does not show what can only be set at creation.
-        let is_set_once =
-            built_in.iter().any(|known| known.name == name && known.change == ParameterChange::Creation);
-        // The values of `rename-commands` are pairs of names.
-        let allowed = if name == "rename-commands" { None } else { item["AllowedValues"].as_str() };
-        Some(Parameter {
-            name: name.to_owned(),
-            default: Some(item["ParameterValue"].as_str().unwrap_or_default().to_owned()),
-            allowed: allowed.map(str::to_owned),
-            change: match item["ChangeType"].as_str() {
-                _ if is_set_once => ParameterChange::Creation,
-                _ if item["IsModifiable"] == false => ParameterChange::Never,
-                Some("immediate") => ParameterChange::Live,
-                _ => ParameterChange::Reboot,
-            },
-            since: item["MinimumEngineVersion"]
-                .as_str()
-                .map(|since| since.split('.').take(2).collect::<Vec<_>>().join(".")),
-            ..Parameter::default()
-        })
-    };
-    let parameters = items(&defaults["Parameters"]).filter_map(parameter).collect();
-    Ok(FamilyDefaults { platform: platform(), version, parameters })
+    /// Reads `enabled`, `enabling`, `disabled` or `disabling`. Only a replication group has such fields.
+    fn status(&self, name: &str) -> Argument<bool> {
+        match text(&self.own.body[name]).known() {
+            Some(status) => Argument::Known(status.map(|status| status.starts_with("enabl"))),
+            None if self.is_group => Argument::Unknown(self.span()),
+            None => Argument::Absent,
+        }
+    }
+
+    /// `None` unless all are known. Each user lists its groups, so `describe-user-groups` is not needed.
+    fn users(&self, all: &[Item<'a>]) -> Option<Vec<Item<'a>>> {
+        let mut users = Vec::new();
+        for group in self.own.body["UserGroupIds"].items() {
+            let is_member = |user: &&Item<'a>| {
+                user.body["UserGroupIds"].items().iter().any(|id| id.as_str() == group.as_str())
+            };
+            let members: Vec<Item<'a>> = all.iter().filter(is_member).copied().collect();
+            if members.is_empty() {
+                return None;
+            }
+            users.extend(members);
+        }
+        Some(users)
+    }
+
+    /// What it has besides a spec's keys, under the names that the rendered Terraform would need.
+    fn resource(&self) -> CacheResource {
+        let mut other_keys = BTreeMap::new();
+        for (name, path) in OTHER_FIELDS {
+            // What `render` writes gets IPv4 too.
+            if let Some(value) =
+                self.field(path).text().filter(|value| !["", "ipv4"].contains(&value.as_str()))
+            {
+                let effect =
+                    if KEYS.replacing.contains(&name) { KeyEffect::NewCache } else { KeyEffect::InPlace };
+                // The keys of a response are never compared.
+                let fingerprint = Spanned::new(0, value.span());
+                other_keys.insert(name.to_owned(), OtherKey { fingerprint, effect, is_name: false });
+            }
+        }
+        let address = self.own.id.map(str::to_owned);
+        CacheResource { address, former_addresses: Vec::new(), other_keys, is_generated: true }
+    }
 }

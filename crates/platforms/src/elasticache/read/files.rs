@@ -1,5 +1,4 @@
-//! Turns each format that describes ElastiCache into Terraform resources: Terraform itself, its plans, and the responses
-//! of AWS.
+//! Recognizes and parses each format that describes ElastiCache: Terraform, its plans, and the responses of AWS.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -7,7 +6,7 @@ use std::path::Path;
 use cachewright_diagnostic::{Diagnostic, Span, builtin};
 use serde_json::{Map, Value};
 
-use super::aws;
+use super::aws::{self, Response};
 use crate::terraform::{Resource, UNKNOWN, apply_override, from_hcl, from_json, generated};
 use crate::{InputFile, Reading};
 
@@ -56,8 +55,8 @@ pub(super) fn recognizes(path: &Path, text: &str) -> bool {
     }
 }
 
-/// The resources that can refer to each other: those of the Terraform files, of each plan, and of AWS's responses.
-pub(super) fn modules(inputs: &[&InputFile], reading: &mut Reading<'_>) -> Vec<Vec<Resource>> {
+/// The resources that can refer to each other, which are those of the Terraform files and of each plan, and AWS's responses.
+pub(super) fn parse(inputs: &[&InputFile], reading: &mut Reading<'_>) -> (Vec<Vec<Resource>>, Vec<Response>) {
     let (mut declared, mut overrides, mut modules, mut responses) =
         (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for &input in inputs {
@@ -80,7 +79,8 @@ pub(super) fn modules(inputs: &[&InputFile], reading: &mut Reading<'_>) -> Vec<V
                 Ok(plan) if plan["planned_values"].is_object() || plan["terraform_version"].is_string() => {
                     modules.push(from_plan(input, &plan, reading));
                 }
-                Ok(response) => responses.push((input, response)),
+                // AWS never reports a password.
+                Ok(_) => responses.extend(Response::parse(&input.path, &text, reading.diagnostics)),
                 Err(error) => {
                     let title =
                         format!("cannot check this file: it is not valid JSON at line {}", error.line());
@@ -94,14 +94,11 @@ pub(super) fn modules(inputs: &[&InputFile], reading: &mut Reading<'_>) -> Vec<V
             }
         }
     }
-    if let Some((first, _)) = responses.first() {
-        modules.push(generated(first, &aws::to_terraform(&responses), reading));
-    }
     for resource in overrides {
         apply_override(resource, &mut declared);
     }
     modules.push(declared);
-    modules
+    (modules, responses)
 }
 
 /// Also reads a state.

@@ -70,6 +70,11 @@ impl<'a> ParameterGroup<'a> {
         group
     }
 
+    /// A group that AWS reports. A response does not name its family.
+    pub(super) fn reported(parameters: Vec<(Spanned<&'a str>, Argument<&'a str>)>) -> Self {
+        ParameterGroup { parameters, ..Self::default() }
+    }
+
     /// A group such as `default.redis7.cluster.on`.
     pub(super) fn named_default(name: Spanned<&'a str>) -> Option<Self> {
         let family = name.value.strip_prefix("default.")?;

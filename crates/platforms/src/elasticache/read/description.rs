@@ -1,0 +1,281 @@
+//! Turns what Terraform or AWS states about a cache into an [`ExistingCache`].
+
+use std::ops::RangeInclusive;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
+use cachewright_model::spec::Survives;
+use cachewright_model::{ExistingCache, Property, Unknown, UnknownScope, node_type, service_version};
+use cachewright_servers::catalog::managed::ServiceVersion;
+use cachewright_servers::catalog::{Engine, VersionRange};
+
+use super::parameters::ParameterGroup;
+use super::{PLAN_HELP, mistake, newest};
+use crate::elasticache::{platform, service};
+use crate::terraform::Argument;
+
+const DEFAULT_PORT: u16 = 6379;
+/// These are the bounds in a spec. The narrower ones of the service are checked on the model.
+const SHARDS: RangeInclusive<u16> = 1..=1000;
+const REPLICAS: RangeInclusive<u16> = 0..=100;
+const SNAPSHOT_DAYS: RangeInclusive<u16> = 0..=35;
+
+/// A cache without its users. What is absent has the service's default.
+pub(super) struct Description<'a> {
+    pub name: Spanned<&'a str>,
+    pub engine: Argument<&'a str>,
+    pub version: Argument<&'a str>,
+    /// Its parameter group, or the place that names one that is not known.
+    pub group: Result<&'a ParameterGroup<'a>, Span>,
+    pub layout: Layout,
+    pub failover: Argument<bool>,
+    pub multi_az: Argument<bool>,
+    pub node_type: Argument<&'a str>,
+    pub port: Argument<i64>,
+    pub endpoint: Argument<&'a str>,
+    pub snapshot_days: Argument<i64>,
+    pub tls: Argument<bool>,
+    /// `required` or `preferred`.
+    pub tls_mode: Argument<&'a str>,
+    pub encryption_at_rest: Argument<bool>,
+    pub kms_key: Argument<&'a str>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Layout {
+    /// `None` if it is not known.
+    pub is_cluster: Option<bool>,
+    pub shards: Argument<i64>,
+    /// For each shard.
+    pub replicas: Argument<i64>,
+}
+
+impl Description<'_> {
+    /// `None` if we have no table for its version, which is reported.
+    pub(super) fn cache(&self, diagnostics: &mut Diagnostics) -> Option<ExistingCache> {
+        let (version, stated_at) = self.version(diagnostics)?;
+        let stated = Spanned::new(version, stated_at.unwrap_or(self.name.span));
+        let mut cache = ExistingCache::new(self.name, platform(), service(), stated);
+        if stated_at.is_none() {
+            let span = match self.version {
+                Argument::Known(Spanned { span, .. }) | Argument::Unknown(span) => span,
+                Argument::Absent => self.name.span,
+            };
+            cache.add_unknown(Property::Version, span, "its version is not known");
+        }
+        self.add_topology(&mut cache, diagnostics);
+        match self.group {
+            Ok(group) => group.apply(&mut cache, stated_at, diagnostics),
+            Err(span) => {
+                let unknown =
+                    Unknown::new(UnknownScope::AnySetting, span, "the parameters of its group are not known");
+                cache.unknowns.push(unknown.help(
+                    "add the group's resource, or the output of `describe-cache-parameters` as GROUP.json",
+                ));
+            }
+        }
+        self.add_properties(&mut cache, stated_at.and(Some(version.engine)), diagnostics);
+        self.add_encryption(&mut cache);
+        Some(cache)
+    }
+
+    /// The version, with its span if it is stated. `None` if we have no table for it, which is reported.
+    fn version(&self, diagnostics: &mut Diagnostics) -> Option<(&'static ServiceVersion, Option<Span>)> {
+        let (name, group, written) = (self.name, self.group.ok(), self.version.known());
+        let minor = written.and_then(|written| {
+            let minor = written.split('.').take(2).collect::<Vec<_>>().join(".").replace("6.x", "6.2");
+            Some(Spanned::new(minor.parse::<VersionRange>().ok()?, written.span))
+        });
+        if let Some(written) = written.filter(|written| minor.is_none() && !written.is_empty()) {
+            diagnostics.push(mistake(written.span, "this is not a version", "write it like `7.1`"));
+            return None;
+        }
+        let engine = match self.engine {
+            Argument::Known(word) => word.to_ascii_lowercase().parse().map_err(|_| word.span).map(Some),
+            Argument::Absent => Ok(Some(Engine::Redis)),
+            Argument::Unknown(_) => Ok(None),
+        };
+        let engine = engine
+            .map_err(|span| {
+                diagnostics.push(mistake(
+                    span,
+                    "ElastiCache does not have this engine",
+                    "it has `valkey`, `redis` and `memcached`",
+                ));
+            })
+            .ok()?;
+        let newest_known = newest(|_| true).map(|version| version.version.first);
+        let is_old = minor.is_some_and(|minor| minor.first.major < 6)
+            || group.is_some_and(ParameterGroup::is_for_old_version) && minor.is_none();
+        let unchecked = match (engine, minor) {
+            (Some(Engine::Memcached), _) => "memcached on ElastiCache",
+            _ if is_old => "versions before Redis 6",
+            (_, Some(minor)) if Some(minor.first) > newest_known => "this version yet",
+            (Some(engine), Some(minor)) => {
+                let version = service_version(service(), engine, minor)
+                    .map_err(|error| diagnostics.push(*error))
+                    .ok()?;
+                return Some((version, Some(minor.span)));
+            }
+            (None, Some(minor)) if let Some(version) = newest(|known| known.version == minor.value) => {
+                return Some((version, Some(minor.span)));
+            }
+            _ => {
+                let of_family = newest(|known| {
+                    group.is_some_and(|group| group.has_family(&known.family))
+                        && engine.is_none_or(|engine| engine == known.engine)
+                });
+                return of_family
+                    .or(newest(|known| engine.is_none_or(|engine| engine == known.engine)))
+                    .map(|version| (version, None));
+            }
+        };
+        let title = format!(
+            "`{}` is not checked: cachewright does not support {unchecked}",
+            name.value.escape_debug()
+        );
+        diagnostics.push(
+            Diagnostic::new(builtin::PARTLY_CHECKED, name.span, title)
+                .help("to accept this, put `# cachewright: ignore[partly-checked]` on the line above"),
+        );
+        None
+    }
+
+    fn add_topology(&self, cache: &mut ExistingCache, diagnostics: &mut Diagnostics) {
+        let Layout { is_cluster, shards, replicas } = self.layout;
+        if is_cluster.is_none() {
+            cache.add_unknown(Property::Topology, cache.name.span, "it may be a cluster");
+        }
+        let shards = number(cache, shards, Property::Shards, SHARDS, diagnostics);
+        let replicas = number(cache, replicas, Property::Replicas, REPLICAS, diagnostics);
+        if is_cluster == Some(true) {
+            cache.shards = shards.or(Some(Spanned::new(1, cache.name.span)));
+        }
+        cache.replicas = replicas.unwrap_or(cache.replicas);
+        self.add_failover(cache, replicas, diagnostics);
+    }
+
+    /// Checks automatic failover and Multi-AZ, and derives `survives` from them. `replicas` is `None` unless it is stated.
+    fn add_failover(
+        &self,
+        cache: &mut ExistingCache,
+        replicas: Option<Spanned<u16>>,
+        diagnostics: &mut Diagnostics,
+    ) {
+        let (failover, multi_az, is_cluster) = (self.failover, self.multi_az, self.layout.is_cluster);
+        let is_on = |flag: Argument<bool>| flag.known().filter(|flag| flag.value).map(|flag| flag.span);
+        let is_off = |flag: Argument<bool>| flag.is_absent() || flag.known().is_some_and(|flag| !flag.value);
+        let alone = replicas.filter(|replicas| replicas.value == 0);
+        let needs_replica =
+            if is_cluster == Some(false) { is_on(multi_az).or(is_on(failover)) } else { is_on(multi_az) };
+        if let Some((replicas, flag)) = alone.zip(needs_replica) {
+            let help = "add a replica, or turn off `automatic_failover_enabled` and `multi_az_enabled`";
+            diagnostics.push(
+                mistake(replicas.span, "a failover needs a replica, but there is only the primary", help)
+                    .related(flag, "turned on here"),
+            );
+        } else if let Some(span) = is_on(multi_az)
+            && is_off(failover)
+        {
+            diagnostics.push(mistake(
+                span,
+                "Multi-AZ needs automatic failover",
+                "add `automatic_failover_enabled = true`",
+            ));
+        } else if let Some(flag) = failover.known().filter(|flag| !flag.value && is_cluster == Some(true)) {
+            diagnostics.push(mistake(flag.span, "cluster mode needs automatic failover", "set it to `true`"));
+        }
+        literal(cache, failover, Property::Failover);
+        literal(cache, multi_az, Property::MultiAz);
+        if replicas.is_some_and(|replicas| replicas.value > 0) {
+            cache.survives = Some(match (is_on(multi_az), is_on(failover)) {
+                (Some(span), _) => Spanned::new(Survives::Zone, span),
+                (None, Some(span)) => Spanned::new(Survives::Host, span),
+                (None, None) => Spanned::new(Survives::Nothing, cache.name.span),
+            });
+        }
+    }
+
+    /// `engine` is `None` if it is a guess.
+    fn add_properties(
+        &self,
+        cache: &mut ExistingCache,
+        engine: Option<Engine>,
+        diagnostics: &mut Diagnostics,
+    ) {
+        if let Some(name) = literal(cache, self.node_type, Property::NodeType) {
+            match node_type(service(), name, engine) {
+                Err(error) if !error.rule.is_lint() || engine.is_none() => diagnostics.push(*error),
+                Ok(known) if known.engine.is_some_and(|only| only != cache.version.engine) => {}
+                _ => cache.details.node_type = Some(name.map(str::to_owned)),
+            }
+        }
+        let port = number(cache, self.port, Property::Port, 1..=u16::MAX, diagnostics);
+        cache.port = port.filter(|port| port.value != DEFAULT_PORT);
+        let days = number(cache, self.snapshot_days, Property::Snapshots, SNAPSHOT_DAYS, diagnostics);
+        cache.details.snapshot_days = Some(days.unwrap_or(Spanned::new(0, cache.name.span)).map(i64::from));
+        cache.details.endpoint = self.endpoint.known().map(|address| address.map(str::to_owned));
+    }
+
+    fn add_encryption(&self, cache: &mut ExistingCache) {
+        let by_default = |is_on| Argument::Known(Spanned::new(is_on, self.name.span));
+        cache.details.tls =
+            literal(cache, self.tls.or(by_default(false)), Property::Tls).filter(|tls| !tls.value);
+        match (self.encryption_at_rest.or(by_default(cache.version.engine == Engine::Valkey)), self.kms_key) {
+            // A key has no effect then.
+            (Argument::Known(flag), _) if !flag.value && !self.encryption_at_rest.is_absent() => {
+                cache.details.encryption_at_rest = Some(flag);
+            }
+            // No rule depends on it.
+            (Argument::Unknown(span), _) | (_, Argument::Unknown(span)) => {
+                cache.add_unknown(Property::EncryptionAtRest, span, String::new());
+            }
+            (_, Argument::Known(key)) if !key.is_empty() => {
+                cache.details.kms_key = Some(key.map(str::to_owned));
+            }
+            (Argument::Known(flag), _) if !flag.value => {
+                cache.details.encryption_at_rest = Some(flag);
+            }
+            _ => {}
+        }
+        if let Some(mode) = self.tls_mode.known().filter(|mode| mode.value == "preferred") {
+            let reason = "it accepts clients with and without TLS, which a spec cannot express";
+            cache.add_unknown(Property::Tls, mode.span, reason);
+        }
+    }
+}
+
+/// The value of an argument, if it has a literal one.
+fn literal<T>(cache: &mut ExistingCache, argument: Argument<T>, property: Property) -> Option<Spanned<T>> {
+    if let Argument::Unknown(span) = argument {
+        let reason = format!("its {} is not known", property.noun());
+        cache.unknowns.push(Unknown::new(UnknownScope::Property(property), span, reason).help(PLAN_HELP));
+    }
+    argument.known()
+}
+
+/// A literal that is within `bounds`. Another one is reported, and counts as unknown.
+fn number(
+    cache: &mut ExistingCache,
+    argument: Argument<i64>,
+    property: Property,
+    bounds: RangeInclusive<u16>,
+    diagnostics: &mut Diagnostics,
+) -> Option<Spanned<u16>> {
+    let written = literal(cache, argument, property)?;
+    if let Some(number) = u16::try_from(written.value).ok().filter(|number| bounds.contains(number)) {
+        return Some(Spanned::new(number, written.span));
+    }
+    diagnostics.push(if property == Property::Replicas && written.value < 0 {
+        mistake(written.span, "a cache needs at least its primary", "raise this number")
+    } else {
+        let title = format!("the {} cannot be {}", property.noun(), written.value);
+        let highest = match property {
+            Property::Shards => service().max_shards,
+            Property::Replicas => service().max_replicas,
+            _ => usize::from(*bounds.end()),
+        };
+        mistake(written.span, title, format!("it can be {} to {highest}", bounds.start()))
+    });
+    cache.add_unknown(property, written.span, String::new());
+    None
+}
