@@ -5,12 +5,12 @@ use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Spanned, Tag, merge_duplicates};
 use cachewright_model::spec::{Date, FileReader, Layers, Spec};
-use cachewright_model::{Checked, CustomTemplates, Deployment, Model, Unknown, lower_layers, spec};
+use cachewright_model::{Checked, Model, Unknown, lower_layers, spec};
 use cachewright_platforms::{built_in_templates, render_errors};
 use cachewright_render::{RenderError, check_templates};
 use cachewright_servers::catalog::Release;
 
-use crate::{Gap, apply_lints, silence};
+use crate::{Gap, apply_lints, intact, silence};
 
 /// The result of compiling a spec.
 #[derive(Debug, Default)]
@@ -67,38 +67,20 @@ impl Compiled {
     /// Renders the files in memory, without secrets, and adds the errors to the diagnostics. So what passes `check` also
     /// renders. Of a spec with errors, it renders what they leave intact.
     pub fn check_rendering(&mut self) {
-        let Some(model) = self.checked_model().or_else(|| self.intact_part()) else { return };
+        let mut found: Vec<Diagnostic> = match (self.checked_model(), &self.model) {
+            (Some(model), _) => {
+                render_errors(&model).iter().map(|error| error.to_diagnostic(&model)).collect()
+            }
+            (None, Some(model)) => intact::render_diagnostics(model, &self.diagnostics),
+            (None, None) => return,
+        };
         let mut diagnostics = std::mem::take(&mut self.diagnostics);
-        let mut found: Vec<Diagnostic> =
-            render_errors(&model).iter().map(|error| error.to_diagnostic(&model)).collect();
         // A name or a value that is already an error often cannot be written either.
         for error in diagnostics.iter().filter(|error| !error.rule.is_lint()) {
             found.retain(|new| new.rule != error.rule && new.location != error.location);
         }
         diagnostics.extend(found);
         self.diagnostics = merge_duplicates(diagnostics);
-    }
-
-    /// The deployments that have all of their nodes. Invalid settings are not in the model. Clients and the spec's own
-    /// templates are left out, because they may need anything that is missing.
-    fn intact_part(&self) -> Option<Checked<Model>> {
-        let mut model = self.model.clone()?;
-        let is_unsupported = |deployment: &Deployment| {
-            let mut errors = self.diagnostics.iter().filter(|error| error.rule.has_tag(Tag::Platform));
-            errors
-                .any(|error| error.owner.as_ref().is_none_or(|owner| owner.as_deref() == deployment.owner()))
-        };
-        model.deployments.retain(|deployment| {
-            deployment.all_nodes_resolved
-                && !deployment.nodes.is_empty()
-                && !deployment.spec_partially_parsed
-                && !is_unsupported(deployment)
-        });
-        if model.deployments.is_empty() {
-            return None;
-        }
-        let part = Model { keyspaces: Vec::new(), templates: CustomTemplates::default(), mcp: None, ..model };
-        Checked::new(part, &Diagnostics::default())
     }
 }
 

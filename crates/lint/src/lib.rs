@@ -76,6 +76,7 @@ pub mod example;
 mod failover;
 pub mod fix;
 mod gaps;
+mod intact;
 mod lints;
 mod memcached;
 mod nodes;

@@ -346,3 +346,38 @@ fn what_a_reader_cannot_parse_is_not_fully_checked() {
     assert!(!checked.servers[0].gaps.is_empty());
     assert!(checked.diagnostics.iter().any(|finding| finding.rule.name == "partly-checked"));
 }
+
+/// The exceptions are templates whose data, or whose includes, may be missing because of the other error.
+#[test]
+fn an_error_in_a_spec_hides_none_in_a_custom_template() {
+    const SPEC: &str = "format = 1\nname = 'x'\ntemplates = 'templates'\nhosts.a.address = '127.0.0.1'\n\
+        keyspaces.page = { deployment = 's', key = 'page:{id}', type = 'string', ttl = '1h' }\n\
+        [redis.s]\nversion = '7.2'\ntopology = 'standalone'\nhosts = ['a']\n\
+        users.app = { passwords.env = 'APP', keyspaces = ['page'] }\n";
+    let own_error = "config.hz = 'many'\n";
+    let is_reported = |per: &str, mistake: &str, other_template: &str| {
+        let spec =
+            format!("{SPEC}{mistake}[artifacts.t]\ntemplate = 't.j2'\nper = '{per}'\npath = 't.txt'\n");
+        let files = [
+            ("spec.toml", &*spec),
+            ("templates/t.j2", "{{ frobnicate }}"),
+            ("templates/u.j2", other_template),
+        ];
+        let input = Input::with_files(String::new(), &files);
+        let compiled = cachewright::compile_file(&input.path);
+        compiled
+            .diagnostics
+            .iter()
+            .filter_map(cachewright::Diagnostic::span)
+            .any(|span| compiled.sources.slice(span) == "frobnicate")
+    };
+    for per in ["node", "deployment", "user", "architecture"] {
+        assert!(is_reported(per, "", ""), "{per}");
+        for mistake in [BROKEN_DEPLOYMENT, "colour = 1\n"] {
+            // That one gets every deployment.
+            assert_eq!(is_reported(per, mistake, ""), per != "architecture", "{per}: {mistake}");
+        }
+        assert!(!is_reported(per, own_error, ""), "{per}");
+        assert!(!is_reported(per, "", "{% if %}"), "{per}");
+    }
+}
