@@ -160,3 +160,25 @@ fn a_password_in_any_string_of_a_spec_is_not_shown() {
         leaks
     });
 }
+
+#[test]
+fn a_numeric_password_is_not_shown_as_a_fact_about_a_container() {
+    for (key, numbers) in [
+        ("mem_limit: $KV_PASSWORD", ["47110815", "73313371"]),
+        ("deploy: {resources: {limits: {memory: '${KV_PASSWORD}k'}}}", ["47118", "73313"]),
+        ("hostname: $KV_PASSWORD", ["47118", "47119"]),
+        ("ports: ['$KV_PASSWORD:6379']", ["47118", "47119"]),
+        ("ulimits: {nofile: $KV_PASSWORD}", ["4711", "7331"]),
+    ] {
+        let [one, other] = numbers.map(|number| {
+            let compose = format!(
+                "services:\n  kv:\n    image: redis:7.4\n    {key}\n    command: --maxmemory 1gb --requirepass $KV_PASSWORD\n  \
+                 copy:\n    image: redis:7.4\n    command: --replicaof kv 6380\n"
+            );
+            let stack = Stack::from_memory(&[("compose.yaml", &compose), (".env", &format!("KV_PASSWORD={number}\n"))]);
+            let addresses = format!("{:?}", stack.servers.iter().map(|server| &server.addresses).collect::<Vec<_>>());
+            findings(&check(&stack)) + &import("shop", &stack, None, EXAMPLE_DAY).unwrap().text + &addresses
+        });
+        assert_eq!(one, other, "{key}");
+    }
+}

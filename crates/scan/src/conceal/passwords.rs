@@ -64,6 +64,28 @@ pub(crate) fn mark_variable(name: &str, value: MappedText) -> MappedText {
     }
 }
 
+/// Text for a fact about a container, such as its memory limit or its host name. Facts have no marks, and a number passes
+/// for public, so a password that looks like one becomes unknown.
+pub(crate) fn without_numeric_passwords(text: &MappedText) -> MappedText {
+    let is_numeric_password = |part: &MappedText| {
+        // Only the mark of a password cannot be removed.
+        part.starts_with(|c: char| c.is_ascii_digit())
+            && part.with_public(std::iter::once(0..part.len())).is_secret()
+    };
+    if !text.is_secret() || !text.parts().any(|part| is_numeric_password(&part)) {
+        return text.clone();
+    }
+    let mut result = MappedText::default();
+    for part in text.parts() {
+        result.push(&if is_numeric_password(&part) {
+            MappedText::unknown("PASSWORD", part.span())
+        } else {
+            part
+        });
+    }
+    result
+}
+
 /// Adds text that a server reads as a source. Its passwords are marked there, and where the user typed them.
 pub(crate) fn add_config(
     text: &MappedText,

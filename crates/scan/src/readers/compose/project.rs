@@ -2,6 +2,7 @@
 //! merges the results.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -11,9 +12,10 @@ use cachewright_model::{Unknown, UnknownScope};
 
 use super::dotenv;
 use super::merge::{is_reset, merge, normalize};
+use crate::conceal::passwords::without_numeric_passwords;
 use crate::loader::InputFile;
 use crate::readers::variables::{Budget, LimitExceeded, MAX_DEPTH, VALUE_OVERHEAD_BYTES, Variables};
-use crate::yaml::Yaml;
+use crate::yaml::{Yaml, YamlValue};
 use crate::{FileKind, Loader, ReadError, loader};
 
 const RESOURCE_SECTIONS: [&str; 4] = ["volumes", "configs", "secrets", "networks"];
@@ -256,7 +258,7 @@ impl Project {
         scope: &Scope,
         loader: &mut Loader<'_>,
     ) -> Result<Service, LimitExceeded> {
-        let definition = normalize("", &self.interpolate(written, scope)?);
+        let definition = normalize("", &without_passwords_in_facts(&self.interpolate(written, scope)?));
         let extends = definition["extends"].clone();
         let (variables, unknowns) = (scope.variables.clone(), scope.unknowns.clone());
         let mut service = Service { definition, variables, unknowns, ..Service::default() };
@@ -281,4 +283,18 @@ impl Project {
         service.unknowns.extend(unknowns.map(|scope| Unknown::new(scope, extends.span, &reason)));
         Ok(service)
     }
+}
+
+/// Only the keys of a service that reach its processes can keep a password's mark. The others become plain facts.
+fn without_passwords_in_facts(service: &Yaml) -> Yaml {
+    const FOR_PROCESSES: [&str; 5] = ["build", "command", "entrypoint", "environment", "healthcheck"];
+    let YamlValue::Mapping(entries) = &service.value else { return service.clone() };
+    let entry = |(key, value): &(MappedText, Yaml)| {
+        if FOR_PROCESSES.contains(&key.as_str()) {
+            return (key.clone(), value.clone());
+        }
+        let Ok(value) = value.try_map_scalars::<Infallible>(&|text| Ok(without_numeric_passwords(text)));
+        (key.clone(), value)
+    };
+    service.with_value(YamlValue::Mapping(entries.iter().map(entry).collect()))
 }
