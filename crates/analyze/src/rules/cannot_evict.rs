@@ -1,6 +1,7 @@
 //! Detects a nearly full primary whose eviction policy cannot free memory.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_model::SettingValue;
 
 use super::{ceil_megabytes, rule};
 use crate::MeasuredNode;
@@ -22,11 +23,11 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         100.0 * used / limit,
         node.eviction_policy()
     );
-    let declared = node
-        .spec_node
-        .and_then(|declared| declared.setting("maxmemory-policy"))
-        .map(|policy| policy.value.to_string());
-    if let Some(policy) = declared.filter(|policy| policy != node.eviction_policy()) {
+    let declared =
+        node.spec_node.and_then(|declared| declared.setting("maxmemory-policy")).and_then(|policy| {
+            if let SettingValue::Value(value) = &policy.value { value.as_enum() } else { None }
+        });
+    if let Some(policy) = declared.filter(|policy| *policy != node.eviction_policy()) {
         let help = format!("the spec says {policy}: `cachewright drift` shows how to get there");
         return Some(node.diagnostic_at_setting(RULE, "maxmemory-policy", title).help(help));
     }
