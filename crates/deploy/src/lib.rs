@@ -37,7 +37,7 @@
 //!
 //! - A kind of change: `Subject` in `change/types.rs`, and where it is found: `change/settings.rs`,
 //!   `change/users/`, `change/group/` or `diff/`. Its rule is in `change/rules.rs`.
-//! - Which changes are risky: `change/hazards.rs`. Which need a restart: `change/cost.rs`. Their words in
+//! - Which changes are risky: `change/hazards/`. Which need a restart: `change/cost.rs`. Their words in
 //!   reports: `change/wording.rs`. Their layout and their JSON, for all commands: `report/`.
 //! - What an edit costs on a platform: `diff/platforms.rs`, or `cost` in `change/managed.rs`.
 //! - A step: `Operation` in `plan/step.rs`, when it is due in a sibling file, what it does in

@@ -261,3 +261,86 @@ fn a_fix_is_a_change() {
         (before != after).then(|| vec![format!("`diff` is empty, but {before:?} becomes {after:?}")])
     });
 }
+
+/// The names that `--accept` has for the risks of all changes.
+fn risks(diff: &Diff) -> BTreeSet<&str> {
+    let further = diff.changes().filter_map(|change| change["risk"]["also"].as_array()).flatten();
+    diff.changes().filter_map(risk).chain(further.filter_map(Value::as_str)).collect()
+}
+
+/// The diff of two specs for a platform, and that of their rendered files if a command reads those.
+fn diffs_of_specs(platform: &str, bodies: [&str; 2]) -> Vec<Diff> {
+    let hosts = if platform == "hosts" { "hosts.a.address = '10.0.0.1'\n" } else { "" };
+    let [old, new] = bodies.map(|body| {
+        let text = format!("format = 1\nname = 'x'\n{hosts}{body}\nplatform = '{platform}'\n");
+        Input::generated(String::new(), "spec.toml", &text)
+    });
+    let mut diffs = vec![Diff::run(&old, &new, &[]).unwrap()];
+    if platform != "hosts"
+        && let Some((old, new)) = old.rendered().zip(new.rendered())
+    {
+        diffs.push(Diff::run(&old, &new, &[]).unwrap());
+    }
+    diffs
+}
+
+#[test]
+fn turning_tls_off_is_exposure_and_lockout_everywhere() {
+    let assert_risks = |form: &str, [off, on]: [&Diff; 2]| {
+        assert!(risks(off).is_superset(&["exposure", "lockout"].into()), "{form}: {:?}", risks(off));
+        assert!(risks(on).contains("lockout") && !risks(on).contains("exposure"), "{form}: {:?}", risks(on));
+    };
+    let table = "tls = { cert-file = '/tls/a.crt', key-file = '/tls/a.key', ca-cert-file = '/tls/ca.crt' }";
+    for platform in PLATFORMS {
+        let (common, with, without) = match platform {
+            "hosts" => ("version = '7.2'\nhosts = ['a']", table, ""),
+            "elasticache" => {
+                ("version = '7.1'\nmanaged.node-type = 'cache.m7g.large'", "", "managed.tls = false")
+            }
+            "redis-cloud" => ("version = '7.2'", "", "managed.tls = false"),
+            _ => ("version = '7.2'", table, ""),
+        };
+        let [with, without] = [with, without].map(|tls| {
+            format!("[redis.s]\ntopology = 'standalone'\nconfig.maxmemory = '256mb'\n{common}\n{tls}")
+        });
+        let (off, on) =
+            (diffs_of_specs(platform, [&with, &without]), diffs_of_specs(platform, [&without, &with]));
+        for (off, on) in off.iter().zip(&on) {
+            assert_risks(platform, [off, on]);
+        }
+        let of_steps = off[0].steps().iter().flat_map(|step| list(&step["risks"]));
+        let of_steps: BTreeSet<&str> = of_steps.filter_map(|warning| warning["risk"].as_str()).collect();
+        assert!(platform != "hosts" || of_steps.is_superset(&["exposure", "lockout"].into()), "{of_steps:?}");
+    }
+    for (file, with, without) in [
+        (
+            "redis.conf",
+            "port 0\ntls-port 6379\ntls-auth-clients no\ntls-cert-file /a\ntls-key-file /b\n",
+            "port 6379\n",
+        ),
+        ("memcached.conf", "-m 64\n-Z\n-o ssl_chain_cert=/a,ssl_key=/b\n", "-m 64\n"),
+    ] {
+        let [off, on] = [[with, without], [without, with]].map(|texts| Diff::of_texts(file, texts, &[]));
+        assert_risks(file, [&off, &on]);
+    }
+}
+
+/// On hosts, `apply` moves the slots first.
+#[test]
+fn fewer_shards_lose_data_where_nothing_moves_their_slots() {
+    let cluster = |shards: usize| {
+        format!(
+            "[redis.c]\nversion = '7.2'\ntopology = 'cluster'\nshards = {shards}\nconfig.appendonly = true"
+        )
+    };
+    for platform in ["compose", "kubernetes"] {
+        let diffs = diffs_of_specs(platform, [&cluster(4), &cluster(3)]);
+        assert_eq!(diffs.len(), 2);
+        for diff in diffs {
+            assert_eq!(diff.summary()["risk"], "data-loss", "{platform}");
+        }
+        for diff in diffs_of_specs(platform, [&cluster(3), &cluster(4)]) {
+            assert!(!risks(&diff).contains("data-loss"), "{platform}");
+        }
+    }
+}

@@ -7,6 +7,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use time::{Date, OffsetDateTime};
 
+use super::State;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// Checks the date of a server's certificate, and compares it with the content of its file if that is known.
@@ -22,7 +23,7 @@ pub(super) fn compare(
         return Some(Change::unreadable(Subject::Certificate, reason).with_span(Some(spec.span)));
     };
     let path = spec.value.cert_file.as_ref();
-    let text = |until: OffsetDateTime| ComparedValue::Text(format!("valid until {}", until.date()));
+    let validity = |until: OffsetDateTime| ComparedValue::State(State::ValidUntil(until.date()));
     // Redis and Valkey reload certificates when the path is set, even to the same value. Sentinels have no CONFIG
     // command.
     let reload = |path: &str| {
@@ -34,12 +35,12 @@ pub(super) fn compare(
     };
     let on_disk = file.and_then(first_certificate);
     if let (Some(path), Some(on_disk)) = (path, on_disk.filter(|on_disk| *on_disk != served.der)) {
-        let wanted = valid_until(&on_disk).map_or(ComparedValue::Unknown, text);
+        let wanted = valid_until(&on_disk).map_or(ComparedValue::Unknown, validity);
         let note = format!(
             "it uses another certificate than the one in {}: it has not reloaded the file",
             path.value
         );
-        let difference = Change::new(Subject::Certificate, ChangeClass::Changed, wanted, text(until));
+        let difference = Change::new(Subject::Certificate, ChangeClass::Changed, wanted, validity(until));
         return Some(difference.action(reload(&path.value)).with_span(Some(path.span)).note(note));
     }
     let days = days_between(now.date(), until.date());
@@ -53,7 +54,7 @@ pub(super) fn compare(
         days => (ChangeClass::Expected, format!("it expires in {days} days")),
     };
     let action = Action::Manual("renew it, and make the server reload it".to_owned());
-    let difference = Change::new(Subject::Certificate, class, ComparedValue::Unknown, text(until));
+    let difference = Change::new(Subject::Certificate, class, ComparedValue::Unknown, validity(until));
     Some(difference.action(action).with_span(path.map(|path| path.span)).note(note))
 }
 

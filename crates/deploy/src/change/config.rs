@@ -3,8 +3,8 @@
 
 use cachewright_model::{Differences, ModuleDifference, ServerConfig, compare};
 
-use super::hazards::LOST_MODULE;
-use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use super::hazards::Harm;
+use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use super::wording::HIDDEN_NAME;
 use super::{settings, users};
 
@@ -64,6 +64,6 @@ fn module_change(ModuleDifference { name, old, new }: &ModuleDifference) -> Chan
     let change = Change::new(subject, class, wanted, live).action(Action::Restart);
     match new {
         Some(module) => change.with_span(module.span),
-        None => change.risky(Risk::DataLoss, LOST_MODULE),
+        None => change.risky(Harm::LostModule.hazard()),
     }
 }

@@ -11,9 +11,9 @@ use cachewright_model::{
 use cachewright_platforms::{Cost, backend};
 use cachewright_servers::catalog::managed::{Parameter, ParameterChange};
 
-use super::hazards::property_hazard;
+use super::hazards::{Harm, property_hazard};
 use super::secrets::SecretCache;
-use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use super::{config, serving};
 
 const REQUIREPASS: &str = "requirepass";
@@ -65,14 +65,13 @@ pub(crate) fn subject(property: Property) -> Subject {
 
 /// That a deployment starts anew, for this reason.
 pub(crate) fn replacement(reason: &str, span: Span) -> Change {
-    let risk = "the new servers start without data, at another address; create them under another name, copy the data, and move the clients";
     let change = Change::new(
         Subject::Replacement,
         ChangeClass::Changed,
         ComparedValue::Text(reason.to_owned()),
         ComparedValue::Absent,
     );
-    change.action(Action::Restart).risky(Risk::DataLoss, risk).with_span(Some(span))
+    change.action(Action::Restart).risky(Harm::Replacement.hazard()).with_span(Some(span))
 }
 
 /// The changes of properties, parameters and users. Their risks are those that they have on any platform.
@@ -191,8 +190,11 @@ fn config_changes(
         .collect();
     let mut changes = config::from_differences(differences, live, wanted);
     if let Some(first) = hidden.first() {
-        let name = if hidden.len() == 1 { first.key.name_in(&wanted.target) } else { "*" };
-        changes.insert(0, Change::unreadable(Subject::Setting(name.to_owned()), NOT_REPORTED));
+        let subject = match hidden.len() {
+            1 => Subject::Setting(first.key.name_in(&wanted.target).to_owned()),
+            _ => Subject::AllSettings,
+        };
+        changes.insert(0, Change::unreadable(subject, NOT_REPORTED));
     }
     let is_rotation = |change: &&mut Change| {
         change.is_setting(REQUIREPASS) && change.live.is_secret() && change.wanted.is_secret()

@@ -13,6 +13,7 @@ pub(crate) mod secrets;
 mod server;
 mod serving;
 mod settings;
+mod state;
 mod totals;
 mod types;
 pub(crate) mod users;
@@ -27,6 +28,7 @@ use cachewright_model::{AnyNode, Checked, Model, NodeKind, SecretSource};
 pub(crate) use self::group::monitor::monitor_commands;
 pub(crate) use self::order::apply_rank;
 pub(crate) use self::secrets::SecretCache;
+pub(crate) use self::state::State;
 pub use self::totals::DriftTotals;
 pub use self::types::{Action, Change, ChangeClass, Hazard, Risk, Subject};
 pub(crate) use self::types::{ComparedValue, Cost, PasswordArgument, ServerCommand};
@@ -138,8 +140,7 @@ fn compare_node(
         (NodeKind::Sentinel, NodeState::Sentinel(reported)) if reported.identity.is_sentinel => {
             let mut changes = server::compare(model, node, &reported.identity, &reported.config, secrets);
             if let Some(Err(error)) = &reported.observed.monitored {
-                let subject = Subject::watch("*", None);
-                changes.push(Change::unreadable(subject, format!("SENTINEL MASTERS: {error}")));
+                changes.push(Change::unreadable(Subject::AllWatches, format!("SENTINEL MASTERS: {error}")));
             }
             Ok(changes)
         }

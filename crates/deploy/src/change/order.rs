@@ -3,8 +3,8 @@
 use cachewright_model::{AnyNode, NodeKind, ServerConfig, Topology};
 use cachewright_render::client_files;
 
-use super::hazards::ENABLE_AOF_FIRST;
-use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use super::hazards::{ENABLE_AOF_FIRST, Harm};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// Puts the changes of a server into an order in which each can be made. Takes the old and the new node, and their
 /// configurations.
@@ -17,7 +17,7 @@ pub(crate) fn sort(
         // A server refuses more clients than its open file limit allows. The unit raises that limit.
         if change.is_setting("maxclients") && client_files(node) > client_files(old_node) {
             change.action = Some(Action::Restart);
-            change.hazard.take_if(|hazard| hazard.kind.is_none());
+            change.hazard.take_if(|hazard| hazard.risks.is_empty());
         }
         // `apply` restarts a sentinel for every change, because it does not report all of its settings.
         if new.kind == NodeKind::Sentinel && matches!(change.action, Some(Action::Commands(_))) {
@@ -30,7 +30,7 @@ pub(crate) fn sort(
             change.note = Some(ENABLE_AOF_FIRST.to_owned());
         }
     }
-    if restarts && let Some(risk) = restart_data_loss(node, old) {
+    if restarts && let Some(harm) = restart_data_loss(node, old) {
         let to_value = |text: &str| ComparedValue::Text(text.to_owned());
         let change = Change::new(
             Subject::Data,
@@ -38,7 +38,7 @@ pub(crate) fn sort(
             to_value("lost at the restart"),
             to_value("in memory only"),
         );
-        changes.push(change.action(Action::Restart).risky(Risk::DataLoss, risk));
+        changes.push(change.action(Action::Restart).risky(harm.hazard()));
     }
     changes.sort_by_key(|change| {
         (change.subject == Subject::Files, change.needs_restart(), apply_rank(change), change.subject.clone())
@@ -58,7 +58,7 @@ pub(crate) fn apply_rank(change: &Change) -> (u8, bool) {
 }
 
 /// Why a restart loses data, if it does.
-fn restart_data_loss(node: &AnyNode<'_>, running: &ServerConfig) -> Option<&'static str> {
+fn restart_data_loss(node: &AnyNode<'_>, running: &ServerConfig) -> Option<Harm> {
     match running.kind {
         NodeKind::Server => {
             let saves = running.persists()?;
@@ -68,12 +68,12 @@ fn restart_data_loss(node: &AnyNode<'_>, running: &ServerConfig) -> Option<&'sta
                 && node.platform().has_containers()
                 && !matches!(node.deployment.topology, Topology::Replicated { .. });
             (!saves && !hands_over).then_some(if has_replicas {
-                "this server saves nothing. A primary comes back empty, and its replicas copy that: fail over first"
+                Harm::EmptyPrimary
             } else {
-                "this server saves nothing, so it comes back empty"
+                Harm::EmptyServer
             })
         }
-        NodeKind::Memcached => Some("memcached comes back empty; restart one server at a time"),
+        NodeKind::Memcached => Some(Harm::EmptyMemcached),
         NodeKind::Sentinel => None,
     }
 }

@@ -17,12 +17,12 @@ pub(super) fn compare(
     running: &ServerConfig,
     secrets: &SecretCache<'_>,
 ) -> Vec<Change> {
-    let (deployment, all_settings) = (node.deployment, || Subject::Setting("*".to_owned()));
+    let deployment = node.deployment;
     let mut changes = Vec::from_iter(compare_version(identity, &deployment.target, deployment.version_span));
     // The version numbers and the defaults of one engine mean nothing to another.
     if identity.engine != deployment.target.engine {
         let reason = format!("not compared: the settings in the spec are for {}", deployment.target.engine);
-        changes.push(Change::unreadable(all_settings(), reason));
+        changes.push(Change::unreadable(Subject::AllSettings, reason));
         let wanted = ServerConfig::from_node(model, node, running.target, secrets);
         let mut differences = cachewright_model::compare(running, &wanted);
         differences.settings.clear();
@@ -41,7 +41,7 @@ pub(super) fn compare(
             NodeKind::Sentinel => format!("SENTINEL CONFIG GET: {reason}"),
             NodeKind::Memcached => reason.to_owned(),
         };
-        changes.push(Change::unreadable(all_settings(), reason));
+        changes.push(Change::unreadable(Subject::AllSettings, reason));
     }
     for change in &mut changes {
         if matches!(change.subject, Subject::Watch { .. }) {

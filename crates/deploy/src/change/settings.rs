@@ -1,17 +1,18 @@
 //! Describes one setting that differs: its values, its risk, and what it takes to change it.
 
+use cachewright_model::peers::Address;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{
     ConfigEntry, ConfigValue, ServerConfig, Service, SettingDifference, SettingKey, UnknownValue, ValueOrigin,
 };
 use cachewright_servers::value::Value;
 
-use super::hazards::{UNMONITORED, setting_hazard};
+use super::hazards::{Harm, setting_hazard};
 use super::secrets::missing_secret_reason;
-use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, ServerCommand, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 use super::users::ANONYMOUS_ACCESS_NOTE;
 use super::wording::{setting_name, setting_values};
-use super::{REPLICATION_LOGIN, cost};
+use super::{REPLICATION_LOGIN, State, cost};
 
 /// The lowest default open file limit (macOS).
 const MIN_USUAL_FILE_LIMIT: u64 = 256;
@@ -98,6 +99,8 @@ impl SettingComparison<'_> {
         let change = change.action(cost::action(self.difference, self.new)).with_span(new.origin.span());
         match key.name() {
             "requirepass" => self.requirepass_change(change),
+            // So far, no client has needed a certificate.
+            "tls-auth-clients" if self.old.number::<u16>("tls-port") == Some(0) => Change { hazard: None, ..change },
             "maxclients" if self.is_running() => lowered_maxclients(old, new, change),
             "dir" if self.is_running() && new.origin.is_configured() => change.note(
                 "servers report the directory with symbolic links resolved: if this is a link to it, declare the \
@@ -127,8 +130,7 @@ impl SettingComparison<'_> {
                         command.skip_auth = true;
                     }
                 }
-                let warning = "clients that send no password can then no longer connect";
-                change.hazard = Some(Hazard::new(Risk::Lockout, warning).for_user(DEFAULT_USER));
+                change.hazard = Some(Harm::FirstPassword.hazard().for_user(DEFAULT_USER));
                 change.allows_anonymous_access = true;
                 if self.is_running() { change.note(ANONYMOUS_ACCESS_NOTE) } else { change }
             }
@@ -143,31 +145,32 @@ impl SettingComparison<'_> {
             Change::new(Subject::watch(primary, part), ChangeClass::Changed, wanted, live)
                 .with_span(new.origin.span())
         };
-        let text = ComparedValue::Text;
+        let quorum = |line: &MonitorLine| ComparedValue::State(State::Quorum(line.quorum));
+        let address = |line: &MonitorLine| ComparedValue::State(State::Address(line.address.clone()));
         match (MonitorLine::new(old), MonitorLine::new(new)) {
             (Some(before), Some(after)) => {
                 let mut changes = Vec::new();
                 if before.quorum != after.quorum {
-                    let set = Action::command(["SENTINEL", "SET", primary, "quorum", &after.quorum]);
-                    let quorum = change(Some("quorum"), text(after.quorum), text(before.quorum));
-                    changes.push(quorum.action(set));
+                    let set =
+                        Action::command(["SENTINEL", "SET", primary, "quorum", &after.quorum.to_string()]);
+                    changes.push(change(Some("quorum"), quorum(&after), quorum(&before)).action(set));
                 }
                 if before.address != after.address && self.is_edit_of_role() {
-                    let address = change(Some("address"), text(after.address), text(before.address));
-                    changes.push(address.action(Action::Restart));
+                    let moved = change(Some("address"), address(&after), address(&before));
+                    changes.push(moved.action(Action::Restart));
                 }
                 changes
             }
             (Some(before), None) if new.value == ConfigValue::Unset => {
                 let remove = Action::Commands(vec![ServerCommand::new(["SENTINEL", "REMOVE", primary])]);
-                let removed = change(None, ComparedValue::Absent, text(before.address));
+                let removed = change(None, ComparedValue::Absent, address(&before));
                 let removed = Change { class: ChangeClass::NotInSpec, ..removed };
-                vec![removed.action(remove).risky(Risk::Lockout, UNMONITORED)]
+                vec![removed.action(remove).risky(Harm::Unmonitored.hazard())]
             }
             // `SENTINEL MONITOR` needs the current primary, which `group/monitor.rs` finds.
             _ if self.is_running() => Vec::new(),
             (None, _) if old.value == ConfigValue::Unset => {
-                let added = change(None, text("watched".to_owned()), ComparedValue::Absent);
+                let added = change(None, ComparedValue::Text("watched".to_owned()), ComparedValue::Absent);
                 vec![added.action(Action::Restart)]
             }
             _ => vec![self.change()],
@@ -177,20 +180,19 @@ impl SettingComparison<'_> {
 
 /// The arguments of `sentinel monitor`, in their canonical form.
 struct MonitorLine {
-    /// The host and the port.
-    address: String,
-    quorum: String,
+    address: Address,
+    quorum: u32,
 }
 
 impl MonitorLine {
-    /// `None` also if the line must not be shown.
+    /// `None` also if the line is invalid, or must not be shown.
     fn new(entry: &ConfigEntry) -> Option<Self> {
         let (Some(Value::Args(args)), false) = (entry.value.known(), entry.is_confidential) else {
             return None;
         };
         let [host, port, quorum] = args.as_slice() else { return None };
         let [host, port, quorum] = [host, port, quorum].map(|arg| String::from_utf8_lossy(arg));
-        Some(MonitorLine { address: format!("{host} {port}"), quorum: quorum.into_owned() })
+        Some(MonitorLine { address: Address::new(&host, port.parse().ok()?), quorum: quorum.parse().ok()? })
     }
 }
 

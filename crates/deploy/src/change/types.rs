@@ -9,6 +9,8 @@ use cachewright_model::users::AccessDifference;
 use cachewright_servers::text::acl::AclRule;
 use cachewright_servers::value::Value;
 
+use super::state::State;
+
 /// What a difference is about. Reports are in this order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
@@ -29,6 +31,9 @@ pub enum Subject {
     Slots(String),
     /// A node of the cluster that is not in the spec, by its address.
     UnknownNode(String),
+    /// Everything that a sentinel monitors. Like the other `All…`, it only says that this could not be read.
+    #[strum(serialize = "watch")]
+    AllWatches,
     /// What a sentinel monitors under a name. `part` is the option or peer that differs, unless all of it does.
     Watch {
         primary: String,
@@ -37,9 +42,13 @@ pub enum Subject {
     /// The certificate that it uses.
     Certificate,
     Topology,
+    #[strum(serialize = "setting")]
+    AllSettings,
     Setting(String),
     /// A module, by the name of its file.
     Module(String),
+    #[strum(serialize = "user")]
+    AllUsers,
     /// An ACL user.
     User(String),
     /// The passwords of an ACL user.
@@ -78,6 +87,9 @@ impl Subject {
             | Subject::Role
             | Subject::Cluster
             | Subject::Certificate
+            | Subject::AllWatches
+            | Subject::AllSettings
+            | Subject::AllUsers
             | Subject::Files => None,
             Subject::Runtime(name) => Some(name),
             Subject::Default(name)
@@ -97,8 +109,9 @@ impl Subject {
 impl fmt::Display for Subject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Subject::Setting(name) if name == "*" => f.write_str("all settings"),
-            Subject::User(name) if name == "*" => f.write_str("all users"),
+            Subject::AllWatches => f.write_str("all watched primaries"),
+            Subject::AllSettings => f.write_str("all settings"),
+            Subject::AllUsers => f.write_str("all users"),
             Subject::Setting(name) | Subject::File(name) => f.write_str(name),
             Subject::Runtime(name) => f.write_str(name),
             Subject::Default(name) => write!(f, "default {name}"),
@@ -161,7 +174,7 @@ impl ChangeClass {
 /// One side of a difference, as reports show it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ComparedValue {
-    /// A description, such as `valid until 2027-03-01`. Risks and costs are never decided on it.
+    /// A description, such as `accepts writes`, or a name. Risks and costs are never decided on it.
     Text(String),
     /// The value of each line of a setting, and how they are printed.
     Setting {
@@ -186,6 +199,8 @@ pub enum ComparedValue {
     },
     /// The state of a server that answers writes with this error code.
     RefusesWrites(&'static str),
+    /// Anything else that a running server reports about itself or its peers.
+    State(State),
     Absent,
     Unknown,
 }
@@ -193,6 +208,12 @@ pub enum ComparedValue {
 impl ComparedValue {
     pub(crate) fn is_secret(&self) -> bool {
         matches!(self, ComparedValue::Secret | ComparedValue::Reference(_))
+    }
+}
+
+impl From<State> for ComparedValue {
+    fn from(state: State) -> Self {
+        ComparedValue::State(state)
     }
 }
 
@@ -210,6 +231,7 @@ impl fmt::Display for ComparedValue {
                 write!(f, "replica of {} {}{state}", primary.host, primary.port)
             }
             ComparedValue::RefusesWrites(code) => write!(f, "refuses writes ({code})"),
+            ComparedValue::State(state) => write!(f, "{state}"),
             ComparedValue::Absent => f.write_str("(none)"),
             ComparedValue::Unknown => f.write_str("(unknown)"),
         }
@@ -261,8 +283,8 @@ impl Risk {
 /// by a restart.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hazard {
-    /// `None` if the order of `apply`'s steps prevents the harm, or if there is little.
-    pub kind: Option<Risk>,
+    /// The worst first. Empty if the order of `apply`'s steps prevents the harm, or if there is little.
+    pub risks: Vec<Risk>,
     /// What can happen, and what to check first.
     pub warning: String,
     /// The user whose clients may be disconnected.
@@ -270,8 +292,13 @@ pub struct Hazard {
 }
 
 impl Hazard {
-    pub(crate) fn new(kind: impl Into<Option<Risk>>, warning: impl Into<String>) -> Self {
-        Hazard { kind: kind.into(), warning: warning.into(), user: None }
+    pub(crate) fn new(risks: impl IntoIterator<Item = Risk>, warning: impl Into<String>) -> Self {
+        Hazard { risks: risks.into_iter().collect(), warning: warning.into(), user: None }
+    }
+
+    /// The worst of its risks.
+    pub fn risk(&self) -> Option<Risk> {
+        self.risks.first().copied()
     }
 
     pub(crate) fn for_user(self, name: &str) -> Self {
@@ -425,9 +452,9 @@ impl Change {
         matches!(&self.subject, Subject::Setting(own) if own == name)
     }
 
-    /// The kind of harm that `apply` needs `--accept` for.
+    /// The worst kind of harm that `apply` needs `--accept` for.
     pub fn risk(&self) -> Option<Risk> {
-        self.hazard.as_ref()?.kind
+        self.hazard.as_ref()?.risk()
     }
 
     /// Something that could not be read or compared, and why.
@@ -443,8 +470,8 @@ impl Change {
     }
 
     #[must_use]
-    pub(crate) fn risky(mut self, kind: impl Into<Option<Risk>>, warning: impl Into<String>) -> Self {
-        self.hazard = Some(Hazard::new(kind, warning));
+    pub(crate) fn risky(mut self, hazard: Hazard) -> Self {
+        self.hazard = Some(hazard);
         self
     }
 

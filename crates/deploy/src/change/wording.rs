@@ -71,10 +71,11 @@ fn value_text(value: &Value, difference: &SettingDifference, config: &ServerConf
 /// The risk of a change, as the steps of `apply` name it.
 pub(crate) fn warning(change: &Change) -> Option<String> {
     let (subject, hazard) = (&change.subject, change.hazard.as_ref()?);
-    Some(match hazard.kind {
-        Some(kind) => format!("{kind}: {subject}: {}", hazard.warning),
-        None => format!("{subject}: {}", hazard.warning),
-    })
+    if hazard.risks.is_empty() {
+        return Some(format!("{subject}: {}", hazard.warning));
+    }
+    let risks: Vec<String> = hazard.risks.iter().map(ToString::to_string).collect();
+    Some(format!("{}: {subject}: {}", risks.join(", "), hazard.warning))
 }
 
 /// What to read before a change is made: its risk and its note.

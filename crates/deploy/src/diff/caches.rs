@@ -11,10 +11,10 @@ use cachewright_model::{
 use cachewright_scan::Stack;
 
 use super::nodes;
+use crate::change::hazards::Harm;
 use crate::change::managed::{self, Cache, IN_NEW_CACHE, OldSide, manual, replacement};
-use crate::change::{Change, ChangeClass, ComparedValue, Risk, Subject};
+use crate::change::{Change, ChangeClass, ComparedValue, Subject};
 
-const LOST_INSTANCE: &str = "a cache that this no longer covers is deleted with its data; read the plan";
 const NOT_READ: &str = "it may change, but it is not a valid literal in both files";
 
 /// Each change with the name of its cache. The spans point into the files of `new`.
@@ -82,7 +82,7 @@ fn add_resource_changes(old: &CacheResource, new: &CacheResource, changes: &mut 
         let change = change.with_span(Some(span)).action(manual("in place"));
         changes.push(match effect {
             KeyEffect::InPlace => change,
-            KeyEffect::Instances => change.risky(Risk::DataLoss, LOST_INSTANCE),
+            KeyEffect::Instances => change.risky(Harm::LostInstance.hazard()),
             KeyEffect::NewCache => {
                 replaced_by = Some(replacement(&format!("because of its {first}"), span));
                 change.action(manual(IN_NEW_CACHE))

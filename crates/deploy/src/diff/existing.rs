@@ -1,6 +1,6 @@
 //! Compares servers that have no spec, by the configurations that their files give them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use cachewright_diagnostic::{Sources, Span, Syntax};
@@ -14,7 +14,7 @@ use super::runtime::{
     RuntimePart, fixed_keys_change, names_change, other_keys_change, project_change, start_change,
 };
 use super::{Diff, NodeDiff, ServerPair, groups};
-use crate::change::hazards::ENABLE_AOF_FIRST;
+use crate::change::hazards::{ENABLE_AOF_FIRST, Harm};
 use crate::change::managed::replacement;
 use crate::change::wording::HIDDEN_NAME;
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
@@ -41,6 +41,7 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet) -> Diff<'m> {
     let servers =
         pairs.matched.iter().map(|(old_node, node)| (old.member(old_node).server, new.member(node).server));
     let servers: Vec<_> = servers.collect();
+    let kept: BTreeSet<String> = pairs.matched.iter().map(|(old_node, _)| old_node.group_dir()).collect();
     let mut diff = Diff::of_nodes(pairs, &|old_node, node| {
         let upstreams = old.member(old_node).upstream.zip(new.member(node).upstream);
         let keeps_primary = upstreams.is_some_and(|(before, after)| {
@@ -49,6 +50,16 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet) -> Diff<'m> {
         let changes = server_changes(&Side::new(old, old_node), &Side::new(new, node), keeps_primary);
         NodeDiff { node: *node, changes, reported: Vec::new() }
     });
+    // Files do not say which nodes of a cluster have slots, and nothing moves those away.
+    for NodeDiff { node, changes, .. } in &mut diff.nodes {
+        if let [removal @ Change { subject: Subject::Server, wanted: ComparedValue::Absent, .. }] =
+            &mut changes[..]
+            && node.deployment.in_cluster()
+            && kept.contains(&node.group_dir())
+        {
+            removal.hazard = Some(Harm::PossiblyLostShard.hazard());
+        }
+    }
     diff.deployments.extend(of_deployments.into_iter().map(|((name, _), change)| (name, change)));
     diff.deployments.extend(super::caches::changes(&old.stack, &new.stack));
     diff.deployments.sort_by(|a, b| a.0.cmp(&b.0));

@@ -7,6 +7,7 @@ use cachewright_diagnostic::Span;
 use cachewright_model::spec::KeyTemplate;
 use cachewright_model::{Keyspace, Model, Tag};
 
+use crate::change::hazards::{Harm, lost_queue};
 use crate::change::{Change, ChangeClass, ComparedValue, Risk, Subject};
 
 /// One change for each keyspace that is new, changed or removed, with the name of its deployment.
@@ -54,23 +55,15 @@ fn change(old: Option<&Keyspace>, new: Option<&Keyspace>, old_tags: &[&Tag]) -> 
     let change =
         Change::new(subject, ChangeClass::Changed, describe(after)?, describe(before)?).with_span(span);
     let Some(old) = old else {
-        let risk =
-            "old processes change its tags without regard to it: replace all of them before you use it";
         let needs_new_clients = new.is_some_and(|new| needs_more_from_old_tags(new, old_tags));
-        return Some(if needs_new_clients { change.risky(None, risk) } else { change });
+        return Some(if needs_new_clients { change.risky(Harm::SharedTags.hazard()) } else { change });
     };
     let is_queue_kept = new.is_some_and(|new| keeps_queue(old, new));
     Some(match (old.queue_key(), new) {
-        (Some(queue), _) if !is_queue_kept => {
-            let risk = format!(
-                "drain the queue first, or its acknowledged writes are never saved: stop the calls of `put`, and run \
-                 `flush` with the old client until `HLEN {queue}`, sent as an admin, is 0"
-            );
-            change.risky(Risk::DataLoss, risk)
-        }
+        (Some(queue), _) if !is_queue_kept => change.risky(lost_queue(&queue)),
         (_, None) => change,
         (_, Some(new)) => match rollout_risk(old, new) {
-            Some(risk) => change.risky(None, risk),
+            Some(harm) => change.risky(harm.hazard()),
             None if restarts_empty(old, new) => change.note(
                 "old and new processes cannot read each other's entries, so the database gets more loads",
             ),
@@ -176,28 +169,22 @@ fn has_same_tags(old: &Keyspace, new: &Keyspace) -> bool {
 }
 
 /// What can go wrong while processes with the old and the new client run side by side.
-fn rollout_risk(old: &Keyspace, new: &Keyspace) -> Option<&'static str> {
+fn rollout_risk(old: &Keyspace, new: &Keyspace) -> Option<Harm> {
     let has_moved = old.deployment.value != new.deployment.value || !makes_same_keys(&old.key, &new.key);
     if !old.is_cached() || !new.is_cached() {
         let changes_format = old.data_type.value != new.data_type.value || old.is_cached() != new.is_cached();
         return match (has_moved, changes_format) {
-            (true, _) => Some("the application no longer finds the existing keys: copy those that it needs"),
-            (false, true) => Some("the existing keys have the old format: give the keyspace a new prefix"),
+            (true, _) => Some(Harm::MovedKeys),
+            (false, true) => Some(Harm::OtherFormat),
             (false, false) => None,
         };
     }
     if has_moved {
-        Some(
-            "it starts empty, and old and new processes do not see each other's invalidations: replace all at once, or \
-             accept stale values until `ttl` ends",
-        )
+        Some(Harm::MovedCache)
     } else if !has_same_tags(old, new) {
-        Some(
-            "old and new processes have different tags, and miss each other's invalidations: replace all at once, or accept stale values \
-             until `ttl` ends",
-        )
+        Some(Harm::OtherTags)
     } else if old.queue_key().is_none() && new.queue_key().is_some() {
-        Some("old processes do not see queued writes: replace all of them before the first `put`")
+        Some(Harm::NewQueue)
     } else {
         None
     }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_model::{AnyNode, Model};
 
 use super::NodeDiff;
-use crate::change::hazards::removal_hazard;
-use crate::change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
+use crate::change::hazards::{Harm, removal_hazard};
+use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 
 pub(super) struct NodePairs<'m> {
     pub(super) matched: Vec<(AnyNode<'m>, AnyNode<'m>)>,
@@ -134,8 +134,7 @@ pub(super) fn added(node: AnyNode<'_>) -> NodeDiff<'_> {
 pub(super) fn removed_for_new_name(node: AnyNode<'_>) -> NodeDiff<'_> {
     let mut diff = removed(node);
     for change in diff.changes.iter_mut().filter(|change| change.risk() != Some(Risk::DataLoss)) {
-        let warning = "if a new deployment takes its place, that starts empty and at another address; copy the data, and move the clients";
-        change.hazard = Some(Hazard::new(Risk::DataLoss, warning));
+        change.hazard = Some(Harm::PossibleRename.hazard());
     }
     diff
 }

@@ -4,6 +4,7 @@ use cachewright_model::{AnyNode, Model, NoSecrets};
 use cachewright_platforms::{backend, image};
 use cachewright_servers::value::format_size;
 
+use crate::change::hazards::Harm;
 use crate::change::managed::{self, Cache, OldSide, replacement};
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
 
@@ -55,12 +56,13 @@ pub(super) fn group_changes(old: (&Model, &AnyNode<'_>), new: (&Model, &AnyNode<
         }
         let (from, to) = (before.primary_count(), after.primary_count());
         if from != to && after.in_cluster() {
-            let note = if to > from {
-                "new shards start empty: give them slots with `cachewright apply --no-ssh`"
+            // Unlike `apply` on hosts, the tools that roll out containers move no slots.
+            let change = changed("shards", from.to_string(), to.to_string());
+            changes.push(if to > from {
+                change.note("new shards start empty: give them slots with `cachewright apply --no-ssh`")
             } else {
-                "a removed shard takes its keys along: move its slots away first, with `cachewright apply --no-ssh`"
-            };
-            changes.push(changed("shards", from.to_string(), to.to_string()).note(note));
+                change.risky(Harm::LostShard.hazard())
+            });
         }
     }
     for change in backend(new.platform()).manual_changes(old, new) {

@@ -9,7 +9,7 @@ use cachewright_model::runtime::{
 };
 use cachewright_scan::ExistingServer;
 
-use crate::change::hazards::RuntimeRisk;
+use crate::change::hazards::Harm;
 use crate::change::wording::HIDDEN_NAME;
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
 
@@ -114,15 +114,15 @@ impl RuntimePart {
         } else {
             change.action(Action::Restart)
         };
-        let risk = match self {
-            Self::Volumes => Some(RuntimeRisk::OtherVolume),
-            Self::Secrets => Some(RuntimeRisk::OtherSecret),
-            Self::Ports | Self::Network if reach(new.0) > reach(old.0) => Some(RuntimeRisk::WiderReach),
-            Self::Ports if loses_port(old.0, new.0) => Some(RuntimeRisk::LostPort),
-            Self::Network if reach(new.0) < reach(old.0) => Some(RuntimeRisk::LostPort),
+        let harm = match self {
+            Self::Volumes => Some(Harm::OtherVolume),
+            Self::Secrets => Some(Harm::OtherSecret),
+            Self::Ports | Self::Network if reach(new.0) > reach(old.0) => Some(Harm::WiderReach),
+            Self::Ports if loses_port(old.0, new.0) => Some(Harm::LostPort),
+            Self::Network if reach(new.0) < reach(old.0) => Some(Harm::LostPort),
             _ => None,
         };
-        Some(Change { hazard: risk.map(RuntimeRisk::hazard), ..change })
+        Some(Change { hazard: harm.map(Harm::hazard), ..change })
     }
 
     fn entries(self, (runtime, sources): Side<'_>) -> Vec<Entry<'_>> {
@@ -202,7 +202,7 @@ pub(super) fn names_change(old: &ExistingServer, new: &ExistingServer) -> Option
     let hazard = match (&lost, &gained) {
         (ComparedValue::Absent, ComparedValue::Absent) => return None,
         (ComparedValue::Absent, _) => None,
-        _ => Some(RuntimeRisk::LostName.hazard()),
+        _ => Some(Harm::LostName.hazard()),
     };
     let action = if is_pod { Action::Manual("apply the Service".to_owned()) } else { Action::Restart };
     let change = Change::new(Subject::Runtime("host name"), ChangeClass::Changed, gained, lost);
@@ -245,7 +245,7 @@ pub(super) fn other_keys_change(old: &Runtime, new: &Runtime, is_image_reported:
     let change =
         Change::new(Subject::Runtime("other keys"), ChangeClass::Changed, names, ComparedValue::Unknown);
     let change = change.action(Action::Restart).with_span(span);
-    Some(Change { hazard: leaves_network.then(|| RuntimeRisk::LeftNetwork.hazard()), ..change })
+    Some(Change { hazard: leaves_network.then(|| Harm::LeftNetwork.hazard()), ..change })
 }
 
 /// An edit that an existing workload refuses, such as another size of its volumes.
@@ -322,5 +322,5 @@ pub(super) fn project_change(old: Side<'_>, new: Side<'_>) -> Option<Change> {
     let (live, wanted) = (written(before, old.1), written(after, new.1));
     let change = Change::new(Subject::Runtime("project name"), ChangeClass::Changed, wanted, live);
     let change = change.action(Action::Restart).with_span(after.declared.as_ref().map(MappedText::span));
-    Some(Change { hazard: Some(RuntimeRisk::OtherProject.hazard()), ..change })
+    Some(Change { hazard: Some(Harm::OtherProject.hazard()), ..change })
 }

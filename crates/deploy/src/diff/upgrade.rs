@@ -5,8 +5,8 @@ use cachewright_model::{AnyNode, ConfigValue, NodeKind, ServerConfig, SettingKey
 use cachewright_servers::catalog::{Engine, MinorVersion, Target, directive, minor, supported_minors};
 use cachewright_servers::value::{Defaults, Value};
 
-use crate::change::hazards::{no_way_back, setting_hazard};
-use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use crate::change::hazards::{incompatible_data, no_way_back, setting_hazard};
+use crate::change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 
 /// The change to another engine or version. `running` is the old server's configuration.
 pub(super) fn version_change(
@@ -30,15 +30,8 @@ pub(super) fn version_change(
     let (old_name, new_name) = (engine_and_version(old), engine_and_version(new));
     let has_data_files = running.persists() != Some(false);
     if has_data_files && !after.can_load_data_from(before) {
-        let outcome = if has_appendonlydir(old) && !has_appendonlydir(new) {
-            "starts empty (with `appendonly yes`) or not at all"
-        } else {
-            "does not start"
-        };
-        return Some(change.risky(Risk::DataLoss, format!(
-            "{new_name} {outcome} with the data files of {old_name}. Set up new servers beside these, and copy the keys with a \
-             migration tool"
-        )));
+        let misses_aof = has_appendonlydir(old) && !has_appendonlydir(new);
+        return Some(change.risky(incompatible_data(&old_name, &new_name, misses_aof)));
     }
     let (mut change, mut notes) = (change, Vec::new());
     if has_data_files && before.can_load_data_from(after) {
@@ -47,7 +40,7 @@ pub(super) fn version_change(
              {new_name} writes, but not if there are types of data that it lacks"
         ));
     } else if has_data_files {
-        change = change.risky(Risk::Irreversible, no_way_back(old.release(), new.release()));
+        change = change.risky(Hazard::new([Risk::Irreversible], no_way_back(old.release(), new.release())));
         notes.push(format!("only {} can load its data files", compatible_versions(after)));
     }
     if new_node.deployment.has_replicas() {

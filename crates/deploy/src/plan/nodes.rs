@@ -69,7 +69,7 @@ impl Planner<'_> {
             }
         }
         for (updates, nodes) in batches {
-            let risks: Vec<Warning> = updates.iter().filter_map(|update| update.risk.clone()).collect();
+            let risks: Vec<Warning> = updates.iter().flat_map(|update| update.risks.clone()).collect();
             self.add(phase, nodes, Operation::Configure(updates)).risks(risks);
         }
     }

@@ -31,7 +31,7 @@ pub struct Update {
     pub value: Option<String>,
     pub commands: Vec<ServerCommand>,
     pub(super) phase: Phase,
-    pub(super) risk: Option<Warning>,
+    pub(super) risks: Vec<Warning>,
     /// Whether it affects how servers and sentinels log in to each other.
     pub(super) is_internal_login: bool,
     /// Whether it cannot be left to a restart.
@@ -85,8 +85,7 @@ impl Work {
         for reason in known.restart {
             // A running server shows its users as the old version reads them, so `changes` lacks this.
             if let RestartReason::Version { from, to } = reason {
-                work.restart_risks
-                    .extend(users::upgrade_changes(node, [from, to]).iter().filter_map(warning));
+                work.restart_risks.extend(users::upgrade_changes(node, [from, to]).iter().flat_map(warnings));
             }
             work.add_restart(reason, known.loads_data);
         }
@@ -108,7 +107,7 @@ impl Work {
             Some(Action::Restart) => Vec::new(),
             _ => return,
         };
-        let mut risk = warning(change);
+        let mut risks = warnings(change);
 
         let is_internal_user =
             matches!(subject, Subject::User(name) if internal_users(model, node).any(|user| user == name));
@@ -120,7 +119,9 @@ impl Work {
             .iter()
             .any(|user| Some(user.name.as_str()) == subject.name() && user.derived_from.is_some());
         // The phases keep replicas and sentinels logged in. A user that the spec declares may have other clients.
-        risk.take_if(|risk| risk.risk == Risk::Lockout && is_internal_user && is_derived && !is_default_user);
+        if is_internal_user && is_derived && !is_default_user {
+            risks.retain(|warning| warning.risk != Risk::Lockout);
+        }
 
         // Risky changes to a user, and a new `requirepass`, can take access away. They wait until replicas
         // and sentinels use the new login. A user that cannot log in has no clients to lose, but the server replays
@@ -160,7 +161,7 @@ impl Work {
         };
         if needs_restart {
             self.restart.push(RestartReason::Changed(subject.clone()));
-            return self.restart_risks.extend(risk);
+            return self.restart_risks.extend(risks);
         }
 
         let value = match &change.wanted {
@@ -175,14 +176,13 @@ impl Work {
         let is_urgent = phase == Phase::Grant && is_new_login
             || REPLICATION_LOGIN.contains(&setting)
             || PERSISTENCE.contains(&setting);
-        let removes_login =
-            is_default_user && risk.as_ref().is_some_and(|warning| warning.risk == Risk::Exposure);
+        let removes_login = is_default_user && risks.iter().any(|warning| warning.risk == Risk::Exposure);
         let update = Update {
             subject: subject.clone(),
             value,
             commands,
             phase,
-            risk,
+            risks,
             is_internal_login,
             is_urgent,
             removes_login,
@@ -228,7 +228,7 @@ impl Work {
         }
         let (urgent, deferred): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.updates).into_iter().partition(|update| update.is_urgent);
-        self.restart_risks.extend(deferred.into_iter().filter_map(|update| update.risk));
+        self.restart_risks.extend(deferred.into_iter().flat_map(|update| update.risks));
         self.updates = urgent;
     }
 
@@ -243,10 +243,14 @@ impl Work {
     }
 }
 
-/// The risk of a change, if it needs `--accept`.
-fn warning(change: &Change) -> Option<Warning> {
-    let hazard = change.hazard.as_ref()?;
-    Some(Warning::new(hazard.kind?, format!("{}: {}", change.subject, hazard.warning)))
+/// The risks of a change that need `--accept`.
+fn warnings(change: &Change) -> Vec<Warning> {
+    let Some(hazard) = &change.hazard else { return Vec::new() };
+    hazard
+        .risks
+        .iter()
+        .map(|risk| Warning::new(*risk, format!("{}: {}", change.subject, hazard.warning)))
+        .collect()
 }
 
 impl Update {
@@ -259,7 +263,7 @@ impl Update {
                 ServerCommand::new(["ACL", "SETUSER", DEFAULT_USER]).password(">", &password.reference),
             ],
             phase: Phase::Grant,
-            risk: None,
+            risks: Vec::new(),
             is_urgent: true,
             ..self.clone()
         })

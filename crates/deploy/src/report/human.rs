@@ -199,7 +199,7 @@ mod tests {
     use cachewright_diagnostic::output::HumanOptions;
 
     use super::*;
-    use crate::change::{Action, ChangeClass, ComparedValue, Risk};
+    use crate::change::{Action, ChangeClass, ComparedValue, Hazard, Risk};
 
     fn layout(name: &str, old: &str, new: &str, width: usize) -> String {
         let change = |name: &str, old: &str, new: &str| {
@@ -208,7 +208,9 @@ mod tests {
         };
         let changes = [
             change("hz", "10", "20").action(Action::Manual("in place, with a failover of each shard".into())),
-            change(name, old, new).action(Action::Restart).risky(Risk::DataLoss, "check first ".repeat(9)),
+            change(name, old, new)
+                .action(Action::Restart)
+                .risky(Hazard::new([Risk::DataLoss], "check first ".repeat(9))),
         ];
         let mut page = TerminalText::new(HumanOptions { width: Some(width), ..HumanOptions::default() });
         write_blocks(&mut page, &[Block { nodes: None, rows: changes.iter().map(Row::new).collect() }]);

@@ -27,7 +27,10 @@ impl<'a> DifferenceJson<'a> {
     pub(crate) fn new(change: &'a Change, sources: &'a Sources) -> Self {
         DifferenceJson {
             kind: change.subject.kind(),
-            name: change.subject.name(),
+            name: match &change.subject {
+                Subject::AllSettings | Subject::AllUsers | Subject::AllWatches => Some("*"),
+                subject => subject.name(),
+            },
             part: if let Subject::Watch { part, .. } = &change.subject { part.as_deref() } else { None },
             class: change.class.name(),
             old: ValueJson::new(&change.live),
@@ -35,7 +38,10 @@ impl<'a> DifferenceJson<'a> {
             effect: change.access.as_deref().map(describe_edit),
             cost: change.cost().map(Cost::name),
             instructions: wording::instructions(change),
-            risk: change.hazard.as_ref().map(|hazard| RiskJson::new(hazard.kind, &hazard.warning)),
+            risk: change.hazard.as_ref().map(|hazard| RiskJson {
+                also: hazard.risks.iter().skip(1).map(Risk::to_string).collect(),
+                ..RiskJson::new(hazard.risk(), &hazard.warning)
+            }),
             note: change.note.as_deref(),
             place: change.span.map(|span| PlaceJson::new(sources, span)),
         }
@@ -54,9 +60,10 @@ impl ValueJson {
             ComparedValue::Text(text)
             | ComparedValue::Setting { text, .. }
             | ComparedValue::Rules { text, .. } => ("text", Some(text.clone())),
-            ComparedValue::Primary | ComparedValue::Replica { .. } | ComparedValue::RefusesWrites(_) => {
-                ("text", Some(value.to_string()))
-            }
+            ComparedValue::Primary
+            | ComparedValue::Replica { .. }
+            | ComparedValue::RefusesWrites(_)
+            | ComparedValue::State(_) => ("text", Some(value.to_string())),
             ComparedValue::Reference(reference) => ("secret", Some(reference.to_string())),
             ComparedValue::Secret => ("secret", None),
             ComparedValue::Absent => ("absent", None),
@@ -70,12 +77,14 @@ impl ValueJson {
 #[derive(Serialize)]
 pub(crate) struct RiskJson<'a> {
     risk: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    also: Vec<String>,
     reason: &'a str,
 }
 
 impl<'a> RiskJson<'a> {
     pub(crate) fn new(risk: Option<Risk>, reason: &'a str) -> Self {
-        RiskJson { risk: risk.map(|risk| risk.to_string()), reason }
+        RiskJson { risk: risk.map(|risk| risk.to_string()), also: Vec::new(), reason }
     }
 }
 

@@ -1,15 +1,14 @@
 //! Compares clusters: whether every node is in its shard, every slot is served by the right shard, and there are no
 //! unknown nodes. The servers choose the primary of a shard, so a failover is not drift.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_live::{ClusterNode, ObservedSet, RequestError, Role, ServerState};
 use cachewright_model::placement::{RunningNode, ShardSlots, shard_primaries, wanted_slots};
 use cachewright_model::{Deployment, Node, NodeId, SLOT_COUNT, Shard, Slots, Topology};
 
 use super::roles::{ObservedServer, explain_link};
-use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, Subject};
+use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, State, Subject};
 
 /// A node that answered, and its view of the cluster.
 struct ObservedMember<'s> {
@@ -76,13 +75,13 @@ struct ClusterComparison<'s> {
 
 impl<'s> ClusterComparison<'s> {
     fn compare(&self, out: &mut Vec<(usize, Change)>) {
-        let joined = self.joined_ids();
+        let joined = self.set.cluster_ids();
         let formed = joined.len() > 1;
         for member in &self.members {
             if !joined.contains(member.myself.id.as_str()) {
-                let live = if member.known_nodes.len() > 1 { "unknown to the others" } else { "alone" };
+                let live = if member.known_nodes.len() > 1 { State::UnknownToOthers } else { State::Alone };
                 let reason = if formed { "adds it" } else { "forms the cluster" };
-                let difference = self.changed(Subject::Cluster, "a node of the cluster", live);
+                let difference = self.changed(Subject::Cluster, "a node of the cluster", live.into());
                 out.push((member.server.report_index, difference.action(apply_action(reason))));
             }
         }
@@ -104,29 +103,9 @@ impl<'s> ClusterComparison<'s> {
         out.extend(joined.iter().filter_map(|member| self.check_replication_link(member, &joined)));
     }
 
-    fn changed(&self, subject: Subject, wanted: &str, live: &str) -> Change {
-        let to_value = |text: &str| ComparedValue::Text(text.to_owned());
-        Change::new(subject, ChangeClass::Changed, to_value(wanted), to_value(live))
+    fn changed(&self, subject: Subject, wanted: &str, live: ComparedValue) -> Change {
+        Change::new(subject, ChangeClass::Changed, ComparedValue::Text(wanted.to_owned()), live)
             .with_span(Some(self.deployment.name.span))
-    }
-
-    /// The IDs of the nodes in the cluster: the largest group of nodes that know each other.
-    fn joined_ids(&self) -> BTreeSet<&str> {
-        let known: Vec<(&str, HashSet<&str>)> = self
-            .members
-            .iter()
-            .map(|member| {
-                let ids = member.known_nodes.iter().map(|node| node.id.as_str()).collect();
-                (member.myself.id.as_str(), ids)
-            })
-            .collect();
-        let groups = known.iter().zip(&self.members).map(|((id, peers), member)| {
-            let others = known.iter().filter(|(other, known)| peers.contains(other) && known.contains(id));
-            (others.map(|(other, _)| *other).collect::<BTreeSet<_>>(), !member.myself.slots.0.is_empty())
-        });
-        // As for the node that `apply` lets the others join, ties go to the first one with slots.
-        let largest = groups.min_by_key(|(ids, has_slots)| Reverse((ids.len(), *has_slots)));
-        largest.map(|(ids, _)| ids).unwrap_or_default()
     }
 
     /// The nodes that answered, then those that only they know.
@@ -185,18 +164,18 @@ impl<'s> ClusterComparison<'s> {
             let current =
                 primaries.iter().position(|other| other.as_deref() == Some(member.myself.shard_primary_id()));
             let live = match current {
-                Some(other) => format!("shard {}", self.shards[other].id.0),
+                Some(other) => State::Shard(self.shards[other].id.0),
                 None if member.myself.primary_id.is_none() && member.myself.slots.0.is_empty() => {
-                    "a primary without slots".to_owned()
+                    State::PrimaryWithoutSlots
                 }
-                None => format!("the shard of {}", self.node_name(member.myself.shard_primary_id())),
+                None => State::ShardOf(self.node_name(member.myself.shard_primary_id())),
             };
             let action = if member.myself.slots.0.is_empty() || current.is_some() {
                 apply_action("moves it to its shard")
             } else {
                 apply_action("moves its slots to the shards that should have them")
             };
-            let difference = self.changed(Subject::Cluster, &wanted, &live).action(action);
+            let difference = self.changed(Subject::Cluster, &wanted, live.into()).action(action);
             // A replica migrates only if its old primary keeps another one.
             let has_others = primaries[index].is_some()
                 && member.known_nodes.iter().any(|node| node.primary_id == primaries[index]);
@@ -257,10 +236,10 @@ impl<'s> ClusterComparison<'s> {
                 unserved |= actual_owner.is_none();
                 let wanted = format!("shard {}", shard.id.0);
                 let live = match actual_owner {
-                    None => "not served".to_owned(),
+                    None => State::NotServed.into(),
                     Some(id) => match primaries.iter().position(|other| other.as_deref() == Some(id)) {
-                        Some(other) => format!("shard {}", self.shards[other].id.0),
-                        None => self.node_name(id),
+                        Some(other) => State::Shard(self.shards[other].id.0).into(),
+                        None => ComparedValue::Text(self.node_name(id)),
                     },
                 };
                 let action = match actual_owner {
@@ -268,10 +247,7 @@ impl<'s> ClusterComparison<'s> {
                     Some(_) => apply_action("moves them"),
                 };
                 let subject = Subject::Slots(slots.into_iter().collect::<Slots>().to_string());
-                out.push((
-                    reporter.server.report_index,
-                    self.changed(subject, &wanted, &live).action(action),
-                ));
+                out.push((reporter.server.report_index, self.changed(subject, &wanted, live).action(action)));
             }
         }
         unserved
@@ -356,13 +332,17 @@ impl<'s> ClusterComparison<'s> {
         let id = member.myself.primary_id.as_deref()?;
         let primary = joined.iter().find(|other| other.myself.id == id)?;
         let name = self.node_name(id);
-        let difference = self.changed(
-            Subject::Role,
-            &format!("replica of {name}"),
-            &format!("replica of {name}, link down"),
-        );
         let difference =
-            explain_link(difference, &role, self.deployment, &member.server, &primary.server, self.reports);
+            self.changed(Subject::Role, &format!("replica of {name}"), State::LinkDown(name.clone()).into());
+        let difference = explain_link(
+            difference,
+            &role,
+            name,
+            self.deployment,
+            &member.server,
+            &primary.server,
+            self.reports,
+        );
         Some((member.server.report_index, difference))
     }
 
@@ -374,14 +354,13 @@ impl<'s> ClusterComparison<'s> {
         }
         for open in &member.myself.open_slots {
             let other = self.node_name(&open.peer_id);
-            let live = if open.is_migrating {
-                format!("moving to {other}")
-            } else {
-                format!("moving here from {other}")
-            };
+            let live = if open.is_migrating { State::MovingTo(other) } else { State::MovingFrom(other) };
             let action = apply_action("finishes it");
             let subject = Subject::Slots(open.slot.to_string());
-            out.push((member.server.report_index, self.changed(subject, "not moving", &live).action(action)));
+            out.push((
+                member.server.report_index,
+                self.changed(subject, "not moving", live.into()).action(action),
+            ));
         }
     }
 
@@ -394,7 +373,11 @@ impl<'s> ClusterComparison<'s> {
             Ok(health) if health.is_ok => None,
             Ok(_) => {
                 let action = "run `CLUSTER NODES` on it to see which nodes it cannot reach".to_owned();
-                Some((index, self.changed(Subject::Cluster, "ok", "fail").action(Action::Manual(action))))
+                Some((
+                    index,
+                    self.changed(Subject::Cluster, "ok", State::ClusterDown.into())
+                        .action(Action::Manual(action)),
+                ))
             }
         }
     }

@@ -11,7 +11,8 @@ use cachewright_servers::value::Value;
 use super::instances::{InstanceMatches, match_instances};
 use super::roles::monitored_address;
 use super::states::StateIndex;
-use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, ServerCommand, Subject};
+use crate::change::state::DownFlags;
+use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, ServerCommand, State, Subject};
 
 /// Adds the differences for each deployment that a sentinel should monitor.
 pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], reports: &mut [NodeReport<'_>]) {
@@ -88,8 +89,8 @@ impl<'s> MonitorComparison<'s> {
         Subject::watch(&self.monitor.master_name, Some(part))
     }
 
-    fn changed(&self, part: &str, wanted: impl Into<String>, live: impl Into<String>) -> Change {
-        let (wanted, live) = (ComparedValue::Text(wanted.into()), ComparedValue::Text(live.into()));
+    fn changed(&self, part: &str, wanted: impl Into<String>, live: State) -> Change {
+        let (wanted, live) = (ComparedValue::Text(wanted.into()), live.into());
         Change::new(self.subject(part), ChangeClass::Changed, wanted, live)
             .with_span(Some(self.monitor.sentinel_set.span))
     }
@@ -141,7 +142,7 @@ impl<'s> MonitorComparison<'s> {
             format!("{host} {port}")
         };
         let remove = ServerCommand::new(["SENTINEL", "REMOVE", &self.monitor.master_name]);
-        let live = format!("{} {}", instance.host, instance.port);
+        let live = State::Address(instance.address());
         match primary {
             PrimaryMatch::Unclear => None,
             PrimaryMatch::NotInSpec => {
@@ -183,13 +184,13 @@ impl<'s> MonitorComparison<'s> {
 
     /// Whether the sentinel reaches the primary.
     fn check_primary_state(&self, instance: &Instance) -> Option<Change> {
-        if let Some(down) = down_flags(instance) {
+        if let Some(down) = DownFlags::of(instance) {
             let action =
                 "check the logs of both: an address, a password or a certificate may be wrong".to_owned();
-            return Some(self.changed("state", "up", down).action(Action::Manual(action)));
+            return Some(self.changed("state", "up", State::Down(down)).action(Action::Manual(action)));
         }
         instance.is_failing_over.then(|| {
-            let difference = self.changed("state", "up", "failing over");
+            let difference = self.changed("state", "up", State::FailingOver);
             Change { class: ChangeClass::Expected, ..difference }
         })
     }
@@ -299,29 +300,29 @@ impl<'s> MonitorComparison<'s> {
         if check_failed {
             return None;
         }
-        let down = down_flags(instance)?;
+        let down = DownFlags::of(instance)?;
         let note = "this sentinel cannot reach it";
-        Some(self.changed(part, "up", down).note(note))
+        Some(self.changed(part, "up", State::Down(down)).note(note))
     }
 
     /// A replica or a sentinel that is not in the spec. Sentinels never forget these on their own.
     fn extra_instance_change(&self, kind: &str, instance: &Instance) -> Change {
         let reset = format!("`SENTINEL RESET {}`", quote_arg(&self.monitor.master_name));
-        let (live, action) = match down_flags(instance) {
+        let (live, action) = match DownFlags::of(instance) {
             Some(down) => {
                 let action = format!(
                     "run {reset} on one sentinel after the other to make them forget it. Do this only while the primary is up, \
                     and wait each time until the sentinel knows all replicas again"
                 );
-                (down, action)
+                (State::Down(down), action)
             }
             None => (
-                "up".to_owned(),
+                State::Up,
                 format!("declare it, or stop it and then run {reset} on one sentinel after the other"),
             ),
         };
         let subject = self.subject(&format!("{kind} {}:{}", instance.host, instance.port));
-        Change::new(subject, ChangeClass::NotInSpec, ComparedValue::Absent, ComparedValue::Text(live))
+        Change::new(subject, ChangeClass::NotInSpec, ComparedValue::Absent, live.into())
             .action(Action::Manual(action))
             .with_span(Some(self.monitor.sentinel_set.span))
     }
@@ -333,7 +334,8 @@ impl<'s> MonitorComparison<'s> {
             return Some(Change::unreadable(self.subject("failover"), format!("SENTINEL CKQUORUM: {error}")));
         }
         let is_as_declared = monitored.quorum == usize::try_from(self.monitor.quorum.value).ok();
-        is_as_declared.then(|| self.changed("failover", "possible", "impossible").note(error.to_string()))
+        is_as_declared
+            .then(|| self.changed("failover", "possible", State::FailoverImpossible).note(error.to_string()))
     }
 }
 
@@ -392,17 +394,6 @@ const NOT_ANNOUNCED: SettingValue = SettingValue::Value(Value::Bool(false));
 /// The members other than `node`, in the order of the spec.
 fn members_except<'m, 'a>(set: &'m ObservedSet<'a>, node: &Node) -> Vec<&'m SetMember<'a>> {
     set.members().iter().filter(|member| member.name != node.id.0).collect()
-}
-
-/// The flags that show that an instance is not reachable, as Sentinel names them.
-fn down_flags(instance: &Instance) -> Option<String> {
-    let flags = [
-        (instance.is_down, "s_down"),
-        (instance.is_agreed_down, "o_down"),
-        (instance.is_disconnected, "disconnected"),
-    ];
-    let down: Vec<&str> = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).collect();
-    (!down.is_empty()).then(|| down.join(", "))
 }
 
 /// A name, quoted for redis-cli.

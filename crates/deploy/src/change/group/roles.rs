@@ -6,7 +6,7 @@ use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model, Node, Topology};
 use cachewright_render::{port_setting, text_setting};
 
-use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, Subject};
+use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, State, Subject};
 
 /// A server that answered.
 #[derive(Clone, Copy)]
@@ -131,7 +131,15 @@ impl ReplicationComparison<'_> {
             Role::Replica { .. } if role.is_disconnected() => {
                 // If the primary is down, this explains the link, so report the link only if the primary answered.
                 let (primary, _) = self.roles.iter().find(|(other, _)| other.node.id == primary.id)?;
-                Some(explain_link(as_replica(), role, self.deployment, server, primary, self.reports))
+                Some(explain_link(
+                    as_replica(),
+                    role,
+                    address.clone(),
+                    self.deployment,
+                    server,
+                    primary,
+                    self.reports,
+                ))
             }
             Role::Replica { .. } if is_initial_primary => {
                 Some(expected("primary").note(format!("{} is the primary now", primary.id)))
@@ -163,16 +171,18 @@ impl ReplicationComparison<'_> {
 }
 
 /// Completes the difference of a disconnected replica. Right after its start and during a sync, this is an expected change.
+/// `primary_name` is how the report names its primary.
 pub(super) fn explain_link(
     difference: Change,
     role: &Role,
+    primary_name: String,
     deployment: &Deployment,
     replica: &ObservedServer<'_>,
     primary: &ObservedServer<'_>,
     reports: &[NodeReport<'_>],
 ) -> Change {
     if role.link() == Some(Link::Syncing) {
-        let live = ComparedValue::Text(format!("{}, sync in progress", difference.wanted));
+        let live = State::Syncing(primary_name).into();
         return Change { class: ChangeClass::Expected, live, ..difference }
             .action(Action::Manual("nothing to do: wait until the replica has all data".to_owned()))
             .note("it is copying the data of its primary (first sync)");

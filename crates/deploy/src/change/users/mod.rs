@@ -13,17 +13,12 @@ use cachewright_servers::catalog::Release;
 
 pub(crate) use self::wording::describe_edit;
 use self::wording::{describe_live, display_rules, prevention};
+use super::hazards::{Harm, reinterpreted_rules};
 use super::secrets::missing_secret_reason;
-use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, ServerCommand, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, ServerCommand, Subject};
 
 /// The note for a server without a password.
 pub(super) const ANONYMOUS_ACCESS_NOTE: &str = "anyone who reaches the port can use the server";
-
-const EXPOSURE: &str = "anyone who reaches the port then gets in without a password; check who can";
-const LOCKOUT: &str = "clients that use it may lose their login or permissions";
-const PASSWORD_LOCKOUT: &str =
-    "clients with other passwords can then no longer log in. Make sure that none of these uses one";
-const REMOVAL: &str = "deleting it disconnects its clients";
 
 /// What it takes to get from the `old` users to the `new` ones. With `requirepass_differs`, the password of the default
 /// user is reported already.
@@ -35,7 +30,7 @@ pub(super) fn changes(
 ) -> Vec<Change> {
     let mut changes = Vec::new();
     for difference in differences {
-        let subject = Subject::User(difference.name().unwrap_or("*").to_owned());
+        let subject = difference.name().map_or(Subject::AllUsers, |name| Subject::User(name.to_owned()));
         let skips_passwords = requirepass_differs && difference.name() == Some(DEFAULT_USER);
         match difference {
             UserDifference::Added { name, new } => changes.push(added(name, new)),
@@ -78,10 +73,10 @@ pub(super) fn default_login_hazard(differences: &[UserDifference<'_>]) -> Option
     differences.iter().find_map(|difference| match difference {
         UserDifference::Changed { name: DEFAULT_USER, old, new, access } if new.permissions.enabled => {
             if new.is_open() && !old.is_open() {
-                return Some(Hazard::new(Risk::Exposure, EXPOSURE));
+                return Some(Harm::NoPassword.hazard());
             }
             let loses_login = old.can_log_in() && !access.removed_passwords.is_empty();
-            loses_login.then(|| lockout(DEFAULT_USER, PASSWORD_LOCKOUT))
+            loses_login.then(|| Harm::LostPassword.hazard().for_user(DEFAULT_USER))
         }
         _ => None,
     })
@@ -91,18 +86,14 @@ fn added(name: &str, new: &Account) -> Change {
     let subject = Subject::User(name.to_owned());
     let change = Change::new(subject, ChangeClass::Changed, display_rules(new), ComparedValue::Absent);
     let change = change.action(Action::Commands(commands::create(name, new))).with_span(new.span);
-    if new.is_open() { change.risky(Risk::Exposure, EXPOSURE) } else { change }
+    if new.is_open() { change.risky(Harm::NoPassword.hazard()) } else { change }
 }
 
 fn removed(name: &str, old: &Account) -> Change {
     let subject = Subject::User(name.to_owned());
     let change = Change::new(subject, ChangeClass::NotInSpec, ComparedValue::Absent, display_rules(old));
     let commands = vec![ServerCommand::new(["ACL", "DELUSER", name])];
-    Change { hazard: Some(lockout(name, REMOVAL)), ..change.action(Action::Commands(commands)) }
-}
-
-fn lockout(name: &str, warning: &str) -> Hazard {
-    Hazard::new(Risk::Lockout, warning).for_user(name)
+    change.action(Action::Commands(commands)).risky(Harm::LostUser.hazard().for_user(name))
 }
 
 fn unknown_password_reason(password: &UserPassword) -> String {
@@ -149,9 +140,9 @@ impl ChangedUser<'_> {
     fn permission_changes(&self, mut shown: AccessDifference) -> Vec<Change> {
         let commands = commands::update(self.name, self.old, self.new, self.access);
         let hazard = if self.new.is_open() && !self.old.is_open() {
-            Some(Hazard::new(Risk::Exposure, EXPOSURE))
+            Some(Harm::NoPassword.hazard())
         } else if self.locks_out() {
-            Some(lockout(self.name, LOCKOUT))
+            Some(Harm::LostPermissions.hazard().for_user(self.name))
         } else {
             None
         };
@@ -183,13 +174,13 @@ impl ChangedUser<'_> {
         let (note, is_lockout) = (prevention(&shown.lost), !shown.lost.is_empty());
         // A plan has no row for this change, so the warning itself says what is lost.
         let losses = AccessDifference { lost: shown.lost.clone(), ..AccessDifference::default() };
-        let warning = format!("with the new version, it {}", describe_edit(&losses));
+        let hazard = reinterpreted_rules(&describe_edit(&losses)).for_user(self.name);
         let access = AccessDifference { added_passwords: Vec::new(), removed_passwords: Vec::new(), ..shown };
         let change = self.change(display_rules(self.new), display_rules(self.old), access);
         if !is_lockout {
             return Some(change);
         }
-        Some(Change { note, hazard: Some(lockout(self.name, &warning)), ..change.action(Action::Restart) })
+        Some(Change { note, ..change.action(Action::Restart).risky(hazard) })
     }
 
     /// Adding passwords disconnects no one, whatever else differs.
@@ -212,7 +203,7 @@ impl ChangedUser<'_> {
             return None;
         }
         let commands = commands::replace_passwords(self.name, self.new);
-        let hazard = self.locks_out().then(|| lockout(self.name, PASSWORD_LOCKOUT));
+        let hazard = self.locks_out().then(|| Harm::LostPassword.hazard().for_user(self.name));
         let live = ComparedValue::Text(pluralize(removed.len(), "other password"));
         let access = AccessDifference { removed_passwords: removed.clone(), ..AccessDifference::default() };
         let change = self.change(ComparedValue::Absent, live, access).action(Action::Commands(commands));

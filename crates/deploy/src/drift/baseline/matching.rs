@@ -13,7 +13,7 @@ use cachewright_servers::text::acl::{AclRule, read_rules};
 use cachewright_servers::value::{Value, combine_lines, option_value, sentinel_value};
 
 use super::BaselineEntry;
-use crate::change::{Change, ChangeClass, ComparedValue, Subject};
+use crate::change::{Change, ChangeClass, ComparedValue, State, Subject};
 
 impl BaselineEntry {
     /// Whether the subject and the live value match. Unreadable values are never accepted.
@@ -47,9 +47,12 @@ impl BaselineEntry {
                 read_replica(&self.live) == Some((primary.canonical(), *is_link_down))
             }
             (_, ComparedValue::RefusesWrites(code)) => read_error_code(&self.live) == Some(*code),
+            (_, ComparedValue::State(state)) => {
+                return State::parse(&self.live).is_some_and(|accepted| accepted.is_same(state));
+            }
             _ => false,
         };
-        // What `--write-baseline` wrote always matches. Secrets and descriptions have no other form.
+        // What `--write-baseline` wrote always matches. Secrets, names and versions have no other form.
         is_same_value || difference.live.to_string() == self.live
     }
 }

@@ -5,7 +5,7 @@ use cachewright_servers::text::acl::read_rules;
 use cachewright_servers::value::Value;
 
 use super::*;
-use crate::change::{Action, ChangeClass, ComparedValue, Subject};
+use crate::change::{Action, ChangeClass, ComparedValue, State, Subject};
 
 const SPEC: &str = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }\n\
                     [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n";
@@ -84,7 +84,15 @@ fn an_entry_is_read_as_a_server_would_read_it() {
     let state = Change { subject: Subject::State, ..changed("", ComparedValue::RefusesWrites("OOM")) };
     let syncs = setting("", Value::Integer(2));
     let syncs = Change { subject: Subject::watch("s", Some("parallel-syncs")), ..syncs };
+    let watch =
+        |part, state: State| Change { subject: Subject::watch("s", Some(part)), ..changed("", state.into()) };
+    let quorum = watch("quorum", State::Quorum(2));
+    let address = watch("address", State::Address(Address::new("::ffff:10.0.0.1", 6379)));
     for (change, subject, live, is_accepted) in [
+        (&quorum, "watch s quorum", "02", true),
+        (&quorum, "watch s quorum", "3", false),
+        (&address, "watch s address", "10.0.0.1 6379", true),
+        (&address, "watch s address", "10.0.0.1 6380", false),
         (&role, "role", "replica of db.example 6379", true),
         (&role, "role", "replica of DB.example 6379", true),
         (&role, "role", "replica of db.example 6380", false),

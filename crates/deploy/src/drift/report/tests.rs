@@ -135,7 +135,7 @@ impl Fixture {
             ..setting("", ChangeClass::Expected, "replica of 10.0.1.11 6379", "")
         };
         let unreadable = Change {
-            subject: Subject::User("*".to_owned()),
+            subject: Subject::AllUsers,
             wanted: ComparedValue::Unknown,
             live: ComparedValue::Unknown,
             note: Some(

@@ -261,10 +261,10 @@ impl<'m> ObservedNode<'m> {
         if let Some(server) = self.server() {
             // What cannot be read cannot be compared, and must not count as matching the spec.
             if server.settings_error.is_some() {
-                blockers.push(Blocker::Unreadable(Subject::Setting("*".to_owned())));
+                blockers.push(Blocker::Unreadable(Subject::AllSettings));
             }
             if server.config.users.incomplete_reason().is_some() {
-                blockers.push(Blocker::Unreadable(Subject::User("*".to_owned())));
+                blockers.push(Blocker::Unreadable(Subject::AllUsers));
             }
         }
         let mut work = Work::new(model, node, &self.changes, known);

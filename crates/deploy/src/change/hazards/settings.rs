@@ -1,11 +1,11 @@
-//! What must not be changed on a server without a check: depending on the data and the clients, this could lose data,
-//! drop connections or allow unauthorized access. `users/` has the risks of changes to users.
+//! The settings that must not be changed without a check: depending on the data and the clients, this could lose data,
+//! drop connections or allow unauthorized access.
 
-use cachewright_model::{ConfigValue, Deployment, NodeKind, Property, Service, SettingKey};
-use cachewright_servers::catalog::Release;
+use cachewright_model::{ConfigValue, NodeKind, Service, SettingKey};
 use cachewright_servers::value::Value;
 
-use super::types::{Hazard, Risk};
+use super::{NEW_ADDRESS, NO_PASSWORD, NO_TLS, NO_TLS_RISKS};
+use crate::change::{Hazard, REPLICATION_LOGIN, Risk};
 
 /// Settings that need a check before certain changes.
 struct RiskyChange {
@@ -13,7 +13,7 @@ struct RiskyChange {
     settings: &'static [&'static str],
     /// Whether a change from the old value to the new one is always safe. It is not if a value that matters is unknown.
     is_safe: fn(&ConfigValue, &ConfigValue) -> bool,
-    kind: Option<Risk>,
+    risks: &'static [Risk],
     /// What can happen, and what to check.
     warning: &'static str,
 }
@@ -34,118 +34,12 @@ pub(crate) fn setting_hazard(
     };
     let risky =
         list.iter().find(|risky| risky.settings.contains(&key.name()) && !(risky.is_safe)(old, new))?;
-    Some(Hazard::new(risky.kind, risky.warning))
-}
-
-/// Why a property of a managed cache must not be changed without a check, apart from the settings that it stands for.
-pub(super) fn property_hazard(property: Property, old: &Deployment, new: &Deployment) -> Option<Hazard> {
-    let (from, to) = (old.managed.as_ref()?, new.managed.as_ref()?);
-    let (kind, warning) = match property {
-        Property::Version => (Risk::Irreversible, "an upgrade cannot be undone"),
-        Property::Size | Property::Shards if new.total_memory() < old.total_memory() => (
-            Risk::Eviction,
-            "it has less memory then: keys are evicted, or the change fails if they do not fit",
-        ),
-        Property::Tls | Property::Topology => {
-            (Risk::Lockout, "clients must change too, or can no longer connect")
-        }
-        Property::Snapshots if to.snapshot_days < from.snapshot_days => {
-            (Risk::DataLoss, "older snapshots are deleted")
-        }
-        Property::Replicas if to.replicas == 0 => (Risk::Removal, "no other node has the data then"),
-        _ => return None,
-    };
-    Some(Hazard::new(kind, warning))
-}
-
-/// The risk of removing a node from this deployment.
-pub(crate) fn removal_hazard(deployment: &Deployment) -> Hazard {
-    if deployment.managed.is_some() {
-        return Hazard::new(
-            Risk::DataLoss,
-            "it is deleted with its data; under a new name, a cache starts empty",
-        );
-    }
-    let warning = match deployment.kind {
-        NodeKind::Server if deployment.is_standalone() => {
-            "no other server has its data; make sure that no client uses it"
-        }
-        // Only `apply` on hosts moves the slots by itself.
-        NodeKind::Server if deployment.in_cluster() => {
-            "keys are lost with the last node of their shard: its slots must move away first; make sure that no client \
-             depends on its address"
-        }
-        NodeKind::Server | NodeKind::Sentinel => "make sure that no client depends on its address",
-        NodeKind::Memcached => "its items are lost; remove it from the clients first",
-    };
-    Hazard::new(Risk::Removal, warning)
-}
-
-/// The warning of [`Risk::Irreversible`] for an upgrade of a server of our own.
-pub(crate) fn no_way_back(from: Release, to: Release) -> String {
-    format!("{from} cannot load what {to} writes: to be able to go back, copy the data first")
-}
-
-/// A change to the container or unit around a server that needs a check.
-#[derive(Clone, Copy)]
-pub(crate) enum RuntimeRisk {
-    OtherVolume,
-    OtherProject,
-    OtherSecret,
-    WiderReach,
-    LostPort,
-    LostName,
-    LeftNetwork,
-}
-
-impl RuntimeRisk {
-    pub(crate) fn hazard(self) -> Hazard {
-        match self {
-            Self::OtherVolume => Hazard::new(
-                Risk::DataLoss,
-                "the server starts empty unless its data is in the new place: stop it, and copy the files",
-            ),
-            Self::OtherProject => Hazard::new(
-                Risk::DataLoss,
-                "its volumes get new names, so the server starts empty: copy the data first",
-            ),
-            Self::OtherSecret => Hazard::new(
-                Risk::Lockout,
-                "if this changes a password, make sure that all clients have the new one",
-            ),
-            Self::WiderReach => Hazard::new(
-                Risk::Exposure,
-                "more clients can reach the server; check who can, and that it needs a password",
-            ),
-            Self::LostPort => Hazard::new(
-                Risk::Lockout,
-                "clients that use the old port or address can no longer connect; see who is connected",
-            ),
-            Self::LostName => Hazard::new(Risk::Lockout, NEW_ADDRESS),
-            Self::LeftNetwork => Hazard::new(
-                None,
-                "clients on a network that it leaves can no longer connect; check which networks they are on",
-            ),
-        }
-    }
+    Some(Hazard::new(risky.risks.iter().copied(), risky.warning))
 }
 
 /// The settings that decide which data a server loads at startup.
 pub(crate) const DATA_SETTINGS: [&str; 6] =
     ["appendonly", "appenddirname", "appendfilename", "databases", "dbfilename", "dir"];
-
-/// With `appendonly yes`, a server ignores its RDB file at startup.
-pub(crate) const ENABLE_AOF_FIRST: &str = "run `CONFIG SET appendonly yes` before the restart, and wait until `aof_rewrite_in_progress` in INFO \
-                         persistence is 0: a server that restarts without that file starts without data";
-
-/// `rdbLoadObject` in rdb.c fails on a key whose module is not loaded.
-pub(super) const LOST_MODULE: &str = "a server does not start if its data files have keys of a module that it lacks, and \
-                                      the module's commands fail; make sure that nothing uses it";
-
-pub(super) const UNMONITORED: &str = "clients that ask the sentinels for this name no longer find a primary";
-
-const NEW_ADDRESS: &str =
-    "clients and servers that use the current address can no longer connect; see who is connected";
 
 const MORE_ADDRESSES: &str = "the server listens on more addresses; check who can reach them";
 
@@ -159,6 +53,10 @@ fn changes_to_yes(_: &ConfigValue, new: &ConfigValue) -> bool {
 
 fn changes_to_no(_: &ConfigValue, new: &ConfigValue) -> bool {
     new.known() == Some(&Value::Bool(false))
+}
+
+fn stays_open(_: &ConfigValue, new: &ConfigValue) -> bool {
+    number(new) != Some(0)
 }
 
 fn changes_to_non_empty(_: &ConfigValue, new: &ConfigValue) -> bool {
@@ -241,25 +139,32 @@ const MEMCACHED_HAZARDS: &[RiskyChange] = &[
     RiskyChange {
         settings: &["memory-limit"],
         is_safe: limit_not_lowered,
-        kind: Some(Risk::Eviction),
+        risks: &[Risk::Eviction],
         warning: "if more memory is in use, items are evicted; compare `bytes` in `stats`",
     },
     RiskyChange {
         settings: &["listen"],
         is_safe: |old, new| !adds_addresses(old, new),
-        kind: Some(Risk::Exposure),
+        risks: &[Risk::Exposure],
         warning: MORE_ADDRESSES,
+    },
+    RiskyChange { settings: &["enable-ssl"], is_safe: changes_to_yes, risks: NO_TLS_RISKS, warning: NO_TLS },
+    RiskyChange {
+        settings: &["enable-ssl"],
+        is_safe: never_safe,
+        risks: &[Risk::Lockout],
+        warning: "clients without TLS can no longer connect; see who is connected",
     },
     RiskyChange {
         settings: &["udp-port"],
         is_safe: |old, new| !was_closed(old, new),
-        kind: Some(Risk::Exposure),
+        risks: &[Risk::Exposure],
         warning: "UDP has no login, and attackers use it to amplify traffic; check who can reach the port",
     },
     RiskyChange {
         settings: &["listen", "port", "udp-port"],
         is_safe: was_closed,
-        kind: Some(Risk::Lockout),
+        risks: &[Risk::Lockout],
         warning: NEW_ADDRESS,
     },
 ];
@@ -268,13 +173,13 @@ const SENTINEL_HAZARDS: &[RiskyChange] = &[
     RiskyChange {
         settings: &["sentinel-pass"],
         is_safe: changes_to_non_empty,
-        kind: None,
+        risks: &[],
         warning: "sentinels that require a password then refuse this one; check their ACL LIST",
     },
     RiskyChange {
         settings: &["auth-pass", "auth-user"],
         is_safe: never_safe,
-        kind: None,
+        risks: &[],
         warning: "sentinels that cannot log in consider a healthy primary down. Let the servers accept both passwords \
                   until all sentinels use the new one",
     },
@@ -284,65 +189,65 @@ const HAZARDS: &[RiskyChange] = &[
     RiskyChange {
         settings: &["maxmemory"],
         is_safe: limit_not_lowered,
-        kind: Some(Risk::Eviction),
+        risks: &[Risk::Eviction],
         warning: "if more memory is in use, the server evicts keys or refuses writes at once; compare `used_memory` in \
                   INFO memory",
     },
     RiskyChange {
         settings: &["maxmemory"],
         is_safe: |_, new| number(new) != Some(0),
-        kind: Some(Risk::Downtime),
+        risks: &[Risk::Downtime],
         warning: "without a limit, the server grows until the host has no memory left; check how much is free",
     },
     RiskyChange {
         settings: &["maxmemory-policy"],
         is_safe: evicts_same_keys,
-        kind: Some(Risk::Eviction),
+        risks: &[Risk::Eviction],
         warning: "at its memory limit, the server would evict other keys than before, or refuse writes; compare \
                   `used_memory` and `maxmemory` in INFO memory",
     },
     RiskyChange {
         settings: &["replica-ignore-maxmemory"],
         is_safe: changes_to_yes,
-        kind: Some(Risk::Eviction),
+        risks: &[Risk::Eviction],
         warning: "a replica above its memory limit evicts keys that its primary has; compare `used_memory` and \
                   `maxmemory` in INFO memory",
     },
     RiskyChange {
         settings: &["maxclients"],
         is_safe: limit_not_lowered,
-        kind: Some(Risk::Lockout),
+        risks: &[Risk::Lockout],
         warning: "if more clients are connected, new ones are refused; compare `connected_clients` in INFO clients",
     },
     RiskyChange {
         settings: &["maxclients"],
         is_safe: |_, new| fits_min_file_limit(new),
-        kind: None,
+        risks: &[],
         warning: "the server refuses this if its limit of open files is too low: `Max open files` in /proc/PID/limits must \
                   be 32 more. If it is lower, roll out the rendered unit, which raises it, and restart the server instead",
     },
     RiskyChange {
         settings: &["timeout"],
         is_safe: limit_not_lowered,
-        kind: Some(Risk::Lockout),
+        risks: &[Risk::Lockout],
         warning: "clients that are idle for longer are disconnected; see `idle` in CLIENT LIST",
     },
     RiskyChange {
         settings: &["maxmemory-clients", "client-query-buffer-limit", "proto-max-bulk-len"],
         is_safe: limit_not_lowered,
-        kind: Some(Risk::Lockout),
+        risks: &[Risk::Lockout],
         warning: "clients that need more are disconnected; see `tot-mem` in CLIENT LIST",
     },
     RiskyChange {
         settings: &["client-output-buffer-limit"],
         is_safe: never_safe,
-        kind: Some(Risk::Lockout),
+        risks: &[Risk::Lockout],
         warning: "clients and replicas with more waiting output are disconnected; see `omem` in CLIENT LIST",
     },
     RiskyChange {
         settings: &["busy-reply-threshold"],
         is_safe: limit_not_lowered,
-        kind: None,
+        risks: &[],
         warning: "clients get BUSY errors sooner while a script runs; see how long scripts take",
     },
     RiskyChange {
@@ -353,87 +258,87 @@ const HAZARDS: &[RiskyChange] = &[
             "replica-full-sync-buffer-limit",
         ],
         is_safe: limit_not_lowered,
-        kind: Some(Risk::Downtime),
+        risks: &[Risk::Downtime],
         warning: "a lower limit can break links between the servers, or start failovers; make sure that all links are up and \
                   no sync is under way",
     },
     RiskyChange {
         settings: &["appendonly"],
         is_safe: changes_to_yes,
-        kind: Some(Risk::DataLoss),
+        risks: &[Risk::DataLoss],
         warning: "writes are no longer logged, so a crash loses all since the last RDB file; make sure that `save` is set, and \
                   run BGSAVE",
     },
     RiskyChange {
         settings: &["appendfsync"],
         is_safe: is_as_durable,
-        kind: Some(Risk::DataLoss),
+        risks: &[Risk::DataLoss],
         warning: "a crash loses more of the last writes; make sure that the application can do without them",
     },
     RiskyChange {
         settings: &["no-appendfsync-on-rewrite"],
         is_safe: changes_to_no,
-        kind: Some(Risk::DataLoss),
+        risks: &[Risk::DataLoss],
         warning: "a crash while the append-only file is rewritten loses more of the last writes; make sure that the \
                   application can do without them",
     },
     RiskyChange {
         settings: &["save"],
         is_safe: changes_to_non_empty,
-        kind: Some(Risk::DataLoss),
+        risks: &[Risk::DataLoss],
         warning: "no RDB file is written any more, not even when the server stops; make sure that `aof_enabled` is 1 in INFO \
                   persistence, or that the data may be lost",
     },
     RiskyChange {
         settings: &["shutdown-on-sigint", "shutdown-on-sigterm", "shutdown-timeout"],
         is_safe: never_safe,
-        kind: Some(Risk::DataLoss),
+        risks: &[Risk::DataLoss],
         warning: "this decides whether the next stop saves the data and waits for the replicas; make sure that no one is \
                   about to stop the server",
     },
     RiskyChange {
         settings: &["replicaof"],
         is_safe: |_, new| new.known() == Some(&Value::ReplicaOf(None)),
-        kind: Some(Risk::DataLoss),
+        risks: &[Risk::DataLoss],
         warning: "the server and its replicas drop their data for a copy of the new primary's; make sure that this has \
                   all of it",
     },
     RiskyChange {
         settings: &["replicaof"],
         is_safe: never_safe,
-        kind: None,
+        risks: &[],
         warning: "the server stops following its primary, and both accept writes; make sure that clients use only one",
     },
     RiskyChange {
         settings: &["rdb-del-sync-files"],
         is_safe: changes_to_no,
-        kind: Some(Risk::DataLoss),
+        risks: &[Risk::DataLoss],
         warning: "a server that saves nothing deletes its RDB file after the next sync; make sure that the file is not needed",
     },
     RiskyChange {
         settings: &["dir", "dbfilename", "appendfilename", "appenddirname"],
         is_safe: never_safe,
-        kind: Some(Risk::DataLoss),
+        risks: &[Risk::DataLoss],
         warning: "the next start looks for the data in the new place, and begins empty if there are none; see \
                   `cachewright explain rollout#data-files`",
     },
     RiskyChange {
         settings: &["databases"],
         is_safe: limit_not_lowered,
-        kind: Some(Risk::DataLoss),
+        risks: &[Risk::DataLoss],
         warning: "a server with keys in a database above the limit does not start; see INFO keyspace",
     },
     RiskyChange {
         settings: &["min-replicas-to-write", "min-replicas-max-lag"],
         is_safe: never_safe,
-        kind: Some(Risk::Downtime),
+        risks: &[Risk::Downtime],
         warning: "a stricter check refuses writes while too few replicas are in step, a weaker one lets a failover lose \
                   more; see the replicas' `lag` in INFO replication",
     },
     RiskyChange {
         settings: &["replica-read-only"],
         is_safe: never_safe,
-        kind: Some(Risk::Lockout),
+        risks: &[Risk::Lockout],
         warning: "clients that write to a replica get errors, or lose what they write at the next sync; see who connects \
                   to it",
     },
@@ -445,32 +350,39 @@ const HAZARDS: &[RiskyChange] = &[
             "replica-serve-stale-data",
         ],
         is_safe: changes_to_yes,
-        kind: Some(Risk::Downtime),
+        risks: &[Risk::Downtime],
         warning: "clients get errors while a link, the cluster or the disk has a problem; make sure that all of them work",
     },
     RiskyChange {
         settings: &["cluster-require-full-coverage", "stop-writes-on-bgsave-error"],
         is_safe: changes_to_no,
-        kind: Some(Risk::Downtime),
+        risks: &[Risk::Downtime],
         warning: "clients get errors while slots are not served or the last save failed; see `cluster_state` in CLUSTER \
                   INFO and `rdb_last_bgsave_status` in INFO persistence",
     },
     RiskyChange {
         settings: &["propagation-error-behavior"],
         is_safe: |_, new| keyword(new) == Some("ignore"),
-        kind: Some(Risk::Downtime),
+        risks: &[Risk::Downtime],
         warning: "the server stops when a command from its primary fails; make sure that none does",
     },
     RiskyChange {
         settings: &["bind"],
         is_safe: |old, new| !adds_addresses(old, new),
-        kind: Some(Risk::Exposure),
+        risks: &[Risk::Exposure],
         warning: MORE_ADDRESSES,
+    },
+    RiskyChange { settings: &["tls-port"], is_safe: stays_open, risks: NO_TLS_RISKS, warning: NO_TLS },
+    RiskyChange {
+        settings: &["port"],
+        is_safe: |old, new| !was_closed(old, new),
+        risks: &[Risk::Exposure],
+        warning: "clients can then connect without TLS or a certificate; check who can reach the port",
     },
     RiskyChange {
         settings: &["bind", "bind-source-addr", "port", "rdma-bind", "rdma-port", "tls-port"],
         is_safe: was_closed,
-        kind: Some(Risk::Lockout),
+        risks: &[Risk::Lockout],
         warning: NEW_ADDRESS,
     },
     RiskyChange {
@@ -490,46 +402,52 @@ const HAZARDS: &[RiskyChange] = &[
             "replica-announced",
         ],
         is_safe: never_safe,
-        kind: Some(Risk::Lockout),
+        risks: &[Risk::Lockout],
         warning: "clients and servers are sent to another address; make sure that they reach it",
     },
     RiskyChange {
         settings: &["protected-mode"],
         is_safe: changes_to_no,
-        kind: Some(Risk::Lockout),
+        risks: &[Risk::Lockout],
         warning: "without passwords, other hosts are then refused; check ACL LIST",
     },
     RiskyChange {
         settings: &["protected-mode"],
         is_safe: changes_to_yes,
-        kind: Some(Risk::Exposure),
+        risks: &[Risk::Exposure],
         warning: "without passwords, anyone who reaches the port then gets in; check ACL LIST",
     },
     RiskyChange {
         settings: &["cluster-bus-port-protected-mode"],
         is_safe: changes_to_yes,
-        kind: Some(Risk::Exposure),
+        risks: &[Risk::Exposure],
         warning: "without TLS on the bus, anyone who reaches its port can join the cluster and change all data; make sure \
                   that a firewall lets only the nodes in",
     },
     RiskyChange {
         settings: &["requirepass"],
         is_safe: changes_to_non_empty,
-        kind: Some(Risk::Exposure),
-        warning: "anyone who reaches the port then gets in without a password; check who can",
+        risks: &[Risk::Exposure],
+        warning: NO_PASSWORD,
     },
     RiskyChange {
         settings: &["requirepass"],
         is_safe: never_safe,
-        kind: Some(Risk::Lockout),
+        risks: &[Risk::Lockout],
         warning: "clients that log in with the current password can no longer connect; make sure that all clients have \
                   the new one",
     },
     RiskyChange {
-        settings: &super::REPLICATION_LOGIN,
+        settings: &REPLICATION_LOGIN,
         is_safe: changes_to_non_empty,
-        kind: Some(Risk::Downtime),
+        risks: &[Risk::Downtime],
         warning: "a primary that asks for a login then refuses this server; see its ACL LIST",
+    },
+    RiskyChange {
+        settings: &["tls-auth-clients"],
+        is_safe: |old, _| keyword(old) != Some("yes"),
+        risks: &[Risk::Exposure],
+        warning: "clients without a certificate can then connect; make sure that all users have a password",
     },
     RiskyChange {
         settings: &[
@@ -542,19 +460,25 @@ const HAZARDS: &[RiskyChange] = &[
             "tls-protocols",
         ],
         is_safe: never_safe,
-        kind: Some(Risk::Lockout),
+        risks: &[Risk::Lockout],
         warning: "clients and servers that connect now may be refused, or others let in; see what they support",
     },
     RiskyChange {
         settings: &["tls-cluster", "tls-replication"],
+        is_safe: changes_to_yes,
+        risks: &[Risk::Exposure, Risk::Downtime],
+        warning: "links break until all servers have changed, and then carry passwords and data in plain text",
+    },
+    RiskyChange {
+        settings: &["tls-cluster", "tls-replication"],
         is_safe: never_safe,
-        kind: Some(Risk::Downtime),
+        risks: &[Risk::Downtime],
         warning: "links break until all servers have changed; follow `cachewright explain rollout#moving-to-tls`",
     },
     RiskyChange {
         settings: &["rename-command"],
         is_safe: never_safe,
-        kind: None,
+        risks: &[],
         // The AOF contains commands under their old names (`loadSingleAppendOnlyFile`, aof.c).
         warning: "a server does not start if its append-only file has a command that it no longer knows; with \
                   `appendonly yes`, run BGREWRITEAOF right before the restart",
@@ -562,13 +486,13 @@ const HAZARDS: &[RiskyChange] = &[
     RiskyChange {
         settings: &["notify-keyspace-events"],
         is_safe: keeps_all_events,
-        kind: None,
+        risks: &[],
         warning: "clients that subscribe to events may no longer get them; see `psub` in CLIENT LIST",
     },
     RiskyChange {
         settings: &["import-mode", "lua-enable-insecure-api"],
         is_safe: never_safe,
-        kind: None,
+        risks: &[],
         warning: "an import or scripts may depend on the current value; make sure that none does",
     },
 ];
@@ -605,12 +529,38 @@ mod tests {
                 .map(|text| ConfigValue::Known(Value::Addresses(text.split(' ').map(Vec::from).collect())));
             setting_hazard(NodeKind::Server, &SettingKey::Setting("bind".to_owned()), &old, &new)
                 .unwrap()
-                .kind
+                .risk()
         };
         assert_eq!(risk("127.0.0.1", "* -::*"), Some(Risk::Exposure));
         assert_eq!(risk("127.0.0.1", "10.0.0.1 127.0.0.1"), Some(Risk::Exposure));
         assert_eq!(risk("* -::*", "127.0.0.1"), Some(Risk::Lockout));
         assert_eq!(risk("10.0.0.1", "10.0.0.2"), Some(Risk::Lockout));
+    }
+
+    #[test]
+    fn each_way_to_weaken_tls_exposes_a_server() {
+        let risks = |setting: &str, old: &str, new: &str| {
+            let directive = directive(Engine::Redis, setting).unwrap();
+            let [old, new] = [old, new].map(|text| {
+                let value =
+                    parse_config_get(directive, Engine::Redis, Version::new(7, 2, 0), text.as_bytes());
+                ConfigValue::Known(value.unwrap())
+            });
+            let hazard =
+                setting_hazard(NodeKind::Server, &SettingKey::Setting(setting.to_owned()), &old, &new);
+            hazard.map(|hazard| hazard.risks).unwrap_or_default()
+        };
+        for (setting, strong, weak) in [
+            ("tls-port", "6379", "0"),
+            ("port", "0", "6379"),
+            ("tls-replication", "yes", "no"),
+            ("tls-cluster", "yes", "no"),
+            ("tls-auth-clients", "yes", "optional"),
+        ] {
+            assert!(risks(setting, strong, weak).contains(&Risk::Exposure), "{setting}");
+            assert!(!risks(setting, weak, strong).contains(&Risk::Exposure), "{setting}");
+        }
+        assert_eq!(risks("tls-port", "6379", "6380"), [Risk::Lockout]);
     }
 
     #[test]
