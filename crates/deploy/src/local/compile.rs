@@ -7,6 +7,7 @@ use cachewright_model::{Model, spec};
 use cachewright_scan::input::Input;
 
 use super::deviation::deviations;
+use super::rewrite::check_confined;
 use crate::local::{Binaries, Deviation, LocalError, LocalFleet, VersionNote};
 
 pub struct LocalSpec {
@@ -36,6 +37,9 @@ pub fn compile(
     let mut layers: Layers = spec::load(input.name(), &input.reader, &mut diagnostics);
     fleet.rewrite(&mut layers.root, model, binaries)?;
     let compiled = compile_layers(layers, diagnostics, Some(&input.reader), today, |_| ());
+    if let Some(local) = &compiled.model {
+        check_confined(local)?;
+    }
     // Without a model, the diagnostics say why nothing can start.
     let deviations =
         compiled.model.as_ref().map(|local| deviations(model, findings, local)).unwrap_or_default();

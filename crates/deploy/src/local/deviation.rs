@@ -101,7 +101,7 @@ fn changed_settings(declared: &Deployment, local: &Deployment) -> BTreeSet<Strin
 }
 
 /// Those of all nodes, with the directives of sentinels.
-fn all_settings(deployment: &Deployment) -> Vec<&Setting> {
+pub(super) fn all_settings(deployment: &Deployment) -> Vec<&Setting> {
     let mut tables: Vec<&Settings> = vec![&*deployment.shared_settings, &deployment.global_directives];
     tables.extend(deployment.nodes.iter().map(|node| &node.overrides));
     tables.extend(deployment.global_overrides.values());

@@ -22,6 +22,11 @@ pub enum LocalError {
         alias_commands(.0)
     )]
     MissingAddresses(Vec<String>),
+    #[error(
+        "with the installed version, a key of the spec stands for `{0}`, which could reach outside the local directory: \
+         remove that alias from the facts file"
+    )]
+    HostSetting(String),
     #[error("cannot create {path}: {error}")]
     CreateDir { path: PathBuf, error: io::Error },
     #[error("cannot get random bytes")]

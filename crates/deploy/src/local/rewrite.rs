@@ -1,5 +1,6 @@
 //! Rewrites a spec so that it runs on this machine, and touches nothing outside the fleet's directory.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::TcpListener;
 use std::path::PathBuf;
@@ -7,17 +8,18 @@ use std::path::PathBuf;
 use cachewright_diagnostic::Span;
 use cachewright_model::spec::Platform;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
-use cachewright_model::{AnyNode, Model, Topology, is_loopback};
+use cachewright_model::{AnyNode, Model, Origin, Topology, is_loopback};
 use cachewright_render::{NodeLayout, sha256_hex};
 use cachewright_servers::catalog::VersionRange;
 use cachewright_servers::value::parse_size;
 
 use super::binaries::Binaries;
 use super::credentials::{CA_FILE, CERT_FILE, KEY_FILE, SERVER_NAME, create_dir};
+use super::deviation::all_settings;
 use super::{LocalError, LocalFleet};
 
 /// Settings that name an address, a file, a program or a processor of the real host, or that need root.
-const HOST_SETTINGS: [&str; 28] = [
+const HOST_SETTINGS: [&str; 29] = [
     "aclfile",
     "auth-file",
     "bind",
@@ -38,6 +40,7 @@ const HOST_SETTINGS: [&str; 28] = [
     "oom-score-adj",
     "pidfile",
     "replicaof",
+    "sentinel",
     "slaveof",
     "supervised",
     "tls-ca-cert-dir",
@@ -61,6 +64,39 @@ struct Rewriter<'a> {
     /// The files that the rewritten spec refers to.
     secrets: Vec<PathBuf>,
     has_tls: bool,
+    /// The setting that each key stands for, by the key's place. A facts file can give a setting any other name.
+    resolved: BTreeMap<Span, String>,
+}
+
+fn normalized(name: &str) -> String {
+    name.to_ascii_lowercase().replace('_', "-")
+}
+
+fn is_host_setting(name: &str) -> bool {
+    let name = normalized(name);
+    HOST_SETTINGS.contains(&name.as_str()) || HOST_SETTING_PARTS.iter().any(|part| name.contains(part))
+}
+
+/// The settings that a spec sets itself, each with the place of its key. Includes those that are overridden.
+fn written_settings(model: &Model) -> Vec<(Span, String)> {
+    let mut found = Vec::new();
+    for setting in model.deployments.iter().flat_map(all_settings) {
+        for origin in setting.origins() {
+            if let Origin::Profile(key) | Origin::Deployment(key) | Origin::Node(key) = origin {
+                found.push((key, setting.name.clone()));
+            }
+        }
+    }
+    found
+}
+
+/// Fails if the rewritten spec still sets something of the real host. With the installed version of a server, a key can
+/// stand for another setting than with the declared one.
+pub(super) fn check_confined(local: &Model) -> Result<(), LocalError> {
+    match written_settings(local).into_iter().find(|(_, name)| is_host_setting(name)) {
+        Some((_, name)) => Err(LocalError::HostSetting(name)),
+        None => Ok(()),
+    }
 }
 
 fn table_mut<'t>(table: &'t mut RawTable, key: &str) -> Option<&'t mut RawTable> {
@@ -148,7 +184,8 @@ fn move_to_hosts(root: &mut RawTable, model: &Model) {
 impl LocalFleet {
     /// Rewrites the merged layers of `model`, and creates the secrets and certificates that they then refer to.
     pub fn rewrite(&self, root: &mut RawTable, model: &Model, binaries: &Binaries) -> Result<(), LocalError> {
-        let mut rewriter = Rewriter { fleet: self, secrets: Vec::new(), has_tls: false };
+        let resolved = written_settings(model).into_iter().collect();
+        let mut rewriter = Rewriter { fleet: self, secrets: Vec::new(), has_tls: false, resolved };
         move_to_hosts(root, model);
         for host in &model.hosts {
             if let Some(entry) = table_mut(root, "hosts").and_then(|hosts| table_mut(hosts, &host.name)) {
@@ -279,20 +316,19 @@ impl Rewriter<'_> {
     }
 
     fn settings(&mut self, settings: &mut RawTable) {
-        let normalized = |key: &str| key.to_ascii_lowercase().replace('_', "-");
-        settings.entries.retain(|key, _| {
-            let name = normalized(key);
-            !HOST_SETTINGS.contains(&name.as_str())
-                && !HOST_SETTING_PARTS.iter().any(|part| name.contains(part))
+        settings.entries.retain(|key, entry| {
+            !is_host_setting(key)
+                && !self.resolved.get(&entry.key_span).is_some_and(|name| is_host_setting(name))
         });
         for (key, entry) in &mut settings.entries {
+            let name = normalized(self.resolved.get(&entry.key_span).unwrap_or(key));
             let value = &mut entry.value.value;
             let number = match &*value {
                 RawValue::Integer(number) => u64::try_from(*number).ok(),
                 RawValue::Text(size) => parse_size(size).ok(),
                 _ => None,
             };
-            *value = match (normalized(key).as_str(), number) {
+            *value = match (name.as_str(), number) {
                 ("maxmemory", Some(bytes)) => text(small(bytes).next_multiple_of(1024)),
                 ("memory-limit", Some(megabytes)) => {
                     text(small(megabytes.saturating_mul(MEGABYTE)) / MEGABYTE)
