@@ -6,9 +6,9 @@ use cachewright_analyze::keyspaces;
 use cachewright_diagnostic::output::table::TextTable;
 use cachewright_diagnostic::pluralize;
 use cachewright_live::api::ApiClient;
-use cachewright_live::{Address, ConnectOptions, Credentials, TlsClient};
+use cachewright_live::{Address, Credentials, TlsClient};
 use cachewright_scan::files::{check_can_create, write_atomic, write_secrets};
-use cachewright_scan::import::live::LiveImport;
+use cachewright_scan::import::live::{LiveImport, LiveImportSummary};
 use cachewright_scan::import::{Note, Severity, import, import_caches};
 use cachewright_scan::input::read_stack;
 use cachewright_scan::{Stack, stack_from_api};
@@ -56,7 +56,7 @@ pub(super) struct ImportArgs {
     #[command(flatten)]
     service: ServiceFlags,
 
-    /// Also read the replicas, cluster nodes and sentinels that the servers report
+    /// Also read the replicas, cluster nodes and sentinels that the servers report. They do not get the password
     #[arg(long, requires = "url", help_heading = "Connections")]
     follow: bool,
 
@@ -85,8 +85,13 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> anyhow::Result<Exit> {
         check_can_create(path)?;
     }
     let mut stack = read_stack(&args.files, args.file_access.policy())?;
-    let (exit, servers) =
-        if args.url.is_empty() { (Exit::Clean, Vec::new()) } else { read_live(args, &mut stack, output)? };
+    let live = if args.url.is_empty() { <_>::default() } else { read_live(args, &mut stack, output)? };
+    // A spec of only some nodes would be of no use, and its file would be in the way of the next run.
+    if !live.unconfirmed_peers.is_empty() {
+        output.eprint(describe_unconfirmed(&live.unconfirmed_peers));
+        return Ok(Exit::Unchecked);
+    }
+    let exit = if live.failures.is_empty() { Exit::Clean } else { Exit::Unchecked };
     if let Some((platform, api)) = args.service.selected {
         let client = ApiClient::from_environment(platform)?
             .ok_or_else(|| anyhow::anyhow!("set {}", api.both_login_variables()))?;
@@ -125,7 +130,7 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> anyhow::Result<Exit> {
         output.eprint(format!("wrote {} to {}\n", pluralize(variables.len(), "password"), path.display()));
     }
     let (keyspaces, failures) =
-        if args.keyspaces { keyspaces::propose(&imported.text, servers) } else { <_>::default() };
+        if args.keyspaces { keyspaces::propose(&imported.text, live.servers) } else { <_>::default() };
     for failure in &failures {
         output.eprint(format!("{failure}\n"));
     }
@@ -161,13 +166,9 @@ fn write_spec<'v>(
     Ok(exit)
 }
 
-fn read_live(
-    args: &ImportArgs,
-    stack: &mut Stack,
-    output: &mut Output,
-) -> anyhow::Result<(Exit, Vec<ConnectOptions>)> {
+fn read_live(args: &ImportArgs, stack: &mut Stack, output: &mut Output) -> anyhow::Result<LiveImportSummary> {
     let addresses: Vec<Address> = args.url.iter().map(|url| url.address.clone()).collect();
-    // One login and one kind of connection serve all servers, also those that they report.
+    // One login and one kind of connection serve all servers.
     let user = args.url.iter().find_map(|url| url.user.clone()).or(args.user.clone());
     let has_tls = args.url.iter().any(|url| url.has_tls);
     let live = LiveImport {
@@ -187,5 +188,15 @@ fn read_live(
         let help = if args.follow { "add them with --url" } else { "add --follow to include them" };
         output.eprint(format!("reported, but not read: {}; {help}\n", skipped.join(", ")));
     }
-    Ok((if summary.failures.is_empty() { Exit::Clean } else { Exit::Unchecked }, summary.servers))
+    Ok(summary)
+}
+
+fn describe_unconfirmed(peers: &[Address]) -> String {
+    let flags: Vec<String> = peers.iter().map(|peer| format!("--url {}", peer.shell_word())).collect();
+    format!(
+        "error: some reported servers require a login, and only those in `--url` get the password\n\
+         help: if all of them are yours, add `{}`\n\
+         help: otherwise add only yours, and remove `--follow`\n",
+        flags.join(" ")
+    )
 }

@@ -26,7 +26,7 @@
 //! - `server_state`, `sentinel`, [`memcached`]: what each kind of server is asked.
 //! - `config`: turns their replies into a [`ServerConfig`](cachewright_model::ServerConfig).
 //! - `observed`, `identity`, `refusals`: the parsed replies.
-//! - `discover`: servers without a spec, and their peers.
+//! - `discover`: servers without a spec, and their peers. `trust`: which of those may get a password.
 //! - `reading`, `keys`: counters and key samples, for `analyze`.
 //! - [`redis::RedisClient`]: a synchronous client, for `apply` and `learn`.
 //! - [`api`]: the HTTP API of a managed service.
@@ -71,11 +71,15 @@ pub mod select;
 mod sentinel;
 mod server_state;
 mod tls;
+mod trust;
 
 use std::fmt;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::str::FromStr;
 use std::time::Duration;
+
+use cachewright_model::peers;
+use cachewright_servers::text::shell;
 
 pub use self::connection::Timeouts;
 pub use self::discover::{
@@ -109,6 +113,7 @@ pub use self::tls::{
     EXPIRY_WARNING_DAYS, PeerCertificate, TlsClient, TlsConfigError, TlsSettings, crypto_provider,
     valid_until,
 };
+pub use self::trust::TrustedServers;
 
 /// The connect and reply timeout of the synchronous clients.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
@@ -138,6 +143,18 @@ impl Address {
             let ips: Vec<IpAddr> = addresses.map(|address| address.ip()).collect();
             !ips.is_empty() && ips.iter().all(IpAddr::is_loopback)
         })
+    }
+
+    /// The address as an argument in a suggested command. A server can report any text as its host.
+    pub fn shell_word(&self) -> String {
+        let text = self.to_string().replace(char::is_control, "?");
+        shell::quote(&text).expect("NUL is a control character").into_owned()
+    }
+}
+
+impl From<peers::Address> for Address {
+    fn from(peers::Address { host, port }: peers::Address) -> Self {
+        Address { protocol: Protocol::Redis, host, port }
     }
 }
 
@@ -215,6 +232,12 @@ mod tests {
         for text in ["", "localhost", ":6379", "::1:6379", "http://a:1", "a:70000", "redis://u@a:1"] {
             assert_eq!(read(text), Err(ParseAddressError), "{text}");
         }
+    }
+
+    #[test]
+    fn a_reported_address_is_safe_to_paste() {
+        let word = |host| Address::from(peers::Address::new(host, 1)).shell_word();
+        assert_eq!(["a", "::1", "$(x)\n\0"].map(word), ["a:1", "'[::1]:1'", "'$(x)??:1'"]);
     }
 
     #[test]

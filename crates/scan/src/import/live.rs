@@ -1,12 +1,13 @@
 //! `import --url`: reads running servers and, on request, the peers that they report.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::ToSocketAddrs;
 
 use cachewright_diagnostic::{Diagnostic, Location, Span, builtin, quoted_list};
 use cachewright_live::{
     Address, ConnectOptions, Credentials, Error, NodeState, Observed, ObservedSet, Protocol, RequestError,
-    Role, SetMember, Timeouts, TlsClient, detect_and_observe, discover_sentinels, missing_commands,
-    reported_peers,
+    Role, SetMember, Timeouts, TlsClient, TrustedServers, detect_and_observe, discover_sentinels,
+    missing_commands, reported_peers,
 };
 use cachewright_model::peers::{self, Endpoint};
 use cachewright_model::{Unknown, UnknownScope};
@@ -20,6 +21,7 @@ const MAX_SERVERS: usize = 1024;
 pub struct LiveImport<'a> {
     pub addresses: &'a [Address],
     pub follow_peers: bool,
+    /// Only for `addresses`. Peers are read without it.
     pub login: Option<Credentials>,
     pub tls: Option<TlsClient>,
     pub without_napi_ids: bool,
@@ -56,13 +58,15 @@ pub struct LiveImportSummary {
     pub failures: Vec<(Address, LiveImportError)>,
     /// Peers that were reported but not contacted.
     pub skipped_peers: Vec<Address>,
+    /// Peers that require a login, and that the password is probably meant for once the user confirms them.
+    pub unconfirmed_peers: Vec<Address>,
 }
 
 /// A server that is still to be read.
 struct QueuedServer {
     address: Address,
-    /// Whether it may receive the user's password.
-    use_login: bool,
+    /// Whether it is of the same kind, server or sentinel, as the given address that led to it.
+    shares_login: bool,
 }
 
 impl LiveImport<'_> {
@@ -72,15 +76,26 @@ impl LiveImport<'_> {
         let (mut seen_addresses, mut run_ids) = (BTreeSet::new(), BTreeSet::new());
         let unique = self.addresses.iter().filter(|address| seen_addresses.insert(address.to_string()));
         let mut queue: VecDeque<_> =
-            unique.map(|address| QueuedServer { address: address.clone(), use_login: true }).collect();
-        while let Some(QueuedServer { address, use_login }) = queue.pop_front() {
+            unique.map(|address| QueuedServer { address: address.clone(), shares_login: true }).collect();
+        let trusted: TrustedServers = self.addresses.iter().cloned().collect();
+        let mut other_names: Vec<Address> = Vec::new();
+        while let Some(QueuedServer { address, shares_login }) = queue.pop_front() {
+            let is_trusted = trusted.contains(&address.host, address.port);
             let server = ConnectOptions {
-                login: if use_login { self.login.clone() } else { None },
+                login: if is_trusted { self.login.clone() } else { None },
                 tls: if address.protocol == Protocol::Redis { self.tls.clone() } else { None },
                 ..ConnectOptions::new(&address)
             };
             let state = detect_and_observe(&server, self.without_napi_ids, Timeouts::default())
                 .unwrap_or_else(NodeState::Unknown);
+            let needs_login = matches!(state, NodeState::Unknown(Error::NoAuth));
+            if needs_login && shares_login && !is_trusted && self.login.is_some() {
+                summary.unconfirmed_peers.push(address);
+                continue;
+            }
+            if is_trusted {
+                other_names.extend(other_addresses(&address, &state));
+            }
             // One server can have several addresses.
             let run_id = state.observed().and_then(|observed| observed.run_id.as_ref());
             if run_id.is_some_and(|id| !run_ids.insert(id.clone())) {
@@ -103,7 +118,7 @@ impl LiveImport<'_> {
                     let location = Location::Named(address.to_string());
                     stack.diagnostics.push(Diagnostic::at(builtin::PARTLY_CHECKED, location, title));
                     let error = match error {
-                        LiveImportError::Observe(Error::NoAuth) if use_login => LiveImportError::NoPassword,
+                        LiveImportError::Observe(Error::NoAuth) if is_trusted => LiveImportError::NoPassword,
                         LiveImportError::Observe(Error::NoAuth) => LiveImportError::PasswordWithheld,
                         other => other,
                     };
@@ -119,17 +134,29 @@ impl LiveImport<'_> {
                     continue;
                 }
                 if self.follow_peers && seen_addresses.len() <= MAX_SERVERS {
-                    // Servers and sentinels must not receive each other's password.
-                    queue.push_back(QueuedServer { address: peer, use_login: use_login && same_kind });
+                    queue.push_back(QueuedServer { address: peer, shares_login: shares_login && same_kind });
                 } else {
                     summary.skipped_peers.push(peer);
                 }
             }
         }
+        summary.unconfirmed_peers.retain(|peer| !other_names.contains(peer));
         add_names_of_primaries(&mut stack.servers);
         mark_second_primaries(&mut stack.servers);
         summary
     }
+}
+
+/// The addresses under which its peers may report a server that we have read. Without a login there, its run ID
+/// cannot show that it is the same.
+fn other_addresses(address: &Address, state: &NodeState) -> Vec<Address> {
+    let resolved = (address.host.as_str(), address.port).to_socket_addrs().into_iter().flatten();
+    let mut found: Vec<peers::Address> =
+        resolved.map(|socket| peers::Address::new(&socket.ip().to_string(), socket.port())).collect();
+    if let Some(nodes) = state.observed().and_then(Observed::cluster_nodes) {
+        found.push(nodes.myself().address());
+    }
+    found.into_iter().map(Address::from).collect()
 }
 
 /// The running servers, and for each member the index of its server. A member is named after its address.
