@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Deployment, Node, Shard, Topology, User};
 use cachewright_servers::catalog::directive;
 use cachewright_servers::text::Unrepresentable;
@@ -136,6 +137,25 @@ fn secret_row(slot: &SecretSlot, rewrite: RewriteQuoting) -> String {
     };
     let (SecretRef::Env(source) | SecretRef::File(source)) = &slot.reference;
     format!("{form}  {target}  {source}")
+}
+
+/// Reads back from the text of a start.vars which secret is a password of which user. Hashes are left out.
+pub fn passwords_in_start_vars(text: &str) -> Vec<(&str, SecretRef)> {
+    let mut passwords = Vec::new();
+    for line in text.lines() {
+        // A list with one entry is on the line of its variable.
+        let row = line.strip_prefix("secrets='").and_then(|row| row.strip_suffix('\'')).unwrap_or(line);
+        let (user, source) = match row.splitn(3, "  ").collect::<Vec<_>>()[..] {
+            ["password", user, source] => (user, source.to_owned()),
+            ["quoted" | "unescaped" | "bare", "requirepass", source] => (DEFAULT_USER, source.to_owned()),
+            _ => continue,
+        };
+        passwords.push((
+            user,
+            if source.starts_with('/') { SecretRef::File(source) } else { SecretRef::Env(source) },
+        ));
+    }
+    passwords
 }
 
 /// The initial primary, if the deployment has replicas.

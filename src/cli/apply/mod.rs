@@ -11,11 +11,12 @@ use cachewright_deploy::apply::host::ssh::Ssh;
 use cachewright_deploy::apply::host::{Connector, Host, HostError};
 use cachewright_deploy::apply::{Error, Fleet, Options, Run};
 use cachewright_deploy::change::Risk;
+use cachewright_deploy::local::LocalFleet;
 use cachewright_deploy::plan::{self, Goal, Operation, Step};
 use cachewright_diagnostic::output::{HumanOptions, PrintOptions, human};
 use cachewright_diagnostic::pluralize;
 use cachewright_lint::Compiled;
-use cachewright_live::{KnownSecrets, select};
+use cachewright_live::{Address, KnownSecrets, TrustedServers, select};
 use cachewright_model::{AnyNode, Model};
 use cachewright_render::Artifact;
 use cachewright_servers::value::parse_duration;
@@ -148,6 +149,11 @@ pub(super) struct HostArgs {
     /// Go on without these hosts, separated by commas, because they are down
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
     without: Vec<String>,
+
+    /// Confirm that a server outside the spec is yours, such as one on a removed host. It gets the admin's password, and
+    /// its host an ssh connection. Can be repeated
+    #[arg(long, value_name = "HOST:PORT")]
+    trust: Vec<Address>,
 
     #[command(flatten)]
     file_access: FileAccessArgs,
@@ -296,7 +302,9 @@ fn run_on_hosts(
         None => ssh.connect(name, address, may_prompt, secrets).map(|host| Box::new(host) as Box<dyn Host>),
     };
     let connector = if job.hosts.no_ssh { None } else { Some(&connect as &Connector<'_>) };
-    let mut fleet = match Fleet::open(model, rendered, selected, &access, connector) {
+    let installed = spec.local.iter().flat_map(LocalFleet::installed_servers);
+    let trusted: TrustedServers = job.hosts.trust.iter().cloned().chain(installed).collect();
+    let mut fleet = match Fleet::open(model, rendered, selected, &access, &trusted, connector) {
         Ok(fleet) => fleet,
         Err(error) => return Ok(fail(&error, output)),
     };
@@ -310,6 +318,7 @@ fn run_on_hosts(
     {
         return Ok(fail(&error, output));
     }
+    output.eprint(plan::report::unknown_servers(&fleet.groups, &trusted));
     let goal = (job.goal)(&fleet);
     // Only this goal installs files.
     if matches!(goal, Ok(Goal::Everything)) {

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use cachewright_live::redis::RedisClient;
-use cachewright_live::{ConnectOptions, FleetAccess, KnownSecrets, NodeState};
+use cachewright_live::{ConnectOptions, FleetAccess, KnownSecrets, NodeState, TrustedServers};
+use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Checked, Model};
 use cachewright_render::Artifact;
 
@@ -23,6 +24,8 @@ pub(super) type MemberKey = (String, String);
 pub struct Fleet<'a> {
     pub(super) model: &'a Checked<Model>,
     pub(super) access: &'a FleetAccess<'a>,
+    /// The servers outside the spec that may get a login, and their hosts an ssh connection.
+    pub(super) trusted: &'a TrustedServers,
     /// `None` without ssh.
     pub(super) connector: Option<&'a Connector<'a>>,
     /// All nodes of the groups that the selection affects.
@@ -45,6 +48,8 @@ pub struct Fleet<'a> {
     pub(super) connections: BTreeMap<MemberKey, ConnectOptions>,
     /// The host and unit of each member that is no longer declared.
     pub(super) leftovers: BTreeMap<MemberKey, (Arc<dyn Host>, String)>,
+    /// Where each of those has been during this run, also after its unit is removed.
+    pub(super) former_leftovers: BTreeMap<MemberKey, Endpoint>,
     /// By the address of their host.
     pub(super) old_units: BTreeMap<String, Vec<Leftover>>,
     /// Named connections that keep other runs out.
@@ -59,6 +64,7 @@ impl<'a> Fleet<'a> {
         rendered: &[Artifact],
         selected: &[AnyNode<'a>],
         access: &'a FleetAccess<'a>,
+        trusted: &'a TrustedServers,
         connector: Option<&'a Connector<'a>>,
     ) -> Result<Self, Error> {
         let names: BTreeSet<String> = selected.iter().map(AnyNode::name).collect();
@@ -68,6 +74,7 @@ impl<'a> Fleet<'a> {
         let mut fleet = Fleet {
             model,
             access,
+            trusted,
             connector,
             nodes: nodes
                 .map(|node| DeclaredNode::new(model, node, names.contains(&node.name()), rendered))
@@ -81,6 +88,7 @@ impl<'a> Fleet<'a> {
             observed_at: BTreeMap::new(),
             connections: BTreeMap::new(),
             leftovers: BTreeMap::new(),
+            former_leftovers: BTreeMap::new(),
             old_units: BTreeMap::new(),
             claims: BTreeMap::new(),
             groups: Vec::new(),
@@ -104,7 +112,7 @@ impl<'a> Fleet<'a> {
             .map(|(node, text)| fleet.problem(node, text))
             .collect();
         for node in &fleet.nodes {
-            for secret in node.secrets.wanted.values().chain(node.secrets.previous()) {
+            for secret in node.secrets.all() {
                 fleet.known_secrets.add(secret);
             }
         }

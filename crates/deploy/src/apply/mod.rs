@@ -7,6 +7,7 @@ mod fence;
 mod fleet;
 mod hello;
 pub mod host;
+mod logins;
 pub(crate) mod node;
 mod observe;
 mod preflight;

@@ -52,6 +52,8 @@ pub(super) struct DeclaredNode<'m> {
     /// The file that its program leads to. Empty if that is unknown.
     program_file: String,
     pub(super) certificate: Option<Vec<u8>>,
+    /// Whether its unit was not running when the run began, so that a server on its port is not ours.
+    pub(super) may_be_foreign: bool,
     stamp: String,
 }
 
@@ -75,6 +77,7 @@ impl<'m> DeclaredNode<'m> {
             binary: None,
             program_file: String::new(),
             certificate: None,
+            may_be_foreign: false,
             stamp: start_stamp(model, &node),
         }
     }
@@ -98,9 +101,15 @@ impl<'m> DeclaredNode<'m> {
     /// Reads what no step changes.
     pub(super) fn read_constants(&mut self, host: &dyn Host) {
         self.certificate = self.node.tls().and_then(|tls| self.read(tls.cert_file.as_ref()?));
+        self.may_be_foreign = host.unit(&self.layout.unit).is_ok_and(|unit| unit.state != UnitState::Active);
         let binary = &self.service().binary;
+        // The spec chooses both the program and the user, and nobody has approved a plan yet.
+        let nobody = Service { user: "nobody".to_owned(), group: None, ..self.service().clone() };
         let version = host
-            .run(self.service(), &[binary, "--version"])
+            .is_root(self.service())
+            .and_then(|is_root| {
+                host.run(if is_root { &nobody } else { self.service() }, &[binary, "--version"])
+            })
             .map_err(|error| format!("cannot run {binary}: {error}"));
         self.binary =
             Some(version.and_then(|text| {
@@ -248,6 +257,28 @@ impl<'m> DeclaredNode<'m> {
 
     /// Runs `start.sh --check` with the new files and secrets, without installing them. `seed` is as for [`Self::seed`].
     pub(super) fn check_start(&self, host: &dyn Host, seed: Option<&str>) -> Result<(), HostError> {
+        self.run_check(host, seed, self.secrets.complete_file(), &["sh"], &[])
+    }
+
+    /// Like [`Self::check_start`], for a plan that is not approved yet. The host gets no secret, and no program that the
+    /// spec names runs as root.
+    pub(super) fn preview_start(&self, host: &dyn Host, seed: Option<&str>) -> Result<(), HostError> {
+        // Without a client, the script does not log in to other nodes. In a check, their answers only make notes.
+        let shell = ["CACHE_CLI=/nonexistent", "sh"];
+        // Given a program, it does not try that of the unit.
+        let program: &[&str] = if host.is_root(self.service())? { &["true"] } else { &[] };
+        self.run_check(host, seed, self.secrets.placeholder_file(), &shell, program)
+    }
+
+    /// Runs `env SHELL start.sh --check PROGRAM` in a temporary directory.
+    fn run_check(
+        &self,
+        host: &dyn Host,
+        seed: Option<&str>,
+        secrets_file: Vec<u8>,
+        shell: &[&str],
+        program: &[&str],
+    ) -> Result<(), HostError> {
         if self.layout.data_dir.is_none() {
             return Ok(());
         }
@@ -257,16 +288,15 @@ impl<'m> DeclaredNode<'m> {
             mode: PRIVATE_MODE,
             bytes,
         };
-        let extra = [
-            private(SECRETS_FILE, self.secrets.complete_file()),
-            private("adopted.conf", seed.unwrap_or_default().into()),
-        ];
+        let extra =
+            [private(SECRETS_FILE, secrets_file), private("adopted.conf", seed.unwrap_or_default().into())];
         let secrets = format!("CACHEWRIGHT_SECRETS={}", extra[0].path);
         let adopt = format!("CACHEWRIGHT_ADOPT={}", seed.map_or("", |_| &extra[1].path));
         let script = format!("{dir}/start.sh");
+        let command = [&["env", &secrets, &adopt], shell, &[&script, "--check"], program].concat();
         let checked = host
             .write_private(self.service(), &self.files_in(&dir).chain(extra).collect::<Vec<_>>())
-            .and_then(|()| host.run(self.service(), &["env", &secrets, &adopt, "sh", &script, "--check"]));
+            .and_then(|()| host.run(self.service(), &command));
         // Also after a failed check, because the directory holds secrets.
         host.run(self.service(), &["rm", "-rf", &dir])?;
         checked.map(drop).map_err(|error| match error {

@@ -2,22 +2,21 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
 use cachewright_live::{
-    Address, ClusterNode, ClusterNodes, ConnectOptions, Credentials, ErrorKind, FleetAccess, NodeState,
-    Observed, Timeouts, Upstream, connect_options, declared_address, observe_node, run_concurrently,
+    ClusterNode, ClusterNodes, ConnectOptions, ErrorKind, NodeState, Observed, Timeouts, Upstream,
+    declared_address, observe_node, run_concurrently,
 };
-use cachewright_model::peers::{self, Endpoint};
+use cachewright_model::peers;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Model, NodeKind, SecretSource, is_loopback};
+use cachewright_model::{AnyNode, Model, SecretSource, is_loopback};
 use cachewright_render::NodeLayout;
 
 use super::Error;
 use super::fleet::{Fleet, in_parallel, related_groups};
-use super::host::{Host, HostError};
+use super::host::{Host, HostError, UnitLabel};
 use super::node::DeclaredNode;
 use crate::change::{self, DriftContext};
 use crate::plan::{self, ObservedNode, OnHost, UnitState};
@@ -152,58 +151,6 @@ impl Probe<'_> {
 }
 
 impl<'a> Fleet<'a> {
-    /// During a change, a server may have the old or the new password, user or port.
-    pub(super) fn logins_for(
-        &self,
-        node: &DeclaredNode<'_>,
-    ) -> Result<Vec<ConnectOptions>, cachewright_live::Error> {
-        let read_file = |path: &Path| node.read(path.to_str()?).or_else(|| (self.access.read_file)(path));
-        let access = |login| FleetAccess {
-            login,
-            as_admin: true,
-            tls: self.access.tls.clone(),
-            tls_cli_args: Vec::new(),
-            address_overrides: self.access.address_overrides.clone(),
-            secrets: &node.secrets,
-            read_file: &read_file,
-            ..*self.access
-        };
-        let options = |login| connect_options(self.model, &[node.node], &access(login)).remove(0);
-        let base = ConnectOptions { known_secrets: self.known_secrets.clone(), ..options(None)? };
-        let from_cli = self.access.login.clone().and_then(|login| options(Some(login)).ok()?.login);
-        let admin = node.node.deployment.admin().map(|admin| admin.name.value.clone());
-
-        // The likely logins first, then every known password with every user that may be an admin, then none.
-        let preferred: Vec<Credentials> = from_cli.into_iter().chain(base.login.clone()).collect();
-        let passwords = preferred
-            .iter()
-            .map(|login| login.password.clone())
-            .chain(self.access.login.as_ref().and_then(|login| login.password_for(&node.node)).cloned())
-            .chain(node.secrets.previous().cloned());
-        let users = [admin, None].into_iter().chain(node.secrets.saved_admins.iter().cloned().map(Some));
-        let others = passwords.flat_map(|password| {
-            users.clone().map(move |user| Credentials { user, password: password.clone() })
-        });
-        let mut logins: Vec<Option<Credentials>> = Vec::new();
-        for login in preferred.iter().cloned().chain(others).map(Some).chain([None]) {
-            if !logins.contains(&login) {
-                logins.push(login);
-            }
-        }
-
-        let plain = Address { port: node.node.node.port, ..base.address.clone() };
-        // The TLS port may be new.
-        let plain = (plain.port != node.node.client_port()).then(|| ConnectOptions {
-            address: plain,
-            tls: None,
-            ..base.clone()
-        });
-        let with_logins = |way: ConnectOptions| {
-            logins.iter().map(move |login| ConnectOptions { login: login.clone(), ..way.clone() })
-        };
-        Ok([base].into_iter().chain(plain).flat_map(with_logins).collect())
-    }
-
     fn probe(&self) -> Probe<'a> {
         // A closed port is a normal state here, and `Run` observes again anyway.
         let timeouts = Timeouts { retries: 0, ..self.access.timeouts };
@@ -280,9 +227,11 @@ impl<'a> Fleet<'a> {
         Ok(())
     }
 
+    /// Reads the servers that have a unit of this spec, and those that the user has confirmed. Any other server that
+    /// ours report gets no connection, and neither does its host.
     fn observe_undeclared(&mut self, is_due: &dyn Fn(&String) -> bool) -> Result<(), Error> {
-        // Cluster nodes and primaries already get our servers' data. Anything else only gets a password if we installed it.
-        let (mut trusted, mut reported) = (BTreeMap::new(), BTreeMap::new());
+        // Cluster nodes and primaries have a part in the plan. Replicas and sentinels only have one with a unit.
+        let (mut members, mut listed) = (BTreeMap::new(), BTreeMap::new());
         for (index, server) in self.observed.iter().enumerate().filter(|(_, server)| is_due(&server.group)) {
             let peers = server
                 .cluster_nodes()
@@ -297,13 +246,16 @@ impl<'a> Fleet<'a> {
             let entry = |address: peers::Address| {
                 ((server.group.clone(), server.endpoint.seen_from_outside(address.clone())), (index, address))
             };
-            trusted.extend(peers.chain(upstream).map(entry));
-            reported.extend(server.follower_addresses().into_iter().map(entry));
+            members.extend(peers.chain(upstream).map(entry));
+            listed.extend(server.listed_addresses().into_iter().map(entry));
         }
 
         // A host that has left the spec may still run our units.
-        for ((_, address), mention) in trusted.iter().chain(&reported) {
+        for ((_, address), mention) in members.iter().chain(&listed) {
             let host = &address.host;
+            if !self.trusted.contains(host, address.port) {
+                continue;
+            }
             let is_open = self.hosts.contains_key(host)
                 || self.addresses.values().any(|addresses| addresses.contains(host));
             if is_open || self.mentioned(mention, address).next().is_some() {
@@ -322,24 +274,32 @@ impl<'a> Fleet<'a> {
             self.observe_leftover(leftover, is_due).map_err(|error| Error::unreachable(&address, &error))?;
         }
 
-        for ((group, address), mention) in trusted {
-            if !self.mentioned(&mention, &address).any(|server| server.group == group) {
-                let peers::Address { host, port } = address;
-                let server = undeclared(self.model, group, format!("{host}:{port}"), &host, vec![port]);
-                let server = self
-                    .read_undeclared(server)
-                    .map_err(|error| Error::unreachable("a removed host", &error))?;
-                // It may be another name of a server that we have. As a member, it would be a second primary.
-                if self
-                    .observed
-                    .iter()
-                    .any(|known| known.group == server.group && known.is_same_process(&server))
-                {
-                    self.connections.remove(&(server.group, server.name));
-                } else {
-                    self.observed.push(server);
-                }
+        for ((group, address), mention) in members {
+            if self.mentioned(&mention, &address).any(|server| server.group == group) {
+                continue;
             }
+            let reporter = &self.observed[mention.0].endpoint;
+            let was_removed = self.former_leftovers.values().any(|former| former.is_at(reporter, &address));
+            let peers::Address { host, port } = address;
+            let server =
+                ObservedNode::undeclared(self.model, group, format!("{host}:{port}"), &host, vec![port]);
+            if was_removed {
+                // The others may not have noticed yet that it has stopped. They must still forget it.
+                self.observed.push(server);
+            } else if self.trusted.contains(&host, port) {
+                self.observe_trusted(server).map_err(|error| Error::unreachable(&host, &error))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn observe_trusted(&mut self, server: ObservedNode<'a>) -> Result<(), HostError> {
+        let server = self.read_undeclared(server)?;
+        // It may be another name of a server that we have. As a member, it would be a second primary.
+        if self.observed.iter().any(|known| known.group == server.group && known.is_same_process(&server)) {
+            self.connections.remove(&(server.group, server.name));
+        } else {
+            self.observed.push(server);
         }
         Ok(())
     }
@@ -367,11 +327,8 @@ impl<'a> Fleet<'a> {
                 .map(|node| NodeLayout::new(self.model, &node).unit)
                 .collect();
             let parse = |(unit, text): (String, String)| {
-                let mut label = text.lines().find_map(|line| line.strip_prefix("X-Cachewright="))?.split(' ');
-                let (spec, group, node) = (label.next()?, label.next()?.to_owned(), label.next()?.to_owned());
-                let (is_ours, ports) =
-                    (spec == self.model.name, label.filter_map(|port| port.parse().ok()).collect());
-                (is_ours && !declared.contains(&unit)).then(|| Leftover {
+                let UnitLabel { spec, group, node, ports } = UnitLabel::parse(&text)?;
+                (spec == self.model.name && !declared.contains(&unit)).then(|| Leftover {
                     host: Arc::clone(host),
                     address: address.clone(),
                     unit,
@@ -437,11 +394,13 @@ impl<'a> Fleet<'a> {
         let mut server = ObservedNode {
             is_selected,
             on_host: Some(OnHost { unit: state, ..OnHost::default() }),
-            ..undeclared(self.model, group, name, &address, ports)
+            ..ObservedNode::undeclared(self.model, group, name, &address, ports)
         };
         let resolved = self.addresses.get(&address).cloned().unwrap_or_else(|| host.resolve(&address));
         server.endpoint.addresses.extend(resolved);
-        self.leftovers.insert((server.group.clone(), server.name.clone()), (host, unit));
+        let key = (server.group.clone(), server.name.clone());
+        self.former_leftovers.insert(key.clone(), server.endpoint.clone());
+        self.leftovers.insert(key, (host, unit));
         if state == UnitState::Active {
             server = self.read_undeclared(server)?;
         }
@@ -473,34 +432,6 @@ impl<'a> Fleet<'a> {
 pub(super) fn has_same_process_and_role(before: &Observed, now: &Observed) -> bool {
     let upstream = |observed: &Observed| observed.upstream().map(Upstream::address);
     before.run_id == now.run_id && before.process_id == now.process_id && upstream(before) == upstream(now)
-}
-
-fn undeclared<'m>(
-    model: &Model,
-    group: String,
-    name: String,
-    host: &str,
-    ports: Vec<u16>,
-) -> ObservedNode<'m> {
-    let deployment = model.deployments.iter().find(|deployment| deployment.dir_name() == group);
-    let kind = deployment.map_or(NodeKind::Server, |deployment| deployment.kind);
-    let state = NodeState::Unknown(cachewright_live::Error::Unsupported("it is not in the spec".to_owned()));
-    ObservedNode {
-        group,
-        name,
-        node: None,
-        is_selected: false,
-        is_absent: false,
-        host: host.to_owned(),
-        // The label of a unit lists them in this order.
-        port: ports.first().copied(),
-        tls_port: ports.get(1).copied(),
-        endpoint: Endpoint::at(kind, host, ports),
-        state,
-        changes: Vec::new(),
-        accepts_requirepass: false,
-        on_host: None,
-    }
 }
 
 /// Whether the default user has this password.

@@ -63,7 +63,7 @@ impl Fleet<'_> {
             // A trial start would only repeat a problem with the host or a missing secret.
             if found.is_empty() && !changes_aof && node.secret_references().len() == node.secrets.wanted.len()
             {
-                match node.check_start(host, self.seed(node).as_deref()) {
+                match node.preview_start(host, self.seed(node).as_deref()) {
                     Err(HostError::Failed(reason)) => found.push(format!("{group}/{name}: {reason}")),
                     Err(error) => return Err(self.host_error(node, &error)),
                     Ok(()) => {}

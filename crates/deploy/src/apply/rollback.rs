@@ -20,7 +20,7 @@ const PROCESS_FILE: &str = ".process";
 const LOG_LINES: &str = "12";
 
 impl DeclaredNode<'_> {
-    fn previous_dir(&self) -> String {
+    pub(super) fn previous_dir(&self) -> String {
         format!("{}/{PREVIOUS_DIR}", self.layout.install_dir)
     }
 

@@ -5,8 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_live::Credentials;
 use cachewright_model::spec::SecretRef;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Secret, SecretSource};
+use cachewright_render::start_script::passwords_in_start_vars;
 use cachewright_scan::files::parse_secrets;
 use cachewright_servers::text::conf::ConfDoc;
 use cachewright_servers::text::env_file::EnvFile;
@@ -16,6 +19,7 @@ use super::node::DeclaredNode;
 
 /// The file in a data directory from which `start.sh` reads `NAME=value` lines.
 pub(super) const SECRETS_FILE: &str = "secrets.env";
+const SHA256_DIGITS: usize = 64;
 
 type Secrets = BTreeMap<SecretRef, Secret>;
 
@@ -27,10 +31,8 @@ pub(super) struct NodeSecrets {
     /// Whether the host provides the whole secrets file.
     is_file_provided: bool,
     installed: Secrets,
-    /// The `requirepass` of the working file.
-    saved_password: Option<Secret>,
-    /// The users with all commands in the installed ACL file. The spec may no longer have them.
-    pub(super) saved_admins: Vec<String>,
+    /// The logins of admins that the server may still have. The spec may no longer have these users.
+    pub(super) previous_logins: Vec<Credentials>,
 }
 
 impl SecretSource for NodeSecrets {
@@ -72,19 +74,45 @@ impl NodeSecrets {
         let own_file = |name| node.data_file(name).and_then(|path| node.read(&path)).unwrap_or_default();
         let working = ConfDoc::parse(own_file(node.layout.conf_file));
         let password = working.directives().filter(|(_, line)| line.has_name("requirepass")).last();
-        let users = node.read(&format!("{}/users.acl", node.layout.install_dir)).unwrap_or_default();
-        let users = String::from_utf8_lossy(&users);
-        let admins = users
-            .lines()
-            .filter(|line| line.starts_with("user ") && line.contains(" +@all") && !line.contains(" -"));
-        Ok(NodeSecrets {
-            saved_admins: admins.filter_map(|line| Some(line.split(' ').nth(1)?.to_owned())).collect(),
-            wanted: Secrets::new(),
+        let mut secrets = NodeSecrets {
             provided,
             is_file_provided: from_unit.secrets_file.is_some(),
             installed: parse(&own_file(SECRETS_FILE)),
-            saved_password: password.and_then(|(_, line)| Some(Secret(line.args.first()?.value.clone()))),
-        })
+            ..NodeSecrets::default()
+        };
+        let (dir, admin) = (&node.layout.install_dir, node.node.deployment.admin());
+        // A removed node keeps the logins from before a run that was interrupted.
+        for dir in [dir.clone(), node.previous_dir()] {
+            let (vars, users) = (format!("{dir}/start.vars"), format!("{dir}/users.acl"));
+            let files = host.read(node.service(), &[&vars, &users])?;
+            let text = |index: usize| String::from_utf8_lossy(files[index].as_deref().unwrap_or_default());
+            secrets.add_logins(&text(0), &text(1), admin.map(|admin| admin.name.as_str()));
+        }
+        if let Some(password) = password.and_then(|(_, line)| line.args.first()) {
+            secrets
+                .previous_logins
+                .push(Credentials { user: None, password: Secret(password.value.clone()) });
+        }
+        Ok(secrets)
+    }
+
+    /// Adds the logins of the admins in an installed `start.vars` and `users.acl`. `admin` is the one in the spec.
+    fn add_logins(&mut self, vars: &str, users: &str, admin: Option<&str>) {
+        for (user, reference) in passwords_in_start_vars(vars) {
+            let rules = users.lines().find_map(|line| line.strip_prefix(&format!("user {user} ")));
+            let is_admin = match rules {
+                _ if Some(user) == admin => true,
+                Some(rules) => rules.contains("+@all") && (user == DEFAULT_USER || !rules.contains(" -")),
+                // It has a `requirepass`.
+                None => user == DEFAULT_USER,
+            };
+            if is_admin
+                && let Some(password) = self.provided.get(&reference).or(self.installed.get(&reference))
+            {
+                let user = (user != DEFAULT_USER).then(|| user.to_owned());
+                self.previous_logins.push(Credentials { user, password: password.clone() });
+            }
+        }
     }
 
     /// The secrets file with the wanted values, or `None` if it has them. Old names stay, for the previous files.
@@ -101,10 +129,33 @@ impl NodeSecrets {
         format(&self.wanted)
     }
 
-    /// What the server may still have as its passwords. All of them were meant for it.
-    pub(super) fn previous(&self) -> impl Iterator<Item = &Secret> {
-        self.installed.values().chain(&self.saved_password)
+    /// Like [`Self::complete_file`], but without the values.
+    pub(super) fn placeholder_file(&self) -> Vec<u8> {
+        let placeholders: Secrets =
+            self.wanted.iter().map(|(reference, value)| (reference.clone(), placeholder(value))).collect();
+        format(&placeholders)
     }
+
+    /// Every value that the server or its host may print.
+    pub(super) fn all(&self) -> impl Iterator<Item = &Secret> {
+        let previous = self.previous_logins.iter().map(|login| &login.password);
+        self.wanted.values().chain(self.installed.values()).chain(previous)
+    }
+}
+
+/// A value that `start.sh` refuses for the same reasons as the secret: it is no SHA-256, or it has a kind of character
+/// that a server cannot save.
+fn placeholder(secret: &Secret) -> Secret {
+    let value = &secret.0;
+    if value.len() == SHA256_DIGITS && value.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
+        return Secret(vec![b'0'; SHA256_DIGITS]);
+    }
+    let mut text = b"placeholder".to_vec();
+    text.extend(b" \t\"'\\".iter().filter(|byte| value.contains(byte)));
+    if value.ends_with(b"\r") {
+        text.push(b'\r');
+    }
+    Secret(text)
 }
 
 /// Sets the wanted secrets of all nodes. Returns the problems, each with the index of its node.
@@ -183,5 +234,33 @@ fn value(
                 )),
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_installed_password_is_only_a_login_for_its_own_admin() {
+        let vars = "secrets='\nquoted  masterauth  REPLICA\nquoted  requirepass  DEFAULT\npassword  app  APP\n\
+                    password  ops  OPS\npassword  root  ROOT\nhash  root  HASH\n'\n";
+        let users = "user app on ~* +@all -@admin\nuser ops on ~* +@all -debug\nuser root on ~* +@all\n";
+        let installed = parse(b"REPLICA=1\nDEFAULT=2\nAPP=3\nOPS=4\nROOT=5\nHASH=6\nUNUSED=7\n");
+        let mut secrets = NodeSecrets { installed, ..NodeSecrets::default() };
+        secrets.add_logins(vars, users, Some("ops"));
+        let logins: Vec<_> = secrets
+            .previous_logins
+            .iter()
+            .map(|login| (login.user.as_deref(), login.password.0[0]))
+            .collect();
+        assert_eq!(logins, [(None, b'2'), (Some("ops"), b'4'), (Some("root"), b'5')]);
+    }
+
+    #[test]
+    fn a_placeholder_keeps_only_what_start_sh_refuses() {
+        let text = |value: &str| String::from_utf8(placeholder(&Secret(value.into())).0).unwrap();
+        assert_eq!(["hunter2", "a\"b c\"\r"].map(text), ["placeholder", "placeholder \"\r"]);
+        assert_eq!(text(&"a1".repeat(32)), "0".repeat(64));
     }
 }

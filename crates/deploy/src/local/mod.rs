@@ -12,8 +12,8 @@ use std::fs::{self, DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 
-use cachewright_live::KnownSecrets;
-use cachewright_model::spec;
+use cachewright_live::{Address, KnownSecrets};
+use cachewright_model::{peers, spec};
 use cachewright_render::{Artifact, PYTHON_DIR};
 use cachewright_scan::files::write_atomic;
 
@@ -23,7 +23,7 @@ pub use self::deviation::Deviation;
 pub use self::error::LocalError;
 use crate::apply::Error;
 use crate::apply::host::process::ProcessHost;
-use crate::apply::host::{Host, HostError};
+use crate::apply::host::{Host, HostError, UnitLabel};
 
 const DIR_VARIABLE: &str = "CACHEWRIGHT_LOCAL_DIR";
 
@@ -88,6 +88,20 @@ impl LocalFleet {
 
     pub fn host(&self, address: &str, known_secrets: &KnownSecrets) -> Box<dyn Host> {
         Box::new(ProcessHost { dir: self.path("units").join(address), known_secrets: known_secrets.clone() })
+    }
+
+    /// Where its servers listen, also those whose host has left the spec.
+    pub fn installed_servers(&self) -> Vec<Address> {
+        let mut addresses = Vec::new();
+        for entry in fs::read_dir(self.path("units")).into_iter().flatten().flatten() {
+            let host = entry.file_name().to_string_lossy().into_owned();
+            // What cannot be read is not trusted, and `apply` then names it.
+            let units = self.host(&host, &KnownSecrets::default()).rendered_units().unwrap_or_default();
+            let ports =
+                units.iter().filter_map(|(_, text)| UnitLabel::parse(text)).flat_map(|label| label.ports);
+            addresses.extend(ports.map(|port| Address::from(peers::Address::new(&host, port))));
+        }
+        addresses
     }
 
     /// Kills all servers, deletes everything, and returns how many were running.

@@ -273,6 +273,8 @@ impl Planner<'_> {
     pub(super) fn forget_undeclared(&mut self) {
         let mut undeclared =
             self.members(|member| !member.is_declared && member.cluster.is_some() && !member.has_slots());
+        // Otherwise anyone who joins could make every run need `--accept removal`.
+        undeclared.retain(|member| !member.is_untrusted());
         // A node refuses to forget its own primary.
         undeclared.sort_by_key(Member::is_primary);
         for member in undeclared {

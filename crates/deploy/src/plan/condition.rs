@@ -215,6 +215,7 @@ fn responds(name: &str, status: &Status) -> Outcome {
         Status::Stopped => Problem::Stopped,
         Status::Busy(activity) => Problem::Busy(*activity),
         Status::Unresponsive(error) => Problem::Unresponsive(error.clone()),
+        Status::Untrusted(_) => Problem::Unresponsive("it was not contacted".to_owned()),
     };
     ensure(false, name, problem)
 }

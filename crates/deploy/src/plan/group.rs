@@ -18,6 +18,8 @@ pub struct Group {
     pub members: Vec<Member>,
     /// The sentinels that should monitor it.
     pub watchers: Vec<Watcher>,
+    /// The servers that its members or watchers report, and that we have not contacted.
+    pub unknown: Vec<cachewright_live::Address>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -86,6 +88,8 @@ pub enum Status {
     Busy(Activity),
     /// Holds the error.
     Unresponsive(String),
+    /// Only other servers name it, so it was not contacted. Holds the address that would confirm it.
+    Untrusted(cachewright_live::Address),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
@@ -190,6 +194,10 @@ impl Member {
         self.status == Status::Running
     }
 
+    pub(crate) fn is_untrusted(&self) -> bool {
+        matches!(self.status, Status::Untrusted(_))
+    }
+
     pub(crate) fn is_primary(&self) -> bool {
         self.role == Role::Primary
     }
@@ -239,7 +247,7 @@ impl Group {
             }
             None => GroupKind::Standalone,
         };
-        Group { name: name.to_owned(), kind, members: Vec::new(), watchers: Vec::new() }
+        Group { name: name.to_owned(), kind, members: Vec::new(), watchers: Vec::new(), unknown: Vec::new() }
     }
 
     /// The group of the sentinels that monitor a deployment, and their name for it.

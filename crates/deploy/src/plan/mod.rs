@@ -16,6 +16,7 @@ mod restart;
 mod step;
 #[cfg(test)]
 mod tests;
+mod trust;
 mod vacate;
 mod work;
 
@@ -113,6 +114,7 @@ impl Planner<'_> {
 
     fn plan_all(&mut self) -> Result<(), Unpredictable> {
         self.settle()?;
+        self.require_trust()?;
         self.repair_roles()?;
         if let Goal::Failover { to, .. } = self.goal {
             self.fail_over(to);

@@ -23,7 +23,7 @@ impl Planner<'_> {
         }
 
         let unsettled = self.names(|member| match member.status {
-            Status::Running => false,
+            Status::Running | Status::Untrusted(_) => false,
             Status::Busy(_) => true,
             // If we may start it, that is a step of its own.
             Status::Stopped => member.is_selected && member.is_declared && !can_start,

@@ -111,7 +111,7 @@ impl<'m> Specs<'m> {
         member
     }
 
-    /// `apply` finds a removed node on the hosts of the spec, or through the servers that know it.
+    /// `apply` finds a removed node on the hosts of the spec, or with `--trust` through the servers that know it.
     fn removed(&self, old: &AnyNode<'m>) -> Member {
         let mut member = self.running(old);
         let has_host = |node: &AnyNode<'m>| {

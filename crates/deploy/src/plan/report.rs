@@ -8,7 +8,7 @@ use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::table::TextTable;
 use cachewright_diagnostic::output::terminal::{BOLD, ERROR_STYLE, TerminalText};
 use cachewright_diagnostic::pluralize;
-use cachewright_live::{Link, Role};
+use cachewright_live::{Link, Role, TrustedServers};
 use serde::Serialize;
 
 use crate::apply::{Error, HostProblem, WayBack};
@@ -173,6 +173,25 @@ pub(crate) fn json(steps: &[Step]) -> Vec<StepJson<'_>> {
         }
     }
     steps.iter().map(step_json).collect()
+}
+
+/// A warning for each server that others report, but that no step will touch.
+pub fn unknown_servers(groups: &[Group], trusted: &TrustedServers) -> String {
+    let mut text = String::new();
+    for group in groups {
+        for address in &group.unknown {
+            let (word, name) = (address.shell_word(), &group.name);
+            let rest = if trusted.contains(&address.host, address.port) {
+                "No unit of this spec was found for it, so it keeps running".to_owned()
+            } else {
+                format!("It was not contacted. If it is yours, add `--trust {word}`")
+            };
+            let line =
+                format!("warning: `{name}` reports the server {word}, which is not in the spec. {rest}\n");
+            text.push_str(&line);
+        }
+    }
+    text
 }
 
 /// Why a run has stopped, and the way out.
@@ -352,6 +371,7 @@ fn status(member: &Member) -> String {
         (Status::Stopped, _) => "stopped".to_owned(),
         (Status::Busy(activity), _) => activity.to_string(),
         (Status::Unresponsive(error), _) => error.clone(),
+        (Status::Untrusted(_), _) => "not contacted".to_owned(),
         (_, Role::Replica { link: Link::Down, .. }) => "link down".to_owned(),
         (_, Role::Replica { link: Link::Syncing, .. }) => "syncing".to_owned(),
         (_, Role::Replica { link: Link::Lagging, .. }) => "lagging".to_owned(),

@@ -1,5 +1,6 @@
 //! The steps of a plan.
 
+use cachewright_live::Address;
 use cachewright_model::Slots;
 use cachewright_servers::catalog::Release;
 
@@ -146,6 +147,11 @@ pub enum Blocker {
         "`apply` cannot find it, because its host has left the spec: keep that in `[hosts]` for one more run"
     )]
     HostRemoved,
+    #[error(
+        "it has slots or replicas of this deployment, but is not in the spec. If it is yours, add `--trust {}`",
+        .0.shell_word()
+    )]
+    Untrusted(Address),
     #[error(
         "no server is the primary: start the old one, or send `REPLICAOF NO ONE` to the replica with the highest `master_repl_offset`"
     )]

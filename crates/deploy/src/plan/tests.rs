@@ -4,6 +4,7 @@ mod day_two;
 mod nodes;
 mod shards;
 mod specs;
+mod untrusted;
 
 use cachewright_model::peers::Address;
 use cachewright_model::{SLOT_COUNT, Slots};
@@ -44,6 +45,7 @@ fn replicated() -> Group {
         kind: GroupKind::Replicated { initial_primary: "a".to_owned() },
         members: vec![primary("a"), replica("b", "a"), replica("c", "a")],
         watchers: Vec::new(),
+        unknown: Vec::new(),
     }
 }
 

@@ -62,6 +62,11 @@ pub trait Host: Send + Sync {
     /// The unit whose main process this is.
     fn unit_of(&self, pid: &str) -> Result<Option<String>, HostError>;
 
+    /// Whether the service's user is root, or in its group. On this machine it does not matter: `up` chooses the program.
+    fn is_root(&self, _service: &Service) -> Result<bool, HostError> {
+        Ok(false)
+    }
+
     /// The secrets that a unit gets from its drop-ins.
     fn provided_secrets(&self, _unit: &str) -> Result<ProvidedSecrets, HostError> {
         Ok(ProvidedSecrets::default())
@@ -98,6 +103,26 @@ pub struct Unit {
     pub open_files_limit: Option<u64>,
     /// What `/proc/PID/exe` shows for its process. `None` if it is stopped, or without `/proc`.
     pub program: Option<String>,
+}
+
+/// The line `X-Cachewright=` of a rendered unit.
+pub(crate) struct UnitLabel {
+    pub spec: String,
+    pub group: String,
+    pub node: String,
+    pub ports: Vec<u16>,
+}
+
+impl UnitLabel {
+    pub(crate) fn parse(unit_text: &str) -> Option<Self> {
+        let mut words = unit_text.lines().find_map(|line| line.strip_prefix("X-Cachewright="))?.split(' ');
+        Some(UnitLabel {
+            spec: words.next()?.to_owned(),
+            group: words.next()?.to_owned(),
+            node: words.next()?.to_owned(),
+            ports: words.filter_map(|port| port.parse().ok()).collect(),
+        })
+    }
 }
 
 #[derive(Default)]

@@ -401,6 +401,12 @@ impl Host for SshHost {
         Ok(Some(self.text(&["unit_of", pid])?).filter(|unit| !unit.is_empty()))
     }
 
+    fn is_root(&self, service: &Service) -> Result<bool, HostError> {
+        // By number, because root can have other names.
+        let ids = self.run(service, &["sh", "-c", "id -u && id -G"])?;
+        Ok(ids.split_whitespace().any(|id| id == "0"))
+    }
+
     fn provided_secrets(&self, unit: &str) -> Result<ProvidedSecrets, HostError> {
         let secrets_file = match self.exchange(&["secrets_file", unit])? {
             Ok(text) => Some(text),

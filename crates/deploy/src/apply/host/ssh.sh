@@ -13,7 +13,8 @@ as_user() {
     local uid gid
     uid=$(id -u -- "$1" 2>/dev/null) || { echo "there is no user $1" && return 1; }
     gid=$(group_id "$1" "$2") || { echo "there is no group $2" && return 1; }
-    setpriv --reuid "$uid" --regid "$gid" --init-groups env -i PATH="$PATH" LC_ALL=C "${@:3}"
+    # The spec may name a user who is allowed to use sudo.
+    setpriv --no-new-privs --reuid "$uid" --regid "$gid" --init-groups env -i PATH="$PATH" LC_ALL=C "${@:3}"
 }
 
 # group_id USER GROUP: without a group, that of the user.

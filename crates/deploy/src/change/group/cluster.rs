@@ -288,6 +288,7 @@ impl<'s> ClusterComparison<'s> {
                     continue;
                 }
                 let address = format!("{}:{}", node.host, node.port);
+                let word = cachewright_live::Address::from(node.address()).shell_word();
                 let mut difference = Change::new(
                     Subject::UnknownNode(address),
                     ChangeClass::NotInSpec,
@@ -295,9 +296,9 @@ impl<'s> ClusterComparison<'s> {
                     ComparedValue::Text(format!("node {}", node.id)),
                 )
                 .with_span(Some(self.deployment.name.span))
-                .action(Action::Manual(
-                    "declare it, or run `cachewright apply`, which removes it".to_owned(),
-                ));
+                .action(Action::Manual(format!(
+                    "if it is yours, declare it, or run `cachewright apply --trust {word}`, which removes it"
+                )));
                 if !node.slots.0.is_empty() {
                     difference =
                         difference.action(apply_action("moves its slots away")).note("it serves slots");

@@ -9,6 +9,7 @@ use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Model};
 use cachewright_render::NodeLayout;
 
+use super::unknown::{untrusted_member, with_untrusted_members};
 use super::{ObservedNode, UnitState};
 use crate::change::NodeReport;
 use crate::plan::group::{ClusterState, Group, Member, OpenSlot, PeerView, SentinelView, Status, Watcher};
@@ -44,10 +45,20 @@ pub(crate) fn for_drift<'m>(
             ObservedNode::new(model, *node, state.clone(), report.differences().to_vec())
         })
         .collect();
-    let mut steps = plan(&groups(model, &all), &Goal::Everything);
+    let mut groups = groups(model, &all);
+    // `apply` may find their units on the hosts, and then needs no `--trust`.
+    for member in groups.iter_mut().flat_map(|group| &mut group.members) {
+        if member.is_untrusted() && member.cluster.is_some() {
+            member.status = Status::Running;
+        }
+    }
+    let mut steps = plan(&groups, &Goal::Everything);
     // `drift` may log in as a user who can see less than that of `apply`.
     steps.retain(|step| {
-        !matches!(step.operation, Operation::Wait | Operation::Manual(Blocker::Unreadable(_)))
+        !matches!(
+            step.operation,
+            Operation::Wait | Operation::Manual(Blocker::Unreadable(_) | Blocker::Untrusted(_))
+        )
     });
     steps
 }
@@ -61,8 +72,12 @@ pub(crate) fn groups(model: &Model, all: &[ObservedNode<'_>]) -> Vec<Group> {
         }
     }
     let group = |name: &String| {
-        let (servers, mut group) = (Servers::of(all, name), Group::new(model, name));
-        group.members = servers.nodes.iter().map(|server| servers.member(model, server)).collect();
+        let (known, mut group) = (Servers::of(all, name), Group::new(model, name));
+        let upstreams = known.unknown_upstreams(model, &group);
+        let servers = Servers::new(known.nodes.iter().copied().chain(&upstreams).collect());
+        group.members = known.nodes.iter().map(|server| servers.member(model, server)).collect();
+        group.members.extend(upstreams.iter().map(untrusted_member));
+        let mut unknown = servers.unknown_replicas();
         if group.is_cluster() {
             servers.add_cluster_states(&mut group);
         }
@@ -76,21 +91,26 @@ pub(crate) fn groups(model: &Model, all: &[ObservedNode<'_>]) -> Vec<Group> {
             }
             group.watchers =
                 declared.iter().map(|sentinel| servers.watcher(sentinel, master_name, &sentinels)).collect();
+            unknown.extend(servers.unknown_to_sentinels(&sentinels, master_name));
         }
+        group.unknown = with_untrusted_members(unknown, &group);
         group
     };
     names.into_iter().map(group).collect()
 }
 
 /// The servers of one group.
-struct Servers<'a, 'm> {
-    nodes: Vec<&'a ObservedNode<'m>>,
-    set: ObservedSet<'a>,
+pub(super) struct Servers<'a, 'm> {
+    pub(super) nodes: Vec<&'a ObservedNode<'m>>,
+    pub(super) set: ObservedSet<'a>,
 }
 
 impl<'a, 'm> Servers<'a, 'm> {
     fn of(all: &'a [ObservedNode<'m>], group: &str) -> Self {
-        let nodes: Vec<&'a ObservedNode<'m>> = all.iter().filter(|server| server.group == group).collect();
+        Servers::new(all.iter().filter(|server| server.group == group).collect())
+    }
+
+    fn new(nodes: Vec<&'a ObservedNode<'m>>) -> Self {
         let members = nodes.iter().copied().map(ObservedNode::as_member).collect();
         Servers { nodes, set: ObservedSet::new(members) }
     }
@@ -185,6 +205,7 @@ impl<'a, 'm> Servers<'a, 'm> {
                 let is_usable = !node.host.is_empty() && group.member(&name).is_none();
                 group.members.push(Member {
                     name: if is_usable { name } else { node.id.clone() },
+                    status: Status::Untrusted(reporter.seen_from_outside(node.address()).into()),
                     ..Member::default()
                 });
                 lines.push(None);

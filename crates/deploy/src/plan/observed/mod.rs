@@ -1,12 +1,13 @@
 //! Builds the planner's input from what servers and hosts report.
 
 mod groups;
+mod unknown;
 
 use cachewright_live::{
     ClusterNodes, Error, ErrorKind, Instance, ListedReplica, NodeState, Observed, ServerState, SetMember,
 };
 use cachewright_model::peers::{Address, Endpoint};
-use cachewright_model::{AnyNode, Model, ServerConfig};
+use cachewright_model::{AnyNode, Model, NodeKind, ServerConfig};
 use cachewright_render::client_files;
 use cachewright_servers::catalog::{Release, VersionRange};
 
@@ -103,6 +104,34 @@ impl<'m> ObservedNode<'m> {
         }
     }
 
+    /// A server that is not in the spec, before it is read.
+    pub(crate) fn undeclared(
+        model: &Model,
+        group: String,
+        name: String,
+        host: &str,
+        ports: Vec<u16>,
+    ) -> Self {
+        let deployment = model.deployments.iter().find(|deployment| deployment.dir_name() == group);
+        let kind = deployment.map_or(NodeKind::Server, |deployment| deployment.kind);
+        ObservedNode {
+            group,
+            name,
+            node: None,
+            is_selected: false,
+            is_absent: false,
+            host: host.to_owned(),
+            // The label of a unit lists them in this order.
+            port: ports.first().copied(),
+            tls_port: ports.get(1).copied(),
+            endpoint: Endpoint::at(kind, host, ports),
+            state: NodeState::Unknown(Error::Unsupported("it is not in the spec".to_owned())),
+            changes: Vec::new(),
+            accepts_requirepass: false,
+            on_host: None,
+        }
+    }
+
     fn as_member(&self) -> SetMember<'_> {
         SetMember {
             name: self.name.clone(),
@@ -145,11 +174,12 @@ impl<'m> ObservedNode<'m> {
         self.state.observed()?.cluster_nodes()
     }
 
-    /// The addresses of the replicas and sentinels that it knows. Anyone can claim to be one.
-    pub(crate) fn follower_addresses(&self) -> Vec<Address> {
+    /// The addresses of its replicas, and of all that it knows as a sentinel.
+    pub(crate) fn listed_addresses(&self) -> Vec<Address> {
         let Some(observed) = self.state.observed() else { return Vec::new() };
-        let known =
-            observed.monitors().flat_map(|(_, monitored)| monitored.replicas().chain(monitored.sentinels()));
+        let known = observed.monitors().flat_map(|(_, monitored)| {
+            monitored.replicas().chain(monitored.sentinels()).chain([&monitored.primary])
+        });
         observed.replicas().iter().map(ListedReplica::address).chain(known.map(Instance::address)).collect()
     }
 

@@ -1,0 +1,57 @@
+//! Servers that only other servers name. A plan leaves them alone, unless it cannot do without them.
+
+use cachewright_live::Link;
+
+use super::group::{Group, Member, Status};
+use super::step::Blocker;
+use super::{Goal, Planner, Unpredictable};
+
+impl Planner<'_> {
+    /// Stops if a server that we may not log in to has the deployment's data.
+    pub(super) fn require_trust(&mut self) -> Result<(), Unpredictable> {
+        let mut outcome = Ok(());
+        for member in self.members(Member::is_untrusted) {
+            if self.depends_on(&member)
+                && let Status::Untrusted(address) = member.status
+            {
+                outcome = Err(self.block(&member.name, Blocker::Untrusted(address)));
+            }
+        }
+        outcome
+    }
+
+    fn depends_on(&self, untrusted: &Member) -> bool {
+        let (group, name) = (&self.group, &untrusted.name);
+        if !group.is_cluster() {
+            return group.may_be_primary(name);
+        }
+        // The failover of one shard does not need the others.
+        if let Goal::Failover { to, .. } = self.goal {
+            return group.replicas_of(name).any(|replica| replica.name == *to);
+        }
+        let states = group.running().filter_map(|member| member.cluster.as_ref());
+        let mut open_slots = states.flat_map(|state| &state.open_slots);
+        untrusted.has_slots()
+            || group.replicas_of(name).next().is_some()
+            || open_slots.any(|open| open.peer.as_ref() == Some(name))
+    }
+}
+
+impl Group {
+    /// Whether a server that was not contacted would be the primary, going by its replicas and the sentinels. Choosing
+    /// another one would then drop its writes.
+    fn may_be_primary(&self, name: &str) -> bool {
+        let mut views = self.watchers.iter().filter_map(|watcher| watcher.view.as_ref());
+        let is_alive = self.replicas_of(name).any(|replica| !replica.has_link(Link::Down))
+            || views.any(|view| view.reaches_primary && view.primary.as_deref() == Some(name));
+        if !is_alive {
+            return false;
+        }
+        let mut supposed = self.clone();
+        for member in supposed.members.iter_mut().filter(|member| member.name == name) {
+            member.status = Status::Running;
+            member.data.has_keys = self.replicas_of(name).any(|replica| replica.data.has_keys);
+        }
+        supposed.primary().is_some_and(|primary| primary.name == name)
+    }
+}
