@@ -7,6 +7,7 @@ use cachewright_test_servers::wait::until;
 
 use super::changes::newest;
 use super::refusals::assert_refused;
+use super::untrusted::suggested_flags;
 use crate::support::cli::capture;
 use crate::support::hosts::TestHost;
 use crate::support::site::{Site, Spec, Topology, password_on_hosts};
@@ -63,7 +64,10 @@ fn a_cluster_grows_and_shrinks_as_root() {
 
     // Without ssh, the removed nodes leave the cluster, but keep running. Only their units show where they are.
     site.spec.shards = 3;
-    let printed = site.succeed(&["apply", "--yes", "--no-ssh", "--accept=removal"]);
+    let plan = site.run(&["plan", "--no-ssh"]);
+    let trust = suggested_flags(&plan.err);
+    assert_eq!(trust.len(), 4, "two nodes are named:\n{}", plan.combined_output());
+    let printed = site.succeed(&[&["apply", "--yes", "--no-ssh", "--accept=removal"][..], &trust].concat());
     assert!(printed.contains("from the cluster") && !printed.contains("its unit"), "{printed}");
     assert!(site.apply("removal").contains("remove its unit"));
     let count =

@@ -7,3 +7,4 @@ mod hosts;
 mod random_edits;
 mod refusals;
 mod switchovers;
+pub(crate) mod untrusted;

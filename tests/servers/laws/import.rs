@@ -11,6 +11,7 @@ use cachewright_test_servers::servers::{Engine, Servers};
 use serde_json::Value;
 
 use super::{Rehearsal, fleets, server_of};
+use crate::apply::untrusted::suggested_flags;
 use crate::support::cli::{cachewright, capture};
 
 #[test]
@@ -30,7 +31,11 @@ fn the_import_of_a_generated_fleet_has_no_drift() {
             capture(command.envs(secrets.map(|file| ("CACHEWRIGHT_SECRETS", file))))
         };
         let url = rehearsal.first_address();
-        let import = run(&format!("import --url={url} --follow -o shop.toml --secrets=secrets.env"), None);
+        let line = format!("import --url={url} --follow -o shop.toml --secrets=secrets.env");
+        let mut import = run(&line, None);
+        if rehearsal.admin_password().is_some() && fleet.topology != "standalone" {
+            import = run(&format!("{line} {}", suggested_flags(&import.err).join(" ")), None);
+        }
         // Sentinels do not show their `bind`.
         let exit = if fleet.topology == "sentinel" { 3 } else { 0 };
         assert_eq!(import.code, Some(exit), "{}\n{fleet:?}", import.combined_output());

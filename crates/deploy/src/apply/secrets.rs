@@ -81,7 +81,7 @@ impl NodeSecrets {
             ..NodeSecrets::default()
         };
         let (dir, admin) = (&node.layout.install_dir, node.node.deployment.admin());
-        // A removed node keeps the logins from before a run that was interrupted.
+        // A server that has yet to restart may still have the logins of the files before these.
         for dir in [dir.clone(), node.previous_dir()] {
             let (vars, users) = (format!("{dir}/start.vars"), format!("{dir}/users.acl"));
             let files = host.read(node.service(), &[&vars, &users])?;
