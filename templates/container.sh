@@ -44,13 +44,12 @@ load_variables() {
     # The others are only set where they apply. Lists have one entry per line.
     : "${login=}" "${login_secret=}"       # the user, if it is not the default one, and where its password is
     : "${tls_options=}"                    # a list, for the client
-    : "${start_option=}"                   # for start.sh
     : "${members=}"                        # a cluster: a list of HOST PORT MEET_PORT BUS_PORT, the other nodes
     : "${slots=}" "${cluster_file=}"       # FIRST LAST for the initial primary of a shard; where the node saves its view
     : "${sentinels=}"                      # a list of HOST PORT: the sentinels that watch this server
     : "${sentinel_secret=}" "${sentinel_uses_tls=}"
     : "${monitored=}"                      # the name of this deployment in Sentinel; for a sentinel, a list
-    : "${peers=}"
+    : "${peers=}" "${deployment=}"
 }
 
 # send USER PASSWORD_SOURCE OPTIONS HOST PORT COMMAND...: prints the response.
@@ -330,15 +329,16 @@ hand_over() {
 # --- Running ------------------------------------------------------------------------------------------------------------
 
 # What start.sh refuses after its check depends on the other nodes, and passes when they have started or failed over.
+# It runs first, because it may make a replica take over. Two primaries that have swapped addresses wait for just that.
 prepare() {
     sh "$copy/start.sh" --check true >/dev/null || exit
     said=''
     while :; do
-        if [ "$kind" = cluster ] && replicas=$(mistaken_replicas) && [ -n "$replicas" ]; then
-            problem="waiting for a failover, because the primary of $replicas had this address"
-        elif problem=$(sh "$copy/start.sh" ${start_option:+"$start_option"} true 2>&1); then
+        if problem=$(sh "$copy/start.sh" 2>&1); then
             [ -z "$problem" ] || say "$problem"
-            return
+            replicas=$(mistaken_replicas)
+            [ -n "$replicas" ] || return 0
+            problem="the primary of $replicas had this address: wait for the failover, or run \`cachewright failover $deployment --no-ssh\`"
         fi
         [ "$problem" = "$said" ] || say "$problem"
         said=$problem
@@ -358,6 +358,7 @@ run() {
         cluster) forget_addresses && set -- --cluster-announce-ip "${address:?}" || exit ;;
         *) set -- ;;
     esac
+    sh "$copy/start.sh" --starting
     is_stopping=''
     trap 'is_stopping=yes' TERM INT
     # shellcheck disable=SC2086 # a list of names
@@ -368,11 +369,15 @@ run() {
     [ -n "$is_stopping" ] || wait "$server"
     status=$?
     [ -z "$helper" ] || kill "$helper"
-    [ -n "$is_stopping" ] || exit "$status"
     trap '' TERM INT
-    hand_over
-    kill "$server"
-    wait "$server"
+    if [ -n "$is_stopping" ]; then
+        hand_over
+        kill "$server"
+        wait "$server"
+        status=$?
+    fi
+    sh "$copy/start.sh" --stopped "$status"
+    exit "$status"
 }
 
 case ${1-}:$# in

@@ -9,10 +9,13 @@
 #                    Without PROGRAM, it also checks the program, files and directories that the unit needs
 #   --renew          creates new working files, even if the rendering is the same: changes that were saved on
 #                    the server are lost
-#   --start-empty    lets a primary start without data, although its replicas will then drop theirs
 #   --help           prints this
 #
-# --renew or --start-empty without PROGRAM only checks, and applies to the next start.
+# --renew without PROGRAM only checks, and applies to the next start. These only leave a note for the next start:
+#
+#   start.sh --starting              the server is about to run, so its files will fall behind its replicas
+#   start.sh --stopped STATUS        it has ended with this exit status or signal
+#   start.sh --accept-data-loss      a primary may start once, even if it or its replicas then lose keys
 #
 # The server changes the file that it runs with. So it gets its own working file, made from the rendered one next to
 # this script and the secrets, with a checksum of both. As long as these stay the same, the working file is not
@@ -79,8 +82,13 @@ is_readable "$cachewright_vars" || give_up "cannot read $cachewright_vars: roll 
 if [ "$kind" != sentinel ]; then
     : "${follows?}"          # HOST PORT of the initial primary; empty for that one itself
     : "${peers?}"            # a list of HOST PORT: the other nodes of the set or shard
+    : "${peers_save?}"       # whether any of them saves its data
+    : "${accepts_loss?}"     # whether every start is as after --accept-data-loss
+    : "${deployment?}"       # its name, for messages
     : "${default_save?}" "${aof_is_one_file?}" # what differs between versions
 fi
+working=$data/$file
+unsaved=$data/.unsaved accepted=$data/.accept-data-loss
 
 newline='
 '
@@ -610,11 +618,53 @@ install_data_files() {
     put aof "$data/$(setting appendfilename appendonly.aof "$next")"
 }
 
+# --- How the server stopped ---------------------------------------------------------------------------------------------
+
+# Nothing runs after a power failure. So the note `unsaved` is written before the start, and only a good end removes it.
+
+# Without Sentinel or a cluster, a refused start is an outage. An AOF that is flushed before each reply avoids that.
+can_fall_behind() {
+    [ -n "${peers-}" ] || return 1
+    ! { [ "$kind" = replicated ] && is_aof_on "$working" && [ "$(setting appendfsync '' "$working")" = always ] &&
+        [ "$(setting no-appendfsync-on-rewrite no "$working")" = no ]; }
+}
+
+# is_newer_than SECONDS FILE
+is_newer_than() {
+    [ -e "$2" ] && [ $(($(date +%s) - $(date -r "$2" +%s))) -le "$1" ]
+}
+
+note_start() {
+    can_fall_behind || { rm -f "$unsaved" && return; }
+    # A full disk must not prevent the start. An empty file needs no space.
+    touch "$unsaved" && { sync "$unsaved" "$data" 2>/dev/null || sync; }
+}
+
+# note_stop STATUS: empty if the server has not run.
+note_stop() {
+    [ -n "$1" ] && can_fall_behind || return 0
+    rm -f "$accepted"
+    case $1 in
+        # It also exits with 0 after SHUTDOWN NOSAVE. Freeing a lot of memory after the last snapshot takes a while.
+        0) is_aof_on "$working" || { saves "$working" && is_newer_than 60 "$data/$(setting dbfilename dump.rdb "$working")"; } ;;
+        # It has rejected its configuration, or could not be run (sh, systemd.exec), so it has taken no writes.
+        1 | 12[67] | 2??) is_newer_than 5 "$unsaved" ;;
+        *) false ;;
+    esac || { note_start && return; }
+    rm -f "$unsaved"
+}
+
+note_accepted_loss() {
+    refuse_running
+    touch "$accepted" 2>/dev/null || give_up "$(id -un) cannot write to $data: run this as the user of the server"
+    printf '%s: the next start may lose data\n' "$0"
+}
+
 # --- Other nodes --------------------------------------------------------------------------------------------------------
 
-# A primary that starts without data empties its replicas, because they copy whatever it has. So a server without data
-# to load asks the other nodes first. If one of them is primary, this server follows it. If they wait for this server
-# and have keys, it does not start.
+# Replicas copy whatever their primary has loaded: nothing, or after a crash less than they have. So a primary asks the
+# other nodes first. If one of them has replaced it, it follows that one. If they wait for it and have more, it does not
+# start. docs/rollout.md lists what ends each wait. `judge_start` in the planner of `apply` has the same rules.
 
 # saves FILE: whether a server with this configuration saves snapshots or an AOF.
 saves() {
@@ -644,7 +694,8 @@ call() (
     exec $with_timeout "$client" -h "$host" -p "$port" "$@"
 )
 
-# ask HOST PORT OPTION...: prints the response of a node as one line: KIND HOST PORT, and for a replica its primary.
+# ask HOST PORT OPTION...: prints the response of a node as one line: KIND HOST PORT. For a replica, it adds the host and
+# port of its primary, its offset, and `restored` if it has never been connected since it loaded its own files.
 # The kinds are `leading` and `following` with keys, `idle` and `waiting` without; `stopped`, if no server runs there;
 # `silent`, if there is no response in time; `refusing`, with its error.
 ask() {
@@ -652,17 +703,21 @@ ask() {
     shift 2
     # Given commands on standard input, the client of 6.2 would also send COMMAND, which is refused and logged.
     {
-        call "$@" ROLE && call "$@" INFO keyspace
+        call "$@" ROLE && call "$@" INFO keyspace && call "$@" INFO replication
     } 2>&1 </dev/null | tr -d '\r' |
-        awk -v node="$host $port" '
+        awk -F : -v node="$host $port" -v offset=0 '
             NF && (!reply || role) { reply = $0 }
             !role && /^(master|slave)$/ { role = $0; at = NR }
             role == "slave" && (NR == at + 1 || NR == at + 2) { primary = primary " " $0 }
             /^# Keyspace/ { complete = 1 }
             /^db[0-9]+:keys=/ { keys = 1 }
+            $1 == "master_repl_offset" { offset = $2 }
+            # For "never", Redis 6.0 reports the time since 1970. A former primary has a backlog.
+            $1 == "master_link_down_since_seconds" { never = $2 < 0 || $2 > 1000000000 }
+            $1 == "repl_backlog_active" && $2 == 0 && never { restored = " restored" }
             END {
                 if (complete && role == "master") print keys ? "leading" : "idle", node
-                else if (complete && role) print (keys ? "following" : "waiting"), node primary
+                else if (complete && role) print (keys ? "following" : "waiting"), node primary, offset restored
                 else if (reply ~ /^Could not connect.*refused/) print "stopped", node
                 else if (!reply || reply ~ /^Could not connect/ && reply !~ /SSL|certificate/) print "silent", node
                 else print "refusing", node, reply
@@ -692,13 +747,8 @@ unescaped() {
     '
 }
 
-# query_peers NODES: sets `answers`, a line for each node. Asks all of them at once.
-query_peers() {
-    find_client
-    if [ -n "$no_client" ]; then
-        answers=$(printf '%s\n' "$1" | sed 's/^/stopped /')
-        return
-    fi
+# with_login FUNCTION: runs it with the options of the client, so that it can `call` the other nodes.
+with_login() {
     if [ "$(setting tls-replication no "$next")" = yes ]; then
         set -- "$@" --tls
         for pair in cacert:tls-ca-cert-file cacertdir:tls-ca-cert-dir cert:tls-cert-file key:tls-key-file; do
@@ -713,11 +763,20 @@ query_peers() {
     [ -n "$password" ] || password=$(setting primaryauth '' "$next" | unescaped)
     with_timeout=''
     ! command -v timeout >/dev/null || with_timeout='timeout 2'
+    "$@"
+}
+
+# query_peers NODES: sets `answers`, a line for each node. Asks all of them at once.
+query_peers() {
+    find_client
     nodes=$1
-    shift
-    answers=$(query_in_parallel "$@")
+    if [ -n "$no_client" ]; then
+        answers=$(printf '%s\n' "$nodes" | sed 's/^/stopped /')
+        return
+    fi
+    answers=$(with_login query_in_parallel)
     # Sentinel disconnects clients during a failover.
-    ! has_peers refusing || answers=$(query_in_parallel "$@")
+    ! has_peers refusing || answers=$(with_login query_in_parallel)
 }
 
 # query_in_parallel OPTION...: prints the responses of all `nodes`.
@@ -738,24 +797,81 @@ has_peers() {
     [ -n "$matching" ]
 }
 
-# refuse_empty_primary WHY WHAT_TO_DO: refuses to start as a primary without data. A running server still has its data.
-refuse_empty_primary() {
-    [ "$option" != --start-empty ] || return 0
-    [ -n "$only_check" ] ||
-        give_up "this server has no data to start with, and $1: $2. Only if another server is primary by now, or all keys can be lost, allow one start without data: as $(id -un), run $0 --start-empty"
-    printf '%s: note: after a restart this server would have no data, and %s: %s\n' "$0" "$1" "$2" >&2
+# refuse_loss WHY WHAT_TO_DO: refuses a start that may lose keys. A running server still has its data.
+refuse_loss() {
+    state='has no data to start with'
+    if has_saved_data; then
+        state='was the primary'
+        [ ! -e "$unsaved" ] || state='did not save its last writes'
+    fi
+    if [ -n "$only_check" ]; then
+        printf '%s: note: after a restart this server would have no data, and %s: %s\n' "$0" "$1" "$2" >&2
+    elif [ -n "$accepts_loss" ] || [ -e "$accepted" ]; then
+        printf '%s: this server %s, and %s: starting anyway\n' "$0" "$state" "$1" >&2
+    else
+        give_up "this server $state, and $1: $2. To start it once and accept the loss, run as $(id -un): sh $0 --accept-data-loss"
+    fi
 }
 
-# Refuses if starting without data could empty other nodes.
+# A replica that has restarted as well only has its own files. They are no better than those of this server, and without
+# persistence they are left over from its first sync. Waiting for it could take forever: a cluster never elects it.
+ignore_restored_replicas() {
+    has_saved_data || [ -z "$peers_save" ] || return 0
+    answers=$(printf '%s\n' "$answers" | sed '/ restored$/s/^following/waiting/')
+}
+
+# Whether a stopped node may come back with keys that this server lacks. Without a client, all nodes seem stopped.
+may_return_with_keys() {
+    if saves "${last:-$next}"; then
+        [ -n "$no_client" ] && [ -e "$unsaved" ]
+    else
+        [ -n "$no_client$peers_save" ]
+    fi
+}
+
+# Refuses if other nodes may have keys that the files of this server lack. In a cluster, it lets a replica take over.
 protect_others() {
+    ignore_restored_replicas
     if has_peers following; then
-        refuse_empty_primary "its replicas ($matching) would delete their keys to copy it" 'fail over to one of them first'
+        replicas=$matching way_out="promote one with \`cachewright failover $deployment\`"
+        [ "$kind" = replicated ] || way_out="wait for the failover, or $way_out"
+        [ "$kind" != cluster ] || ! with_login promote_replica || return 0
+        refuse_loss "its replicas ($replicas) would delete their keys to copy it" "$way_out"
     elif has_peers refusing; then
         reply=$(printf '%s\n' "$answers" | sed -n 's/^refusing \([^ ]*\) \([^ ]*\) /\1:\2 answers: /p' | head -n 1)
-        refuse_empty_primary 'does not know whether its replicas have keys' "allow it to send ROLE and INFO keyspace ($reply)"
-    elif [ -z "$is_first" ] && { has_peers silent || { ! saves "${last:-$next}" && has_peers stopped; }; }; then
-        refuse_empty_primary "cannot ask $matching, which may have the keys" "${no_client:+install $client or set CACHE_CLI to its path, and }start them first"
+        refuse_loss 'does not know whether its replicas have keys' "allow it to send ROLE and INFO keyspace ($reply)"
+    elif [ -z "$is_first" ] && { has_peers silent || { has_peers stopped && may_return_with_keys; }; }; then
+        refuse_loss "cannot ask $matching, which may have the keys" "${no_client:+install $client or set CACHE_CLI to its path, and }start them first"
     fi
+}
+
+# promote_replica OPTION...: makes the replica with the most data the primary of this shard. An election needs the votes of
+# most primaries, which may all be waiting here. So if FORCE gets too few, TAKEOVER does without.
+#
+# That cannot give the shard two primaries in a partition. Only this server and its replicas can have its slots. This
+# server does not run, and each replica has just answered as one, and is connected to the chosen one. So the whole shard
+# is on one side, and the other side has no candidate. If any node is silent, only an election can promote a replica.
+promote_replica() {
+    [ -z "$only_check" ] && ! has_peers silent && ! has_peers stopped && ! has_peers refusing || return 1
+    read -r _ host port _ <<NEWEST
+$(printf '%s\n' "$answers" | grep '^following' | sort -k 6,6nr)
+NEWEST
+    id=$(awk '$3 ~ /myself/ { print $1 }' "$cluster_file")
+    call "$@" CLUSTER NODES 2>&1 </dev/null | awk -v id="$id" -v asked="$(printf '%s\n' "$peers" | grep -c .)" '
+        $4 != id { next }
+        $3 ~ /myself/ { is_eligible = $3 !~ /nofailover/ }
+        { replicas++; if ($3 ~ /fail(,|\?|$)/ || $8 !~ /^connected/) is_cut_off = 1 }
+        END { exit !is_eligible || is_cut_off || replicas != asked }
+    ' || return
+    for mode in FORCE TAKEOVER; do
+        printf '%s: asking %s:%s to take over (%s): %s\n' "$0" "$host" "$port" "$mode" \
+            "$(call "$@" CLUSTER FAILOVER "$mode" 2>&1 </dev/null)" >&2
+        for _ in 1 2 3; do
+            sleep 1
+            ! call "$@" ROLE 2>&1 </dev/null | grep -q '^master' || return 0
+        done
+    done
+    return 1
 }
 
 # The primary of the replicas, if it is not one of the nodes that were asked.
@@ -775,20 +891,22 @@ find_primary() {
     if [ -z "$only_check" ] && ! has_peers leading && has_peers following; then
         known=$answers
         query_peers "$(other_primaries)"
-        answers=$known$newline$answers
+        # If it is not a primary, it is probably this server.
+        answers=$known$newline$(printf '%s\n' "$answers" | grep '^leading')
     fi
     has_peers leading || { ! has_peers following && has_peers idle; }
 }
 
 # Whether the node is the primary of a shard, according to its cluster file.
 is_shard_primary() {
-    nodes=$data/$(setting cluster-config-file nodes.conf "${last:-$next}")
-    [ -f "$nodes" ] && awk '$3 ~ /myself/ && $3 ~ /master/ && NF > 8 { leads = 1 } END { exit !leads }' "$nodes"
+    cluster_file=$data/$(setting cluster-config-file nodes.conf "${last:-$next}")
+    [ -f "$cluster_file" ] && awk '$3 ~ /myself/ && $3 ~ /master/ && NF > 8 { leads = 1 } END { exit !leads }' "$cluster_file"
 }
 
 # A node whose replica has taken over automatically becomes a replica when it is back.
 consider_shard() {
-    [ -n "$peers" ] && is_shard_primary && ! has_saved_data || return 0
+    [ -n "$peers" ] && is_shard_primary || return 0
+    ! has_saved_data || { [ -e "$unsaved" ] && [ -z "$only_check" ]; } || return 0
     find_primary || protect_others
 }
 
@@ -801,32 +919,39 @@ follow() {
     mv "$staging/role" "$staging/$file"
 }
 
-# Sentinel may have replaced this primary while it was down. Until Sentinel notices that it is back, it would accept
-# writes, and then lose them.
+# Another server has replaced this primary while it was down. As a second one, it would accept writes, and then lose them.
 follow_successor() {
-    query_peers "$peers"
-    has_peers leading || return 0
     successor=$matching
     case $successor in
-        *,*) give_up "$successor are all primaries: wait until Sentinel has chosen one" ;;
+        *,*) give_up "$successor are all primaries: wait until Sentinel has chosen one, or make one follow the other" ;;
     esac
-    [ -z "$(other_primaries)" ] ||
-        give_up "$successor is a primary, but other replicas do not follow it yet: wait until the failover is over"
+    if [ "$kind" = replicated ]; then
+        # Without Sentinel, nothing says that the other one is the right primary.
+        refuse_loss "would drop its data to follow the primary $successor" 'copy its data files if you need them'
+    elif [ -n "$(other_primaries)" ]; then
+        give_up "$successor is a primary, but other replicas do not follow it yet: wait until the failover is over, or run \`cachewright apply\`"
+    fi
     follow "${successor%:*} ${successor##*:}"
 }
 
-# Gives the server a role that fits the other nodes, if it has no data or starts for the first time.
+# Gives a primary, or a server that starts for the first time, a role that fits the other nodes.
 consider_peers() {
     role_in "$next"
     if [ -n "$role" ]; then
         [ -n "$is_first" ] || return 0
     elif has_saved_data; then
-        [ -n "$only_check" ] || [ "$kind" != watched ] || follow_successor
+        [ -z "$only_check" ] || return 0
+        query_peers "$peers"
+        if has_peers leading; then
+            follow_successor
+        elif [ -e "$unsaved" ]; then
+            protect_others
+        fi
         return 0
     fi
     if find_primary; then
         case $matching in
-            *,*) [ -n "$role" ] || refuse_empty_primary "$matching are all primaries" 'make one follow the other first' ;;
+            *,*) [ -n "$role" ] || refuse_loss "$matching are all primaries" 'make one follow the other first' ;;
             *) follow "${matching%:*} ${matching##*:}" ;;
         esac
     fi
@@ -887,7 +1012,6 @@ assemble() {
 
 # Saves an option for the next start, because a systemd unit starts without options.
 remember_option() {
-    [ "$option" != --start-empty ] || refuse_running
     { printf '%s\n' "$option" >"$next_start"; } 2>/dev/null || cannot_write
     printf '%s: %s applies to the next start: restart the server\n' "$0" "$option"
 }
@@ -1004,7 +1128,7 @@ install() {
         [ -n "$users" ] || rm -f "$data/users.acl.stamp"
         [ "$old" = "$working" ] || rm -f "$old"
     fi
-    rm -f "$next_start"
+    rm -f "$next_start" "$accepted"
 }
 
 # --- Main ---------------------------------------------------------------------------------------------------------------
@@ -1018,7 +1142,6 @@ prepare() {
     # `find` fails if it cannot return to the current directory, as after sudo in a private home.
     [ -r . ] && [ -x . ] || cd / || exit
     rendered=$here/$file
-    working=$data/$file
     next_start=$data/.next-start
     given=$option
     [ -n "${option#--check}" ] || [ ! -f "$next_start" ] || IFS= read -r option <"$next_start"
@@ -1065,7 +1188,10 @@ case ${1-} in
         show_help
         exit
         ;;
-    --check | --renew | --start-empty)
+    --starting) note_start; exit ;;
+    --stopped) note_stop "${2-}"; exit ;;
+    --accept-data-loss) note_accepted_loss; exit ;;
+    --check | --renew)
         option=$1
         shift
         ;;

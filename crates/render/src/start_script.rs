@@ -173,10 +173,10 @@ fn replication_address(renderer: &Renderer<'_>, deployment: &Deployment, node: &
     format!("{} {}", renderer.model.host(node.host).address.value, deployment.replication_port(node))
 }
 
-/// The addresses of the other nodes in the replication group or shard.
-fn peer_addresses(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -> String {
+/// The other nodes in the replication group or shard.
+fn peers<'d>(deployment: &'d Deployment, node: &Node) -> Vec<&'d Node> {
     let members: Vec<&Node> = match &deployment.topology {
-        Topology::Standalone => return String::new(),
+        Topology::Standalone => return Vec::new(),
         Topology::Replicated { .. } | Topology::Sentinel { .. } => deployment.nodes.iter().collect(),
         Topology::Cluster { shards } => {
             let members = |shard: &Shard| {
@@ -188,8 +188,7 @@ fn peer_addresses(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node)
             shards.iter().map(members).find(contains_node).unwrap_or_default()
         }
     };
-    let others = members.into_iter().filter(|member| !std::ptr::eq(*member, node));
-    list(others.map(|other| replication_address(renderer, deployment, other)))
+    members.into_iter().filter(|member| !std::ptr::eq(*member, node)).collect()
 }
 
 /// `slots`, followed by the passwords of the users.
@@ -217,14 +216,22 @@ fn server_variables(renderer: &Renderer<'_>, deployment: &Deployment, node: &Nod
         _ => "replicated",
     };
     let follows = primary.filter(|primary| primary.id != node.id);
+    let peers = peers(deployment, node);
+    let may_save = |peer: &&Node| {
+        AnyNode::new(deployment, peer).config().and_then(|config| config.persists()) != Some(false)
+    };
     vec![
+        ("deployment", deployment.name.value.clone()),
         ("data", setting("dir")),
         ("users", if deployment.users.is_empty() { String::new() } else { setting("aclfile") }),
         (
             "follows",
             follows.map(|primary| replication_address(renderer, deployment, primary)).unwrap_or_default(),
         ),
-        ("peers", peer_addresses(renderer, deployment, node)),
+        ("peers", list(peers.iter().map(|peer| replication_address(renderer, deployment, peer)))),
+        ("peers_save", flag(peers.iter().any(may_save))),
+        // Nothing would promote a replica, and a cache is better empty than down.
+        ("accepts_loss", flag(kind == "replicated" && deployment.is_cache())),
         ("moves", if primary.is_some() { port_moves(renderer, [deployment]) } else { String::new() }),
         // With a configuration file, Redis 6.0 has no default save points.
         ("default_save", facts("save").and_then(|save| save.default).unwrap_or_default().to_owned()),

@@ -3,7 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::{DEFAULT_USER, evaluate_rules, replication_rules};
-use cachewright_model::{Deployment, Login, Model, Origin, Setting, SettingValue, User};
+use cachewright_model::{Deployment, Login, Model, Origin, Setting, SettingValue, Topology, User};
 
 use crate::access::has_invalid_users;
 use crate::rule;
@@ -41,7 +41,9 @@ fn has_password(user: &User, password: &SecretRef) -> bool {
 
 fn exceeds_replication_permissions(deployment: &Deployment, user: &User) -> bool {
     let (target, version) = (deployment.target, deployment.target.versions.first);
-    let needed = evaluate_rules(&replication_rules(target.engine, version), target, version, false);
+    let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+    let rules = replication_rules(target.engine, version, in_cluster);
+    let needed = evaluate_rules(&rules, target, version, false);
     let granted = deployment.permissions(user);
     granted.enabled
         && granted.all_selectors().any(|selector| needed.root.missing_commands(selector).next().is_some())

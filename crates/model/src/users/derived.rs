@@ -5,16 +5,19 @@ use cachewright_servers::text::acl::AclRule;
 
 /// The rules for what a replica sends to its primary (`syncWithMaster`, replication.c of 6.0.16 to 7.2.6): PING,
 /// REPLCONF and PSYNC; on Valkey from 8.0 also SYNC, over the second connection of dual-channel replication
-/// (`fullSyncWithReplica`, replication.c of 8.0.1). start.sh also sends ROLE and INFO keyspace to other nodes before
-/// it starts a server without data as a primary. DBSIZE would only count one database, and a replica without its
-/// primary may refuse it. No keys or channels.
-pub fn replication_rules(engine: Engine, version: Version) -> Vec<AclRule> {
+/// (`fullSyncWithReplica`, replication.c of 8.0.1). start.sh also sends ROLE and INFO to other nodes before it
+/// starts a primary, and in a cluster it may ask a replica to take over. DBSIZE would only count one database, and a
+/// replica without its primary may refuse it. No keys or channels.
+pub fn replication_rules(engine: Engine, version: Version, in_cluster: bool) -> Vec<AclRule> {
     let mut rules = Vec::new();
     if supports_channel_acls(version) {
         rules.push(AclRule::ResetChannels);
     }
     rules.extend(["ping", "psync", "replconf", "role"].map(|name| allow_command(name, None)));
-    rules.push(allow_command("info", Some("keyspace")));
+    rules.extend(["keyspace", "replication"].map(|section| allow_command("info", Some(section))));
+    if in_cluster {
+        rules.extend(["failover", "nodes"].map(|sub| allow_command("cluster", Some(sub))));
+    }
     if engine == Engine::Valkey && version >= Version::new(8, 0, 0) {
         rules.push(allow_command("sync", None));
     }
@@ -26,7 +29,7 @@ pub(super) fn container_rules(in_cluster: bool) -> Vec<AclRule> {
     let mut rules = vec![allow_command("info", None)];
     rules.extend(["pause", "unpause"].map(|sub| allow_command("client", Some(sub))));
     if in_cluster {
-        let subcommands = ["addslots", "failover", "forget", "info", "meet", "nodes", "replicate"];
+        let subcommands = ["addslots", "forget", "info", "meet", "replicate"];
         rules.extend(subcommands.map(|sub| allow_command("cluster", Some(sub))));
     } else {
         rules.extend([allow_command("replicaof", None), allow_command("config", Some("rewrite"))]);

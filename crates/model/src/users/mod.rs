@@ -235,7 +235,7 @@ fn enabled_rule(spec: &UserSpec, name: Span) -> Spanned<AclRule> {
 fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User> {
     let target = inputs.target;
     let (engine, version) = (target.engine, target.versions.first);
-    let mut replication = replication_rules(engine, version);
+    let mut replication = replication_rules(engine, version, inputs.in_cluster);
     if inputs.platform.has_containers() {
         replication.extend(derived::container_rules(inputs.in_cluster));
     }

@@ -177,7 +177,7 @@ fn permissions_are_derived() {
         users,
         [
             "user default on nopass ~* &* +@all (0 passwords)",
-            "user sync on resetchannels +ping +psync +replconf +role +info|keyspace (1 passwords)"
+            "user sync on resetchannels +ping +psync +replconf +role +info|keyspace +info|replication (1 passwords)"
         ]
     );
     assert!(lower("redis", "6.0", login).0[1].contains("on +ping"));
@@ -186,7 +186,7 @@ fn permissions_are_derived() {
     let (users, found) =
         lower("redis", "7.2", &format!("{login}\nusers.sync.passwords = [{{ env = \"OLD\" }}]"));
     assert_eq!(found, []);
-    assert!(users[1].ends_with("+role +info|keyspace (2 passwords)"), "{users:?}");
+    assert!(users[1].ends_with("+role +info|keyspace +info|replication (2 passwords)"), "{users:?}");
     let (_, found) = lower("redis", "7.2", &format!("{login}\nusers.sync.rules = \"+@all\""));
     assert_eq!((found[0].0, found[0].1.as_str(), found.len()), (builtin::DERIVED_BY_HAND, "\"+@all\"", 1));
     // Replicas and sentinels log in as the same user: its rules must keep the channel that sentinels need.
@@ -231,7 +231,7 @@ fn derived_rules_are_valid_in_every_version() {
     let all = redis.map(|v| (Engine::Redis, v)).into_iter().chain(valkey.map(|v| (Engine::Valkey, v)));
     for (engine, version) in all {
         let version = version.parse().unwrap();
-        for rules in [replication_rules(engine, version), sentinel_rules(engine, version)] {
+        for rules in [replication_rules(engine, version, true), sentinel_rules(engine, version)] {
             let line = String::from_utf8(write_acl_line("u", &rules).unwrap()).unwrap();
             let read = read_rules(line.trim_start_matches("user u "));
             assert_eq!(validate_rules(&read.rules, engine, version, true), [], "{engine} {version}");

@@ -88,13 +88,7 @@ fn server(model: &Model, deployment: &Deployment, node: &Node, config: &Effectiv
         vec![("login", user.unwrap_or_default().to_owned()), ("login_secret", source(password))];
     let address = |node: &Node| &model.host(node.host).address.value;
     match &deployment.topology {
-        Topology::Standalone => {}
-        // Nothing would promote a replica, so the primary would wait forever.
-        Topology::Replicated { .. } => {
-            if deployment.is_cache() {
-                variables.push(("start_option", "--start-empty".to_owned()));
-            }
-        }
+        Topology::Standalone | Topology::Replicated { .. } => {}
         Topology::Sentinel { monitor, .. } => {
             let set = model.sentinels_of(deployment);
             let sentinels = set

@@ -30,7 +30,7 @@ fn check(server: &Server) {
     let channels = if version >= catalog::Version::new(6, 2, 0) { "&* " } else { "" };
     let acl = format!(
         "user default on nopass ~* {channels}+@all\n{}\n{}\n",
-        acl_user_line("replica", replication_rules(engine, version)),
+        acl_user_line("replica", replication_rules(engine, version, false)),
         acl_user_line("watcher", sentinel_rules(engine, version)),
     );
     let start = |primary: Option<&RunningServer>| {

@@ -14,13 +14,17 @@ use cachewright_model::Service;
 use cachewright_scan::files::write_atomic;
 use cachewright_servers::text::conf::split_args;
 use cachewright_servers::text::shell;
-use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
 
 use super::{Deadline, Host, HostError, HostFile, RESTART_REQUESTED, Unit};
 use crate::plan::UnitState;
 
-/// Arguments: the file for the process ID, the stamp, the command that prepares the start, and the server's command.
-const LAUNCHER: &str = r#"echo "$$ $2" >"$1" && "$3" && shift 3 && exec "$@""#;
+/// Arguments: the file for the process ID, the stamp, `start.sh`, and the server's command. Like systemd, it stays to
+/// report how the server ended.
+const LAUNCHER: &str = r#"file=$1 stamp=$2 script=$3 && shift 3
+echo "$$ $stamp" >"$file" && "$script" && "$script" --starting || exit
+sh -c 'echo "$$ $1" >"$0" && shift && exec "$@"' "$file" "$stamp" "$@"
+exec "$script" --stopped $?"#;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// A server ignores SIGTERM while it writes its first AOF or cannot save.
 const SIGNAL_INTERVAL: Duration = Duration::from_secs(1);
@@ -108,9 +112,9 @@ impl ProcessHost {
     pub(crate) fn kill_all(&self) -> Result<usize, HostError> {
         let mut units = self.rendered_units()?;
         units.retain(|(unit, _)| self.is_running(unit));
-        units
-            .iter()
-            .try_for_each(|(unit, _)| self.stop_with(unit, |pid| kill_process_group(pid, Signal::KILL)))?;
+        units.iter().try_for_each(|(unit, _)| {
+            self.stop_with(unit, |pid| kill_process_group(getpgid(Some(pid))?, Signal::KILL))
+        })?;
         Ok(units.len())
     }
 }

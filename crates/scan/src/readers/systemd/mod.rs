@@ -51,7 +51,9 @@ fn read_service(path: &Path, input: &InputFile, loader: &mut Loader<'_>) -> Opti
     let mut runs_own_script = false;
     for command in unit.all("ExecStartPre").into_iter().take(MAX_LOOKUPS) {
         // `StartVars` knows what our own script does.
-        if command.value.ends_with("/start.sh") && unit_label(&input.text).is_some() {
+        if command.value.trim_end_matches(" --starting").ends_with("/start.sh")
+            && unit_label(&input.text).is_some()
+        {
             runs_own_script = true;
             continue;
         }
