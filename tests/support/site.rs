@@ -41,6 +41,8 @@ pub(crate) struct Spec {
     pub(crate) down_after: u32,
     pub(crate) sentinel_options: &'static str,
     pub(crate) shards: usize,
+    /// Of each shard.
+    pub(crate) replicas: usize,
     pub(crate) persists: bool,
     pub(crate) has_tls: bool,
     pub(crate) uses_host_names: bool,
@@ -67,6 +69,7 @@ impl Spec {
             down_after: 15_000,
             sentinel_options: "",
             shards: 3,
+            replicas: 1,
             persists: false,
             has_tls: false,
             uses_host_names: false,
@@ -108,8 +111,8 @@ impl Spec {
             Topology::Standalone => format!("topology = \"standalone\"\nhosts = {all}"),
             Topology::Replicated => format!("topology = \"replicated\"\n{replicas}"),
             Topology::Cluster => format!(
-                "topology = \"cluster\"\nport = 7000\nhosts = {all}\nshards = {}\nreplicas = 1\n{login}",
-                self.shards
+                "topology = \"cluster\"\nport = 7000\nhosts = {all}\nshards = {}\nreplicas = {}\n{login}",
+                self.shards, self.replicas
             ),
             Topology::Sentinel => {
                 sentinels = format!(
@@ -241,7 +244,7 @@ impl Site {
     fn ports(&self) -> Vec<(usize, u16)> {
         let Spec { topology, hosts, sentinels, shards, .. } = &self.spec;
         match topology {
-            Topology::Cluster => (0..2 * shards)
+            Topology::Cluster => (0..(1 + self.spec.replicas) * shards)
                 .map(|index| (hosts[index % hosts.len()], 7000 + u16::try_from(index / hosts.len()).unwrap()))
                 .collect(),
             Topology::Sentinel => hosts
@@ -356,6 +359,13 @@ impl Site {
         std::fs::read_to_string(self.unit_path("cache", node, extension)).unwrap()
     }
 
+    /// Runs the `start.sh` of a stopped node on this machine, as its unit would before a start.
+    pub(crate) fn prepare_start(&self, node: &str) -> Run {
+        let unit = std::fs::read_to_string(self.unit_path("cache", node, "pid").with_extension("")).unwrap();
+        let script = unit.lines().find_map(|line| line.strip_prefix("ExecStartPre=")).unwrap();
+        capture(&mut Command::new(script))
+    }
+
     fn unit_name(&self, group: &str, node: &str) -> String {
         let addresses = self.addresses(group);
         let (_, port) = addresses[node].split_once(':').unwrap();
@@ -382,19 +392,6 @@ impl Site {
         }
     }
 
-    /// Moves the data directory of a node aside.
-    pub(crate) fn rename_data_dir(&self, node: &str) {
-        let rename = |dir: &str| format!("mv {dir} {dir}.{}", fastrand::u32(..));
-        if let Some(host) = self.host_of(node) {
-            host.run(&rename("/var/lib/cache"));
-        } else {
-            let addresses = self.addresses("cache");
-            let dir =
-                self.path(&format!("site/data/{}/var/lib/cache", addresses[node].split_once(':').unwrap().0));
-            run_successfully(Command::new("sh").args(["-c", &rename(dir.to_str().unwrap())]));
-        }
-    }
-
     pub(crate) fn primaries(&self) -> Vec<String> {
         self.addresses("cache").into_keys().filter(|node| self.info(node, "role") == "master").collect()
     }
@@ -418,7 +415,13 @@ impl Site {
     /// Kills a node of `cache` on this machine, and waits until `apply` would see it as stopped.
     #[track_caller]
     pub(crate) fn crash(&self, node: &str) {
-        self.signal(node, "KILL");
+        self.stop_with(node, "KILL");
+    }
+
+    /// Like [`Self::crash`], with any signal that ends a server.
+    #[track_caller]
+    pub(crate) fn stop_with(&self, node: &str, signal: &str) {
+        self.signal(node, signal);
         until("the server has exited", || !self.is_running("cache", node));
     }
 

@@ -64,7 +64,8 @@ pub(super) struct FailoverArgs {
     #[arg(value_name = "DEPLOYMENT|@HOST")]
     deployment: String,
 
-    /// The replica that becomes the primary. Default: the one with the best `replica-priority`. A cluster needs it
+    /// The replica that becomes the primary. Default: the one with the best `replica-priority`, or with the most data if
+    /// the primary is down. A healthy cluster needs it
     #[arg(long, value_name = "NODE")]
     to: Option<String>,
 
@@ -201,6 +202,9 @@ pub(super) fn failover(args: &FailoverArgs, output: &mut Output) -> Exit {
         let group = fleet
             .group(&args.deployment)
             .with_context(|| format!("`{}` is not a deployment", args.deployment))?;
+        if let Some(goal) = group.promotion_goal(args.to.as_deref()) {
+            return Ok(goal);
+        }
         let to = group.failover_target(args.to.as_deref())?;
         Ok(Goal::Failover { group: group.name.clone(), to })
     };

@@ -2,6 +2,7 @@
 
 mod changes;
 mod day_two;
+pub(crate) mod dead_primary;
 mod faults;
 mod hosts;
 mod random_edits;

@@ -138,37 +138,6 @@ fn a_former_primary_with_data_starts_as_a_replica() {
 }
 
 #[test]
-#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
-fn heavy_a_crashed_primary_is_not_started_over_newer_replicas() {
-    for topology in [Topology::Sentinel, Topology::Cluster] {
-        let site = Site::local(Spec { persists: true, ..Spec::new(newest(Engine::Valkey), topology) });
-        site.writer().finish();
-        site.wait_for_replicas();
-        site.crash(&site.primaries()[0]);
-        assert_refused(&site.run(&["apply", "--yes"]), "To keep them, wait for the failover");
-    }
-}
-
-/// Follows "If the primary is down" in docs/apply.md.
-#[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_replica_replaces_a_crashed_primary_without_sentinel() {
-    let spec =
-        Spec { persists: true, hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Replicated) };
-    let site = Site::local(spec);
-    site.writer().finish();
-    let (keys, dir) = (site.key_count(), site.query::<(String, String)>("h1", "CONFIG GET dir").1);
-    site.wait_for_replicas();
-    site.crash("h1");
-    assert_refused(&site.run(&["apply", "--yes"]), "send `REPLICAOF NO ONE` to h2");
-    let () = site.query("h2", "REPLICAOF NO ONE");
-    assert_refused(&site.run(&["apply", "--yes"]), "data directory");
-    std::fs::rename(&dir, format!("{dir}.old")).unwrap();
-    site.apply("");
-    assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], keys));
-}
-
-#[test]
 #[ignore = "needs servers: run scripts/test"]
 fn an_upgrade_starts_with_the_replicas_and_has_no_way_back() {
     let old = Servers::get(Engine::Redis, "7.0");

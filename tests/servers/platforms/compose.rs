@@ -10,6 +10,7 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use super::{Network, PASSWORD, Topology, VARIABLES, render, spec};
+use crate::apply::dead_primary::pause_writes;
 use crate::containers::Image;
 use crate::support::cli::{cachewright, capture, stdout_and_stderr};
 use crate::support::writer::{Route, Writer};
@@ -131,6 +132,29 @@ fn a_sentinel_set_loses_no_write_as_root() {
 #[ignore = "needs Docker: run scripts/test --faults"]
 fn a_cluster_loses_no_write_as_root() {
     loses_no_write(Topology::Cluster, Servers::get(Engine::Valkey, "9.1.0"));
+}
+
+/// Neither of the two can vote for the other's replica, and each finds the other's replica waiting at its new address.
+#[test]
+#[ignore = "needs Docker: run scripts/test --faults"]
+fn a_cache_cluster_survives_the_crash_of_most_primaries_as_root() {
+    let server = Servers::get(Engine::Redis, "7.4");
+    let project = Project::new(server, |image| {
+        spec("compose", Topology::Cluster, server, image).replace("appendonly = true", "save = []")
+    });
+    let network = &project.network;
+    Topology::Cluster.nodes().iter().zip(10..).for_each(|(node, number)| drop(network.assign(node, number)));
+    project.up(&[]);
+    let writer = Writer::start(Topology::Cluster.route(str::to_owned), network.access.clone());
+    let primaries = ["cache-1-0", "cache-2-0"];
+    for node in primaries {
+        pause_writes(&mut network.access.connect(&format!("{node}:6379"), true).unwrap());
+    }
+    project.run(&[&["kill"], &primaries[..]].concat());
+    project.run(&[&["rm", "--force"], &primaries[..]].concat());
+    primaries.iter().zip([13, 11]).for_each(|(node, number)| drop(network.assign(node, number)));
+    project.up(&primaries);
+    writer.finish();
 }
 
 #[test]

@@ -14,7 +14,7 @@ use cachewright_servers::text::conf::write_directive;
 use super::fleet::{Fleet, in_parallel};
 use super::host::{Host, HostError};
 use super::node::DeclaredNode;
-use crate::change::{ServerCommand, monitor_commands};
+use crate::change::{Risk, ServerCommand, monitor_commands};
 use crate::plan::{
     Group, GroupKind, Member, ObservedNode, Operation, RestartReason, Status, Step, UnitState,
 };
@@ -40,6 +40,10 @@ pub(super) enum StepError {
     Server(#[from] ClientError),
     #[error("{0} is not connected")]
     NotConnected(String),
+    #[error(
+        "{0} did not get enough votes: the primaries vote once per shard in twice `cluster-node-timeout`"
+    )]
+    NotElected(String),
     #[error("the secret {0} is missing")]
     MissingSecret(String),
     #[error("{0} does not report where its data files are")]
@@ -90,6 +94,13 @@ impl<'a> Fleet<'a> {
             Operation::Monitor { primary } => {
                 self.confirm(group, [primary.as_str()])?;
                 self.monitor(group, &step.nodes, primary)
+            }
+            Operation::Start if step.risks.iter().any(|warning| warning.risk == Risk::DataLoss) => {
+                step.nodes.iter().try_for_each(|name| {
+                    let (node, host) = self.on_host(&group.name, name)?;
+                    node.accept_loss_at_next_start(host)?;
+                    self.execute_on(group, name, &step.operation)
+                })
             }
             operation => step.nodes.iter().try_for_each(|name| self.execute_on(group, name, operation)),
         }
@@ -142,6 +153,8 @@ impl<'a> Fleet<'a> {
                 self.switch_over(group, from, name, *is_temporary)
             }
             Operation::Announce => self.announce(group, name),
+            Operation::Promote if group.is_cluster() => self.elect(group, name),
+            Operation::PromoteWithoutVote => send(&["CLUSTER", "FAILOVER", "TAKEOVER"]),
             Operation::Promote => {
                 self.send_and_save(&group.name, name, vec![words(&["REPLICAOF", "NO", "ONE"])])
             }

@@ -166,6 +166,10 @@ impl<'r, 'a> Run<'r, 'a> {
             self.look_for_losses();
             let steps = plan::plan(&self.fleet.groups, &self.options.goal);
             let Some(step) = steps.first() else {
+                // The old primary is still down after a promotion, so its group cannot be healthy.
+                if matches!(self.options.goal, Goal::Promote { .. }) {
+                    return Ok(());
+                }
                 match (fresh.take(), self.fleet.first_unhealthy()) {
                     (None, None) => return Ok(()),
                     (_, Some((group, reason))) => {

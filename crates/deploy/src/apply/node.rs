@@ -209,6 +209,8 @@ impl<'m> DeclaredNode<'m> {
             is_new: is_new && data_dir_error.is_none(),
             has_saved_data: has_saved_data || data_dir_error.is_some(),
             data_dir_error,
+            has_unsaved_writes: has_saved_data
+                && self.data_file(".unsaved").and_then(|path| self.read(&path)).is_some(),
             saved_primary: role.and_then(|(_, line)| match &line.args[..] {
                 [host, port] => {
                     Some(Address::new(&host.to_string_lossy(), port.to_string_lossy().parse().ok()?))
@@ -331,6 +333,11 @@ impl<'m> DeclaredNode<'m> {
     /// Makes the next start drop whatever the server has saved in its working files, except for its role.
     pub(super) fn renew_at_next_start(&self, host: &dyn Host) -> Result<(), HostError> {
         self.write_data_file(host, ".next-start", b"--renew\n".to_vec())
+    }
+
+    /// Does what `start.sh --accept-data-loss` does.
+    pub(super) fn accept_loss_at_next_start(&self, host: &dyn Host) -> Result<(), HostError> {
+        self.write_data_file(host, ".accept-data-loss", Vec::new())
     }
 
     fn write_data_file(&self, host: &dyn Host, name: &str, bytes: Vec<u8>) -> Result<(), HostError> {

@@ -218,6 +218,14 @@ impl Fleet<'_> {
         Ok(new.pipeline(promote).map(drop)?)
     }
 
+    /// Starts an election for a cluster replica whose primary is down, and waits for the result.
+    pub(super) fn elect(&self, group: &Group, name: &str) -> Result<(), StepError> {
+        let mut replica = self.client(&group.name, name)?;
+        replica.command(&["CLUSTER", "FAILOVER", "FORCE"])?;
+        let has_won = poll(HANDOVER_TIMEOUT, || Ok(replica.replication()?.is_primary()))?;
+        if has_won { Ok(()) } else { Err(StepError::NotElected(name.to_owned())) }
+    }
+
     pub(super) fn announce(&self, group: &Group, primary: &str) -> Result<(), StepError> {
         let hello = self.hello(group, primary).ok_or_else(|| StepError::NotConnected(primary.to_owned()))?;
         // The sentinels may have been read after a failover, and the servers before it.

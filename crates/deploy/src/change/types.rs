@@ -246,6 +246,8 @@ pub enum Risk {
     Eviction,
     /// A server is emptied, or writes may be lost
     DataLoss,
+    /// Two primaries may take writes for the same keys
+    SplitBrain,
     /// Clients may lose their login, permissions or connection
     Lockout,
     /// A server becomes open to more clients
@@ -266,7 +268,7 @@ impl Risk {
     /// The most harmful of some risks. What cannot be undone outweighs what ends when the change is reverted.
     pub fn worst(risks: impl IntoIterator<Item = Risk>) -> Option<Risk> {
         risks.into_iter().min_by_key(|risk| match risk {
-            Risk::DataLoss => 0,
+            Risk::DataLoss | Risk::SplitBrain => 0,
             Risk::Irreversible => 1,
             Risk::Exposure => 2,
             Risk::Eviction => 3,

@@ -27,6 +27,8 @@ pub enum Condition {
     ClusterUp,
     /// The step's node is a primary.
     Primary,
+    /// No replica waits for a primary that is down.
+    Replaced,
 }
 
 /// Why a condition does not hold.
@@ -55,6 +57,8 @@ pub enum Problem {
     SecondPrimary,
     #[error("is not the primary")]
     NotPrimary,
+    #[error("has no primary, and has not been promoted")]
+    NotPromoted,
     #[error("is rewriting its AOF")]
     RewritingAof,
     #[error("cannot save its data: is the disk full?")]
@@ -121,6 +125,9 @@ impl Group {
             }),
             Condition::Agreed => self.agreed(),
             Condition::ClusterUp => self.agreed().and_then(|()| self.declared().try_for_each(serves_clients)),
+            Condition::Replaced => self
+                .declared()
+                .try_for_each(|member| ensure(!self.is_orphan(member), &member.name, Problem::NotPromoted)),
             Condition::Primary => {
                 named().try_for_each(|member| ensure(member.is_primary(), &member.name, Problem::NotPrimary))
             }

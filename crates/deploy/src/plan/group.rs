@@ -109,6 +109,10 @@ pub struct Data {
     pub has_keys: bool,
     /// Whether it has its keys again after a restart with the spec's settings.
     pub survives_restart: bool,
+    /// For a stopped server, what it will load.
+    pub saved: Saved,
+    /// Whether it is a replica that only has what it loaded from its own files.
+    pub is_restored: bool,
     pub is_rewriting_aof: bool,
     pub cannot_save: bool,
     /// Changes at each start. `None` if the server does not answer.
@@ -121,6 +125,16 @@ pub struct Data {
     pub dataset_size: u64,
     pub used_memory: u64,
     pub memory_limit: u64,
+}
+
+/// How many of a server's writes are in its files.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Saved {
+    Nothing,
+    /// It has crashed, or has stopped without saving.
+    #[default]
+    Part,
+    Everything,
 }
 
 #[derive(Debug, Clone, Default)]

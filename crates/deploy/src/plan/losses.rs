@@ -66,6 +66,7 @@ impl LossDetector {
                 | Operation::Restart(_)
                 | Operation::Remove
                 | Operation::Promote
+                | Operation::PromoteWithoutVote
                 | Operation::Replicate { .. }
                 | Operation::Detach
                 | Operation::Forget => _ = self.seen.remove(&key(name)),

@@ -5,11 +5,13 @@
 
 mod cluster;
 mod condition;
+mod crashes;
 mod group;
 mod losses;
 mod nodes;
 mod observed;
 mod predicted;
+mod promotion;
 mod replication;
 pub mod report;
 mod restart;
@@ -39,6 +41,11 @@ pub enum Goal {
     Everything,
     /// Only what the Redis protocol can change about roles, members and slots.
     Topology,
+    /// Makes replicas the primaries of their deployment or shards, in place of primaries that are down.
+    Promote {
+        group: String,
+        to: Vec<String>,
+    },
     /// Makes a node the primary of its deployment or shard.
     Failover {
         group: String,
@@ -99,6 +106,13 @@ struct Unpredictable;
 
 impl Planner<'_> {
     fn run(&mut self) {
+        if let Goal::Promote { group, to } = self.goal {
+            if *group == self.group.name {
+                let _ = self.promote(to);
+            }
+            self.steps.retain(|step| !step.nodes.is_empty());
+            return;
+        }
         let is_target = matches!(self.goal, Goal::Failover { group, .. } if *group == self.group.name);
         if is_target || self.group.members.iter().any(|member| member.is_selected) {
             // `Unpredictable` only ends the plan early. The steps up to there are valid.

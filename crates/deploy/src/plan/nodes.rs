@@ -1,5 +1,6 @@
 //! The steps that concern one node at a time: files, settings, starting and removing.
 
+use super::crashes::StartVerdict;
 use super::group::{Activity, GroupKind, Member, Status};
 use super::step::{Operation, Phase, Warning};
 use super::work::Update;
@@ -22,8 +23,10 @@ impl Planner<'_> {
             outcome?;
         }
 
+        let expects_all = !matches!(self.goal, Goal::Promote { .. });
         let unsettled = self.names(|member| match member.status {
             Status::Running | Status::Untrusted(_) => false,
+            Status::Stopped | Status::Unresponsive(_) if !expects_all => false,
             Status::Busy(_) => true,
             // If we may start it, that is a step of its own.
             Status::Stopped => member.is_selected && member.is_declared && !can_start,
@@ -82,12 +85,7 @@ impl Planner<'_> {
         let (new, old): (Vec<_>, Vec<_>) = stopped.into_iter().partition(|member| member.is_new);
         // `start.sh` only lets a former primary start once it can ask its replicas whether they have keys.
         for is_primary in [false, true] {
-            let members = || old.iter().filter(|member| member.is_primary() == is_primary);
-            let losses: Vec<Warning> =
-                members().filter_map(|member| self.loss_at_start(&member.name)).collect();
-            self.add(phase, members().map(|member| &member.name), Operation::Start)
-                .until(&[Condition::Responds])
-                .risks(losses);
+            self.start_again(phase, old.iter().filter(|member| member.is_primary() == is_primary));
         }
 
         let mut new: Vec<String> = new.into_iter().map(|member| member.name).collect();
@@ -116,22 +114,22 @@ impl Planner<'_> {
         if has_roles && !old.is_empty() { Err(Unpredictable) } else { Ok(()) }
     }
 
-    /// Replicas copy whatever their primary has loaded, which after a crash is less than they have.
-    fn loss_at_start(&self, name: &str) -> Option<Warning> {
-        let replica = self
-            .group
-            .replicas_of(name)
-            .filter(|replica| replica.data.has_keys)
-            .max_by_key(|replica| replica.data.offset)?;
-        let way_out = if self.group.is_cluster() || !self.group.watchers.is_empty() {
-            "wait for the failover".to_owned()
-        } else {
-            format!("send `REPLICAOF NO ONE` to {}", replica.name)
-        };
-        let reason = format!(
-            "the replicas of {name} drop all writes that it has not saved. To keep them, {way_out}, and run this again"
-        );
-        Some(Warning::new(Risk::DataLoss, reason))
+    fn start_again<'m>(&mut self, phase: Phase, stopped: impl Iterator<Item = &'m Member>) {
+        let mut safe = Vec::new();
+        for member in stopped {
+            let name = [&member.name];
+            match self.group.judge_start(member) {
+                StartVerdict::Safe => safe.push(&member.name),
+                StartVerdict::AfterFailover => {
+                    self.add(Phase::AwaitFailover, name, Operation::Wait).until(&[Condition::Replaced]);
+                }
+                // A step of its own, because it overrules `start.sh` for all of its nodes.
+                StartVerdict::Loses(loss) => {
+                    self.add(phase, name, Operation::Start).until(&[Condition::Responds]).risks([loss]);
+                }
+            }
+        }
+        self.add(phase, safe, Operation::Start).until(&[Condition::Responds]);
     }
 
     pub(super) fn remove_undeclared(&mut self) {

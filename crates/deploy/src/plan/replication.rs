@@ -56,19 +56,12 @@ impl Planner<'_> {
         let Some(primary) = self.group.primary().cloned() else { return self.find_primary() };
         let others = self.members(|member| member.is_declared && member.name != primary.name);
         let is_watched = !self.group.watchers.is_empty();
-        // A stopped primary asks for its successor only if Sentinel manages it.
-        let is_rival = |member: &&Member| {
-            member.is_primary() && member.data.has_keys && (member.is_running() || !is_watched)
-        };
+        // A stopped primary asks for its successor when it starts.
+        let is_rival = |member: &&Member| member.is_primary() && member.data.has_keys && member.is_running();
         match others.iter().find(is_rival) {
             // Sentinel turns a second primary into a replica by itself.
             Some(rival) if is_watched => {
-                self.wait(Phase::Settle, vec![rival.name.clone()], &[Condition::Synchronized])?;
-            }
-            // The running primary is empty, so the data is on the stopped one. Let that start.
-            Some(rival) if !rival.is_running() && !primary.data.has_keys => {}
-            Some(rival) if !rival.is_running() => {
-                return Err(self.block(&rival.name, Blocker::ReplacedPrimary(primary.name)));
+                self.wait_for_sentinels(vec![rival.name.clone()], &[Condition::Synchronized])?;
             }
             // Either may have writes that the other lacks, and only a person can choose.
             Some(rival) => return Err(self.block(&rival.name, Blocker::TwoPrimaries(primary.name))),
@@ -105,7 +98,7 @@ impl Planner<'_> {
         // Without both offsets, promoting either one may drop the writes of the other.
         if let Some(unknown) = candidates.iter().find(|member| member.data.offset.is_none()) {
             let name = unknown.name.clone();
-            return Err(self.block(&name, Blocker::NoPrimary));
+            return Err(self.block(&name, Blocker::UnknownOffset));
         }
         // The higher offset has all writes.
         let newest = candidates.into_iter().max_by_key(|member| member.data.offset);
@@ -126,7 +119,7 @@ impl Planner<'_> {
         // Only replicas are left. Sentinel promotes one; without it, a person must choose.
         let replicas = self.names(Member::is_running);
         if !group.watchers.is_empty() {
-            return self.wait(Phase::Settle, replicas, &[Condition::Monitored]);
+            return self.wait_for_sentinels(replicas, &[Condition::Replaced, Condition::Monitored]);
         }
         // Perhaps only we are cut off from it. Promoting a replica would then give two primaries.
         let is_reached =
@@ -134,7 +127,15 @@ impl Planner<'_> {
         if let Some(primary) = self.names(|member| member.is_absent && is_reached(member)).first() {
             return Err(self.block(primary, Blocker::AbsentPrimary));
         }
-        replicas.first().map_or(Ok(()), |first| Err(self.block(first, Blocker::NoPrimary)))
+        replicas
+            .first()
+            .map_or(Ok(()), |first| Err(self.block(first, Blocker::NoPrimary(self.group.name.clone()))))
+    }
+
+    /// Waits for something that only the sentinels can do. If some are stopped, they start first.
+    fn wait_for_sentinels(&mut self, nodes: Vec<String>, until: &[Condition]) -> Result<(), Unpredictable> {
+        let is_any_stopped = self.group.watchers.iter().any(|watcher| watcher.status == Status::Stopped);
+        self.wait(if is_any_stopped { Phase::AwaitFailover } else { Phase::Settle }, nodes, until)
     }
 
     /// Tells the sentinels about a primary that the servers have chosen.

@@ -36,6 +36,7 @@ pub fn describe(step: &Step) -> String {
         Operation::SwitchOver { from, .. } => format!("switch the primary from {from} to {nodes}"),
         Operation::Announce => format!("tell the sentinels that {nodes} is the primary"),
         Operation::Promote => format!("make {nodes} the primary"),
+        Operation::PromoteWithoutVote => format!("make {nodes} the primary, without a vote"),
         Operation::Replicate { primary } => format!("make {nodes} replicate from {primary}"),
         Operation::SaveRole => format!("save the role of {nodes}"),
         Operation::Monitor { primary } => format!("make the sentinels {nodes} monitor {primary}"),
@@ -241,6 +242,11 @@ pub fn error(error: &Error, options: HumanOptions) -> String {
             "the plan was not confirmed".to_owned(),
             Vec::new(),
             "without a terminal, pass `--yes`".to_owned(),
+        ),
+        Error::TimedOut { group, reason } if reason.problem == Problem::NotPromoted => (
+            format!("`{group}` is not healthy: {reason}"),
+            Vec::new(),
+            format!("if no failover is coming, promote a replica with `cachewright failover {group}`"),
         ),
         Error::TimedOut { group, reason } => {
             (format!("`{group}` is not healthy: {reason}"), Vec::new(), way_out(&reason.problem).to_owned())

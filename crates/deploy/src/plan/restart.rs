@@ -21,7 +21,7 @@ pub enum TargetError {
     #[error("it has no running replica that may become the primary")]
     NoReplica,
     #[error(
-        "its primary does not respond, so it cannot hand over its role: see `cachewright explain apply#if-the-primary-is-down`"
+        "neither a primary nor a replica responds: see `cachewright explain apply#if-the-primary-is-down`"
     )]
     NoPrimary,
     #[error("it has no node `{0}`; its nodes are {1}")]

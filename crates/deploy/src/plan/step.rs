@@ -54,8 +54,10 @@ pub enum Operation {
     },
     /// Tells the sentinels that the node is the primary, when they have it as a replica.
     Announce,
-    /// Finishes a switchover that left no primary.
+    /// Makes a replica the primary without the help of the old one. In a cluster, the other primaries vote on it.
     Promote,
+    /// The same in a cluster that has lost most of its primaries.
+    PromoteWithoutVote,
     Replicate {
         primary: String,
     },
@@ -138,9 +140,9 @@ pub enum Blocker {
     )]
     TwoPrimaries(String),
     #[error(
-        "it would start as a second primary beside {0}: rename its data directory, so that it starts as an empty replica"
+        "its primary runs, or its replicas are still connected to it: if it hangs, stop it or wait for `repl-timeout`, and run this again"
     )]
-    ReplacedPrimary(String),
+    PrimaryMayRun,
     #[error("its replicas could not copy the data of the new version: select them too")]
     ReplicasFirst,
     #[error(
@@ -153,9 +155,13 @@ pub enum Blocker {
     )]
     Untrusted(Address),
     #[error(
-        "no server is the primary: start the old one, or send `REPLICAOF NO ONE` to the replica with the highest `master_repl_offset`"
+        "no server is the primary: start the old one, or promote a replica with `cachewright failover {0}`"
     )]
-    NoPrimary,
+    NoPrimary(String),
+    #[error(
+        "it and its primary replicate from each other, and its offset is unknown: send `REPLICAOF NO ONE` to the one with the newer data"
+    )]
+    UnknownOffset,
     #[error("no replica can take over: give one a `replica-priority` above 0")]
     NoSuccessor,
     #[error(
@@ -166,10 +172,8 @@ pub enum Blocker {
         "no server has the slots {0}, although the cluster has keys: start the server that had them, or accept the loss with `CLUSTER ADDSLOTS` on this node"
     )]
     LostSlots(Slots),
-    #[error(
-        "it is down and still has slots: start it, or send `CLUSTER FAILOVER FORCE` to one of its replicas"
-    )]
-    SlotsOnStoppedNode,
+    #[error("it is down and still has slots: start it, or promote a replica with `cachewright failover {0}`")]
+    SlotsOnStoppedNode(String),
 }
 
 /// All groups finish one phase before any starts the next. Servers thus accept a new password before their replicas and
@@ -186,6 +190,8 @@ pub(super) enum Phase {
     Start,
     Join,
     StartSentinels,
+    /// After all starts, because a failover needs the replicas and the sentinels.
+    AwaitFailover,
     Monitor,
     RestartSentinels,
     Revoke,

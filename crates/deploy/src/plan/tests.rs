@@ -1,6 +1,7 @@
 //! The planner's decisions, on states that are written down. `tests/servers/apply` carries them out on real servers.
 
 mod day_two;
+mod dead_primary;
 mod nodes;
 mod shards;
 mod specs;
@@ -275,7 +276,7 @@ fn replicas_of_each_other_promote_the_one_with_more_data() {
     let mut group = replicated();
     group.members[0].role = follows("b");
     group.members[0].data.offset = Some(10);
-    assert_eq!(first_operation(&group), Operation::Manual(Blocker::NoPrimary), "one offset is unknown");
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::UnknownOffset), "one offset is unknown");
     group.members[1].data.offset = Some(9);
     assert_eq!(outline(&group), ["promote a"]);
 }
@@ -383,28 +384,12 @@ fn keys_that_do_not_fit_are_a_risk() {
 }
 
 #[test]
-fn a_stopped_primary_may_have_less_than_its_replicas() {
-    let mut group = watched(replicated());
-    group.members[0].status = Status::Stopped;
-    assert_eq!(outline(&group), ["start a !data-loss"]);
-}
-
-#[test]
 fn new_files_for_a_stopped_server_are_a_risk_if_it_has_data() {
     let mut group = replicated();
     (group.members[2].status, group.members[2].work.needs_install) = (Status::Stopped, true);
     assert_eq!(outline(&group), ["install c !unchecked", "start c"]);
     group.members[2].data.has_keys = false;
     assert_eq!(outline(&group), ["install c", "start c"]);
-}
-
-#[test]
-fn a_replaced_primary_only_starts_without_its_data() {
-    let mut group = replicated();
-    (group.members[0].status, group.members[1].role) = (Status::Stopped, Role::Primary);
-    assert_eq!(first_operation(&group), Operation::Manual(Blocker::ReplacedPrimary("b".to_owned())));
-    group.members[0].data.has_keys = false;
-    assert_eq!(outline(&group), ["replicate c", "start a"]);
 }
 
 #[test]
@@ -430,7 +415,10 @@ fn replicas_do_not_follow_an_empty_primary_while_theirs_is_down() {
     for mut group in [replicated(), watched(replicated())] {
         group.members[0].status = Status::Stopped;
         (group.members[1].role, group.members[1].data.has_keys) = (Role::Primary, false);
-        assert_eq!(outline(&group), ["start a !data-loss"]);
+        assert_eq!(
+            outline(&group),
+            [if group.watchers.is_empty() { "start a !data-loss" } else { "wait a" }]
+        );
         // One that has left the spec does not come back.
         group.members[0].is_declared = false;
         assert_eq!(group.primary().unwrap().name, "b");
@@ -460,7 +448,11 @@ fn a_primary_that_is_dead_for_good_can_be_replaced() {
         let is_watched = !group.watchers.is_empty();
         group.members[0].status = Status::Unresponsive("no connection".to_owned());
         (group.members[0].is_declared, group.members[0].has_unit) = (false, false);
-        let stuck = if is_watched { Operation::Wait } else { Operation::Manual(Blocker::NoPrimary) };
+        let stuck = if is_watched {
+            Operation::Wait
+        } else {
+            Operation::Manual(Blocker::NoPrimary("cache".to_owned()))
+        };
         assert_eq!(first_operation(&group), stuck);
 
         group.members[1].role = Role::Primary;

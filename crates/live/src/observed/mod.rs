@@ -112,12 +112,21 @@ impl Observed {
 
     /// Whether it is a replica that has started moments ago, and has had no link yet.
     pub fn is_connecting(&self) -> bool {
-        let uptime = self.counters.integer("uptime_in_seconds");
-        let down_for = self.upstream().and_then(|upstream| upstream.down_seconds);
-        let Some((uptime, down_for)) = uptime.zip(down_for) else { return false };
-        // Before the first link, the down time is -1, or the time since 1970 on 6.x.
+        self.uptime_without_link().is_some_and(|uptime| uptime < STARTUP_GRACE_SECONDS)
+    }
+
+    /// Whether it is a replica that only has what it loaded from its own files. A former primary has a backlog.
+    pub fn is_restored(&self) -> bool {
+        self.uptime_without_link().is_some() && self.counters.integer("repl_backlog_active") == Some(0)
+    }
+
+    /// In seconds. `None` unless it is a replica that has had no link since its start.
+    fn uptime_without_link(&self) -> Option<u64> {
+        let (uptime, down_for) =
+            (self.counters.integer("uptime_in_seconds")?, self.upstream()?.down_seconds?);
+        // Before the first link, the down time is -1, or the time since 1970 on 6.0.
         let had_link = u64::try_from(down_for).is_ok_and(|seconds| seconds <= uptime);
-        uptime < STARTUP_GRACE_SECONDS && !had_link
+        if had_link { None } else { Some(uptime) }
     }
 
     /// `None` outside a cluster, and if the reply is unknown.

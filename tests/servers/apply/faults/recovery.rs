@@ -67,16 +67,12 @@ impl<'t> Recovery<'t> {
         if let Some(found) = find("`cachewright (failover [^`]+)`") {
             // The site adds the spec, and how to reach it.
             let words = found[1].split(' ').filter(|word| !["site.toml", "--local"].contains(word));
-            self.run(&words.chain(["--yes"]).collect::<Vec<_>>()).ok()?;
+            self.repeat(words.map(str::to_owned).collect()).ok()?;
             return Some("failover".to_owned());
         }
         if let Some(found) = find(r"send `([A-Z ]+)` to (h[\d-]+)") {
             self.testbed.site.query::<()>(&found[2], &found[1]);
             return Some(found[1].to_owned());
-        }
-        if let Some(found) = find(r"cache/(h\d): [^:]*: rename its data directory") {
-            self.testbed.site.rename_data_dir(&found[1]);
-            return Some("rename".to_owned());
         }
         let risks = find("add `--accept ([a-z,-]+)`")?;
         args.push(format!("--accept={}", &risks[1]));

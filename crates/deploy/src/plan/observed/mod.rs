@@ -12,9 +12,9 @@ use cachewright_render::client_files;
 use cachewright_servers::catalog::{Release, VersionRange};
 
 pub(crate) use self::groups::{for_drift, groups};
-use super::group::{Activity, Data, Status};
+use super::group::{Activity, Data, Saved, Status};
 use super::step::Blocker;
-use super::work::{Circumstances, RestartReason, Work};
+use super::work::{Circumstances, RestartReason, Work, saves_data};
 use crate::change::{Change, Subject};
 
 /// A server, or the place where one should be.
@@ -56,6 +56,8 @@ pub(crate) struct OnHost {
     pub has_saved_data: bool,
     /// Why its data directory could not be listed. It then counts as having data.
     pub data_dir_error: Option<String>,
+    /// Whether it is stopped, and `start.sh` has no record of a clean stop.
+    pub has_unsaved_writes: bool,
     /// The `replicaof` of its working file.
     pub saved_primary: Option<Address>,
     /// Whether its unit recorded another stamp at the last start than the spec has.
@@ -230,11 +232,22 @@ impl<'m> ObservedNode<'m> {
         saves_at_exit || config.boolean("appendonly") == Some(true)
     }
 
+    fn saved(&self) -> Saved {
+        match &self.on_host {
+            // The snapshot of a server that saves nothing is left over from a sync.
+            Some(host) if !host.has_saved_data || !self.node.as_ref().is_some_and(saves_data) => {
+                Saved::Nothing
+            }
+            Some(host) if !host.has_unsaved_writes => Saved::Everything,
+            _ => Saved::Part,
+        }
+    }
+
     fn data(&self) -> Data {
         let Some(observed) = self.state.observed() else {
             // For a server that does not answer, only its files are left to go by.
             let has_keys = self.on_host.as_ref().is_some_and(|host| host.has_saved_data);
-            return Data { has_keys, ..Data::default() };
+            return Data { has_keys, saved: self.saved(), ..Data::default() };
         };
         let (persistence, replication) = (observed.persistence, observed.replication.as_ref());
         // Sentinels and memcached have no such sizes. They only serve to estimate a move of slots.
@@ -242,6 +255,8 @@ impl<'m> ObservedNode<'m> {
         Data {
             has_keys: observed.has_keys(),
             survives_restart: false,
+            saved: Saved::default(),
+            is_restored: observed.is_restored(),
             is_rewriting_aof: persistence.is_rewriting_aof,
             cannot_save: self.saves_data() && persistence.has_failed_snapshot
                 || persistence.is_aof_enabled

@@ -1,0 +1,229 @@
+//! A primary has crashed or stopped. `start.sh` and `apply` must agree on whether it may start, and each way out that
+//! they print must work.
+
+use std::process::Command;
+
+use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::tools::run_successfully;
+use cachewright_test_servers::wait::until;
+use redis::{Connection, InfoDict};
+
+use super::changes::newest;
+use super::refusals::assert_refused;
+use crate::support::cli::Run;
+use crate::support::site::{Site, Spec, Topology};
+
+/// Replication is asynchronous, so any crash can lose the last write. This excludes that from a test under a writer.
+pub(crate) fn pause_writes(primary: &mut Connection) {
+    redis::cmd("CLIENT").arg(&["PAUSE", "600000", "WRITE"]).exec(primary).unwrap();
+    until("the replicas have all writes", || {
+        let info: InfoDict = redis::cmd("INFO").query(primary).unwrap();
+        let written = format!("offset={},", info.get::<String>("master_repl_offset").unwrap());
+        let mut replicas = (0..).map_while(|number| info.get::<String>(&format!("slave{number}")));
+        replicas.all(|replica| replica.contains(&written))
+    });
+}
+
+fn with_snapshots(mut spec: Spec) -> Spec {
+    spec.set("save", "[\"3600 1\"]");
+    spec
+}
+
+/// The replicas have all keys, and the snapshot of each primary has none.
+fn site_with_unsaved_keys(spec: Spec) -> (Site, usize) {
+    let site = Site::local(spec);
+    site.primaries().iter().for_each(|node| site.query::<()>(node, "SAVE"));
+    site.writer().finish();
+    site.wait_for_replicas();
+    let keys = site.key_count();
+    (site, keys)
+}
+
+/// Runs the `cachewright failover` that a refusal names. It must ask for exactly these risks.
+#[track_caller]
+fn fail_over_as_printed(site: &Site, refusal: &Run, risks: &str) {
+    assert_refused(refusal, "`cachewright failover cache`");
+    assert_refused(&site.run(&["failover", "cache", "--yes"]), &format!("add `--accept {risks}`"));
+    site.succeed(&["failover", "cache", "--yes", "--accept", risks]);
+}
+
+#[track_caller]
+fn accept_loss_as_printed(refusal: &Run) {
+    let command = refusal.err.trim_end().rsplit_once(": ").unwrap().1;
+    run_successfully(Command::new("sh").args(["-c", command]));
+}
+
+/// `apply` needs no risk, and reports the failover. Afterwards the servers match the spec.
+#[track_caller]
+fn apply_with_failover(site: &Site) {
+    assert_refused(&site.run(&["apply", "--yes"]), "but writes may have been lost");
+    site.apply("");
+}
+
+fn replica_of(site: &Site, primary: &str) -> String {
+    let history = site.info(primary, "master_replid");
+    let mut nodes = site.addresses("cache").into_keys();
+    nodes.find(|node| node != primary && site.info(node, "master_replid") == history).unwrap()
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_replica_replaces_a_crashed_primary_without_sentinel() {
+    let snapshots = with_snapshots(Spec::new(Servers::get(Engine::Redis, "6.0"), Topology::Replicated));
+    let aof = Spec { persists: true, ..Spec::new(newest(Engine::Valkey), Topology::Replicated) };
+    for spec in [snapshots, aof] {
+        let (site, keys) = site_with_unsaved_keys(spec);
+        site.crash("h1");
+        assert_refused(&site.run(&["apply", "--yes"]), "To keep them, run `cachewright failover cache`");
+        fail_over_as_printed(&site, &site.prepare_start("h1"), "data-loss");
+
+        assert_refused(&site.prepare_start("h1"), "would drop its data to follow the primary");
+        assert_refused(&site.run(&["apply", "--yes"]), "h1 drops its data to follow the primary");
+        site.apply("data-loss");
+        assert_eq!((site.info("h1", "role"), site.key_count()), ("slave".to_owned(), keys));
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_loss_is_accepted_for_one_start() {
+    let spec = Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Replicated) };
+    let (site, _) = site_with_unsaved_keys(with_snapshots(spec));
+    site.crash("h1");
+    site.apply("data-loss");
+    assert_eq!(site.key_count(), 0);
+
+    // A replica that does not answer may have anything.
+    site.signal("h2", "STOP");
+    site.crash("h1");
+    let refusal = site.prepare_start("h1");
+    assert_refused(&refusal, "cannot ask");
+    accept_loss_as_printed(&refusal);
+    assert_eq!(site.prepare_start("h1").code, Some(0));
+    assert_refused(&site.prepare_start("h1"), "cannot ask");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_primary_that_has_saved_everything_just_starts() {
+    let spec = Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Replicated) };
+    let mut always = Spec { persists: true, ..spec.clone() };
+    always.set("appendfsync", "\"always\"");
+    let aof = Spec { persists: true, ..spec.clone() };
+    for (spec, signal) in [(with_snapshots(spec), "TERM"), (aof, "TERM"), (always, "KILL")] {
+        let (site, keys) = site_with_unsaved_keys(spec);
+        site.stop_with("h1", signal);
+        site.apply("");
+        assert_eq!((site.primaries(), site.key_count()), (vec!["h1".to_owned()], keys));
+    }
+}
+
+/// The replicas come back first, and have keys. No failover would come in time.
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_whole_set_comes_back_after_a_power_failure() {
+    for (server, topology, persists) in [
+        (Servers::get(Engine::Redis, "6.0"), Topology::Sentinel, true),
+        (newest(Engine::Valkey), Topology::Cluster, true),
+        (newest(Engine::Redis), Topology::Replicated, false),
+    ] {
+        let (site, keys) = site_with_unsaved_keys(Spec { persists, ..Spec::new(server, topology) });
+        let (primaries, nodes) = (site.primaries(), site.addresses("cache"));
+        nodes.keys().for_each(|node| site.query::<()>(node, "SAVE"));
+        nodes.keys().for_each(|node| site.crash(node));
+        site.apply("");
+        assert_eq!(site.primaries(), primaries);
+        assert!(!persists || site.key_count() == keys);
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn failover_does_what_sentinel_does_not() {
+    let spec = Spec { down_after: 600_000, ..Spec::new(newest(Engine::Redis), Topology::Sentinel) };
+    let (site, keys) = site_with_unsaved_keys(with_snapshots(spec));
+    let writer = site.writer();
+    pause_writes(&mut site.connect("h1"));
+    site.crash("h1");
+    assert_refused(&site.prepare_start("h1"), "wait for the failover");
+    // Accepting the risk does not overrule a failover that may still come.
+    let refusal = site.run(&["apply", "--yes", "--accept=data-loss", "--wait=1s"]);
+    fail_over_as_printed(&site, &refusal, "data-loss");
+    writer.finish();
+    site.apply("");
+    assert_eq!((site.info("h1", "role"), site.key_count()), ("slave".to_owned(), keys));
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_crashed_primaries_of_a_cluster_hand_over_without_a_majority() {
+    let cache = Spec::new(Servers::get(Engine::Redis, "6.0"), Topology::Cluster);
+    for spec in [cache, with_snapshots(Spec::new(newest(Engine::Valkey), Topology::Cluster))] {
+        let (site, keys) = site_with_unsaved_keys(spec);
+        let crashed = &site.primaries()[..2];
+        crashed.iter().for_each(|node| site.crash(node));
+        apply_with_failover(&site);
+        assert_eq!(site.key_count(), keys);
+    }
+}
+
+/// The replica that is cut off might be elected on the other side of the partition.
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_no_replica_takes_over_while_another_is_cut_off() {
+    let (site, keys) =
+        site_with_unsaved_keys(Spec { replicas: 2, ..Spec::new(newest(Engine::Redis), Topology::Cluster) });
+    let primaries = site.primaries();
+    let cut_off = replica_of(&site, &primaries[0]);
+    site.signal(&cut_off, "STOP");
+    primaries[..2].iter().for_each(|node| site.crash(node));
+    let refusal = site.prepare_start(&primaries[0]);
+    assert_refused(&refusal, "wait for the failover");
+    assert!(!refusal.err.contains("take over"), "{}", refusal.err);
+
+    site.signal(&cut_off, "CONT");
+    apply_with_failover(&site);
+    assert_eq!((site.primaries().len(), site.key_count()), (3, keys));
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_failover_repairs_a_cluster_without_a_majority() {
+    let (site, keys) = site_with_unsaved_keys(Spec::new(newest(Engine::Redis), Topology::Cluster));
+    let primaries = site.primaries();
+    // Its replica still has a link, so this primary may only be cut off from us.
+    site.signal(&primaries[0], "STOP");
+    let frozen =
+        site.run(&["failover", "cache", "--yes", "--accept=data-loss,split-brain", "--timeout=500ms"]);
+    assert!(frozen.err.contains("its primary runs"), "{}", frozen.combined_output());
+
+    primaries[..2].iter().for_each(|node| site.crash(node));
+    let risks = "data-loss,split-brain";
+    assert_refused(&site.run(&["failover", "cache", "--yes"]), &format!("add `--accept {risks}`"));
+    site.succeed(&["failover", "cache", "--yes", "--accept", risks]);
+    site.writer().finish();
+    site.apply("");
+    assert_eq!(site.key_count(), keys);
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn systemd_does_not_restart_a_crashed_primary_from_its_snapshot_as_root() {
+    // systemd tries the first restart after five seconds, before Sentinel reacts.
+    let spec = Spec { down_after: 8000, ..Spec::new(Servers::get(Engine::Redis, "7.0"), Topology::Sentinel) };
+    let site = Site::on_hosts(with_snapshots(spec), 3);
+    site.apply("");
+    let (host, writer) = (&site.hosts.as_ref().unwrap().hosts[0], site.writer());
+    host.run("systemctl restart redis-cache-6379");
+    writer.wait_for_round();
+    site.apply("");
+    assert_eq!(site.primaries(), ["h1"]);
+
+    pause_writes(&mut site.connect("h1"));
+    site.signal("h1", "KILL");
+    writer.finish();
+    until("the old primary is back", || site.try_connect("h1").is_ok());
+    assert_eq!(site.info("h1", "role"), "slave");
+    let log = host.run("journalctl -u redis-cache-6379");
+    assert!(log.contains("did not save its last writes"), "{log}");
+}
