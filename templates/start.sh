@@ -74,6 +74,7 @@ is_readable "$cachewright_vars" || give_up "cannot read $cachewright_vars: roll 
 # What start.vars sets. Lists have one entry per line.
 : "${kind:?}"                # standalone, replicated, watched (by sentinels), cluster or sentinel
 : "${file:?}" "${data:?}"    # the name of the configuration file, and the data directory
+: "${work:?}"                # the directory of the working files: that one, or if it is shared, cachewright-PORT in it
 : "${users?}"                # the working ACL file; empty without users
 : "${secrets?}"              # a list of FORM  TARGET  SOURCE, separated by two spaces: see gather_secrets
 : "${moves?}"                # a list of HOST OLD NEW: a server's replication port before and after a move to TLS
@@ -87,8 +88,8 @@ if [ "$kind" != sentinel ]; then
     : "${deployment?}"       # its name, for messages
     : "${default_save?}" "${aof_is_one_file?}" # what differs between versions
 fi
-working=$data/$file
-unsaved=$data/.unsaved accepted=$data/.accept-data-loss
+working=$work/$file
+unsaved=$work/.unsaved accepted=$work/.accept-data-loss
 
 newline='
 '
@@ -140,6 +141,22 @@ find_hasher() {
         ! command -v "$hasher" >/dev/null || return 0
     done
     give_up 'needs sha256sum, shasum or openssl: install one of them'
+}
+
+# Whether other servers or a backup job use the data directory too.
+is_shared() {
+    [ "$work" != "$data" ]
+}
+
+# Prints a word in quotes for a shell.
+shell_word() {
+    printf "'%s'" "$(printf '%s' "$1" | sed "s/'/'\\\\''/g")"
+}
+
+# set_aside WORDS: prints how to move files into a new directory, so that nothing is overwritten.
+set_aside() {
+    # shellcheck disable=SC2016 # for the reader's shell
+    printf 'as %s, run `old=$(mktemp -d %s) && mv %s "$old"`' "$(id -un)" "$(shell_word "$data/old.XXXXXX")" "$1"
 }
 
 # for_each LIST COMMAND: runs a command with each line of a list, in this shell.
@@ -290,7 +307,7 @@ add_secret() {
 gather_secrets() {
     added='' hashes='' missing='' overruled=''
     tab=$(printf '\t') blanks=$(printf '\v\f') return=$(printf '\r')
-    secrets_file=$data/secrets.env secrets_readers=owner
+    secrets_file=$work/secrets.env secrets_readers=owner
     if [ -n "${CACHEWRIGHT_SECRETS-}" ]; then
         secrets_file=$CACHEWRIGHT_SECRETS
     elif [ -n "${CREDENTIALS_DIRECTORY-}" ] && [ -e "$CREDENTIALS_DIRECTORY/secrets.env" ]; then
@@ -430,16 +447,26 @@ first_role() {
     esac
 }
 
+# Whether a file in the data directory may have this server's data. The directories of other nodes do not.
+is_data() {
+    case $1 in
+        "$own_aof".*) ;;
+        "$own_snapshot" | "${own_aof##*/}") ;;
+        "${own_aof%/*}"/*) ! is_shared ;;
+        */* | "$file" | users.acl | users.acl.stamp | users.acl.before | secrets.env) false ;;
+        *) ! is_shared ;;
+    esac
+}
+
 refuse_data() {
-    for entry in "$data"/*; do
-        case ${entry##*/} in
-            "$file" | users.acl | users.acl.stamp | users.acl.before | secrets.env | lost+found) ;;
-            *)
-                [ ! -e "$entry" ] ||
-                    give_up "$entry is there but no $working, so the role of this server is not known, and as a replica it would drop its data; set it once: CACHEWRIGHT_ADOPT=FILE (the file that it ran with until now), or CACHEWRIGHT_ROLE=primary or replica"
-                ;;
-        esac
+    own_snapshot=$(setting dbfilename dump.rdb "$rendered") own_aof=$(aof_path "$rendered") first='' entries=''
+    for entry in "$data"/* "$data"/*/*; do
+        if [ -f "$entry" ] && is_data "${entry#"$data"/}"; then
+            first=${first:-$entry} entries="${entries:+$entries }$(shell_word "$entry")"
+        fi
     done
+    [ -z "$first" ] ||
+        give_up "$first is there but no $working, so the role of this server is not known, and as a replica it would drop its data. If you have the file that it ran with, name it once in CACHEWRIGHT_ADOPT. If it is the primary, as $(id -un), run \`CACHEWRIGHT_ROLE=primary sh $(shell_word "$0")\`. To start it empty, $(set_aside "$entries")"
 }
 
 # translate_role MOVE: one of our servers is the same on its plain and its TLS port. When replication moves to the port
@@ -451,7 +478,7 @@ translate_role() {
 # The file of another engine with the same data: keep its role.
 find_predecessor() {
     ! has_content "$working" || return 0
-    for other in "$data/redis.conf" "$data/valkey.conf"; do
+    for other in "$work/redis.conf" "$work/valkey.conf"; do
         has_content "$other" || continue
         IFS= read -r first <"$other"
         case $first in
@@ -500,8 +527,11 @@ setting() {
 follow_name() {
     name=$2
     [ "$1" != "$2" ] && [ -e "$data/$1" ] || return 0
-    [ ! -e "$data/$2" ] ||
-        give_up "$data/$1 has the data and must be renamed to $2, but $data/$2 exists: move that file away"
+    if [ -e "$data/$2" ]; then
+        clash="$data/$1 has the data and must be renamed to $2, but $data/$2 exists"
+        ! is_shared || give_up "$clash, and may belong to another server: keep the old name in the spec, or choose a third"
+        give_up "$clash: keep the old name in the spec; or if no other server uses this directory, $(set_aside "$(shell_word "$data/$2")")"
+    fi
     name=$1
     # Files in a directory come before the directory.
     renames=$1$newline$2$newline$renames
@@ -529,15 +559,35 @@ plan_data_files() {
     rdb=$data/$name
     follow_setting appendfilename appendonly.aof
     aof=$data/$name
-    follow_setting appenddirname appendonlydir
-    follow_name "$name/$(setting appendfilename appendonly.aof "${last:-$next}").manifest" \
-        "$name/$(setting appendfilename appendonly.aof "$next").manifest"
-    [ ! -e "$data/$name" ] || aof=$data/${name%/*}
+    # If `aof` is a directory, the names of this server's files in it begin with this.
+    aof_prefix=''
+    if is_shared; then
+        find_shared_aof
+    else
+        follow_setting appenddirname appendonlydir
+        follow_name "$name/$(setting appendfilename appendonly.aof "${last:-$next}").manifest" \
+            "$name/$(setting appendfilename appendonly.aof "$next").manifest"
+        [ ! -e "$data/$name" ] || aof=$data/${name%/*}
+    fi
     if is_aof_on "$next"; then
         begin_aof
     else
         refuse_old_snapshot
     fi
+}
+
+# aof_path FILE: prints the path of a multi-part AOF in the data directory, without the endings of its parts.
+aof_path() {
+    printf '%s/%s' "$(setting appenddirname appendonlydir "$1")" "$(setting appendfilename appendonly.aof "$1")"
+}
+
+# The directory of the AOF may have those of other servers too, so nothing there is renamed.
+find_shared_aof() {
+    name=$(aof_path "${last:-$next}")
+    [ -e "$data/$name.manifest" ] || return 0
+    [ "$name" = "$(aof_path "$next")" ] ||
+        give_up "$data/$name.manifest cannot be renamed in a shared directory: keep 'appenddirname' and 'appendfilename' as they were"
+    aof=$data/${name%/*} aof_prefix=${name##*/}.
 }
 
 is_aof_on() {
@@ -550,7 +600,7 @@ has_aof() {
 
 # Whether the AOF is newer than another file. Redis 8 also writes the manifest when it stops.
 aof_is_newer() {
-    [ -n "$(find "$aof" -type f ! -name '*.manifest' -newer "$1")" ]
+    [ -n "$(find "$aof" -type f -name "$aof_prefix*" ! -name '*.manifest' -newer "$1")" ]
 }
 
 # Whether the server used the AOF until it stopped. CONFIG SET may have turned it on.
@@ -578,7 +628,8 @@ begin_aof() {
     if ! has_aof; then
         [ ! -s "$rdb" ] || copy_snapshot
     elif ! aof_was_on && [ -e "$rdb" ]; then
-        give_up "the server ran without its AOF, so the snapshot ($rdb) is newer, but with 'appendonly yes', it only reads the AOF: move $aof away, and the new AOF begins with the snapshot"
+        parts=$(shell_word "$aof${aof_prefix:+/$aof_prefix}")${aof_prefix:+*}
+        give_up "the server ran without its AOF, so the snapshot ($rdb) is newer, but with 'appendonly yes', it only reads the AOF: to begin a new AOF with the snapshot, $(set_aside "$parts")"
     elif runs_without_aof; then
         give_up "the server runs without its AOF, which is old, but with 'appendonly yes', the next start only reads the AOF: send it CONFIG SET appendonly yes, and wait until INFO persistence has aof_rewrite_in_progress:0"
     else
@@ -603,7 +654,7 @@ copy_snapshot() {
 refuse_fewer_databases() {
     databases=$(setting databases 16 "$next")
     [ "$databases" -lt "$(setting databases 16 "${last:-$next}")" ] || return 0
-    used=$(find "$aof" -type f -exec awk -v count="$databases" '
+    used=$(find "$aof" -type f -name "$aof_prefix*" -exec awk -v count="$databases" '
         /^SELECT\r?$/ { at = NR + 2 }
         NR == at && $0 + 0 >= count { print $0 + 0; exit }
     ' {} \;)
@@ -637,7 +688,7 @@ is_newer_than() {
 note_start() {
     can_fall_behind || { rm -f "$unsaved" && return; }
     # A full disk must not prevent the start. An empty file needs no space.
-    touch "$unsaved" && { sync "$unsaved" "$data" 2>/dev/null || sync; }
+    touch "$unsaved" && { sync "$unsaved" "$work" 2>/dev/null || sync; }
 }
 
 # note_stop STATUS: empty if the server has not run.
@@ -656,7 +707,7 @@ note_stop() {
 
 note_accepted_loss() {
     refuse_running
-    touch "$accepted" 2>/dev/null || give_up "$(id -un) cannot write to $data: run this as the user of the server"
+    { mkdir -p "$work" && touch "$accepted"; } 2>/dev/null || give_up "$(id -un) cannot write to $data: run this as the user of the server"
     printf '%s: the next start may lose data\n' "$0"
 }
 
@@ -999,9 +1050,12 @@ make_data_dir() {
         (umask 022 && mkdir -p "${parent:-/}" && umask 077 && mkdir "$data") 2>/dev/null || [ -d "$data" ] ||
             give_up "$(id -un) cannot create the data folder $data: create it, owned by the user of the server"
     fi
-    [ -n "$(find "$data/." -prune -user "$(id -u)" 2>/dev/null)" ] ||
-        give_up "the data folder $data does not belong to $(id -un): run this as the user of the server, or change the owner of the folder"
-    [ -n "$only_check" ] || chmod 0700 "$data" 2>/dev/null || give_up "cannot set the mode of $data to 0700"
+    [ -w "$data" ] || ! is_shared || give_up "$(id -un) cannot write to $data: let this user or its group write there"
+    # In a shared directory, it is created with the first file.
+    [ -d "$work" ] || return 0
+    [ -n "$(find "$work/." -prune -user "$(id -u)" 2>/dev/null)" ] ||
+        give_up "the data folder $work does not belong to $(id -un): run this as the user of the server, or change the owner of the folder"
+    [ -n "$only_check" ] || chmod 0700 "$work" 2>/dev/null || give_up "cannot set the mode of $work to 0700"
 }
 
 # The text of the working file, without the parts that are kept from the old one.
@@ -1012,7 +1066,7 @@ assemble() {
 
 # Saves an option for the next start, because a systemd unit starts without options.
 remember_option() {
-    { printf '%s\n' "$option" >"$next_start"; } 2>/dev/null || cannot_write
+    { mkdir -p "$work" && printf '%s\n' "$option" >"$next_start"; } 2>/dev/null || cannot_write
     printf '%s: %s applies to the next start: restart the server\n' "$0" "$option"
 }
 
@@ -1028,10 +1082,15 @@ make_staging_dir() {
     staging=$(mktemp -d "$data/.start.XXXXXX" 2>/dev/null) || cannot_write
 }
 
-# Whether a process listens on any port or socket.
+# Whether a process listens on any port or socket. In a shared directory, only the port of this server counts.
 listens() {
+    ending=''
+    ! is_shared || ending=$(printf ':%04X$' "${work##*-}")
     sockets=$(cat "/proc/$1/net/tcp" "/proc/$1/net/tcp6" "/proc/$1/net/unix" 2>/dev/null |
-        awk '$4 == "0A" { print "socket:[" $10 "]" } $4 == "00010000" { print "socket:[" $7 "]" }')
+        awk -v ending="$ending" '
+            $4 == "0A" && (!ending || $2 ~ ending) { print "socket:[" $10 "]" }
+            $4 == "00010000" && !ending { print "socket:[" $7 "]" }
+        ')
     # shellcheck disable=SC2010 # as below
     [ -n "$sockets" ] && ls -l "/proc/$1/fd" 2>/dev/null | grep -qF "$sockets"
 }
@@ -1057,7 +1116,7 @@ running_server() {
 refuse_running() {
     process=$(running_server)
     [ -z "$process" ] ||
-        give_up "a server (process $process) runs on $data and would write its old settings into new files: stop it first"
+        give_up "a server (process $process) runs on $data and would write its old settings into new files: stop it first, or if it is another server, set 'shared-data-dir = true' in the spec"
 }
 
 # Whether a new file was written; there is none if nothing changed.
@@ -1075,7 +1134,7 @@ put() {
 
 # check_destination NAME FILE: whether a file can be moved into place. Also sets the mode of an unchanged file.
 check_destination() {
-    [ ! -d "$2" ] || give_up "$2 is a folder: move it away"
+    [ ! -d "$2" ] || give_up "$2 is a folder: $(set_aside "$(shell_word "$2")")"
     is_new "$1" || [ -n "$only_check" ] || [ ! -e "$2" ] || chmod 0600 "$2" 2>/dev/null || give_up "cannot set the mode of $2 to 0600"
 }
 
@@ -1116,6 +1175,7 @@ check_destinations() {
 }
 
 install() {
+    mkdir -p "$work" 2>/dev/null || cannot_write
     [ "$kind" = sentinel ] || install_data_files
     put users.before "$users.before"
     put "$file.before" "$working.before"
@@ -1125,7 +1185,7 @@ install() {
     put "$file" "$working"
     if [ "$kind" != sentinel ]; then
         # Without the stamp, old users do not come back if the spec has users again.
-        [ -n "$users" ] || rm -f "$data/users.acl.stamp"
+        [ -n "$users" ] || rm -f "$work/users.acl.stamp"
         [ "$old" = "$working" ] || rm -f "$old"
     fi
     rm -f "$next_start" "$accepted"
@@ -1142,7 +1202,7 @@ prepare() {
     # `find` fails if it cannot return to the current directory, as after sudo in a private home.
     [ -r . ] && [ -x . ] || cd / || exit
     rendered=$here/$file
-    next_start=$data/.next-start
+    next_start=$work/.next-start
     given=$option
     [ -n "${option#--check}" ] || [ ! -f "$next_start" ] || IFS= read -r option <"$next_start"
     need "$rendered"
@@ -1212,4 +1272,4 @@ program=${1-}
 [ $# -gt 0 ] || exit 0
 shift
 [ "$kind" != sentinel ] || set -- --sentinel "$@"
-exec "$program" "$data/$file" "$@"
+exec "$program" "$work/$file" "$@"

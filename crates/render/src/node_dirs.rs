@@ -5,12 +5,14 @@ use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Model, Node, Servi
 use cachewright_servers::text::Unrepresentable;
 use cachewright_servers::value::Value;
 
-use super::unit_dirs::{UnitDirs, parent};
+use super::unit_dirs::{DataDir, UnitDirs, parent};
 
 /// Fails if systemd cannot read one of the paths.
 pub fn node_dirs(model: &Model, node: &AnyNode<'_>) -> Result<UnitDirs, Unrepresentable> {
     let Some(config) = node.config() else { return memcached_dirs(node.deployment, node.node) };
-    let data = config.text("dir").unwrap_or("/");
+    let path = config.text("dir").unwrap_or("/");
+    let data =
+        if node.deployment.spec.shares_data_dir() { DataDir::Shared(path) } else { DataDir::Own(path) };
     UnitDirs::new(Some(data), writable_dirs(&config), readable_paths(model, node))
 }
 

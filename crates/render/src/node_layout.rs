@@ -39,6 +39,8 @@ pub struct NodeLayout {
     pub install_dir: String,
     /// `None` for memcached.
     pub data_dir: Option<String>,
+    /// The directory of the working file, users and secrets: the data directory, or a private one in it if it is shared.
+    pub work_dir: Option<String>,
     /// The name of the rendered configuration, and of the working file.
     pub conf_file: &'static str,
     /// The directories that it writes to, and that systemd does not create.
@@ -60,11 +62,13 @@ impl NodeLayout {
             None => node.setting(name)?.first_arg(),
         };
         let files = FILE_SETTINGS.into_iter().filter_map(path);
+        // systemd starts services in `/`.
+        let data_dir = config.map(|config| normalize("/", config.text("dir").unwrap_or("/")));
         NodeLayout {
             unit: unit_name(&kind, node.group_name(), node.node.port),
             install_dir: format!("{}/{}", node.service().install_dir, node.id()),
-            // systemd starts services in `/`.
-            data_dir: config.map(|config| normalize("/", config.text("dir").unwrap_or("/"))),
+            work_dir: data_dir.as_ref().map(|dir| node.deployment.spec.work_dir(dir, node.node.port)),
+            data_dir,
             conf_file,
             required_dirs: dirs.map(|dirs| dirs.required).unwrap_or_default(),
             required_files: files
@@ -75,7 +79,7 @@ impl NodeLayout {
     }
 
     pub fn working_file(&self) -> Option<String> {
-        self.data_dir.as_ref().map(|dir| format!("{dir}/{}", self.conf_file))
+        self.work_dir.as_ref().map(|dir| format!("{dir}/{}", self.conf_file))
     }
 }
 
@@ -93,6 +97,10 @@ pub fn start_stamp(model: &Model, node: &AnyNode<'_>) -> String {
                 !is_reported(NodeKind::Server, &deployment.target, &key)
             };
             lines.extend(deployment.settings(node).filter(is_hidden).map(line));
+            // It runs on another working file then.
+            if deployment.spec.shares_data_dir() {
+                lines.push("shared-data-dir".to_owned());
+            }
         }
         NodeKind::Sentinel => {
             lines.extend(deployment.settings(node).chain(deployment.global_directives_for(node)).map(line));

@@ -223,6 +223,7 @@ fn server_variables(renderer: &Renderer<'_>, deployment: &Deployment, node: &Nod
     vec![
         ("deployment", deployment.name.value.clone()),
         ("data", setting("dir")),
+        ("work", deployment.spec.work_dir(&setting("dir"), node.port)),
         ("users", if deployment.users.is_empty() { String::new() } else { setting("aclfile") }),
         (
             "follows",
@@ -247,6 +248,7 @@ fn sentinel_variables(renderer: &Renderer<'_>, set: &Deployment, sentinel: &Node
     let monitored = renderer.model.monitored_deployments(set).map(|(deployment, ..)| deployment);
     vec![
         ("data", path("dir")),
+        ("work", path("dir")),
         ("users", if set.users.is_empty() { String::new() } else { path("aclfile") }),
         ("moves", port_moves(renderer, monitored)),
         ("kind", "sentinel".to_owned()),

@@ -24,22 +24,31 @@ pub struct UnitDirs {
     private_tmp: &'static str,
 }
 
+/// A server's data directory.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum DataDir<'a> {
+    Own(&'a str),
+    /// systemd must not manage it: `StateDirectory=` resets its mode and owner at each start.
+    Shared(&'a str),
+}
+
 impl UnitDirs {
     /// `written` and `read` are the directories that the server writes to and reads. They may be relative to `data`.
     pub(super) fn new(
-        data: Option<&str>,
+        data: Option<DataDir<'_>>,
         written: impl IntoIterator<Item = String>,
         read: impl IntoIterator<Item = String>,
     ) -> Result<Self, Unrepresentable> {
-        let data = data.map(|data| normalize("/", data));
+        let is_shared = matches!(data, Some(DataDir::Shared(_)));
+        let data = data.map(|(DataDir::Own(path) | DataDir::Shared(path))| normalize("/", path));
         let base = data.as_deref().unwrap_or("/");
         let written: BTreeSet<String> = written.into_iter().map(|path| normalize(base, &path)).collect();
         let read: Vec<String> = read.into_iter().map(|path| normalize(base, &path)).collect();
         let (mut state, mut runtime, mut writable) = (None, Vec::new(), Vec::new());
         if let Some(data) = &data {
             match relative_to(data, "/var/lib").filter(|rest| needs_no_quoting(rest)) {
-                Some(rest) => state = Some(rest.to_owned()),
-                None => writable.push(data.as_str()),
+                Some(rest) if !is_shared => state = Some(rest.to_owned()),
+                _ => writable.push(data.as_str()),
             }
         }
         for dir in &written {
@@ -118,7 +127,7 @@ mod tests {
 
     fn unit_dirs(data: &str, written: &[&str], read: &[&str]) -> UnitDirs {
         let list = |paths: &[&str]| paths.iter().map(|path| (*path).to_owned()).collect::<Vec<_>>();
-        UnitDirs::new(Some(data), list(written), list(read)).unwrap()
+        UnitDirs::new(Some(DataDir::Own(data)), list(written), list(read)).unwrap()
     }
 
     #[test]
@@ -142,7 +151,7 @@ mod tests {
             unit_dirs("/var/lib/a b", &["/run"], &[]).writable.as_deref(),
             Some("\"/var/lib/a b\" /run")
         );
-        assert!(UnitDirs::new(Some("/srv/\"a\""), [], []).is_err());
+        assert!(UnitDirs::new(Some(DataDir::Own("/srv/\"a\"")), [], []).is_err());
     }
 
     #[test]

@@ -53,7 +53,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut shared: BTreeMap<[Owner<&str>; 2], Vec<(&DataDirClaim<'_>, &DataDirClaim<'_>)>> = BTreeMap::new();
     for same in all_servers.chunk_by(|a, b| (a.machine, &a.dir) == (b.machine, &b.dir)) {
         for (index, other) in same.iter().enumerate() {
-            let clashing = |first: &&DataDirClaim<'_>| claims_conflict(first, other);
+            let clashing = |first: &&DataDirClaim<'_>| claims_conflict(model, first, other);
             if let Some(first) = same.iter().take(index).find(clashing) {
                 let owners = [first.servers.owner(), other.servers.owner()];
                 shared.entry(owners).or_default().push((first, other));
@@ -103,6 +103,9 @@ fn files(server: &DataDirClaim<'_>) -> Vec<String> {
         let path = normalize_path(path);
         files.extend(path.strip_prefix(&format!("{dir}/")).map(str::to_owned));
     }
+    if servers.spec.shares_data_dir() {
+        files.push(servers.spec.work_dir("", node.port).trim_start_matches('/').to_owned());
+    }
     files.retain(|file| !file.is_empty());
     files
 }
@@ -126,7 +129,7 @@ pub(super) fn normalize_path(path: Cow<'_, str>) -> Cow<'_, str> {
     Cow::Owned(format!("{root}{}", parts.join("/")))
 }
 
-fn claims_conflict(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
+fn claims_conflict(model: &Model, a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
     // Default directories are only equal if name and port are, which `port-clash` reports. Different loopback
     // addresses simulate different machines.
     let uses_default_dir = |server: &DataDirClaim<'_>| dir_span(server) == server.servers.name.span;
@@ -136,7 +139,15 @@ fn claims_conflict(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
     };
     let is_exempt =
         uses_default_dir(a) && uses_default_dir(b) && (a.address != b.address || ports(a) == ports(b));
-    !is_exempt && (is_sentinel_and_server(a, b) || !common_files(a, b).is_empty())
+    // Whatever their data files are called, the servers of a spec also keep our files there.
+    let is_prepared = |server: &DataDirClaim<'_>| {
+        server.servers.spec.shares_data_dir() || model.peers.declares(server.node)
+    };
+    !is_exempt
+        && (is_sentinel_and_server(a, b)
+            || !common_files(a, b).is_empty()
+            || !is_prepared(a)
+            || !is_prepared(b))
 }
 
 /// The files that both write.
@@ -191,6 +202,8 @@ fn diagnostic(
     diagnostic = diagnostic.note(if is_sentinel_and_server(first, other) {
         "a sentinel and a server in the same folder mistake each other's files for their own, and refuse to start"
             .to_owned()
+    } else if files.is_empty() {
+        "their data files differ, but they overwrite each other's working file and secrets".to_owned()
     } else {
         format!("they overwrite each other's {}", quoted_list(&files))
     });
@@ -207,7 +220,9 @@ fn diagnostic(
     if !hosts.is_empty() {
         diagnostic = diagnostic.note(format!("the same happens on {}", quoted_list(&hosts)));
     }
-    diagnostic.help(if same_group {
+    diagnostic.help(if files.is_empty() && !is_sentinel_and_server(first, other) {
+        "set `shared-data-dir = true` in the deployment of each".to_owned()
+    } else if same_group {
         let table = other_group.section();
         format!(
             "write a `data-dir` for each under `[{table}.{}.nodes.{}]`, or leave it out",
@@ -286,23 +301,21 @@ mod tests {
     }
 
     #[test]
-    fn files_with_different_names_do_not_clash() {
-        let named = format!("{DIR}\nconfig.dbfilename = \"s.rdb\"");
-        assert_eq!(two_deployments(ONE_HOST, &named, DIR), NONE);
+    fn files_with_different_names_do_not_clash_in_a_directory_that_is_declared_as_shared() {
+        let (shared, name) = (format!("{DIR}\nshared-data-dir = true"), "\nconfig.dbfilename = \"s.rdb\"");
+        let named = format!("{shared}{name}");
+        assert_eq!(two_deployments(ONE_HOST, &named, &shared), NONE);
+        assert_eq!(two_deployments(ONE_HOST, &shared, &shared), SHARED);
+        assert_eq!(two_deployments(ONE_HOST, &format!("{DIR}{name}"), DIR), SHARED, "one working file");
+        assert_eq!(two_deployments(ONE_HOST, &named, DIR), SHARED, "the other takes every file for its own");
         let aof = "\nconfig.appendonly = true";
-        assert_eq!(
-            two_deployments(ONE_HOST, &format!("{named}{aof}"), DIR),
-            NONE,
-            "only one has an append-only file"
-        );
-        assert_eq!(two_deployments(ONE_HOST, &format!("{named}{aof}"), &format!("{DIR}{aof}")), SHARED);
+        let with_aof = format!("{named}{aof}");
+        assert_eq!(two_deployments(ONE_HOST, &with_aof, &shared), NONE, "only one has an append-only file");
+        assert_eq!(two_deployments(ONE_HOST, &with_aof, &format!("{shared}{aof}")), SHARED);
         let elsewhere = "\nconfig.appenddirname = \"t\"";
-        assert_eq!(
-            two_deployments(ONE_HOST, &format!("{named}{aof}"), &format!("{DIR}{aof}{elsewhere}")),
-            NONE
-        );
+        assert_eq!(two_deployments(ONE_HOST, &with_aof, &format!("{shared}{aof}{elsewhere}")), NONE);
         let users = "\nusers.app = { passwords = [{ env = \"P\" }], rules = \"~* +get\" }";
-        assert_eq!(two_deployments(ONE_HOST, &format!("{named}{users}"), &format!("{DIR}{users}")), SHARED);
+        assert_eq!(two_deployments(ONE_HOST, &format!("{named}{users}"), &format!("{shared}{users}")), NONE);
     }
 
     #[test]

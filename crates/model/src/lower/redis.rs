@@ -427,7 +427,13 @@ fn node(
     // A managed service chooses its own ports and paths.
     if !host.platform.is_managed() {
         let mut derived_settings = derived::listen_and_dir_settings(&inputs);
-        derived_settings.extend(derived::announce_and_acl_settings(&inputs, topology.value, users));
+        let work_dir = spec.work_dir(&inputs.data_dir.value, bare.port);
+        derived_settings.extend(derived::announce_and_acl_settings(
+            &inputs,
+            topology.value,
+            &work_dir,
+            users,
+        ));
         derived::add(lowering, &mut merged, &[&node_explicit, explicit], derived_settings, context);
     }
     Node {

@@ -438,7 +438,7 @@ impl Endpoint {
     }
 
     /// Whether a client on its own host reaches it at this loopback address.
-    fn accepts_on_loopback(&self, host: &str) -> bool {
+    pub fn accepts_on_loopback(&self, host: &str) -> bool {
         if self.is_on_loopback() {
             return self.addresses.iter().any(|own| same_machine(own, host));
         }

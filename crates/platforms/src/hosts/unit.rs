@@ -33,6 +33,8 @@ struct ServerUnit<'a> {
     user: &'a str,
     /// `None` for the primary group of the user.
     group: Option<&'a str>,
+    /// Whether the group may read its data files.
+    shares_data: bool,
     /// The command that prepares the working files.
     prepare: &'a str,
     /// `ExecStart=`.
@@ -99,6 +101,7 @@ fn render_unit(
         kind: service_type(config),
         user: &service.user,
         group: service.group.as_deref(),
+        shares_data: node.deployment.spec.shares_data_dir(),
         prepare: &word("install-dir", &format!("{}/start.sh", layout.install_dir))?,
         start: &[service.binary.as_str(), " ", &file, if is_sentinel { " --sentinel" } else { "" }].concat(),
         dirs: node_dirs(model, node)

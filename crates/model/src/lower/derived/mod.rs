@@ -208,9 +208,10 @@ fn bind(host: &Host) -> Vec<String> {
 pub(super) fn announce_and_acl_settings(
     inputs: &NodeInputs<'_>,
     kind: TopologyKind,
+    work_dir: &str,
     users: Option<Span>,
 ) -> Vec<DerivedSetting> {
-    let NodeInputs { host, data_dir, .. } = inputs;
+    let host = inputs.host;
     let address = [host.address.value.as_str()];
     let mut settings = Vec::new();
     match (kind, host.ip()) {
@@ -233,7 +234,7 @@ pub(super) fn announce_and_acl_settings(
         // A cluster's nodes know each other by IP address only.
         (TopologyKind::Standalone, _) | (TopologyKind::Cluster, None) => {}
     }
-    settings.extend(users.map(|span| acl_file(data_dir, span)));
+    settings.extend(users.map(|span| acl_file(work_dir, span)));
     settings
 }
 
@@ -242,8 +243,8 @@ pub(super) fn first_user_span(users: &[User]) -> Option<Span> {
 }
 
 /// The `aclfile` directive. `users` is the span that it is attributed to.
-pub(super) fn acl_file(data_dir: &Spanned<String>, users: Span) -> DerivedSetting {
-    let path = format!("{}/users.acl", data_dir.value.trim_end_matches('/'));
+pub(super) fn acl_file(work_dir: &str, users: Span) -> DerivedSetting {
+    let path = format!("{}/users.acl", work_dir.trim_end_matches('/'));
     setting_from_args("aclfile", [path], Derivation::Users, users)
 }
 

@@ -329,7 +329,7 @@ fn lower_sentinel(
         derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
     let node_explicit = overrides.clone();
     let mut derived_settings = derived::listen_and_dir_settings(&inputs);
-    derived_settings.extend(users.map(|span| derived::acl_file(&inputs.data_dir, span)));
+    derived_settings.extend(users.map(|span| derived::acl_file(&inputs.data_dir.value, span)));
     derived::add(lowering, &mut overrides, &[&node_explicit, explicit], derived_settings, context);
     let node = Node {
         id: bare.id.clone(),

@@ -52,6 +52,9 @@ record! {
         /// The directory for data on the host (`/var/lib/ENGINE/NAME-PORT` if absent). Nodes whose names end in their
         /// port get their own directory in it.
         data_dir: optional DataDir,
+        /// Whether others use the data directory too, such as more servers or a backup job (false if absent). It must
+        /// then exist and keeps its mode, and its group can read the data files.
+        shared_data_dir: optional bool,
         /// The directory on the host where rendered files are installed, one directory for each node
         /// (`/etc/cachewright/NAME` if absent).
         install_dir: optional HostPath,
@@ -83,6 +86,22 @@ record! {
         pins: PinSpec,
         /// Lint levels for this deployment, by rule name. They override the spec's.
         lints: Lint,
+    }
+}
+
+impl DeploymentSpec {
+    pub fn shares_data_dir(&self) -> bool {
+        self.shared_data_dir.is_some_and(|is_shared| is_shared.value)
+    }
+
+    /// The directory of a node's working file, users and secrets. In a shared data directory, each node has a private
+    /// one. Only the port names it, so that it stays when the deployment gets another name or engine.
+    pub fn work_dir(&self, data_dir: &str, port: u16) -> String {
+        if self.shares_data_dir() {
+            format!("{}/cachewright-{port}", data_dir.trim_end_matches('/'))
+        } else {
+            data_dir.to_owned()
+        }
     }
 }
 

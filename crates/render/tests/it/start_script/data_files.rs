@@ -190,7 +190,7 @@ fn data_files_get_their_new_names() {
         ("", "appendonly = true", &["dump.rdb"], Ok(&["dump.rdb", "appendonly.aof"])),
         ("", "appendonly = true", &[], Ok(&[])),
         ("", "dbfilename = \"it's new\"", &["dump.rdb"], Ok(&["it's new"])),
-        ("", "dbfilename = \"new\"", &["dump.rdb", "new"], Err("exists: move that file away")),
+        ("", "dbfilename = \"new\"", &["dump.rdb", "new"], Err("exists: keep the old name in the spec")),
         ("appendonly = true", NAMES, &["appendonlydir/appendonly.aof.manifest"], Ok(&["y/x.manifest"])),
         // An earlier run was interrupted while it renamed the files.
         ("appendonly = true", NAMES, &["appendonlydir/x.manifest"], Ok(&["y/x.manifest"])),

@@ -101,8 +101,8 @@ fn blocked_paths_are_detected_before_any_file_changes() {
                 std::fs::remove_file(&path).unwrap();
             }
             std::fs::create_dir(&path).unwrap();
-            script.assert_fails("is a folder: move it away");
-            std::fs::remove_dir(&path).unwrap();
+            script.assert_fails("is a folder");
+            script.follow_advice("mv");
             script.prepare();
         }
     }

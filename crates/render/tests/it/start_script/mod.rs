@@ -12,6 +12,7 @@ mod script;
 mod secrets;
 mod sentinels;
 mod sequences;
+mod shared_dir;
 mod testbed;
 mod verify;
 

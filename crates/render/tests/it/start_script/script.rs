@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use std::sync::OnceLock;
 
 use cachewright_servers::text::conf::ConfDoc;
-use cachewright_test_servers::tools::tool;
+use cachewright_test_servers::tools::{run_successfully, tool};
 use tempfile::TempDir;
 
 use super::testbed::{render, write};
@@ -98,6 +98,16 @@ impl StartScript {
             self.shell
         );
         assert_eq!(dir_contents(&self.data_dir), before, "{:?}", self.shell);
+    }
+
+    /// Runs the command with this word that a refusal prints in backticks.
+    #[track_caller]
+    pub(crate) fn follow_advice(&self, word: &str) {
+        let printed = String::from_utf8(self.run().stderr).unwrap();
+        let command = printed.split('`').skip(1).step_by(2).find(|command| command.contains(word));
+        let mut shell = Command::new("sh");
+        shell.args(["-c", command.expect(&printed)]).envs(&self.environment).env("CACHE_CLI", "none");
+        run_successfully(&mut shell);
     }
 
     pub(crate) fn read_data_file(&self, file: &str) -> String {

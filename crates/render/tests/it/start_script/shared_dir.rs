@@ -1,0 +1,105 @@
+//! start.sh in a data directory that others use too, and the commands that it prints about files in its way.
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use cachewright_test_servers::files::set_mode;
+
+use super::script::{StartScript, shells};
+use super::testbed::write;
+
+/// The files of a server that is not in the spec, and of a sentinel in its default directory.
+const NEIGHBORS: [&str; 5] = [
+    "other.rdb",
+    "nodes.conf",
+    "appendonlydir/other.aof.manifest",
+    "appendonlydir/other.aof.1.incr.aof",
+    "sentinel-main-26379/sentinel.conf",
+];
+
+fn spec(is_shared: bool, config: &str) -> String {
+    format!(
+        "format = 1\nname = \"test\"\nhosts.a.address = \"10.0.0.1\"\nhosts.b.address = \"10.0.0.2\"\n[redis.cache]\n\
+         version = \"7.0\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
+         survives = \"nothing\"\ndata-dir = \"DATA/a $b\"\nshared-data-dir = {is_shared}\n[redis.cache.config]\n{config}\n"
+    )
+}
+
+fn add_files(script: &StartScript, names: &[&str]) {
+    for name in names {
+        write(&script.data_dir.join(name), name.as_bytes(), 0o640);
+    }
+}
+
+fn mode(path: &Path) -> u32 {
+    path.metadata().unwrap().permissions().mode() & 0o777
+}
+
+/// The names of the files that were set aside.
+fn set_aside(script: &StartScript) -> Vec<String> {
+    let entries =
+        |dir: &Path| -> Vec<PathBuf> { dir.read_dir().unwrap().map(|entry| entry.unwrap().path()).collect() };
+    let name = |path: &PathBuf| path.file_name().unwrap().to_str().unwrap().to_owned();
+    let mut dirs = entries(&script.data_dir);
+    dirs.retain(|dir| name(dir).starts_with("old."));
+    let mut names: Vec<String> = dirs.iter().flat_map(|dir| entries(dir)).map(|path| name(&path)).collect();
+    names.sort();
+    names
+}
+
+#[test]
+#[ignore = "needs tools: run scripts/test"]
+fn nothing_in_a_shared_directory_harms_the_files_of_others() {
+    for shell in shells() {
+        let script = StartScript::new(shell, &spec(true, ""), "cache", "b");
+        add_files(&script, &NEIGHBORS);
+        set_mode(&script.data_dir, 0o750);
+        let own = ["appendonlydir/appendonly.aof.1.incr.aof", "appendonlydir/appendonly.aof.manifest"];
+        add_files(&script, &[&own[..], &["dump.rdb"]].concat());
+        script.assert_fails("the role of this server is not known");
+        script.follow_advice("mv");
+        script.prepare();
+        assert_eq!(set_aside(&script), ["appendonly.aof.1.incr.aof", "appendonly.aof.manifest", "dump.rdb"]);
+        assert_eq!(
+            [&script.data_dir, &script.data_dir.join("cachewright-6379")].map(|dir| mode(dir)),
+            [0o750, 0o700]
+        );
+
+        add_files(&script, &["dump.rdb"]);
+        script.roll_out(&spec(true, "dbfilename = \"other.rdb\""), "cache", "b");
+        script.assert_fails("may belong to another server: keep the old name in the spec, or choose a third");
+
+        // Its own AOF is older than its last start. That of the neighbor is in use.
+        add_files(&script, &own);
+        script.roll_out(&spec(true, "appenddirname = \"new\""), "cache", "b");
+        script.assert_fails("cannot be renamed in a shared directory");
+        let old = std::fs::File::open(script.data_dir.join(own[0])).unwrap();
+        old.set_modified(std::time::UNIX_EPOCH).unwrap();
+        add_files(&script, &NEIGHBORS);
+        script.roll_out(&spec(true, "appendonly = true"), "cache", "b");
+        script.assert_fails("the server ran without its AOF");
+        script.follow_advice("mv");
+        assert!(script.run().status.success(), "{shell:?}");
+        assert_eq!(script.read_data_file("appendonly.aof"), "dump.rdb");
+        assert_eq!(NEIGHBORS.map(|name| script.read_data_file(name)), NEIGHBORS, "{shell:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs tools: run scripts/test"]
+fn the_ways_out_in_a_directory_of_its_own_lose_no_file() {
+    for shell in shells() {
+        let script = StartScript::new(shell, &spec(false, ""), "cache", "b");
+        add_files(&script, &["sentinel-main-26379/sentinel.conf"]);
+        assert!(script.command(&["--check", "true"]).status().unwrap().success(), "a directory is no data");
+        add_files(&script, &["dump.rdb", "it's new"]);
+        script.follow_advice("CACHEWRIGHT_ROLE");
+        assert!(script.directive_values("redis.conf", "replicaof").is_empty());
+
+        script.roll_out(&spec(false, "dbfilename = \"it's new\""), "cache", "b");
+        script.follow_advice("mv");
+        script.prepare();
+        assert_eq!(script.read_data_file("it's new"), "dump.rdb");
+        assert_eq!(set_aside(&script), ["it's new"]);
+    }
+}
