@@ -3,6 +3,7 @@
 //! Each server is compared twice with a compiled spec. What differs from the skeleton (hosts and topology, but no
 //! `config`) is written into the spec. What still differs from the finished text is reported.
 
+mod addresses;
 mod format;
 mod implied;
 mod lines;
@@ -198,6 +199,7 @@ fn link(instances: &mut [ImportedInstance<'_>], sources: &Sources, notes: &mut V
         let message = "the spec assumes that this is the primary that the others refer to";
         notes.push(Note::at(Severity::Warning, sources, instances[index].server.declaration.span, message));
     }
+    addresses::add_from_sentinels(instances);
     resolver
 }
 

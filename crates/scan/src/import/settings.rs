@@ -125,7 +125,7 @@ fn overriding(value: RawValue, span: Span) -> RawValue {
     RawValue::Table(table)
 }
 
-/// The path of an ACL file that can stay where it is, unless the spec derives the same. `start.sh` writes that file as
+/// The path of an ACL file that can stay where it is. `start.sh` writes that file as
 /// the server's user, so it must be in the data directory: elsewhere, it may be read-only, or shared with other servers.
 fn acl_file_to_keep(instance: &ImportedInstance<'_>) -> Option<String> {
     let server = instance.server;
@@ -134,7 +134,7 @@ fn acl_file_to_keep(instance: &ImportedInstance<'_>) -> Option<String> {
     }
     let path: PathBuf = instance.config.acl_path()?.components().collect();
     let is_in_data_dir = path.parent() == Some(Path::new(&instance.data_dir()?));
-    if !is_in_data_dir || path.ends_with("users.acl") {
+    if !is_in_data_dir {
         return None;
     }
     path.to_str().map(str::to_owned)
@@ -142,6 +142,10 @@ fn acl_file_to_keep(instance: &ImportedInstance<'_>) -> Option<String> {
 
 /// Writes shared settings to the deployment, and the others to their nodes.
 fn write_settings(root: &mut RawTable, record: [&str; 2], nodes: &[NodeSettings]) {
+    // No file shows who else uses an existing directory: another server, or a backup job.
+    if nodes.iter().all(|(_, settings)| settings.get("data-dir").is_some()) {
+        set_path(root, &[record[0], record[1], "shared-data-dir"], RawValue::Bool(true));
+    }
     let mut shared = shared_settings(nodes);
     // With a shared `data-dir`, nodes that are not named after their host would move into subdirectories of it.
     let hosts = root.get("hosts").map(|node| &node.value);

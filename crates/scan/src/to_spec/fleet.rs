@@ -118,7 +118,14 @@ impl<'i> SkeletonBuilder<'i, '_> {
 
     /// What the first of the group's sentinels knows about it.
     fn monitor(&self, group: &ServerGroup) -> Option<MonitoredPrimary> {
-        Some(self.instances[*group.sentinels.first()?].monitor(group.master_name.as_ref()?))
+        let (sentinel, name) = (&self.instances[*group.sentinels.first()?], group.master_name.as_ref()?);
+        let mut monitor = sentinel.monitor(name);
+        if group.unimported_primary.is_none()
+            && let Some(password) = sentinel.proven_password(name, &self.instances[*group.members.first()?])
+        {
+            monitor.settings.set("auth-pass", password.value, password.span);
+        }
+        Some(monitor)
     }
 
     /// The platform of the whole spec, if all servers have the same one.

@@ -73,12 +73,18 @@ impl<'s> ImportedInstance<'s> {
             endpoint.unlocated_primary = named.or(usual).map(str::to_owned);
         }
         let withheld = withheld(&lines, &restrict(&mut config, &lines, sources));
+        let mut deployment = model.deployments.pop().expect("the last deployment is the server itself");
+        for password in deployment.users.iter_mut().flat_map(|user| &mut user.passwords) {
+            if secrets.is_unhashed(&password.value.secret) {
+                password.value.hashed = false;
+            }
+        }
         ImportedInstance {
             address: endpoint.own_host().map(str::to_owned),
             endpoint,
             platform: Platform::default(),
             port: port(&config),
-            deployment: model.deployments.pop().expect("the last deployment is the server itself"),
+            deployment,
             withheld_words: withheld_words(server, sources),
             server,
             target,
@@ -223,13 +229,25 @@ impl<'s> ImportedInstance<'s> {
         Some(port.published.unwrap_or(port.target))
     }
 
-    /// False only if all of its primaries were read, and have no password or users.
+    /// The password that a running sentinel must be sending: it reaches a primary that accepts no other login.
+    pub(super) fn proven_password(&self, name: &str, primary: &ImportedInstance<'_>) -> Option<RawNode> {
+        let monitored = self.server.live.as_ref()?.observed.monitor(name)?;
+        // A primary that answers `PING` with `NOAUTH` counts as down (`sentinelPingReplyCallback` in sentinel.c).
+        if !monitored.primary.is_reachable() || !primary.deployment.users.is_empty() {
+            return None;
+        }
+        let key = SettingKey::setting(&primary.target, "requirepass");
+        primary.spec_value(&key).filter(|password| matches!(password.value, RawValue::Table(_)))
+    }
+
+    /// False only if all of its primaries were read, and have no login or a [proven one](Self::proven_password).
     pub(crate) fn may_need_login(&self, instances: &[ImportedInstance<'_>], resolver: &Resolver) -> bool {
-        self.endpoint.primaries().any(|address| {
-            resolver.resolve(&self.endpoint, address).map(|index| &instances[index]).is_none_or(|primary| {
-                primary.config.setting("requirepass").value != ConfigValue::Unset
-                    || !primary.deployment.users.is_empty()
-            })
+        self.endpoint.monitored.iter().any(|(name, address)| {
+            let Some(index) = resolver.resolve(&self.endpoint, address) else { return true };
+            let primary = &instances[index];
+            let has_login = primary.config.setting("requirepass").value != ConfigValue::Unset
+                || !primary.deployment.users.is_empty();
+            has_login && self.proven_password(name, primary).is_none()
         })
     }
 

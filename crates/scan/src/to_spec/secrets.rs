@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use cachewright_diagnostic::{Provenance, Sources, Span};
 use cachewright_model::spec::secrets::may_hold_secret;
 use cachewright_model::spec::{SecretRef, is_env_var, is_reserved_variable};
+use cachewright_model::users::password_hash;
 use cachewright_model::{FoundPassword, Secret, SecretSource, UnknownScope};
 use regex::Regex;
 
@@ -25,6 +26,8 @@ pub struct ImportedSecrets {
     public_words: PublicWords,
     /// Whether a script may edit that server's lines, so that a literal password may be a placeholder.
     may_be_edited: bool,
+    /// The variables that stand in for the hash of their value.
+    unhashed: BTreeSet<String>,
     /// By password and [`Self::producer`].
     variables: BTreeMap<(Vec<u8>, Option<String>), Variable>,
 }
@@ -55,9 +58,28 @@ impl ImportedSecrets {
 
     /// The reference that replaces a password. The first use of a password names its variable.
     pub(crate) fn reference(&mut self, password: FoundPassword<'_>) -> SecretRef {
+        // `CONFIG REWRITE` repeats `requirepass` as a hash, with which `apply` and `drift` could not log in.
+        if password.is_hash
+            && let Some(name) = self.variable_with_hash(password.value)
+        {
+            self.unhashed.insert(name.clone());
+            return SecretRef::Env(name);
+        }
         let suffix = if password.is_hash { "_SHA256" } else { "" };
         let name = password_variable(password.owner) + suffix;
         SecretRef::Env(self.variable(password.value, &name, password.span))
+    }
+
+    /// Whether [`Self::reference`] has returned this for a hash, although it has the password itself.
+    pub(super) fn is_unhashed(&self, reference: &SecretRef) -> bool {
+        matches!(reference, SecretRef::Env(name) if self.unhashed.contains(name))
+    }
+
+    fn variable_with_hash(&self, hash: &[u8]) -> Option<String> {
+        let mut variables = self.variables.iter();
+        let (_, variable) =
+            variables.find(|((password, _), _)| password_hash(password).as_bytes() == hash)?;
+        Some(variable.name.clone())
     }
 
     fn variable(&mut self, password: &[u8], name: &str, span: Span) -> String {
