@@ -138,6 +138,10 @@ impl<'a> Fleet<'a> {
             Operation::SetPriority { priority, .. } => self.set_priority(group, name, *priority),
             Operation::Start => on_host().and_then(|(node, host)| self.start(group, node, host, None)),
             Operation::Snapshot => on_host().and_then(|(node, host)| self.keep_snapshot(group, node, host)),
+            Operation::Retire(unit) => {
+                let (node, host) = on_host()?;
+                Ok(host.retire(unit, &node.layout.unit)?)
+            }
             Operation::Restart(reasons) => {
                 let (node, host) = on_host()?;
                 // Check first, so that the server keeps running if the new files are refused.
@@ -293,8 +297,14 @@ impl<'a> Fleet<'a> {
         let (on_host, group) = (server.on_host.as_ref()?, self.group(&server.group)?);
         let primary_of = |group: &Group| self.replication_address(group, &group.primary()?.name).ok();
 
-        // A takeover: the server must keep its role, and find the data files that it has now.
-        if on_host.foreign_unit.is_some() {
+        // `shared-data-dir` was turned on or off.
+        let moves_working_file = server.config().and_then(|config| config.text("dir"))
+            == node.layout.data_dir
+            && server.config_file().and_then(|path| Some(path.rsplit_once('/')?.0))
+                != node.layout.work_dir.as_deref();
+        // As in a takeover, the server must keep its role, and find the data files that it has now.
+        if (on_host.foreign_unit.is_some() || moves_working_file) && group.member(&server.name)?.is_running()
+        {
             if node.node.deployment.is_sentinel() {
                 return String::from_utf8(node.read(server.config_file()?)?).ok();
             }
@@ -330,7 +340,20 @@ impl<'a> Fleet<'a> {
                 );
                 Some(lines.collect::<String>()).filter(|text| !text.is_empty())
             }
-            _ => primary_of(group).map(|(host, port)| format!("replicaof {host} {port}\n")),
+            _ => match (primary_of(group), &group.kind) {
+                (Some((host, port)), _) => Some(format!("replicaof {host} {port}\n")),
+                // `start.sh` takes any snapshot for data, and would ask for the role.
+                (None, GroupKind::Replicated { initial_primary }) if on_host.has_empty_snapshot => {
+                    let (host, port) = self.replication_address(group, initial_primary).ok()?;
+                    let role = if *initial_primary == server.name {
+                        "no one".to_owned()
+                    } else {
+                        format!("{host} {port}")
+                    };
+                    Some(format!("replicaof {role}\n"))
+                }
+                _ => None,
+            },
         }
     }
 

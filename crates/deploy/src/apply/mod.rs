@@ -2,6 +2,7 @@
 //!
 //! It keeps no state. After each step it observes the fleet and plans again.
 
+mod data_dir;
 mod execute;
 mod fence;
 mod fleet;

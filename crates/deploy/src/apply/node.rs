@@ -12,9 +12,10 @@ use cachewright_render::{Artifact, NodeLayout, start_stamp};
 use cachewright_servers::catalog::{Engine, Release, Version, VersionRange};
 use cachewright_servers::text::conf::ConfDoc;
 
+use super::data_dir::is_working_file;
 use super::host::{Host, HostError, HostFile, RESTART_REQUESTED};
 use super::secrets::{NodeSecrets, SECRETS_FILE};
-use crate::plan::{OnHost, UnitState};
+use crate::plan::{DataFiles, OnHost, UnitState};
 
 const PRIVATE_MODE: u32 = 0o600;
 
@@ -23,6 +24,8 @@ const CHECK_PATHS: &str = r#"for path; do
     case $path in
         --) is_file=yes ;;
         *) if [ -n "${is_file-}" ]; then { true <"$path"; } 2>/dev/null || echo "$(id -un) cannot read $path"
+           elif [ ! -e "$path" ]; then
+               echo "$(id -un) cannot write to the directory $path: create it with \`sudo install -d -m 750 -o $(id -un) -g $(id -gn) '$(echo "$path" | sed "s/'/'\\\\''/g")'\`"
            else [ -d "$path" ] && [ -w "$path" ] || echo "$(id -un) cannot write to the directory $path"; fi ;;
     esac
 done"#;
@@ -90,8 +93,9 @@ impl<'m> DeclaredNode<'m> {
         self.files.values().flat_map(|file| &file.secrets).map(|slot| &slot.reference).collect()
     }
 
+    /// The path of one of our own files, such as the working file.
     pub(super) fn data_file(&self, name: &str) -> Option<String> {
-        self.layout.data_dir.as_ref().map(|dir| format!("{dir}/{name}"))
+        self.layout.work_dir.as_ref().map(|dir| format!("{dir}/{name}"))
     }
 
     pub(super) fn read(&self, path: &str) -> Option<Vec<u8>> {
@@ -152,35 +156,34 @@ impl<'m> DeclaredNode<'m> {
         let mut found = host.read(self.service(), &paths)?;
         let (secrets_file, working_file) = (found.pop().flatten(), found.pop().flatten());
 
-        let listing = match &self.layout.data_dir {
-            Some(dir) if working_file.is_none() || unit.state == UnitState::Stopped => {
-                host.run(self.service(), &["ls", dir])
-            }
-            _ => Ok(String::new()),
+        let listing = if working_file.is_none() || unit.state == UnitState::Stopped {
+            self.data_files(host)
+        } else {
+            Ok(DataFiles::default())
         };
-        let (entries, data_dir_error) = match listing {
-            Ok(entries) => (entries, None),
-            // Programs run without a locale. `test -e` would not tell this from a parent that cannot be searched.
-            Err(HostError::Failed(error)) if error.ends_with("No such file or directory") => {
-                (String::new(), None)
-            }
-            Err(HostError::Failed(error)) => (String::new(), Some(error)),
+        let (data_files, data_dir_error) = match listing {
+            Ok(files) => (files, None),
+            Err(HostError::Failed(error)) => (DataFiles::default(), Some(error)),
             Err(error) => return Err(error),
         };
-        // Neither is a sign of an earlier start: `install` writes the secrets, and a new file system has
-        // `lost+found`.
-        let mut entries =
-            entries.lines().filter(|name| ![SECRETS_FILE, "lost+found"].contains(name)).peekable();
-        let is_new = self.layout.data_dir.is_some() && working_file.is_none() && entries.peek().is_none();
+        let has_empty_snapshot = working_file.is_none() && self.has_only_empty_snapshot(host, &data_files);
+        let is_new = self.layout.data_dir.is_some()
+            && working_file.is_none()
+            && (data_files.names.is_empty() || has_empty_snapshot);
+        let has_data = !is_new && data_files.names.iter().any(|name| !name.contains(".conf"));
+        // A power failure can leave a working file empty, or full of NUL bytes.
+        let has_role = match &working_file {
+            Some(bytes) => bytes.iter().any(u8::is_ascii_graphic),
+            None => data_files.names.iter().any(|name| is_working_file(name)),
+        };
         // The unit is the last of the files.
         let has_moved = self
             .layout
             .working_file()
             .zip(found.last().cloned().flatten())
             .is_some_and(|(path, unit)| !String::from_utf8_lossy(&unit).contains(&path));
-        let has_saved_data = unit.state == UnitState::Stopped
-            && self.node.deployment.is_server()
-            && (has_moved || entries.any(|name| !name.contains(".conf") && !name.starts_with("users.acl")));
+        let has_saved_data =
+            unit.state == UnitState::Stopped && self.node.deployment.is_server() && (has_moved || has_data);
 
         let working = ConfDoc::parse(working_file.unwrap_or_default());
         let role = working
@@ -211,6 +214,11 @@ impl<'m> DeclaredNode<'m> {
             data_dir_error,
             has_unsaved_writes: has_saved_data
                 && self.data_file(".unsaved").and_then(|path| self.read(&path)).is_some(),
+            files: data_files,
+            lacks_role: has_data && !has_role,
+            has_empty_snapshot,
+            dir_that_group_loses: if has_data && !has_role { self.dir_that_group_loses(host) } else { None },
+            enabled_predecessors: unit.enabled_predecessors,
             saved_primary: role.and_then(|(_, line)| match &line.args[..] {
                 [host, port] => {
                     Some(Address::new(&host.to_string_lossy(), port.to_string_lossy().parse().ok()?))

@@ -9,7 +9,7 @@ use cachewright_live::{
     ClusterNode, ClusterNodes, ConnectOptions, ErrorKind, NodeState, Observed, Timeouts, Upstream,
     declared_address, observe_node, run_concurrently,
 };
-use cachewright_model::peers;
+use cachewright_model::peers::{self, Endpoint};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, SecretSource, is_loopback};
 use cachewright_render::NodeLayout;
@@ -137,13 +137,21 @@ impl Probe<'_> {
         let mut on_host = host.map(|host| node.inspect(host)).transpose()?;
         let reading = read(on_host.as_ref())?;
         let pid = reading.0.observed().and_then(|observed| observed.process_id);
-        if let (Some(host), Some(on_host), Some(pid)) = (host, &mut on_host, pid)
+        if let (Some(host), Some(on_host)) = (host, &mut on_host)
             && on_host.unit == UnitState::Stopped
         {
-            on_host.foreign_unit = host.unit_of(&pid.to_string())?;
+            on_host.foreign_unit = match pid {
+                Some(pid) => host.unit_of(&pid.to_string())?,
+                // A server that only listens on loopback does not answer us, but would keep ours from starting.
+                None if Endpoint::from_node(self.model, &node.node).accepts_on_loopback("127.0.0.1") => {
+                    host.unit_on_loopback(node.node.node.port)?
+                }
+                None => None,
+            };
             // The process may be our own, if the unit has started since the inspection.
-            if host.unit(&node.layout.unit)?.state != UnitState::Stopped {
-                on_host.unit = UnitState::Changing;
+            let has_process = pid.is_some() || on_host.foreign_unit.is_some();
+            if has_process && host.unit(&node.layout.unit)?.state != UnitState::Stopped {
+                (on_host.unit, on_host.foreign_unit) = (UnitState::Changing, None);
             }
         }
         Ok((reading, on_host))
@@ -364,9 +372,7 @@ impl<'a> Fleet<'a> {
         // Two running servers in one data directory would overwrite each other's files.
         if state != UnitState::Stopped {
             for node in self.nodes.iter().filter(is_here) {
-                let shares_dir =
-                    node.layout.data_dir.as_ref().is_some_and(|dir| text.contains(&format!(" {dir}/")));
-                if !shares_dir {
+                if !node.would_overwrite(&text) {
                     continue;
                 }
                 let own = self

@@ -6,6 +6,7 @@ use cachewright_live::{Contender, Link, Role, choose_primary};
 use cachewright_model::peers::Address;
 use cachewright_model::{AnyNode, Model, Shard, Slots, Topology, sentinels_dir};
 
+use super::DataFiles;
 use super::work::Work;
 
 /// A deployment or a sentinel set.
@@ -113,6 +114,10 @@ pub struct Data {
     pub saved: Saved,
     /// Whether it is a replica that only has what it loaded from its own files.
     pub is_restored: bool,
+    /// Those of a stopped server.
+    pub files: DataFiles,
+    /// Whether it has data files, but no working file with its role.
+    pub lacks_role: bool,
     pub is_rewriting_aof: bool,
     pub cannot_save: bool,
     /// Changes at each start. `None` if the server does not answer.

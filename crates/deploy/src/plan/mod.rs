@@ -6,6 +6,7 @@
 mod cluster;
 mod condition;
 mod crashes;
+mod data_files;
 mod group;
 mod losses;
 mod nodes;
@@ -16,6 +17,7 @@ mod replication;
 pub mod report;
 mod restart;
 mod step;
+mod takeover;
 #[cfg(test)]
 mod tests;
 mod trust;
@@ -26,6 +28,7 @@ use cachewright_live::{Link, Role};
 
 pub use self::condition::Unmet;
 pub(crate) use self::condition::{Condition, Problem};
+pub(crate) use self::data_files::DataFiles;
 pub(crate) use self::group::{Activity, Group, GroupKind, Member, Status};
 pub use self::losses::Loss;
 pub(crate) use self::losses::LossDetector;

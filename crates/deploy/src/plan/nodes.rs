@@ -21,6 +21,7 @@ impl Planner<'_> {
                 }
             }
             outcome?;
+            self.refuse_unknown_data()?;
         }
 
         let expects_all = !matches!(self.goal, Goal::Promote { .. });
@@ -56,6 +57,7 @@ impl Planner<'_> {
             Warning::new(Risk::Unchecked, reason)
         });
         self.add(Phase::Install, self.names(is_due), Operation::Install).risks(unchecked);
+        self.retire_rivals();
         self.configure(Phase::Configure);
         self.configure(Phase::Revoke);
     }

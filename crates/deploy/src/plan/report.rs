@@ -24,6 +24,7 @@ pub fn describe(step: &Step) -> String {
         Operation::Manual(blocker) => format!("by hand, on {nodes}: {blocker}"),
         Operation::Wait => format!("wait for {nodes}; the next steps depend on the result"),
         Operation::Install => format!("install files for {nodes}"),
+        Operation::Retire(unit) => format!("disable {unit}, which wants the port of {nodes}"),
         Operation::Configure(updates) => format!("{} on {nodes}", list(updates.iter().map(describe_update))),
         Operation::SetPriority { priority, ends_stand_in: true } => {
             format!("unmark {nodes} as a temporary primary (replica-priority {priority})")
@@ -49,6 +50,13 @@ pub fn describe(step: &Step) -> String {
         Operation::Detach => format!("turn the replica {nodes} into an empty primary"),
         Operation::Forget => format!("remove {nodes} from the cluster"),
     }
+}
+
+/// The lines after a manual step. They must not be wrapped: half of a command may do something else.
+fn command_lines(step: &Step) -> Vec<String> {
+    let Operation::Manual(blocker) = &step.operation else { return Vec::new() };
+    let lines = |(purpose, command)| [format!("  {purpose}, run on its host:"), format!("    {command}")];
+    blocker.commands().into_iter().flat_map(lines).collect()
 }
 
 fn list(items: impl Iterator<Item = impl ToString>) -> String {
@@ -93,6 +101,9 @@ pub fn human(title: &str, steps: &[Step], options: HumanOptions) -> String {
             &format!("{}: {}", step.group, describe(step)),
             style,
         );
+        for line in command_lines(step) {
+            page.line(&format!("{}{}", " ".repeat(width + 2), escape_controls_inline(&line)));
+        }
         let (repeated, new): (Vec<_>, Vec<_>) =
             step.risks.iter().partition(|warning| shown.contains(warning));
         let lines = new.iter().map(|warning| format!("{}: {}", warning.risk, warning.reason));
@@ -223,13 +234,14 @@ pub fn error(error: &Error, options: HumanOptions) -> String {
         ),
         Error::NotReady(problems) => ("the hosts are not ready".to_owned(), by_host(problems), String::new()),
         Error::Blocked(steps) => {
-            let manual = steps.iter().filter_map(|step| match &step.operation {
-                Operation::Manual(blocker) => {
-                    Some(format!("{}/{}: {blocker}", step.group, step.nodes.join(", ")))
+            let mut details = Vec::new();
+            for step in steps {
+                if let Operation::Manual(blocker) = &step.operation {
+                    details.push(format!("{}/{}: {blocker}", step.group, step.nodes.join(", ")));
+                    details.extend(command_lines(step));
                 }
-                _ => None,
-            });
-            ("this needs a manual step first".to_owned(), manual.collect(), String::new())
+            }
+            ("this needs a manual step first".to_owned(), details, String::new())
         }
         Error::NotAccepted(steps) => {
             let help = format!(

@@ -4,6 +4,7 @@ use cachewright_live::Address;
 use cachewright_model::Slots;
 use cachewright_servers::catalog::Release;
 
+use super::DataFiles;
 use super::condition::Condition;
 use super::work::{RestartReason, Update};
 use crate::change::{Risk, Subject};
@@ -33,6 +34,8 @@ pub enum Operation {
     Wait,
     /// Installs the rendered files, the unit and the secrets.
     Install,
+    /// Stops and disables another unit that wants the node's port, and keeps it from starting again.
+    Retire(String),
     /// Changes running servers, in a way that survives a restart.
     Configure(Vec<Update>),
     /// Sets `replica-priority` to the spec's value.
@@ -143,6 +146,11 @@ pub enum Blocker {
         "its primary runs, or its replicas are still connected to it: if it hangs, stop it or wait for `repl-timeout`, and run this again"
     )]
     PrimaryMayRun,
+    #[error(
+        "{} has data, but the role of the server that wrote it is unknown. If that server is only stopped, start it, so that it can be taken over",
+        files.dir
+    )]
+    UnknownData { files: DataFiles, may_be_primary: bool },
     #[error("its replicas could not copy the data of the new version: select them too")]
     ReplicasFirst,
     #[error(
@@ -174,6 +182,22 @@ pub enum Blocker {
     LostSlots(Slots),
     #[error("it is down and still has slots: start it, or promote a replica with `cachewright failover {0}`")]
     SlotsOnStoppedNode(String),
+}
+
+impl Blocker {
+    /// The ways out that are shell commands for the node's host, each after its purpose.
+    pub(super) fn commands(&self) -> Vec<(&'static str, String)> {
+        let Blocker::UnknownData { files, may_be_primary } = self else { return Vec::new() };
+        let mut commands = Vec::new();
+        commands
+            .extend(files.set_aside().map(|command| ("To set its files aside and start it empty", command)));
+        if *may_be_primary {
+            commands.extend(
+                files.mark_as_primary().map(|command| ("To start it as the primary with this data", command)),
+            );
+        }
+        commands
+    }
 }
 
 /// All groups finish one phase before any starts the next. Servers thus accept a new password before their replicas and

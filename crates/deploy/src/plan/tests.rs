@@ -5,6 +5,7 @@ mod dead_primary;
 mod nodes;
 mod shards;
 mod specs;
+mod takeover;
 mod untrusted;
 
 use cachewright_model::peers::Address;

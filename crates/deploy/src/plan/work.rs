@@ -5,6 +5,7 @@ use cachewright_model::{AnyNode, Model, NodeKind, Topology};
 use cachewright_servers::catalog::{Release, minor};
 
 use super::step::{Blocker, Phase, Warning};
+use super::takeover::Rival;
 use crate::change::hazards::no_way_back;
 use crate::change::{
     Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Risk, ServerCommand, Subject, apply_rank,
@@ -21,6 +22,7 @@ pub struct Work {
     pub restart: Vec<RestartReason>,
     pub restart_risks: Vec<Warning>,
     pub blockers: Vec<Blocker>,
+    pub rivals: Vec<Rival>,
 }
 
 /// A change to a running server.

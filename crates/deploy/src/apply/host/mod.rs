@@ -41,10 +41,12 @@ pub trait Host: Send + Sync {
     fn unit(&self, unit: &str) -> Result<Unit, HostError>;
     /// Loads an installed unit and the kernel settings.
     fn reload(&self, unit: &str, enable: bool) -> Result<(), HostError>;
+    /// Stops and disables a unit, and keeps it from starting while its successor is installed.
+    fn retire(&self, unit: &str, successor: &str) -> Result<(), HostError>;
     /// The moment `term` from now, on the host's clock. After it, [`Self::start`] and [`Self::remove`] do nothing but fail
     /// with [`HostError::TooLate`].
     fn deadline(&self, term: Duration) -> Result<Deadline, HostError>;
-    /// Enables and starts or restarts a unit, after stopping and disabling `replaces`. Does not wait for the start.
+    /// Enables and starts or restarts a unit, after retiring `replaces`. Does not wait for the start.
     fn start(&self, unit: &str, replaces: Option<&str>, deadline: Option<Deadline>) -> Result<(), HostError>;
     /// Stops, disables and deletes a unit.
     fn remove(&self, unit: &str, deadline: Deadline) -> Result<(), HostError>;
@@ -66,6 +68,14 @@ pub trait Host: Send + Sync {
     fn is_root(&self, _service: &Service) -> Result<bool, HostError> {
         Ok(false)
     }
+
+    /// The unit whose main process listens on this port of 127.0.0.1.
+    fn unit_on_loopback(&self, _port: u16) -> Result<Option<String>, HostError> {
+        Ok(None)
+    }
+
+    /// Whether servers run as the user of their service, and not as the operator.
+    fn switches_user(&self) -> bool;
 
     /// The secrets that a unit gets from its drop-ins.
     fn provided_secrets(&self, _unit: &str) -> Result<ProvidedSecrets, HostError> {
@@ -99,6 +109,8 @@ pub struct Unit {
     pub state: UnitState,
     pub is_enabled: bool,
     pub needs_reload: bool,
+    /// The units that were retired for this one, and are enabled again.
+    pub enabled_predecessors: Vec<String>,
     pub stamp: Option<String>,
     pub open_files_limit: Option<u64>,
     /// What `/proc/PID/exe` shows for its process. `None` if it is stopped, or without `/proc`.

@@ -196,6 +196,14 @@ impl Host for ProcessHost {
         Ok(())
     }
 
+    fn retire(&self, unit: &str, _: &str) -> Result<(), HostError> {
+        self.stop(unit)
+    }
+
+    fn switches_user(&self) -> bool {
+        false
+    }
+
     fn deadline(&self, term: Duration) -> Result<Deadline, HostError> {
         Ok(Deadline(clock() + term))
     }

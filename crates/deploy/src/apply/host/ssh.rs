@@ -348,6 +348,7 @@ impl Host for SshHost {
             state,
             is_enabled: fact("UnitFileState") == "enabled",
             needs_reload: fact("NeedDaemonReload") == "yes",
+            enabled_predecessors: fact("EnabledPredecessors").split_whitespace().map(str::to_owned).collect(),
             stamp: Some(fact("Stamp").to_owned()).filter(|stamp| !stamp.is_empty()),
             open_files_limit: fact("OpenFiles").parse().ok(),
             program: Some(fact("Program").to_owned()).filter(|program| !program.is_empty()),
@@ -357,6 +358,10 @@ impl Host for SshHost {
     fn reload(&self, unit: &str, enable: bool) -> Result<(), HostError> {
         self.call(&["reload", unit, &self.sysctl_path().unwrap_or_default(), if enable { "yes" } else { "" }])
             .map(drop)
+    }
+
+    fn retire(&self, unit: &str, successor: &str) -> Result<(), HostError> {
+        self.call(&["retire", unit, successor]).map(drop)
     }
 
     fn deadline(&self, term: Duration) -> Result<Deadline, HostError> {
@@ -405,6 +410,14 @@ impl Host for SshHost {
         // By number, because root can have other names.
         let ids = self.run(service, &["sh", "-c", "id -u && id -G"])?;
         Ok(ids.split_whitespace().any(|id| id == "0"))
+    }
+
+    fn unit_on_loopback(&self, port: u16) -> Result<Option<String>, HostError> {
+        Ok(Some(self.text(&["unit_on_loopback", &port.to_string()])?).filter(|unit| !unit.is_empty()))
+    }
+
+    fn switches_user(&self) -> bool {
+        true
     }
 
     fn provided_secrets(&self, unit: &str) -> Result<ProvidedSecrets, HostError> {

@@ -62,11 +62,45 @@ program_of() {
     readlink "/proc/$1/exe" || as_user "$(stat -c %U "/proc/$1")" "$(stat -c %G "/proc/$1")" readlink "/proc/$1/exe" | grep ^/
 } 2>/dev/null
 
+# The drop-in of a retired unit. It is also the only record of the takeover.
+guard=cachewright-retired.conf
+
+# predecessors UNIT: prints the units that were retired for it.
+predecessors() {
+    grep -lsxF "ConditionPathExists=!/etc/systemd/system/$1" /etc/systemd/system/*.d/"$guard" | sed 's|.*/\(.*\)\.d/.*|\1|'
+}
+
+enabled_predecessors() {
+    local old
+    for old in $(predecessors "$1"); do
+        [[ $(systemctl is-enabled -- "$old" 2>/dev/null) != enabled* ]] || printf '%s ' "$old"
+    done
+}
+
+# add_guard UNIT SUCCESSOR. Unlike a mask, this works for units in /etc, and does not fail a playbook that starts them.
+add_guard() {
+    mkdir -p "/etc/systemd/system/$1.d" && printf '%s\n' \
+        "# Written by cachewright: $2 has the port now. Delete this file to let this unit start again." \
+        '[Unit]' "ConditionPathExists=!/etc/systemd/system/$2" >"/etc/systemd/system/$1.d/$guard"
+}
+
+# retire UNIT SUCCESSOR
+retire() {
+    local old
+    for old in $(predecessors "$1") "$1"; do
+        # Our own units are removed afterwards.
+        grep -qs '^X-Cachewright=' "/etc/systemd/system/$old" || add_guard "$old" "$2" || return
+    done
+    # This also makes systemd read the drop-ins.
+    systemctl disable -q --now -- "$1"
+}
+
 unit() {
     local facts pid
     facts=$(systemctl show -p ActiveState,SubState,Job,UnitFileState,NeedDaemonReload,MainPID -- "$1") || return
     pid=$(sed -n 's/^MainPID=//p' <<<"$facts")
     echo "$facts"
+    echo "EnabledPredecessors=$(enabled_predecessors "$1")"
     echo "Stamp=$(readlink "/run/$1.started")"
     [ "$pid" = 0 ] || echo "Program=$(program_of "$pid")"
     awk '/^Max open files/ { print "OpenFiles=" $4 }' "/proc/$pid/limits" 2>/dev/null || true
@@ -94,13 +128,17 @@ before() {
 
 # start UNIT REPLACED-UNIT
 start() {
-    [ -z "$2" ] || systemctl disable -q --now -- "$2" || return
+    # After a failed takeover, the old unit gets its port back.
+    rm -f "/etc/systemd/system/$1.d/$guard"
+    [ -z "$2" ] || retire "$2" "$1" || return
     systemctl reset-failed -- "$1" 2>/dev/null
     systemctl is-enabled -q -- "$1" || systemctl enable -q -- "$1" || return
     systemctl restart --no-block -- "$1"
 }
 
 remove() {
+    local old
+    for old in $(predecessors "$1"); do rm -f "/etc/systemd/system/$old.d/$guard"; done
     systemctl disable -q --no-reload --now -- "$1" && rm -f "/etc/systemd/system/$1" "/run/$1.started" && systemctl daemon-reload
 }
 
@@ -117,6 +155,15 @@ unit_of() {
     local unit
     unit=$(grep -so '[^/]*\.service' "/proc/$1/cgroup" | tail -n 1)
     [ -z "$unit" ] || [ "$(systemctl show -p MainPID --value -- "$unit")" != "$1" ] || echo "$unit"
+}
+
+# unit_on_loopback PORT. /proc/net/tcp has the address in the byte order of the machine, and 0A for a listening socket.
+unit_on_loopback() {
+    local inode path
+    inode=$(awk -v port="$(printf %04X "$1")" '$4 == "0A" && $2 ~ "^(0100007F|7F000001):" port { print $10; exit }' /proc/net/tcp)
+    [ -n "$inode" ] || return 0
+    path=$(find /proc/[0-9]*/fd -lname "socket:\[$inode\]" -printf '%h\n' -quit 2>/dev/null)
+    [ -z "$path" ] || unit_of "${path//[!0-9]/}"
 }
 
 # drop_in_values UNIT PREFIX. `systemctl cat` would need the unit itself, which may not be installed yet.

@@ -161,6 +161,8 @@ impl<'a, 'm> Servers<'a, 'm> {
         member.has_unsaved_role = server.node.is_some()
             && status == Status::Running
             && host.is_some_and(|host| host.unit == UnitState::Active)
+            // On another file, `CONFIG REWRITE` would not help. Its restart gives it the role.
+            && server.node.and_then(|node| NodeLayout::new(model, &node).working_file()).as_deref() == server.config_file()
             && saved != upstream;
         member.role = match (self.set.role(&server.name), upstream) {
             (Some(role), _) => role,
@@ -276,7 +278,8 @@ impl<'a, 'm> Servers<'a, 'm> {
         master_name: &str,
         sentinels: &Servers<'_, '_>,
     ) -> Watcher {
-        let monitored = sentinel.state.observed().and_then(|observed| observed.monitor(master_name));
+        let observed = if sentinel.is_idle_sentinel() { None } else { sentinel.state.observed() };
+        let monitored = observed.and_then(|observed| observed.monitor(master_name));
         let view = monitored.map(|monitored| {
             let replica = |instance: &Instance| {
                 Some((self.known_as(sentinel, instance)?.name.clone(), instance.address()))

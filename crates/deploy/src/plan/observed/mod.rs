@@ -4,18 +4,21 @@ mod groups;
 mod unknown;
 
 use cachewright_live::{
-    ClusterNodes, Error, ErrorKind, Instance, ListedReplica, NodeState, Observed, ServerState, SetMember,
+    ClusterNodes, Error, ErrorKind, Instance, ListedReplica, Monitored, NodeState, Observed, ServerState,
+    SetMember,
 };
 use cachewright_model::peers::{Address, Endpoint};
-use cachewright_model::{AnyNode, Model, NodeKind, ServerConfig};
+use cachewright_model::{AnyNode, Model, NodeKind, ServerConfig, is_loopback};
 use cachewright_render::client_files;
 use cachewright_servers::catalog::{Release, VersionRange};
 
 pub(crate) use self::groups::{for_drift, groups};
+use super::DataFiles;
 use super::group::{Activity, Data, Saved, Status};
-use super::step::Blocker;
+use super::step::{Blocker, Warning};
+use super::takeover::Rival;
 use super::work::{Circumstances, RestartReason, Work, saves_data};
-use crate::change::{Change, Subject};
+use crate::change::{Change, Risk, Subject};
 
 /// A server, or the place where one should be.
 #[derive(Debug, Clone)]
@@ -58,6 +61,14 @@ pub(crate) struct OnHost {
     pub data_dir_error: Option<String>,
     /// Whether it is stopped, and `start.sh` has no record of a clean stop.
     pub has_unsaved_writes: bool,
+    /// Those of a node that is stopped or has no working file.
+    pub files: DataFiles,
+    /// Whether it has data files, but no working file.
+    pub lacks_role: bool,
+    /// Whether it is new, apart from a snapshot without keys.
+    pub has_empty_snapshot: bool,
+    /// A directory with data from before a takeover, which its first start closes to the group.
+    pub dir_that_group_loses: Option<String>,
     /// The `replicaof` of its working file.
     pub saved_primary: Option<Address>,
     /// Whether its unit recorded another stamp at the last start than the spec has.
@@ -74,6 +85,8 @@ pub(crate) struct OnHost {
     pub has_old_secrets: bool,
     /// The unit of the process that has its port, if that is not its own.
     pub foreign_unit: Option<String>,
+    /// The units that it has replaced, and that are enabled again.
+    pub enabled_predecessors: Vec<String>,
     /// A unit that is no longer in the spec, and has the same data directory on another port.
     pub shares_data_dir_with: Option<String>,
 }
@@ -201,6 +214,38 @@ impl<'m> ObservedNode<'m> {
         Some(format!("SENTINEL MASTERS: {error}"))
     }
 
+    /// Whether another unit runs a sentinel on its port that only watches its own host, and knows no other sentinel.
+    /// Debian's package starts one. Taken over, it would bring its idea of the primary along.
+    fn is_idle_sentinel(&self) -> bool {
+        let Some(observed) = self.state.observed() else { return false };
+        let is_idle = |monitored: &Monitored| {
+            is_loopback(&monitored.primary.host) && monitored.other_sentinels == Some(0)
+        };
+        let has_peers = self.node.is_some_and(|node| {
+            node.deployment.is_sentinel()
+                && node.deployment.nodes.iter().any(|other| other.host != node.node.host)
+        });
+        has_peers
+            && !is_loopback(&self.host)
+            && self.on_host.as_ref().is_some_and(|host| host.foreign_unit.is_some())
+            && observed.monitors().next().is_some()
+            && observed.monitors().all(|(_, monitored)| is_idle(monitored))
+    }
+
+    fn rivals(&self, host: &OnHost, status: &Status) -> Vec<Rival> {
+        let enabled =
+            host.enabled_predecessors.iter().filter(|unit| host.foreign_unit.as_ref() != Some(unit));
+        let mut rivals: Vec<Rival> = enabled.cloned().map(Rival::Enabled).collect();
+        if let (Status::Stopped, Some(unit)) = (status, host.foreign_unit.clone()) {
+            rivals.push(if self.is_idle_sentinel() {
+                Rival::IdleSentinel(unit)
+            } else {
+                Rival::OnLoopback(unit)
+            });
+        }
+        rivals
+    }
+
     fn status(&self) -> Status {
         let unit = self.on_host.as_ref().map(|host| host.unit);
         let observed = self.state.observed();
@@ -210,6 +255,7 @@ impl<'m> ObservedNode<'m> {
         };
         match &self.state {
             _ if unit == Some(UnitState::Changing) => Status::Busy(Activity::StartingOrStopping),
+            _ if self.is_idle_sentinel() => Status::Stopped,
             NodeState::Unknown(error) => match (error, unit) {
                 (Error::Loading(_), _) => Status::Busy(Activity::Loading),
                 // A memcached that only speaks the binary protocol.
@@ -246,8 +292,15 @@ impl<'m> ObservedNode<'m> {
     fn data(&self) -> Data {
         let Some(observed) = self.state.observed() else {
             // For a server that does not answer, only its files are left to go by.
-            let has_keys = self.on_host.as_ref().is_some_and(|host| host.has_saved_data);
-            return Data { has_keys, saved: self.saved(), ..Data::default() };
+            let Some(host) = &self.on_host else { return Data::default() };
+            let (has_keys, lacks_role) = (host.has_saved_data, host.lacks_role);
+            return Data {
+                has_keys,
+                files: host.files.clone(),
+                lacks_role,
+                saved: self.saved(),
+                ..Data::default()
+            };
         };
         let (persistence, replication) = (observed.persistence, observed.replication.as_ref());
         // Sentinels and memcached have no such sizes. They only serve to estimate a move of slots.
@@ -257,6 +310,8 @@ impl<'m> ObservedNode<'m> {
             survives_restart: false,
             saved: Saved::default(),
             is_restored: observed.is_restored(),
+            files: DataFiles::default(),
+            lacks_role: false,
             is_rewriting_aof: persistence.is_rewriting_aof,
             cannot_save: self.saves_data() && persistence.has_failed_snapshot
                 || persistence.is_aof_enabled
@@ -315,6 +370,15 @@ impl<'m> ObservedNode<'m> {
         let mut work = Work::new(model, node, &self.changes, known);
         work.needs_install = self.on_host.as_ref().is_some_and(|host| host.needs_install);
         work.blockers.extend(blockers);
+        if let Some(host) = &self.on_host {
+            work.rivals = self.rivals(host, status);
+            if let (Some(dir), Some(_)) = (&host.dir_that_group_loses, &host.foreign_unit) {
+                let reason = format!(
+                    "the group can no longer read {dir}. If a backup job needs that, set `shared-data-dir = true`"
+                );
+                work.restart_risks.push(Warning::new(Risk::Takeover, reason));
+            }
+        }
         work
     }
 }

@@ -1,0 +1,40 @@
+//! The files of a stopped server, and the commands with which an operator decides about them.
+
+use cachewright_servers::text::shell::quote;
+
+/// What belongs to one node. Its directory may also have the files of other servers.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DataFiles {
+    /// Who owns them. `None` for the operator, as after `up`.
+    pub user: Option<String>,
+    pub dir: String,
+    /// Relative to `dir`. The working file is among them if it exists.
+    pub names: Vec<String>,
+    /// Where the working file belongs, relative to `dir`.
+    pub working_file: String,
+}
+
+impl DataFiles {
+    /// Moves them into a new directory, so that nothing is overwritten.
+    pub(super) fn set_aside(&self) -> Option<String> {
+        let names = self.names.iter().map(|name| quote(name).ok()).collect::<Option<Vec<_>>>()?;
+        self.command(&format!("old=$(mktemp -d old.XXXXXX) && mv -- {} \"$old\"", names.join(" ")))
+    }
+
+    /// Writes a working file with the role of a primary, which is all that `start.sh` keeps of it.
+    pub(super) fn mark_as_primary(&self) -> Option<String> {
+        let dir = self.working_file.rsplit_once('/').map_or(".", |(dir, _)| dir);
+        let (dir, file) = (quote(dir).ok()?, quote(&self.working_file).ok()?);
+        self.command(&format!("mkdir -p {dir} && echo replicaof no one >>{file}"))
+    }
+
+    /// `None` if a shell cannot take one of the names.
+    fn command(&self, script: &str) -> Option<String> {
+        let script = format!("cd {} && {script}", quote(&self.dir).ok()?);
+        let shell = format!("sh -c {}", quote(&script).ok()?);
+        match &self.user {
+            Some(user) => Some(format!("sudo -u {} {shell}", quote(user).ok()?)),
+            None => Some(shell),
+        }
+    }
+}
