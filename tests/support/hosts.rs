@@ -30,42 +30,52 @@ pub(crate) struct TestHost {
 }
 
 impl TestHosts {
+    /// Hosts without a server package.
     pub(crate) fn start(count: usize) -> Self {
+        // Some storage drivers make every start of a program and every `fsync` very slow.
+        Self::boot(count, "host", ["--tmpfs=/var/lib:mode=755", "--tmpfs=/var/log:mode=755"])
+    }
+
+    /// Hosts as `apt install redis-server redis-sentinel` leaves them, with both running. They keep their data in a reboot.
+    pub(crate) fn with_debian_packages(count: usize) -> Self {
+        Self::boot(count, "debian-host", ["--volume=/var/lib", "--volume=/var/log"])
+    }
+
+    /// `tool` is the directory below `.tools` that has their file system.
+    fn boot(count: usize, tool: &str, var_mounts: [&str; 2]) -> Self {
         let network = format!("cachewright-{}-{}", std::process::id(), fastrand::u32(..));
         docker(&["network", "create", "--internal", &network]);
         let (mut all, image) =
-            (TestHosts { network, dir: TempDir::new().unwrap(), hosts: Vec::new() }, image());
+            (TestHosts { network, dir: TempDir::new().unwrap(), hosts: Vec::new() }, image(tool));
         let servers = repo_path(".servers").canonicalize().unwrap();
         let mount = format!("--volume={0}:{0}:ro", servers.display());
-        let usr = format!("--volume={}:/usr:ro", tool_path("host/usr").display());
+        let usr = format!("--volume={}:/usr:ro", tool_path(&format!("{tool}/usr")).display());
         for name in (1..=count).map(|number| format!("h{number}")) {
             let container = format!("{}-{name}", all.network);
             let names = ["--name", &container, "--hostname", &name, "--network-alias", &name];
-            let systemd =
-                ["--cap-add=SYS_ADMIN", "--cgroupns=private", "--tmpfs=/run", "--env=container=docker"];
-            // Some storage drivers make every start of a program and every `fsync` very slow.
-            let storage =
-                [&usr, "--tmpfs=/tmp:exec", "--tmpfs=/var/lib:mode=755", "--tmpfs=/var/log:mode=755"];
+            let systemd = [
+                "--cap-add=SYS_ADMIN",
+                // As on a real host, root may look at the processes of other users.
+                "--cap-add=SYS_PTRACE",
+                "--cgroupns=private",
+                "--tmpfs=/run",
+                "--env=container=docker",
+                "--stop-signal=RTMIN+3",
+            ];
+            let storage = [&usr, "--tmpfs=/tmp:exec", var_mounts[0], var_mounts[1]];
             let start = ["run", "--detach", "--network", &all.network, &mount];
             // Docker's AppArmor profile forbids the mounts that systemd needs.
             let has_apparmor = docker(&["info", "--format={{.SecurityOptions}}"]).contains("apparmor");
             let security = &["--security-opt=apparmor=unconfined"][..usize::from(has_apparmor)];
             docker(&[&start[..], security, &names, &systemd, &storage, &[&image, "sh", "-c", BOOT]].concat());
-            let address = docker(&[
-                "inspect",
-                "-f",
-                "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}",
-                &container,
-            ]);
+            let address = address_of(&container);
             all.hosts.push(TestHost { container, name, address });
         }
         let key = all.dir.path().join("key");
         run_successfully(Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(&key));
         let mut config = String::new();
         for host in &all.hosts {
-            until("sshd runs", || {
-                host.try_run("systemctl is-active ssh && test ! -e /run/nologin").status.success()
-            });
+            host.wait_for_sshd();
             host.write(
                 "/home/ops/.ssh/authorized_keys",
                 &std::fs::read_to_string(key.with_extension("pub")).unwrap(),
@@ -81,6 +91,19 @@ impl TestHosts {
         all
     }
 
+    /// Shuts the first hosts down at the same time, and boots them again.
+    pub(crate) fn reboot(&self, count: usize) {
+        let hosts = &self.hosts[..count];
+        let containers: Vec<&str> = hosts.iter().map(|host| host.container.as_str()).collect();
+        docker(&[&["stop", "-t", "60"][..], &containers].concat());
+        // Docker hands out the lowest free address, so they must come back in their order.
+        for host in hosts {
+            docker(&["start", &host.container]);
+            assert_eq!(address_of(&host.container), host.address);
+        }
+        hosts.iter().for_each(TestHost::wait_for_sshd);
+    }
+
     /// Logs in as `ops`, who may use sudo.
     pub(crate) fn ssh_config(&self) -> PathBuf {
         self.dir.path().join("config")
@@ -90,12 +113,22 @@ impl TestHosts {
 impl Drop for TestHosts {
     fn drop(&mut self) {
         let containers = self.hosts.iter().map(|host| &host.container);
-        let _ = Command::new("docker").args(["rm", "--force"]).args(containers).output();
+        let _ = Command::new("docker").args(["rm", "--force", "--volumes"]).args(containers).output();
         let _ = Command::new("docker").args(["network", "rm", &self.network]).output();
     }
 }
 
 impl TestHost {
+    fn wait_for_sshd(&self) {
+        until("sshd runs", || {
+            self.try_run("systemctl is-active ssh && test ! -e /run/nologin").status.success()
+        });
+    }
+
+    pub(crate) fn power_off(&self) {
+        docker(&["kill", &self.container]);
+    }
+
     /// Runs a shell script as root.
     pub(crate) fn try_run(&self, script: &str) -> Output {
         let mut docker = Command::new("docker");
@@ -128,13 +161,13 @@ impl TestHost {
 }
 
 /// The tag of the image, which is imported on first use and then kept.
-fn image() -> String {
-    let archive = tool_path("host/root.tar");
+fn image(tool: &str) -> String {
+    let archive = tool_path(&format!("{tool}/root.tar"));
     let lock = std::fs::File::open(&archive).unwrap();
     lock.lock().unwrap();
     let tag = format!(
         "cachewright-test-host:{}",
-        &sha256(std::fs::read(tool_path("host/.fetched")).unwrap())[..12]
+        &sha256(std::fs::read(archive.with_file_name(".fetched")).unwrap())[..12]
     );
     if !archive.with_file_name("usr").exists() {
         let staging = TempDir::new_in(archive.with_file_name("")).unwrap();
@@ -145,6 +178,10 @@ fn image() -> String {
         docker(&["import", archive.to_str().unwrap(), &tag]);
     }
     tag
+}
+
+fn address_of(container: &str) -> String {
+    docker(&["inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", container])
 }
 
 fn docker(args: &[&str]) -> String {

@@ -108,6 +108,7 @@ fn hosts_are_checked_first_and_existing_servers_are_taken_over_as_root() {
         host(&site, 2).run(&format!("printf 'SET key 1\\nWAIT 1 100\\n' | {client} || true")) == "OK\n1"
     });
 
+    host(&site, 2).run(&format!("{client} SAVE"));
     site.spec.set("logfile", "\"/var/log/cache/cache.log\"");
     let run = capture(site.command(&["apply", "--yes"]).env_remove("APP"));
     for text in [
@@ -118,8 +119,13 @@ fn hosts_are_checked_first_and_existing_servers_are_taken_over_as_root() {
         assert_refused(&run, text);
     }
     host(&site, 1).run("test ! -e /etc/cachewright");
-    site.spec.config.remove("logfile");
-    assert_refused(&site.run(&["apply", "--yes"]), "old.service is stopped and disabled");
+    let create_dir = run.err.split('`').find(|part| part.starts_with("sudo install")).unwrap();
+    for number in [1, 2] {
+        host(&site, number).run(create_dir);
+    }
+    let run = site.run(&["apply", "--yes"]);
+    assert_refused(&run, "old.service is stopped and disabled");
+    assert_refused(&run, "the group can no longer read /var/lib/cache");
 
     site.apply("takeover,downtime,lockout,eviction,data-loss");
     assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], 1));

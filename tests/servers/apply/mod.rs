@@ -3,8 +3,10 @@
 mod changes;
 mod day_two;
 pub(crate) mod dead_primary;
+mod debian;
 mod faults;
 mod hosts;
+mod old_data;
 mod random_edits;
 mod refusals;
 mod switchovers;

@@ -1,0 +1,267 @@
+//! Servers from Debian's packages, set up by hand: they are imported and taken over, and survive a reboot and the loss of a
+//! host. Nothing edits the imported spec, except to name the new host.
+
+use std::sync::Arc;
+
+use cachewright_test_servers::files::write;
+use cachewright_test_servers::wait::until;
+use tempfile::TempDir;
+
+use super::old_data::printed_commands;
+use super::refusals::assert_refused;
+use crate::support::cli::{Run, cachewright, capture};
+use crate::support::hosts::{TestHost, TestHosts};
+use crate::support::writer::{Access, Route, Writer};
+
+const PASSWORD: &str = "Zk3v9Qw7Lr2Xp8TnZk3v9Qw7";
+const CLUSTER_PORTS: [u16; 2] = [7000, 7001];
+
+/// Three hosts in use and a spare one, and the directory with their spec.
+struct Team {
+    all: TestHosts,
+    dir: TempDir,
+}
+
+impl Team {
+    fn new() -> Self {
+        let all = TestHosts::with_debian_packages(4);
+        for host in &all.hosts {
+            host.run("useradd --groups redis backup-job && systemctl start redis-server redis-sentinel");
+        }
+        Team { all, dir: TempDir::new().unwrap() }
+    }
+
+    fn hosts(&self) -> &[TestHost] {
+        &self.all.hosts[..3]
+    }
+
+    fn spare(&self) -> &TestHost {
+        &self.all.hosts[3]
+    }
+
+    /// `line` is split at spaces.
+    fn run(&self, line: &str) -> Run {
+        let mut command = cachewright();
+        command.args(line.split(' ')).current_dir(&self.dir);
+        if line.starts_with("import") {
+            command.env("REDISCLI_AUTH", PASSWORD);
+        } else {
+            command.arg("--ssh-config").arg(self.all.ssh_config()).env("CACHEWRIGHT_SECRETS", "secrets.env");
+        }
+        let run = capture(&mut command);
+        println!("$ {line}\n{}", run.combined_output());
+        run
+    }
+
+    /// Afterwards there must be nothing left to do.
+    #[track_caller]
+    fn apply(&self, options: &str) -> String {
+        let run = self.run(format!("apply shop.toml --yes {options}").trim_end());
+        assert_eq!(run.code, Some(0));
+        assert_eq!(self.run("plan shop.toml").code, Some(0));
+        run.out
+    }
+
+    fn edit_spec(&self, edit: impl Fn(String) -> String) {
+        let path = self.dir.path().join("shop.toml");
+        std::fs::write(&path, edit(std::fs::read_to_string(&path).unwrap())).unwrap();
+    }
+
+    fn addresses(&self, ports: &[u16]) -> Vec<String> {
+        let on_host =
+            |host: &TestHost| ports.iter().map(|port| format!("{}:{port}", host.address)).collect::<Vec<_>>();
+        self.hosts().iter().flat_map(on_host).collect()
+    }
+
+    fn url_options(&self, ports: &[u16]) -> String {
+        self.addresses(ports)
+            .iter()
+            .map(|address| format!("--url=redis://{address}"))
+            .collect::<Vec<_>>()
+            .join(" ")
+    }
+}
+
+fn writer(route: Route) -> Writer {
+    let (user, password) = ("default".to_owned(), PASSWORD.to_owned());
+    Writer::start(route, Access { user, password, tls: None, names: Arc::default() })
+}
+
+/// The output of redis-cli, which is empty while the server is down.
+fn cli(host: &TestHost, port: u16, command: &str) -> String {
+    host.run(&format!("REDISCLI_AUTH={PASSWORD} redis-cli -p {port} {command} || true"))
+}
+
+/// Turns the package's redis.conf into that of a server for other hosts.
+fn configure(host: &TestHost, path: &str, lines: &str) {
+    host.run(&format!(
+        "test -e {path} || cp -p /etc/redis/redis.conf {path}
+        sed -i 's/^bind .*/bind 0.0.0.0/' {path}
+        printf 'requirepass {PASSWORD}\\nmasterauth {PASSWORD}\\nrepl-diskless-sync-delay 0\\n{lines}\\n' >>{path}"
+    ));
+}
+
+/// A member of the group `redis` can read a new snapshot, but no password.
+#[track_caller]
+fn assert_backup_works(host: &TestHost, port: u16, snapshot: &str) {
+    assert_eq!(cli(host, port, "SAVE"), "OK");
+    assert_eq!(host.run(&format!("sudo -u backup-job head -c 5 /var/lib/redis/{snapshot}")), "REDIS");
+    assert_eq!(host.run(&format!("sudo -u backup-job grep -rls {PASSWORD} /var/lib/redis || true")), "");
+}
+
+fn set_up_sentinels(team: &Team) {
+    let primary = &team.hosts()[0].address;
+    for host in team.hosts() {
+        let role = if host.address == *primary { String::new() } else { format!("replicaof {primary} 6379") };
+        configure(host, "/etc/redis/redis.conf", &role);
+        host.run(&format!(
+            "systemctl stop redis-sentinel
+            sed -i '/^sentinel .* mymaster/Id' /etc/redis/sentinel.conf
+            printf 'sentinel %s\\n' 'monitor cache {primary} 6379 2' 'auth-pass cache {PASSWORD}' \\
+                'down-after-milliseconds cache 5000' 'failover-timeout cache 10000' >>/etc/redis/sentinel.conf
+            systemctl restart redis-server"
+        ));
+    }
+    // A sentinel that starts earlier takes ten seconds to look for replicas again.
+    until("the replicas are connected", || {
+        cli(&team.hosts()[0], 6379, "INFO").contains("connected_slaves:2")
+    });
+    for host in team.hosts() {
+        host.run("systemctl start redis-sentinel");
+    }
+    for host in team.hosts() {
+        until("the sentinel knows all others", || {
+            host.run("grep -c '^sentinel known-' /etc/redis/sentinel.conf || true") == "4"
+        });
+        // As after any failover.
+        cli(host, 6379, "CONFIG REWRITE");
+    }
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn a_sentinel_set_is_taken_over_and_outlives_its_hosts_as_root() {
+    let team = Team::new();
+    set_up_sentinels(&team);
+
+    // Sentinels do not show their `bind`, so the import is incomplete. It still works as it is.
+    let urls = team.url_options(&[6379]);
+    assert_eq!(team.run(&format!("import {urls} --follow -o live.toml --secrets=secrets.env")).code, Some(3));
+    assert_refused(&team.run("plan live.toml"), "Plan (needs --accept takeover):");
+    std::fs::remove_file(team.dir.path().join("secrets.env")).unwrap();
+
+    let mut files = Vec::new();
+    for host in team.hosts() {
+        for name in ["redis.conf", "sentinel.conf"] {
+            let (path, text) = (format!("{}/{name}", host.name), host.run(&format!("cat /etc/redis/{name}")));
+            write(&team.dir.path().join(&path), text.as_bytes(), 0o600);
+            files.push(path);
+        }
+    }
+    let import = format!("import {} --version=7.0 -o shop.toml --secrets=secrets.env", files.join(" "));
+    assert_eq!(team.run(&import).code, Some(0));
+    let writer = writer(Route::Sentinels(team.addresses(&[26379])));
+    team.apply("--accept=takeover");
+    writer.finish();
+    let [first, second, _] = team.hosts() else { unreachable!() };
+    assert_backup_works(first, 6379, "dump.rdb");
+    let keys = cli(second, 6379, "DBSIZE");
+
+    // An old playbook runs, and nobody notices before the next reboot.
+    first
+        .run("systemctl enable redis-server redis-sentinel && systemctl restart redis-server redis-sentinel");
+    assert_refused(&team.run("plan shop.toml"), "disable redis-server.service, which wants the port of h1");
+    team.all.reboot(3);
+    let units = "redis-server redis-sentinel redis-cache-6379 redis-sentinel-main-26379";
+    until("only the new units run", || {
+        first.run(&format!("systemctl is-active {units} || true")) == "inactive\ninactive\nactive\nactive"
+    });
+    team.apply("");
+    assert_eq!(first.run(&format!("systemctl is-enabled {units}")), "disabled\ndisabled\nenabled\nenabled");
+    assert_eq!(cli(first, 6379, "DBSIZE"), keys);
+
+    // The new host runs the servers that the packages have started, and they leave an empty snapshot.
+    first.power_off();
+    team.edit_spec(|text| text.replace(&first.address, &team.spare().address).replace("h1", "h4"));
+    team.apply("--accept=takeover,unchecked");
+    assert_eq!(cli(team.spare(), 6379, "DBSIZE"), keys);
+    assert_backup_works(team.spare(), 6379, "dump.rdb");
+
+    // Data without a role is set aside, and the sentinel's directory beside it stays.
+    team.spare().run("systemctl stop redis-cache-6379 && rm -r /var/lib/redis/cachewright-6379");
+    let refused = team.run("apply shop.toml --yes");
+    let [set_aside] = &printed_commands(&refused)[..] else { panic!("one way out") };
+    team.spare().run(set_aside);
+    assert!(!team.apply("").contains("sentinels-main"));
+    assert_eq!(cli(team.spare(), 6379, "DBSIZE"), keys);
+    team.spare().run("test -s /var/lib/redis/old.*/dump.rdb");
+}
+
+/// Two `redis-server@` instances on each host. They share /var/lib/redis and the directory of their AOFs, also with the
+/// package's own server.
+fn set_up_cluster(team: &Team) {
+    for host in team.hosts() {
+        for port in CLUSTER_PORTS {
+            let lines = [
+                format!(
+                    "port {port}\npidfile /run/redis-{port}/redis-server.pid\nlogfile /var/log/redis/redis-server-{port}.log"
+                ),
+                format!("dbfilename dump-{port}.rdb\nappendonly yes\nappendfilename {port}.aof"),
+                format!(
+                    "cluster-enabled yes\ncluster-config-file nodes-{port}.conf\ncluster-node-timeout 5000"
+                ),
+            ];
+            configure(host, &format!("/etc/redis/redis-{port}.conf"), &lines.join("\n"));
+            host.run(&format!("systemctl enable --now redis-server@{port}"));
+        }
+    }
+    let nodes = team.addresses(&CLUSTER_PORTS).join(" ");
+    cli(&team.hosts()[0], 7000, &format!("--cluster create {nodes} --cluster-replicas 1 --cluster-yes"));
+    for host in team.hosts() {
+        for port in CLUSTER_PORTS {
+            until("the node knows all replicas", || {
+                cli(host, port, "CLUSTER NODES").matches("slave").count() == 3
+            });
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn a_cluster_in_shared_directories_is_taken_over_and_outlives_its_hosts_as_root() {
+    let team = Team::new();
+    set_up_cluster(&team);
+    let ask_all = |hosts: &[&TestHost], command: &str| -> Vec<String> {
+        hosts.iter().flat_map(|host| CLUSTER_PORTS.map(|port| cli(host, port, command))).collect()
+    };
+    let [first, second, third] = team.hosts() else { unreachable!() };
+    let ids = ask_all(&[first, second, third], "CLUSTER MYID");
+    cli(first, 6379, "SET neighbor 1");
+
+    let import = format!("import {} -o shop.toml --secrets=secrets.env", team.url_options(&CLUSTER_PORTS));
+    assert_eq!(team.run(&import).code, Some(0));
+    let writer = writer(Route::Servers(team.addresses(&CLUSTER_PORTS)));
+    team.apply("--accept=takeover");
+    writer.finish();
+    assert_backup_works(first, 7001, "dump-7001.rdb");
+    let mut keys = ask_all(&[first, second, third], "DBSIZE");
+
+    team.all.reboot(3);
+    team.apply("");
+    assert_eq!(ask_all(&[first, second, third], "CLUSTER MYID"), ids);
+    assert_eq!(ask_all(&[first, second, third], "DBSIZE"), keys);
+    assert_eq!(cli(first, 6379, "GET neighbor"), "1");
+
+    third.power_off();
+    until("the cluster has replaced the dead primary", || {
+        let nodes = cli(first, 7000, "CLUSTER NODES");
+        let dead: Vec<&str> = nodes.lines().filter(|line| line.contains(",fail ")).collect();
+        dead.len() == 2 && dead.iter().all(|line| line.ends_with("connected"))
+    });
+    team.edit_spec(|text| text.replace(&third.address, &team.spare().address));
+    team.apply("");
+    let mut after = ask_all(&[first, second, team.spare()], "DBSIZE");
+    keys.sort();
+    after.sort();
+    assert_eq!(after, keys);
+}

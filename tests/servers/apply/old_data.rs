@@ -1,0 +1,48 @@
+//! Data directories that others use or have used. Each command that `apply` prints is run as printed.
+
+use std::process::Command;
+
+use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::tools::run_successfully;
+
+use super::refusals::assert_refused;
+use crate::support::cli::Run;
+use crate::support::site::{Site, Spec, Topology};
+
+/// The commands that a refused run offers for a host.
+pub(super) fn printed_commands(run: &Run) -> Vec<String> {
+    let lines: Vec<&str> = run.err.lines().collect();
+    let offers = lines.windows(2).filter(|pair| pair[0].ends_with("run on its host:"));
+    offers.map(|pair| pair[1].trim().to_owned()).collect()
+}
+
+fn paste(command: &str) {
+    run_successfully(Command::new("sh").args(["-c", command]));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn data_without_a_role_can_become_the_primary() {
+    let spec = Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Replicated);
+    let mut site = Site::local(Spec { persists: true, hosts: vec![1, 2], ..spec });
+    let () = site.query("h1", "SET key value");
+    site.wait_for_replicas();
+
+    // The working files move to a directory of their own, and the roles with them.
+    site.succeed(&["failover", "cache", "--yes"]);
+    site.spec.extra = "shared-data-dir = true".to_owned();
+    site.apply("downtime");
+    assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], 1));
+
+    // As if only the data files were restored from a backup.
+    let working_file = site.info("h2", "config_file");
+    assert!(working_file.ends_with("/cachewright-6379/redis.conf"), "{working_file}");
+    site.crash("h2");
+    std::fs::remove_file(working_file).unwrap();
+    let refused = site.run(&["apply", "--yes"]);
+    assert_refused(&refused, "the role of the server that wrote it is unknown");
+    let [_, start_as_primary] = &printed_commands(&refused)[..] else { panic!("{}", refused.err) };
+    paste(start_as_primary);
+    site.apply("data-loss");
+    assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], 1));
+}
