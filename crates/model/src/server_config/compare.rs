@@ -1,6 +1,7 @@
 //! The one comparison of two configurations. `diff`, `drift`, `plan`, `upgrade` and the proof of `import` all use it.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use cachewright_servers::catalog::{Target, directives, memcached, sentinel};
 use cachewright_servers::value::{Value, option_value_to_stat};
@@ -123,11 +124,7 @@ impl ServerConfig {
                 true
             }
             (a, b) if a == b => return None,
-            _ if key.name() == "aclfile"
-                && self.acl_path().is_some_and(|old| new.acl_path() == Some(old)) =>
-            {
-                return None;
-            }
+            _ if self.has_same_path(new, key) => return None,
             // A setting that only one version has makes no difference unless a file has it.
             (ConfigValue::Unsupported, _) if !after.origin.is_configured() => return None,
             (_, ConfigValue::Unsupported) if !before.origin.is_configured() => return None,
@@ -162,6 +159,16 @@ impl ServerConfig {
             return None;
         }
         Some(SettingDifference { key: key.clone(), old: before, new: after, is_certain })
+    }
+
+    /// Whether the setting is a path, and both mean the same by it: `/data/` is `/data`, which a server reports.
+    fn has_same_path(&self, other: &ServerConfig, key: &SettingKey) -> bool {
+        let path = |config: &ServerConfig| match key.name() {
+            "dir" => config.text("dir").map(PathBuf::from),
+            "aclfile" => config.acl_path(),
+            _ => None,
+        };
+        path(self).is_some_and(|own| path(other) == Some(own))
     }
 }
 

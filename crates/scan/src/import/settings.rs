@@ -125,8 +125,8 @@ fn overriding(value: RawValue, span: Span) -> RawValue {
     RawValue::Table(table)
 }
 
-/// The path of an ACL file that can stay where it is. `start.sh` writes that file as
-/// the server's user, so it must be in the data directory: elsewhere, it may be read-only, or shared with other servers.
+/// The path of an ACL file that can stay where it is. `start.sh` writes that file as the server's user, so it must be
+/// in the data directory: elsewhere, it may be read-only, or shared with other servers.
 fn acl_file_to_keep(instance: &ImportedInstance<'_>) -> Option<String> {
     let server = instance.server;
     if server.kind != ConfigKind::Server || server.is_named_container() || instance.users().next().is_none() {
