@@ -19,7 +19,7 @@ fn interrupt_after(site: &Site, args: &[&str], step: &str) {
     child.wait().unwrap();
 }
 
-/// The word in backticks that starts with `flag`, and its value if that is a second word.
+/// The last text in backticks that starts with `flag`, as one argument.
 fn printed_flag(text: &str, flag: &str) -> String {
     let found = text.split('`').rfind(|part| part.starts_with(flag));
     found.unwrap_or_else(|| panic!("no {flag} in:\n{text}")).split_whitespace().collect::<Vec<_>>().join("=")
@@ -111,7 +111,20 @@ fn the_primaries_of_all_deployments_leave_a_host() {
     site.succeed(&["failover", "@h1", "--yes", "--accept=downtime"]);
     writer.finish();
     let again = site.run(&["failover", "@h1", "--dry-run"]);
-    insta::assert_snapshot!(again.combined_output(), @"");
+    insta::assert_snapshot!(again.combined_output(), @r"
+    NODE           ROLE                STATE
+    cache/h1-7000  replica of h2-7001  up
+    cache/h2-7001  primary             up
+    cache/h2-7000  primary             up
+    cache/h3-7001  replica of h2-7000  up
+    cache/h3-7000  primary             up
+    cache/h1-7001  replica of h3-7000  up
+    queue/h1       replica of h3       up
+    queue/h3       primary             up
+
+    nothing to do
+    warning: single/h1 has no replica, so it is unavailable while its host is down
+    ");
 }
 
 #[test]
@@ -123,7 +136,29 @@ fn a_plan_shows_the_nodes_and_only_the_warnings_that_an_edit_adds() {
     let mut site = Site::local(spec);
     assert_eq!(site.run(&["plan"]).err, "");
     site.spec.set("hz", 500);
-    insta::assert_snapshot!(site.run(&["plan"]).combined_output(), @"");
+    insta::assert_snapshot!(site.run(&["plan"]).combined_output(), @r"
+    NODE      ROLE           STATE
+    cache/h1  primary        up, needs live changes
+    cache/h2  replica of h1  up, needs live changes
+
+    Plan:
+      1. cache: install files for h1, h2
+      2. cache: set hz to 500 on h1, h2
+
+    2 steps; nothing was changed
+    New since the files on the hosts were installed:
+
+    warning[high-hz]: `cache` runs its background tasks 500 times a second
+      --> site.toml:22:1
+       |
+    22 | hz = 500
+       | ^^
+       |
+       = help: use the default: `hz = 10`
+
+    1 warning in 1 file
+    run `cachewright explain high-hz` for more
+    ");
     assert!(site.run(&["apply", "--yes"]).err.contains("high-hz"));
     assert_eq!(site.run(&["plan"]).err, "");
 }
@@ -226,7 +261,7 @@ fn a_sentinel_set_is_updated_rolled_back_and_run_without_a_host_as_root() {
     upgrade_and_go_back(&mut site);
 
     site.succeed(&["failover", "cache", "--to=h1", "--yes"]);
-    site.hosts.as_ref().unwrap().hosts[2].try_run("systemctl poweroff --force");
+    site.hosts.as_ref().unwrap().hosts[2].power_off();
     site.spec.set("maxmemory", "\"48mb\"");
     let down = site.run(&["apply", "--yes"]);
     assert_eq!(down.code, Some(3), "{}", down.combined_output());

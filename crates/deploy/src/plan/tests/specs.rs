@@ -67,10 +67,7 @@ fn persistence_is_turned_on_before_the_restart() {
 
 #[test]
 fn more_clients_need_a_restart_only_for_more_open_files() {
-    assert_eq!(
-        with_settings("maxmemory = \"1gb\"\nmaxclients = 10001")[1],
-        "set maxclients to 10001 on a, b"
-    );
+    assert_eq!(with_settings("maxmemory = \"1gb\"\nmaxclients = 5000")[1], "set maxclients to 5000 on a, b");
     assert_eq!(with_settings("maxmemory = \"1gb\"\nmaxclients = 900000")[1], "restart b for maxclients");
 }
 
