@@ -360,7 +360,7 @@ fn an_error_in_a_spec_hides_none_in_a_custom_template() {
             format!("{SPEC}{mistake}[artifacts.t]\ntemplate = 't.j2'\nper = '{per}'\npath = 't.txt'\n");
         let files = [
             ("spec.toml", &*spec),
-            ("templates/t.j2", "{{ frobnicate }}"),
+            ("templates/t.j2", "{{ no_such_name }}"),
             ("templates/u.j2", other_template),
         ];
         let input = Input::with_files(String::new(), &files);
@@ -369,7 +369,7 @@ fn an_error_in_a_spec_hides_none_in_a_custom_template() {
             .diagnostics
             .iter()
             .filter_map(cachewright::Diagnostic::span)
-            .any(|span| compiled.sources.slice(span) == "frobnicate")
+            .any(|span| compiled.sources.slice(span) == "no_such_name")
     };
     for per in ["node", "deployment", "user", "architecture"] {
         assert!(is_reported(per, "", ""), "{per}");
