@@ -2,6 +2,7 @@
 
 use std::sync::Mutex;
 
+use cachewright_test_servers::wait;
 use regex::Regex;
 
 use super::gate::Point;
@@ -52,7 +53,7 @@ fn record(testbed: &mut Testbed) -> Vec<Scenario> {
     let mut points: Vec<(Job, Point)> = Vec::new();
     for &job in setup.jobs() {
         let task = testbed.prepare(job);
-        let mut run = testbed.start(&task, None);
+        let mut run = testbed.start(&task, wait::TIMEOUT, None);
         assert_eq!(run.wait(), Some(0), "{}{}", run.output(), testbed.logs());
         let trace: Vec<Point> = run.trace().into_iter().map(|(_, point)| point).collect();
         // The gate would be blind if the binary used another way to send, signal or write.

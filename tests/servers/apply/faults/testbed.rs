@@ -92,8 +92,8 @@ impl Testbed {
         Task { args, from, to }
     }
 
-    /// Starts the first run for a task.
-    pub(super) fn start(&self, task: &Task, hold_at: Option<Point>) -> GatedRun {
+    /// Starts the first run for a task, with this `--wait`.
+    pub(super) fn start(&self, task: &Task, wait: Duration, hold_at: Option<Point>) -> GatedRun {
         let mut receivers = BTreeMap::new();
         for (node, address) in self.site.addresses("cache") {
             let parts = [(&task.from, "primary"), (&task.to, "target")];
@@ -101,8 +101,7 @@ impl Testbed {
             receivers.insert(address, part.map_or("another server", |(_, part)| part));
         }
         receivers.extend(self.site.addresses(SENTINELS).into_values().map(|address| (address, "a sentinel")));
-        // A run waits this long for a server that stays dead. Sentinels take 10 seconds to notice a change of a replica.
-        let wait = format!("--wait={}s", 12 + self.down_after().as_secs());
+        let wait = format!("--wait={}s", wait.as_secs());
         let args: Vec<&str> = task.args.iter().map(String::as_str).chain(["--yes", &wait]).collect();
         GatedRun::start(self.site.command(&args), receivers, hold_at)
     }

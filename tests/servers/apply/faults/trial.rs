@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
-use cachewright_test_servers::wait::try_until;
+use cachewright_test_servers::wait::{self, try_until};
 use rustix::process::Signal;
 
 use super::gate::GatedRun;
@@ -24,7 +24,7 @@ const MAX_STALL: Duration = Duration::from_secs(5);
 /// Sentinel replaces a primary that has turned into a replica 20 seconds later than a dead one.
 const SETTLE_TIMEOUT: Duration = Duration::from_mins(1);
 /// How much longer than their timeout the others get to replace a server. Not every server can be replaced.
-const FAILOVER_TIME: Duration = Duration::from_secs(7);
+const FAILOVER_TIME: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub(super) struct Verdict {
@@ -61,7 +61,12 @@ fn carry_out(testbed: &mut Testbed, scenario: &Scenario, verdict: &mut Verdict) 
         testbed.site.query::<()>(node, "SAVE");
     }
 
-    let (start, mut run) = (Instant::now(), testbed.start(&task, Some(scenario.point.clone())));
+    // A run spends all of this time on a server that stays dead, or that it cannot reach.
+    let wait = match scenario.fault {
+        Fault::Killed(_) | Fault::ApplyCutOff => testbed.down_after() + FAILOVER_TIME,
+        _ => wait::TIMEOUT,
+    };
+    let (start, mut run) = (Instant::now(), testbed.start(&task, wait, Some(scenario.point.clone())));
     let mut trial = Trial { testbed, scenario, task: &task, writer: &writer, without_replica: None };
     let is_reached = run.wait_until_held();
     verdict.skipped = if is_reached { trial.inject(&mut run).err() } else { Some("point not reached") };
