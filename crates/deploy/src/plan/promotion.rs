@@ -42,11 +42,11 @@ impl Group {
     /// Whether it is a running replica whose primary is down.
     pub(super) fn is_orphan(&self, member: &Member) -> bool {
         // A unit whose start is refused looks busy whenever it tries again.
-        let is_down = |primary: &Member| {
-            matches!(
-                primary.status,
-                Status::Stopped | Status::Unresponsive(_) | Status::Busy(Activity::StartingOrStopping)
-            )
+        let is_down = |primary: &Member| match primary.status {
+            Status::Stopped | Status::Unresponsive(_) | Status::Busy(Activity::StartingOrStopping) => true,
+            // A cluster says itself which of its nodes are down.
+            Status::Untrusted(_) => !self.is_cluster() && member.has_link(Link::Down),
+            Status::Running | Status::Busy(_) => false,
         };
         let primary = self.primary_of(member);
         let has_lost_primary = match self.kind {
@@ -60,7 +60,7 @@ impl Group {
     /// An election needs the votes of most primaries that have slots (`clusterHandleSlaveFailover` in cluster.c).
     fn can_elect(&self) -> bool {
         let voters = || self.members.iter().filter(|member| member.is_primary() && member.has_slots());
-        2 * voters().filter(|member| member.is_running()).count() > voters().count()
+        2 * voters().filter(|member| member.is_running() || member.is_untrusted()).count() > voters().count()
     }
 
     fn losses_of_promotion(&self, replica: &Member) -> Warning {
@@ -87,8 +87,10 @@ impl Group {
              primaries, and one later drops its writes"
                 .to_owned()
         } else {
-            let silent =
-                self.members.iter().find(|member| matches!(member.status, Status::Unresponsive(_)))?;
+            let silent = self
+                .members
+                .iter()
+                .find(|member| matches!(member.status, Status::Unresponsive(_) | Status::Untrusted(_)))?;
             format!(
                 "{} does not respond. If it is only cut off from here, it may take writes as a second primary",
                 silent.name

@@ -25,9 +25,11 @@ impl Planner<'_> {
         if !group.is_cluster() {
             return group.may_be_primary(name);
         }
-        // The failover of one shard does not need the others.
-        if let Goal::Failover { to, .. } = self.goal {
-            return group.replicas_of(name).any(|replica| replica.name == *to);
+        // The failover of a shard does not need the other shards.
+        match self.goal {
+            Goal::Failover { to, .. } => return group.replicas_of(name).any(|replica| replica.name == *to),
+            Goal::Vacate { .. } | Goal::Promote { .. } => return false,
+            Goal::Everything | Goal::Topology => {}
         }
         let states = group.running().filter_map(|member| member.cluster.as_ref());
         let mut open_slots = states.flat_map(|state| &state.open_slots);

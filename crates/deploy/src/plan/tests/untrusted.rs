@@ -82,4 +82,9 @@ fn a_dead_primary_needs_no_confirmation() {
         replica.role = Role::Replica { primary: Some("x".to_owned()), link: Link::Down };
     }
     assert_eq!(outline(&group), ["replicate b", "replicate c"]);
+
+    // Without another primary, `failover` replaces it, but cannot know that it is down.
+    group.members.remove(0);
+    let promotion = plan(&[group.clone()], &group.promotion_goal(Some("b")).unwrap()).remove(0);
+    assert!(promotion.risks.iter().any(|warning| warning.risk == Risk::SplitBrain), "{promotion:?}");
 }
