@@ -35,7 +35,7 @@ fn heavy_the_sentinels_follow_a_switchover() {
             assert_eq!(site.primaries(), [to]);
         }
         assert_eq!(site.query::<Vec<String>>("h1", "ACL LIST"), users);
-        assert_eq!(site.run(&["plan"]).out, "nothing to do\n");
+        assert!(site.succeed(&["plan"]).ends_with("nothing to do\n"));
         println!("{}: {:?}", site.spec.server, writer.finish());
     }
 }
@@ -55,6 +55,8 @@ fn a_run_reports_a_failover_that_it_did_not_plan_and_what_it_cannot_see() {
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     until("h2 waits for its data", || site.query::<String>("h1", "INFO replication").contains("wait_bgsave"));
     let () = site.query("h1", "FAILOVER");
+    until("h3 is the primary", || site.info("h3", "role") == "master");
+    let () = site.query("h1", "CONFIG SET repl-diskless-sync-delay 0");
 
     let output = child.wait_with_output().unwrap();
     let [out, err] = [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
