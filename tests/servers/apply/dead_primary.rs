@@ -167,6 +167,19 @@ fn heavy_crashed_primaries_of_a_cluster_hand_over_without_a_majority() {
     }
 }
 
+/// As when a primary crashes in a rolling restart. The cluster never elects a replica that has not been connected.
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_restarted_replica_with_a_newer_snapshot_takes_over() {
+    let (site, keys) =
+        site_with_unsaved_keys(with_snapshots(Spec::new(newest(Engine::Redis), Topology::Cluster)));
+    let primary = &site.primaries()[0];
+    site.stop_with(&replica_of(&site, primary), "TERM");
+    site.crash(primary);
+    apply_with_failover(&site);
+    assert_eq!(site.key_count(), keys);
+}
+
 /// The replica that is cut off might be elected on the other side of the partition.
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
