@@ -58,6 +58,12 @@ impl Leased {
         &mut self.clients[0]
     }
 
+    /// Also for the connection that renews the lease.
+    pub(super) fn set_reply_timeout(&mut self, limit: Duration) {
+        self.timeouts.reply = limit;
+        self.clients.iter_mut().for_each(|client| client.set_reply_timeout(limit));
+    }
+
     /// Afterwards, three quarters of the term are left, or the connections are closed.
     pub(super) fn renew(&mut self) -> Result<(), ClientError> {
         if self.timer.as_ref().is_some_and(|(_, since)| !is_older(*since, self.term / 4)) {

@@ -50,10 +50,16 @@ struct Migration {
     /// How many `MIGRATE`s the source gets at once, and the timeout of each.
     depth: usize,
     timeout: Duration,
+    /// While the source redirects new keys of a batch: its offset when it began to.
+    migrating_since: Option<u64>,
 }
 
 fn decode<T: ::redis::FromRedisValue>(replies: Vec<Value>) -> Result<T, ClientError> {
     from_redis_value(Value::Array(replies)).map_err(|_| ClientError::Malformed("a command about slots"))
+}
+
+fn count_keys(client: &mut RedisClient, slots: &[String]) -> Result<Vec<u64>, ClientError> {
+    decode(client.pipeline(slots.iter().map(|slot| ["CLUSTER", "COUNTKEYSINSLOT", slot]))?)
 }
 
 fn set_slots(
@@ -113,7 +119,10 @@ impl Fleet<'_> {
         let state = group.member(from).and_then(|member| member.cluster.as_ref());
         let is_resumed = state.is_some_and(|state| !state.open_slots.is_empty());
         let timeout = if is_resumed { budget } else { MIN_MIGRATE_TIMEOUT };
+        // A frozen source must be noticed before it is replaced.
+        source.set_reply_timeout(budget + self.failure_timeout(group) / 4);
         let mut migration = Migration {
+            migrating_since: None,
             depth: usize::try_from(budget.as_millis() / timeout.as_millis()).unwrap_or(1),
             timeout,
             source,
@@ -135,12 +144,7 @@ impl Fleet<'_> {
         migration.copy_functions()?;
         for chunk in matching(&is_pending).chunks(MAX_OPEN_SLOTS) {
             migration.renew()?;
-            let counts: Vec<u64> = decode(
-                migration
-                    .source
-                    .client()
-                    .pipeline(chunk.iter().map(|slot| ["CLUSTER", "COUNTKEYSINSLOT", slot]))?,
-            )?;
+            let counts = count_keys(migration.source.client(), chunk)?;
             // Open only as many slots as one round trip can empty, so that each is open for a short time.
             let largest = counts.into_iter().max().filter(|count| *count > 0);
             let size = largest
@@ -148,13 +152,43 @@ impl Fleet<'_> {
                 .unwrap_or(MAX_OPEN_SLOTS)
                 .max(1);
             for batch in chunk.chunks(size) {
-                migration.move_batch(batch, from)?;
+                if let Err(error) = migration.move_batch(batch, from) {
+                    if let Some(since) = migration.migrating_since {
+                        // Whatever stays open is left to the next plan.
+                        let _ = self.hand_over_empty_slots(group, (from, to), batch, since);
+                    }
+                    return Err(error);
+                }
                 if largest.is_some() && !migration.await_replicas(&mut replicas)? {
                     return Err(StepError::ReplicasLag(to.to_owned()));
                 }
             }
         }
         self.hasten_gossip(&group.name, to)
+    }
+
+    /// Gives the target those open slots that have no keys left on the source, which may have failed.
+    ///
+    /// On Redis, the successor of a source does not know about open slots. It would serve them without the keys that have
+    /// moved, and its clients would create those again.
+    fn hand_over_empty_slots(
+        &self,
+        group: &Group,
+        (from, to): (&str, &str),
+        slots: &[String],
+        migrating_since: u64,
+    ) -> Result<(), StepError> {
+        let Some(replica) = group.replicas_of(from).next() else { return Ok(()) };
+        let (mut replica, mut target) =
+            (self.connect(&group.name, &replica.name)?, self.connect(&group.name, to)?);
+        // The source has taken no new keys since then, so a slot that is empty on such a replica is empty there too.
+        let state = replica.replication()?;
+        if state.is_primary() || state.offset < Some(migrating_since) {
+            return Ok(());
+        }
+        let (counts, id) = (count_keys(&mut replica, slots)?, node_id(group, to)?);
+        let empty = slots.iter().zip(counts).filter(|(_, count)| *count == 0);
+        Ok(target.pipeline(empty.map(|(slot, _)| ["CLUSTER", "SETSLOT", slot, "NODE", id])).map(drop)?)
     }
 }
 
@@ -195,6 +229,7 @@ impl Migration {
         // The target first: once the source is migrating, it redirects clients there with `ASK`.
         set_slots(&mut self.target, slots, &["IMPORTING", &self.source_id])?;
         set_slots(&mut self.source, slots, &["MIGRATING", &self.target_id])?;
+        self.migrating_since = Some(offset(self.source.client())?);
         for database in self.databases.clone() {
             if self.databases.len() > 1 {
                 self.source.client().command(&["SELECT", &database])?;
@@ -207,6 +242,7 @@ impl Migration {
         if !self.source.client().replication()?.is_primary() {
             return Err(StepError::Outdated(format!("{from} is no longer a primary")));
         }
+        self.migrating_since = None;
         // The target first: if we stop here, its higher epoch still convinces the others.
         set_slots(&mut self.target, slots, &["NODE", &self.target_id])?;
         match set_slots(&mut self.source, slots, &["NODE", &self.target_id]) {
