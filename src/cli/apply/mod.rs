@@ -348,7 +348,7 @@ fn run_on_hosts(
     if is_done && !left_out.is_empty() {
         let hosts = job.hosts.without.join(", ");
         output.eprint(format!(
-            "note: nothing was changed on {hosts}: run `apply` again once all hosts are up\n"
+            "note: this run has left out {hosts}: run `apply` again once all hosts are up\n"
         ));
     }
     Ok(if !is_done && fleet.has_unresponsive_server() { Exit::Unchecked } else { exit })
