@@ -181,7 +181,9 @@ impl<'a> Fleet<'a> {
                         .collect::<Vec<_>>(),
                 )
             }
-            Operation::MoveSlots { from, slots } => self.move_slots(group, from, name, slots),
+            Operation::MoveSlots { from, slots } => self
+                .move_slots(group, from, name, slots)
+                .map_err(|error| error.or_outdated(&format!("{from} or {name}"))),
             Operation::Detach => leave_shard(&["CLUSTER", "RESET", "SOFT"]),
             Operation::Forget => self.forget(group, name),
         }

@@ -106,8 +106,26 @@ impl Fleet<'_> {
         Ok(client)
     }
 
-    /// Like [`Self::client`], for `count` connections to a primary.
-    pub(super) fn lease(&self, group: &Group, name: &str, count: usize) -> Result<Leased, StepError> {
+    /// Like [`Self::client`], for `count` connections to each of these primaries.
+    pub(super) fn lease<const N: usize>(
+        &self,
+        group: &Group,
+        names: [&str; N],
+        count: usize,
+    ) -> Result<[Leased; N], StepError> {
+        // Connecting takes many round trips, which must not use up a lease.
+        let mut all = names
+            .iter()
+            .map(|name| self.connect_for_lease(group, name, count))
+            .collect::<Result<Vec<_>, _>>()?;
+        for (leased, name) in all.iter_mut().zip(names) {
+            leased.renew()?;
+            self.check_unchanged(&group.name, name, leased.client())?;
+        }
+        Ok(all.try_into().unwrap_or_else(|_| unreachable!("there is one for each name")))
+    }
+
+    fn connect_for_lease(&self, group: &Group, name: &str, count: usize) -> Result<Leased, StepError> {
         let mut leased = Leased {
             clients: Vec::new(),
             ids: Vec::new(),
@@ -122,8 +140,6 @@ impl Fleet<'_> {
             client.set_reply_timeout(leased.term.max(self.access.timeouts.reply));
             leased.clients.push(client);
         }
-        leased.renew()?;
-        self.check_unchanged(&group.name, name, leased.client())?;
         Ok(leased)
     }
 

@@ -85,10 +85,10 @@ impl Fleet<'_> {
     ) -> Result<(), StepError> {
         let is_valkey =
             self.deployment(&group.name).is_some_and(|deployment| deployment.target.engine == Engine::Valkey);
-        let count = if is_valkey { VALKEY_CONNECTIONS } else { 1 };
+        let count = if is_valkey { VALKEY_CONNECTIONS.min(slots.count().into()).max(1) } else { 1 };
         let replicas = group.replicas_of(to).map(|replica| self.connect(&group.name, &replica.name));
         let mut replicas = replicas.collect::<Result<Vec<_>, _>>()?;
-        let (mut source, mut target) = (self.lease(group, from, count)?, self.lease(group, to, count)?);
+        let [mut source, mut target] = self.lease(group, [from, to], count)?;
         let owns = |name: &str, slot: u16| {
             group
                 .member(name)
@@ -141,6 +141,7 @@ impl Fleet<'_> {
             databases: [0].into_iter().chain(databases).map(|number| number.to_string()).collect(),
         };
 
+        migration.renew()?;
         migration.copy_functions()?;
         for chunk in matching(&is_pending).chunks(MAX_OPEN_SLOTS) {
             migration.renew()?;
@@ -228,6 +229,7 @@ impl Migration {
         self.renew()?;
         // The target first: once the source is migrating, it redirects clients there with `ASK`.
         set_slots(&mut self.target, slots, &["IMPORTING", &self.source_id])?;
+        self.renew()?;
         set_slots(&mut self.source, slots, &["MIGRATING", &self.target_id])?;
         self.migrating_since = Some(offset(self.source.client())?);
         for database in self.databases.clone() {
@@ -245,6 +247,7 @@ impl Migration {
         self.migrating_since = None;
         // The target first: if we stop here, its higher epoch still convinces the others.
         set_slots(&mut self.target, slots, &["NODE", &self.target_id])?;
+        self.source.renew()?;
         match set_slots(&mut self.source, slots, &["NODE", &self.target_id]) {
             // A primary that has lost its last slot becomes a replica, and replicas refuse this.
             Err(ClientError::Rejected(reply)) if reply.contains("SETSLOT only with") => Ok(()),

@@ -117,8 +117,8 @@ impl Fleet<'_> {
         }
 
         let (is_watched, hello) = (!group.watchers.is_empty(), self.hello(group, to));
-        let mut leased = if is_watched { Some(self.lease(group, from, 1)?) } else { None };
-        let old = leased.as_mut().map_or(&mut old, |leased| leased.client());
+        let mut leased = if is_watched { Some(self.lease(group, [from], 1)?) } else { None };
+        let old = leased.as_mut().map_or(&mut old, |[leased]| leased.client());
         self.check_unchanged(&group.name, to, &mut new)?;
         uninterrupted(|| {
             match group.member(to).and_then(|to| to.listed_address.as_ref()) {
