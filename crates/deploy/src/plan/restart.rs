@@ -99,7 +99,7 @@ impl Group {
 }
 
 impl Planner<'_> {
-    /// One step before the first irreversible restart, while all servers still write the old format.
+    /// All of them come before the first irreversible restart, while every server still writes the old format.
     pub(super) fn keep_snapshots(&mut self) {
         let due = self.members(|member| {
             member.is_selected && member.is_running() && member.work.is_irreversible() && !member.has_snapshot
@@ -107,8 +107,9 @@ impl Planner<'_> {
         // As for the restart that follows: it may be what fixes a broken link.
         let has_broken_link = due.iter().any(|member| member.has_link(Link::Down));
         let requires = if has_broken_link { &[Condition::AllRespond] } else { self.group.health() };
-        self.add(Phase::Restart, due.into_iter().map(|member| member.name), Operation::Snapshot)
-            .requires(requires);
+        for member in due {
+            self.add(Phase::Restart, [member.name], Operation::Snapshot).requires(requires);
+        }
     }
 
     /// Restarts all replicas first: an old version may be unable to copy the data of a new one.

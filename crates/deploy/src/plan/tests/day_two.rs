@@ -76,11 +76,11 @@ fn no_replica_restarts_or_is_promoted_while_its_primary_is_absent() {
 #[test]
 fn snapshots_come_once_and_before_the_first_irreversible_restart() {
     let mut group = upgrading(replicated());
-    assert_eq!(outline(&group)[..2], ["snapshot a,b,c", "restart b !irreversible"]);
+    assert_eq!(outline(&group)[..4], ["snapshot a", "snapshot b", "snapshot c", "restart b !irreversible"]);
     assert_eq!(steps(&group)[0].requires, group.health());
     // An earlier run has upgraded `b`, so a snapshot of it would have the new format.
     group.members[1].work = Work::default();
-    assert_eq!(outline(&group)[0], "snapshot a,c");
+    assert_eq!(outline(&group)[..3], ["snapshot a", "snapshot c", "restart c !irreversible"]);
     group.members.iter_mut().for_each(|member| member.has_snapshot = true);
     assert_eq!(outline(&group)[0], "restart c !irreversible");
 }

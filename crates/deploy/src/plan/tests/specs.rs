@@ -94,7 +94,7 @@ fn an_internal_password_changes_on_all_nodes_or_on_none() {
 
 #[test]
 fn another_version_is_irreversible_or_refused_if_the_data_format_differs() {
-    assert_eq!(lines(&edit("7.2", "8.0"))[1..3], ["snapshot a,b", "restart b !irreversible"]);
+    assert_eq!(lines(&edit("7.2", "8.0"))[1..4], ["snapshot a", "snapshot b", "restart b !irreversible"]);
     assert!(matches!(edit("7.2", "7.0")[0].operation, Operation::Manual(Blocker::IncompatibleData { .. })));
 }
 
