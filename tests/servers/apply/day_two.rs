@@ -41,25 +41,31 @@ fn shell(script: &str) {
     run_successfully(Command::new("sh").args(["-ec", script]));
 }
 
-/// Upgrades the site, writes a key, and follows the way back that `apply` has printed.
-fn upgrade_and_go_back(site: &mut Site) {
-    let (old, keys) = (site.spec.server, site.key_count());
+/// Upgrades what the selectors name, adds keys, and follows the way back that `apply` has printed. Returns the number of
+/// keys before the upgrade, after it, and at the end.
+fn upgrade_and_go_back(site: &mut Site, selectors: &[&str]) -> [usize; 3] {
+    let (old, before) = (site.spec.server, site.key_count());
     site.spec.server = newest(old.engine);
-    let printed = site.apply("irreversible,lockout,downtime");
-    // Each primary of a cluster takes its own share.
-    site.fill(2, 5000);
-    assert!(site.key_count() > keys);
+    let printed =
+        site.succeed(&[&["apply", "--yes", "--accept=irreversible,lockout,downtime"], selectors].concat());
+    for node in site.primaries() {
+        // In a cluster, each primary takes its own share and refuses the rest.
+        let mut writes = redis::pipe();
+        for index in 0..20 {
+            writes.set(format!("later:{before}:{index}"), 1);
+        }
+        let _ = writes.exec(&mut site.connect(&node));
+    }
+    let after = site.key_count();
 
-    let commands: Vec<&str> = printed.lines().filter(|line| line.contains("restore.sh")).collect();
-    assert_eq!(commands.len(), site.addresses("cache").len(), "{printed}");
-    shell(&commands.join("\n"));
+    shell(&printed.lines().filter(|line| line.contains("restore.sh")).collect::<Vec<_>>().join("\n"));
     site.spec.server = old;
     site.succeed(&["apply", "--yes", &printed_flag(&printed, "--accept")]);
     site.apply("");
-    assert_eq!(site.key_count(), keys);
     for node in site.addresses("cache").keys() {
         assert_eq!(site.info(node, "redis_version"), old.version.to_string());
     }
+    [before, after, site.key_count()]
 }
 
 #[test]
@@ -187,6 +193,20 @@ fn a_failed_start_restores_the_files_that_interrupted_runs_have_replaced() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_set_restarts_without_a_host_that_is_down() {
+    let site = Site::local(Spec::new(newest(Engine::Valkey), Topology::Replicated));
+    site.writer().finish();
+    site.wait_for_replicas();
+    let keys = site.key_count();
+    site.crash("h3");
+    let printed = site.succeed(&["apply", "--yes", "--restart", "--without=h3", "--accept=downtime"]);
+    assert!(printed.contains("restart h1") && !printed.contains("h3"), "{printed}");
+    assert!(!site.apply("").contains("restart"));
+    assert_eq!(site.key_count(), keys);
+}
+
+#[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_the_way_back_from_an_upgrade_works_as_printed() {
     let specs = [
@@ -202,7 +222,11 @@ fn heavy_the_way_back_from_an_upgrade_works_as_printed() {
     for spec in specs {
         let mut site = Site::local(spec);
         site.writer().finish();
-        upgrade_and_go_back(&mut site);
+        if site.spec.topology == Topology::Replicated {
+            assert_eq!(upgrade_and_go_back(&mut site, &["cache/h2"]), [400, 420, 420], "only a replica");
+        }
+        let keys = site.key_count();
+        assert_eq!(upgrade_and_go_back(&mut site, &[]), [keys, keys + 20, keys]);
     }
 }
 
@@ -258,7 +282,7 @@ fn a_sentinel_set_is_updated_rolled_back_and_run_without_a_host_as_root() {
     assert_refused(&site.run(&["plan"]), "the snapshot before the upgrade may need");
     on(&site, 3, "rm /var/lib/cache/filler");
     site.spec.server = server;
-    upgrade_and_go_back(&mut site);
+    assert_eq!(upgrade_and_go_back(&mut site, &[]), [200, 220, 200]);
 
     site.succeed(&["failover", "cache", "--to=h1", "--yes"]);
     site.hosts.as_ref().unwrap().hosts[2].power_off();
