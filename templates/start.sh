@@ -1140,7 +1140,7 @@ running_server() {
 refuse_running() {
     process=$(running_server)
     [ -z "$process" ] ||
-        give_up "a server (process $process) runs on $data and would write its old settings into new files: stop it first, or if it is another server, set 'shared-data-dir = true' in the spec"
+        give_up "a server (process $process) runs on $data and would write its old settings into new files: stop it first, or if it is another server, set 'data-dir-shared = true' in the spec"
 }
 
 # Whether a new file was written; there is none if nothing changed.

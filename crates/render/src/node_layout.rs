@@ -99,7 +99,7 @@ pub fn start_stamp(model: &Model, node: &AnyNode<'_>) -> String {
             lines.extend(deployment.settings(node).filter(is_hidden).map(line));
             // It runs on another working file then.
             if deployment.spec.shares_data_dir() {
-                lines.push("shared-data-dir".to_owned());
+                lines.push("data-dir-shared".to_owned());
             }
         }
         NodeKind::Sentinel => {

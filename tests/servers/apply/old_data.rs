@@ -30,7 +30,7 @@ fn data_without_a_role_can_become_the_primary() {
 
     // The working files move to a directory of their own, and the roles with them.
     site.succeed(&["failover", "cache", "--yes"]);
-    site.spec.extra = "shared-data-dir = true".to_owned();
+    site.spec.extra = "data-dir-shared = true".to_owned();
     site.apply("downtime");
     assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], 1));
 

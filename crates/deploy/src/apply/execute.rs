@@ -299,7 +299,7 @@ impl<'a> Fleet<'a> {
         let (on_host, group) = (server.on_host.as_ref()?, self.group(&server.group)?);
         let primary_of = |group: &Group| self.replication_address(group, &group.primary()?.name).ok();
 
-        // `shared-data-dir` was turned on or off.
+        // `data-dir-shared` was turned on or off.
         let moves_working_file = server.config().and_then(|config| config.text("dir"))
             == node.layout.data_dir
             && server.config_file().and_then(|path| Some(path.rsplit_once('/')?.0))

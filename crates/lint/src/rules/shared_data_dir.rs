@@ -221,7 +221,7 @@ fn diagnostic(
         diagnostic = diagnostic.note(format!("the same happens on {}", quoted_list(&hosts)));
     }
     diagnostic.help(if files.is_empty() && !is_sentinel_and_server(first, other) {
-        "set `shared-data-dir = true` in the deployment of each".to_owned()
+        "set `data-dir-shared = true` in the deployment of each".to_owned()
     } else if same_group {
         let table = other_group.section();
         format!(
@@ -302,7 +302,7 @@ mod tests {
 
     #[test]
     fn files_with_different_names_do_not_clash_in_a_directory_that_is_declared_as_shared() {
-        let (shared, name) = (format!("{DIR}\nshared-data-dir = true"), "\nconfig.dbfilename = \"s.rdb\"");
+        let (shared, name) = (format!("{DIR}\ndata-dir-shared = true"), "\nconfig.dbfilename = \"s.rdb\"");
         let named = format!("{shared}{name}");
         assert_eq!(two_deployments(ONE_HOST, &named, &shared), NONE);
         assert_eq!(two_deployments(ONE_HOST, &shared, &shared), SHARED);

@@ -102,7 +102,7 @@ fn volume(group: Group<'_>) -> Spanned<DataDir> {
 impl Expander<'_> {
     fn servers(&mut self, group: Group<'_>, record: &mut DeploymentSpec) {
         (record.service, record.install_dir, record.data_dir) = (None, None, Some(volume(group)));
-        (record.pins, record.shared_data_dir) = (NameMap::default(), None);
+        (record.pins, record.data_dir_shared) = (NameMap::default(), None);
         let (hosts, primary) = (record.hosts.take(), record.initial_primary.take());
         self.ignore(primary);
         let Some(topology) = record.topology else { return };

@@ -144,7 +144,7 @@ fn acl_file_to_keep(instance: &ImportedInstance<'_>) -> Option<String> {
 fn write_settings(root: &mut RawTable, record: [&str; 2], nodes: &[NodeSettings]) {
     // No file shows who else uses an existing directory: another server, or a backup job.
     if nodes.iter().all(|(_, settings)| settings.get("data-dir").is_some()) {
-        set_path(root, &[record[0], record[1], "shared-data-dir"], RawValue::Bool(true));
+        set_path(root, &[record[0], record[1], "data-dir-shared"], RawValue::Bool(true));
     }
     let mut shared = shared_settings(nodes);
     // With a shared `data-dir`, nodes that are not named after their host would move into subdirectories of it.

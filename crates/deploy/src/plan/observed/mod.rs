@@ -374,7 +374,7 @@ impl<'m> ObservedNode<'m> {
             work.rivals = self.rivals(host, status);
             if let (Some(dir), Some(_)) = (&host.dir_that_group_loses, &host.foreign_unit) {
                 let reason = format!(
-                    "the group can no longer read {dir}. If a backup job needs that, set `shared-data-dir = true`"
+                    "the group can no longer read {dir}. If a backup job needs that, set `data-dir-shared = true`"
                 );
                 work.restart_risks.push(Warning::new(Risk::Takeover, reason));
             }

@@ -54,7 +54,7 @@ record! {
         data_dir: optional DataDir,
         /// Whether others use the data directory too, such as more servers or a backup job (false if absent). It must
         /// then exist and keeps its mode, and its group can read the data files.
-        shared_data_dir: optional bool,
+        data_dir_shared: optional bool,
         /// The directory on the host where rendered files are installed, one directory for each node
         /// (`/etc/cachewright/NAME` if absent).
         install_dir: optional HostPath,
@@ -91,7 +91,7 @@ record! {
 
 impl DeploymentSpec {
     pub fn shares_data_dir(&self) -> bool {
-        self.shared_data_dir.is_some_and(|is_shared| is_shared.value)
+        self.data_dir_shared.is_some_and(|is_shared| is_shared.value)
     }
 
     /// The directory of a node's working file, users and secrets. In a shared data directory, each node has a private
