@@ -11,7 +11,7 @@ use cachewright_test_servers::servers::{Engine, Servers};
 use cachewright_test_servers::tls::Certificates;
 use cachewright_test_servers::wait;
 
-use crate::support::cli::cachewright;
+use crate::support::cli::{cachewright, run_in};
 
 fn run_cli(dir: &Path, args: &[&str]) -> Output {
     let mut command = cachewright();
@@ -162,7 +162,55 @@ fn an_open_slot_and_a_reset_node_are_errors() {
     let imported = run_cli(Path::new("."), &["import", "--url", &address, "--follow"]);
     let spec = String::from_utf8(imported.stdout).unwrap();
     assert!(spec.contains("# error: slot 0 of `cluster` is being moved"), "{spec}");
+    assert!(spec.contains("was reset, but its cluster still lists it"), "{spec}");
     assert!(!spec.contains("standalone") && !spec.contains("was not read"), "{spec}");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn all_commands_see_a_replica_that_had_a_hard_reset() {
+    let nodes = cluster_nodes(Servers::get(Engine::Redis, "7.0"), 4, &["repl-diskless-sync-delay 0"]);
+    form_cluster(&nodes);
+    nodes[3].command(&["CLUSTER", "RESET", "HARD"]);
+    wait::until("all have lost its address", || {
+        nodes[..3].iter().all(|node| node.command_text(&["CLUSTER", "NODES"]).contains("noaddr"))
+    });
+    let dir = tempfile::tempdir().unwrap();
+    let expect = |args: &str, code: i32, text: &str| {
+        let run = run_in(dir.path(), &args.split(' ').collect::<Vec<_>>());
+        assert!(run.code == Some(code) && run.combined_output().contains(text), "{args}: {run:?}");
+    };
+    let import = |node: &RunningServer, spec: &str| format!("import --url 127.0.0.1:{} --follow -o {spec}", node.port());
+
+    expect(&import(&nodes[0], "rest.toml"), 1, "was reset or replaced and has no address");
+    expect("drift rest.toml", 1, "without an address");
+    expect("plan rest.toml --no-ssh", 1, "from the cluster");
+    // The others may have heard that it is a primary now, before they saw its new ID.
+    if nodes[0].command_text(&["CLUSTER", "NODES"]).contains("slave,noaddr") {
+        expect("analyze rest.toml", 1, "[no-replica]");
+    }
+
+    expect(&import(&nodes[3], "alone.toml"), 1, "serves no keys");
+    expect("drift alone.toml", 1, "serves no keys");
+    expect("analyze alone.toml", 1, "[cluster-down]");
+}
+
+/// The others list its old ID at its address until they hear from it. Here they never do, because its bus has moved.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_node_with_a_new_id_is_imported_once() {
+    let server = Servers::get(Engine::Redis, "7.0");
+    let mut nodes = cluster_nodes(server, 4, &["repl-diskless-sync-delay 0"]);
+    form_cluster(&nodes);
+    let port = nodes.pop().unwrap().port();
+    let bus = format!("cluster-port {}", cachewright_test_servers::port::free_port());
+    let _new = server.start_on(port, &["cluster-enabled yes", &bus]);
+    let address = format!("127.0.0.1:{}", nodes[0].port());
+    let spec = run_in(Path::new("."), &["import", "--url", &address, "--follow"]).out;
+    assert!(spec.contains(&format!("-{port}` was reset, but its cluster still lists it")), "{spec}");
+    for text in ["standalone", "was not read", "port-clash"] {
+        assert!(!spec.contains(text), "{spec}");
+    }
 }
 
 /// The first three nodes become primaries, and the others their replicas, in the same order.

@@ -64,10 +64,8 @@ impl MeasuredNode<'_> {
         self.observed().and_then(Observed::upstream).is_some()
     }
 
-    /// Whether it is in cluster mode, but has no slots and knows no other node: it is new, or was reset.
     pub(crate) fn is_outside_cluster(&self) -> bool {
-        let nodes = self.observed().and_then(Observed::cluster_nodes);
-        nodes.is_some_and(|nodes| nodes.all().len() == 1 && nodes.myself().slots.0.is_empty())
+        self.observed().is_some_and(Observed::is_outside_cluster)
     }
 
     pub(crate) fn is_sentinel(&self) -> bool {

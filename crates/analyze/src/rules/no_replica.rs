@@ -1,7 +1,6 @@
-//! Detects a primary without an online replica, if the spec declares replicas or other shards have them.
+//! Detects a primary without an online replica, if the spec declares replicas or its cluster lists some.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_model::Deployment;
 
 use super::rule;
 use crate::MeasuredNode;
@@ -12,10 +11,16 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     if !node.is_primary() || node.is_outside_cluster() || node.online_replicas().next().is_some() {
         return None;
     }
-    let expects_replicas = node.deployment().map(Deployment::has_replicas).or_else(|| {
-        let cluster = node.observed()?.cluster_nodes()?.all();
-        Some(cluster.iter().any(|other| other.primary_id.is_some()))
-    })?;
+    let cluster = node.observed()?.cluster_nodes();
+    let expects_replicas = match node.deployment() {
+        Some(deployment) => {
+            deployment.has_replicas()
+                || cluster.is_some_and(|nodes| {
+                    nodes.others().any(|other| other.shard_primary_id() == nodes.myself().id)
+                })
+        }
+        None => cluster?.all().iter().any(|other| other.primary_id.is_some()),
+    };
     expects_replicas.then(|| {
         let title = "it has no working replica: if it fails, nothing takes over";
         node.diagnostic(RULE, title).help("check that its replicas run, and their logs")

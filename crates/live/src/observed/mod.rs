@@ -134,6 +134,11 @@ impl Observed {
         self.cluster.as_ref()?.nodes.as_ref().ok()
     }
 
+    /// Whether it is in cluster mode, but has no slots and knows no other node: it is new, or was reset.
+    pub fn is_outside_cluster(&self) -> bool {
+        self.cluster_nodes().is_some_and(|nodes| nodes.all().len() == 1 && nodes.myself().slots.0.is_empty())
+    }
+
     /// The primaries that a sentinel is known to monitor, by master name.
     pub fn monitors(&self) -> impl Iterator<Item = (&String, &Monitored)> {
         self.monitored.iter().flatten().flatten()

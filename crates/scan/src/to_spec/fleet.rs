@@ -54,7 +54,7 @@ pub(crate) fn build_skeleton(
     resolver: &Resolver,
 ) -> SpecDraft {
     let mut builder =
-        SkeletonBuilder { hosts: Hosts::new(instances), draft: SpecDraft::default(), instances };
+        SkeletonBuilder { hosts: Hosts::new(instances), draft: SpecDraft::default(), instances, resolver };
     builder.draft.root.set("format", RawValue::Integer(1), Span::default());
     builder.draft.root.set("name", text(&sanitize_name(name)), Span::default());
     builder.add_platform();
@@ -87,6 +87,7 @@ struct SkeletonBuilder<'i, 's> {
     hosts: Hosts<'i, 's>,
     draft: SpecDraft,
     instances: &'i [ImportedInstance<'s>],
+    resolver: &'i Resolver,
 }
 
 impl<'i> SkeletonBuilder<'i, '_> {
@@ -315,10 +316,16 @@ impl<'i> SkeletonBuilder<'i, '_> {
             self.set(record, &["survives"], text("nothing"));
         }
         if !has_peers && first.is_some_and(|first| first.endpoint.cluster.is_some()) {
-            let name = &group.name;
-            self.draft
-                .assumptions
-                .push(format!("`{name}` is part of a cluster: import all of its nodes together"));
+            let (name, live) = (&group.name, first.and_then(|first| first.server.live.as_ref()));
+            if live.is_some_and(|live| live.observed.is_outside_cluster()) {
+                self.draft.deviations.push(format!(
+                    "`{name}` is in cluster mode, but in no cluster, so it serves no keys: it is new or was reset"
+                ));
+            } else {
+                self.draft
+                    .assumptions
+                    .push(format!("`{name}` is part of a cluster: import all of its nodes together"));
+            }
         }
     }
 
@@ -379,7 +386,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
         }
         let mut all_hosts = hosts.to_vec();
         let (shards, replicas, pins) =
-            if let Some(layout) = observed_layout(group, instances, hosts, &mut self.hosts) {
+            if let Some(layout) = observed_layout(group, instances, self.resolver, hosts, &mut self.hosts) {
                 all_hosts.extend(layout.more_hosts);
                 self.draft.assumptions.extend(layout.assumptions);
                 self.draft.deviations.extend(layout.deviations);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_live::ClusterNodes;
+use cachewright_live::{ClusterNode, ClusterNodes};
 use cachewright_model::peers::{Address, Primary, ReplicaSet, Resolver};
 use cachewright_model::spec::{Platform, TopologyKind};
 
@@ -41,10 +41,39 @@ impl ServerGroup {
         }
     }
 
+    /// What the other members list in `CLUSTER NODES` for a running node: under its ID, or else at its address. After a
+    /// hard reset, it has a new ID.
+    pub(super) fn line_for<'i>(
+        &self,
+        index: usize,
+        instances: &'i [ImportedInstance<'_>],
+        resolver: &Resolver,
+    ) -> Option<&'i ClusterNode> {
+        let own_id = &cluster_view(&instances[index])?.myself().id;
+        let mut at_address = None;
+        for reporter in self.members.iter().filter(|member| **member != index) {
+            let reporter = &instances[*reporter];
+            for node in cluster_view(reporter).into_iter().flat_map(ClusterNodes::others) {
+                if node.id == *own_id {
+                    return Some(node);
+                }
+                if node.has_address() && resolver.resolve(&reporter.endpoint, &node.address()) == Some(index) {
+                    at_address = Some(node);
+                }
+            }
+        }
+        at_address
+    }
+
     /// Servers that are not in the input are on hosts.
     pub(super) fn platform(&self, instances: &[ImportedInstance<'_>]) -> Platform {
         self.members.first().map_or_else(Platform::default, |first| instances[*first].platform)
     }
+}
+
+/// `None` unless it runs, and in cluster mode.
+pub(super) fn cluster_view<'i>(instance: &'i ImportedInstance<'_>) -> Option<&'i ClusterNodes> {
+    instance.server.live.as_ref()?.observed.cluster_nodes()
 }
 
 /// One group for each cluster, for each primary with its replicas, and for the copies of each standalone server.
@@ -54,7 +83,7 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>], resolver: &Resol
         let name = cluster.name.unwrap_or_else(|| UNNAMED_CLUSTER.to_owned());
         groups.push(ServerGroup::new(name, cluster.nodes, TopologyKind::Cluster));
     }
-    add_listed_nodes(instances, &mut groups);
+    add_listed_nodes(instances, resolver, &mut groups);
     let clustered: BTreeSet<usize> = groups.iter().flat_map(|group| group.members.clone()).collect();
     for set in resolver.sets() {
         let members: Vec<usize> = set.servers().filter(|index| !clustered.contains(index)).collect();
@@ -84,19 +113,14 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>], resolver: &Resol
 }
 
 /// After `CLUSTER RESET`, a node knows no others, but its cluster still lists it. It must not be in the spec twice.
-fn add_listed_nodes(instances: &[ImportedInstance<'_>], clusters: &mut [ServerGroup]) {
-    let view = |index: &usize| instances[*index].server.live.as_ref()?.observed.cluster_nodes();
+fn add_listed_nodes(instances: &[ImportedInstance<'_>], resolver: &Resolver, clusters: &mut [ServerGroup]) {
     for index in 0..instances.len() {
-        let Some(own) = view(&index) else { continue };
         if clusters.iter().any(|cluster| cluster.members.contains(&index)) {
             continue;
         }
-        for cluster in &mut *clusters {
-            let views: Vec<&ClusterNodes> = cluster.members.iter().filter_map(view).collect();
-            if views.iter().any(|nodes| nodes.others().any(|node| node.id == own.myself().id)) {
-                cluster.members.push(index);
-                break;
-            }
+        let listing = clusters.iter_mut().find(|cluster| cluster.line_for(index, instances, resolver).is_some());
+        if let Some(cluster) = listing {
+            cluster.members.push(index);
         }
     }
 }

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::Span;
 use cachewright_live::{ClusterNode, ClusterNodes};
+use cachewright_model::peers::Resolver;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 
-use super::groups::ServerGroup;
+use super::groups::{ServerGroup, cluster_view};
 use super::hosts::Hosts;
 use super::instance::ImportedInstance;
 
@@ -19,7 +20,7 @@ pub(super) struct ObservedLayout {
     /// The hosts of the nodes that only the others report.
     pub(super) more_hosts: Vec<String>,
     pub(super) assumptions: Vec<String>,
-    /// What a spec cannot express: shards of different sizes, and slots that are being moved.
+    /// What a spec cannot express: shards of different sizes, slots that are being moved, and nodes that were reset.
     pub(super) deviations: Vec<String>,
 }
 
@@ -29,17 +30,31 @@ pub(super) struct ObservedLayout {
 pub(super) fn observed_layout(
     group: &ServerGroup,
     instances: &[ImportedInstance<'_>],
+    resolver: &Resolver,
     member_hosts: &[String],
     hosts: &mut Hosts<'_, '_>,
 ) -> Option<ObservedLayout> {
-    let view = |index: &usize| instances[*index].server.live.as_ref()?.observed.cluster_nodes();
+    let view = |index: &usize| cluster_view(&instances[*index]);
     let views: Vec<&ClusterNodes> = group.members.iter().map(view).collect::<Option<_>>()?;
     let mut unread: BTreeMap<&String, &ClusterNode> =
         views.iter().flat_map(|view| view.others()).map(|node| (&node.id, node)).collect();
     let mut nodes: Vec<(&ClusterNode, String, u16)> = Vec::new();
+    let (name, mut deviations) = (&group.name, Vec::new());
     for ((view, host), index) in views.iter().zip(member_hosts).zip(&group.members) {
-        unread.remove(&view.myself().id);
-        nodes.push((view.myself(), host.clone(), instances[*index].port));
+        let (own, port) = (view.myself(), instances[*index].port);
+        // A node that was reset keeps the place that the others have for it.
+        let former = group
+            .line_for(*index, instances, resolver)
+            .filter(|line| line.id != own.id || view.others().next().is_none());
+        if former.is_some() {
+            deviations.push(format!(
+                "`{name}/{host}-{port}` was reset, but its cluster still lists it: the spec has it as a node of the cluster"
+            ));
+        }
+        let line = former.unwrap_or(own);
+        unread.remove(&own.id);
+        unread.remove(&line.id);
+        nodes.push((line, host.clone(), port));
     }
     let has_slots = |node: &ClusterNode| node.primary_id.is_none() && !node.slots.0.is_empty();
     let all = nodes.iter().map(|(node, ..)| *node).chain(unread.values().copied());
@@ -50,9 +65,17 @@ pub(super) fn observed_layout(
     }
 
     let (mut more_hosts, mut assumptions) = (Vec::new(), Vec::new());
-    let (name, usual_port) = (&group.name, nodes.first()?.2);
-    // A node without an address was replaced by another. Only its slots would still need a place.
-    for node in unread.into_values().filter(|node| node.has_address() || has_slots(node)) {
+    let usual_port = nodes.first()?.2;
+    for node in unread.into_values() {
+        // Only the slots of a node without an address still need a place.
+        if !node.has_address() && !has_slots(node) {
+            let role = if node.primary_id.is_some() { "replica" } else { "node" };
+            deviations.push(format!(
+                "`{name}` still lists the {role} {}, which was reset or replaced and has no address: the spec lacks it",
+                node.id.escape_debug()
+            ));
+            continue;
+        }
         let (host, port) =
             (hosts.add(&node.host, "cache-1"), if node.port == 0 { usual_port } else { node.port });
         assumptions.push(format!(
@@ -77,7 +100,7 @@ pub(super) fn observed_layout(
         }
         placed.push(shard);
     }
-    let (mut pins, mut deviations) = (RawTable::default(), Vec::new());
+    let mut pins = RawTable::default();
     for ((node, host, port), shard) in nodes.into_iter().zip(placed) {
         // This one has no shard, like a dead primary after a failover, or it has migrated to a full one.
         let shard = if let Some(shard) = shard {

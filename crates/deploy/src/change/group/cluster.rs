@@ -279,12 +279,14 @@ impl<'s> ClusterComparison<'s> {
         let mut reported = BTreeSet::new();
         for member in joined {
             for node in member.known_nodes {
-                // Nodes without an address are removed automatically.
-                if !node.has_address()
-                    || declared_ids.contains(node.id.as_str())
+                if declared_ids.contains(node.id.as_str())
                     || !reported.insert(node.id.as_str())
                     || !self.unchecked_at(member, node).is_empty()
                 {
+                    continue;
+                }
+                if !node.has_address() {
+                    out.push((member.server.report_index, self.without_address(node)));
                     continue;
                 }
                 let address = format!("{}:{}", node.host, node.port);
@@ -305,6 +307,18 @@ impl<'s> ClusterComparison<'s> {
                 }
                 out.push((member.server.report_index, difference));
             }
+        }
+    }
+
+    /// A node at whose address another one has answered. It stays in the cluster until it is forgotten.
+    fn without_address(&self, node: &ClusterNode) -> Change {
+        let live = ComparedValue::Text(format!("node {} without an address", node.id));
+        let difference = Change::new(Subject::Cluster, ChangeClass::NotInSpec, ComparedValue::Absent, live)
+            .with_span(Some(self.deployment.name.span));
+        if node.slots.0.is_empty() {
+            difference.note("it was reset or replaced").action(apply_action("makes the cluster forget it"))
+        } else {
+            difference.note("it was reset or replaced, and still has slots")
         }
     }
 
@@ -398,6 +412,26 @@ impl<'s> ClusterComparison<'s> {
             _ => format!("the node at {}:{}", node.host, node.port),
         }
     }
+}
+
+/// Reports a server that does not serve all keys because it is in cluster mode, in a deployment that is no cluster.
+pub(crate) fn check_stray_node(deployment: &Deployment, server: &ObservedServer<'_>) -> Option<(usize, Change)> {
+    let observed = &server.reported.observed;
+    let (live, note) = match &observed.cluster.as_ref()?.health {
+        Err(error) => {
+            let reason = format!("CLUSTER INFO: {error}");
+            return Some((server.report_index, Change::unreadable(Subject::Cluster, reason)));
+        }
+        Ok(_) if observed.is_outside_cluster() => (State::Alone, "it has no slots, so it serves no keys"),
+        Ok(health) if !health.is_ok => (State::ClusterDown, "it refuses commands"),
+        Ok(health) if health.unserved_slots > Some(0) => (State::NotServed, "some slots have no working primary"),
+        Ok(_) => return None,
+    };
+    let difference = Change::new(Subject::Cluster, ChangeClass::Changed, ComparedValue::Text("ok".to_owned()), live.into())
+        .with_span(Some(deployment.name.span))
+        .note(note)
+        .action(Action::Manual("declare its whole cluster, or turn off `cluster-enabled`".to_owned()));
+    Some((server.report_index, difference))
 }
 
 /// Whether replicas may migrate to other shards (on by default; always before 7.0).

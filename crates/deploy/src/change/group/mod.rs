@@ -38,6 +38,8 @@ pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], report
             // If cluster mode is off, the settings show it already.
             servers.retain(|server| !cluster::is_disabled(server.reported));
             found.extend(cluster::compare(deployment, &servers, &set, reports));
+        } else {
+            found.extend(servers.iter().filter_map(|server| cluster::check_stray_node(deployment, server)));
         }
         for (index, difference) in found {
             if let Ok(differences) = &mut reports[index].outcome {
