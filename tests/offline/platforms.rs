@@ -174,15 +174,55 @@ fn aws_responses() -> Value {
     })
 }
 
+/// Runs a command beside `aws/`, which has these responses.
+fn run_with_aws(dir: &std::path::Path, responses: &Value, args: &str) -> crate::support::cli::Run {
+    for (name, response) in responses.as_object().unwrap() {
+        write(&dir.join(format!("aws/{name}.json")), response.to_string().as_bytes(), 0o644);
+    }
+    run_in(dir, &args.split(' ').collect::<Vec<_>>())
+}
+
+#[test]
+fn a_group_keeps_its_engine_during_an_upgrade() {
+    let (dir, mut responses) = (tempfile::tempdir().unwrap(), aws_responses());
+    let member = |id: &str, engine: &str, version: &str| {
+        json!({ "CacheClusterId": id, "ReplicationGroupId": "sessions", "Engine": engine, "EngineVersion": version })
+    };
+    responses["clusters"]["CacheClusters"] = json!([member("a", "redis", "6.2.6"), member("b", "redis", "7.1.0")]);
+    let import = run_with_aws(dir.path(), &responses, "import aws");
+    assert!(import.out.contains("[redis.sessions]") && import.err.contains("its version is not known"), "{import:?}");
+
+    responses["clusters"]["CacheClusters"][1] = member("b", "valkey", "8.0.1");
+    let import = run_with_aws(dir.path(), &responses, "import aws");
+    assert!(import.err.contains("its engine and its version are not known"), "{import:?}");
+}
+
+#[test]
+fn a_sick_cache_is_drift_and_an_error_of_import() {
+    let dir = tempfile::tempdir().unwrap();
+    let shard = |size: usize| json!({ "NodeGroupMembers": vec![json!({}); size] });
+    let mut healthy = aws_responses();
+    healthy["groups"]["ReplicationGroups"][0]["NodeGroups"] = json!([shard(2), shard(2)]);
+    healthy["groups"]["ReplicationGroups"][0]["Status"] = json!("snapshotting");
+    assert_eq!(run_with_aws(dir.path(), &healthy, "import aws -o cachewright.toml").code, Some(0));
+    assert_eq!(run_with_aws(dir.path(), &healthy, "drift --aws aws").code, Some(0));
+    for (field, value, difference) in [
+        ("NodeGroups", json!([shard(2), shard(1)]), "0 to 1 → 1"),
+        ("Status", json!("create-failed"), "create-failed → available"),
+    ] {
+        let mut sick = healthy.clone();
+        sick["groups"]["ReplicationGroups"][0][field] = value;
+        let drift = run_with_aws(dir.path(), &sick, "drift --aws aws");
+        assert!(drift.code == Some(1) && drift.out.contains(difference), "{drift:?}");
+        let import = run_with_aws(dir.path(), &sick, "import aws");
+        assert!(import.code == Some(1) && import.out.contains("replicas = 1"), "{import:?}");
+    }
+}
+
 #[test]
 fn an_import_from_aws_has_no_drift_and_each_changed_field_is_reported() {
     let dir = tempfile::tempdir().unwrap();
-    let run = |responses: &Value, args: &str| {
-        for (name, response) in responses.as_object().unwrap() {
-            write(&dir.path().join(format!("aws/{name}.json")), response.to_string().as_bytes(), 0o644);
-        }
-        run_in(dir.path(), &args.split(' ').collect::<Vec<_>>())
-    };
+    let run = |responses: &Value, args: &str| run_with_aws(dir.path(), responses, args);
     let import = run(&aws_responses(), "import aws -o cachewright.toml");
     assert_eq!(import.code, Some(0), "{import:?}");
     insta::assert_snapshot!(std::fs::read_to_string(dir.path().join("cachewright.toml")).unwrap());

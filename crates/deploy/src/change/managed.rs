@@ -63,6 +63,12 @@ pub(crate) fn subject(property: Property) -> Subject {
     if property == Property::Version { Subject::Version } else { Subject::Runtime(property.name()) }
 }
 
+/// That a cache serves no clients. `status` is the service's word for that.
+pub(crate) fn outage(status: &str) -> Change {
+    let (wanted, live) = (ComparedValue::Text("available".to_owned()), ComparedValue::Text(status.to_owned()));
+    Change::new(Subject::State, ChangeClass::Changed, wanted, live).action(manual("see its events at the service"))
+}
+
 /// That a deployment starts anew, for this reason.
 pub(crate) fn replacement(reason: &str, span: Span) -> Change {
     let change = Change::new(

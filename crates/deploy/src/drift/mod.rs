@@ -108,7 +108,9 @@ fn compare_reported(deployment: &Deployment, report: &ServiceReport) -> Result<V
     let error = diagnostics.iter().find(|diagnostic| !diagnostic.rule.is_lint());
     match (reported, Cache::new(deployment, &NoSecrets), error) {
         (Some(reported), Some(wanted), None) => {
-            Ok(change::managed::compare(reported, wanted, OldSide::Reported))
+            let mut changes = Vec::from_iter(cache.outage.map(change::managed::outage));
+            changes.extend(change::managed::compare(reported, wanted, OldSide::Reported));
+            Ok(changes)
         }
         _ => Err(ServiceError::InvalidReport { title: error.map(|error| error.title.clone()) }),
     }

@@ -73,6 +73,9 @@ pub fn lower_cache(cache: &ExistingCache, sources: &Sources, diagnostics: &mut D
 
     let family = ParameterFamily::built_in(cache.service, &version.family);
     managed::lower(&mut deployment, family, version.value, &parameters.own, diagnostics);
+    if let Some(managed) = &mut deployment.managed {
+        managed.fewest_replicas = cache.fewest_replicas;
+    }
     mark_unknown(cache, &mut deployment);
     model.deployments.push(deployment);
     model

@@ -168,6 +168,7 @@ pub(super) fn lower(
         unknown: Vec::new(),
         shards,
         replicas,
+        fewest_replicas: None,
         has_failover: is_cluster || replicas > 0 && !(is_unprotected && platform.has(Property::Failover)),
         snapshot_days: declared_days.map_or(i64::from(!keeps_nothing), |days| days.value),
         persistence,

@@ -29,6 +29,10 @@ pub struct ExistingCache {
     pub shards: Option<Spanned<u16>>,
     /// For each shard.
     pub replicas: Spanned<u16>,
+    /// Set if its shards differ. `replicas` is then the highest number.
+    pub fewest_replicas: Option<usize>,
+    /// The status that the service reports, if it means that the cache serves no clients.
+    pub outage: Option<&'static str>,
     /// What its failover covers.
     pub survives: Option<Spanned<Survives>>,
     pub port: Option<Spanned<u16>>,
@@ -107,6 +111,8 @@ impl ExistingCache {
             version,
             shards: None,
             replicas: Spanned::new(0, name.span),
+            fewest_replicas: None,
+            outage: None,
             survives: None,
             port: None,
             memory: None,

@@ -33,6 +33,8 @@ pub struct Managed {
     pub shards: usize,
     /// For each shard.
     pub replicas: usize,
+    /// See [`ExistingCache::fewest_replicas`].
+    pub(crate) fewest_replicas: Option<usize>,
     pub has_failover: bool,
     /// For how many days it keeps snapshots, if it has [`Property::Snapshots`].
     pub snapshot_days: i64,

@@ -108,6 +108,8 @@ pub enum PropertyValue {
     Version(Engine, VersionRange),
     Switch(bool),
     Count(usize),
+    /// The lowest and the highest count, where shards differ.
+    Uneven(usize, usize),
     Id(i64),
     Port(u16),
     Days(i64),
@@ -129,6 +131,7 @@ impl fmt::Display for PropertyValue {
             Self::Version(engine, version) => write!(f, "{engine} {version}"),
             Self::Switch(is_on) => f.write_str(if is_on { "on" } else { "off" }),
             Self::Count(count) => write!(f, "{count}"),
+            Self::Uneven(lowest, highest) => write!(f, "{lowest} to {highest}"),
             Self::Id(id) => write!(f, "{id}"),
             Self::Port(port) => write!(f, "{port}"),
             Self::Days(1) => f.write_str("1 day"),
@@ -168,7 +171,10 @@ fn known_value(deployment: &Deployment, property: Property) -> Option<(PropertyV
             (Version(managed.version.engine, managed.version.version), Some(deployment.version_span))
         }
         Property::Topology => (Cluster(deployment.in_cluster()), spec.topology.map(|topology| topology.span)),
-        Property::Replicas => (Count(managed.replicas), spec.replicas.as_ref().map(|replicas| replicas.span)),
+        Property::Replicas => {
+            let uneven = managed.fewest_replicas.map(|fewest| PropertyValue::Uneven(fewest, managed.replicas));
+            (uneven.unwrap_or(Count(managed.replicas)), spec.replicas.as_ref().map(|replicas| replicas.span))
+        }
         Property::Shards => (Count(managed.shards), spec.shards.map(|shards| shards.span)),
         Property::Tls => (Switch(deployment.tls.is_some()), table.and_then(|table| Some(table.tls?.span))),
         Property::EncryptionAtRest => (

@@ -3,7 +3,7 @@
 use cachewright_diagnostic::{ArgLayout, Diagnostics, Fact, Notation};
 use cachewright_lint::{CheckedServer, Compiled, apply_lints, gaps};
 use cachewright_model::spec::Date;
-use cachewright_model::{ExistingCache, Knowledge, Property, lower_cache};
+use cachewright_model::{ExistingCache, Knowledge, Property, Unknown, UnknownScope, lower_cache};
 use cachewright_platforms::backend;
 
 use super::partial;
@@ -32,7 +32,7 @@ pub(super) fn check(stack: &Stack, today: Date, all: &mut Compiled) {
         });
         all.diagnostics.append(found);
         if cache.is_server {
-            let row = CheckedServer {
+            let mut row = CheckedServer {
                 name: cache.name.clone(),
                 copies: 1,
                 release: cache.release(),
@@ -46,6 +46,11 @@ pub(super) fn check(stack: &Stack, today: Date, all: &mut Compiled) {
                     .cloned()
                     .collect(),
             };
+            if let Some(fewest) = cache.fewest_replicas {
+                let most = cache.replicas.value;
+                let reason = format!("its shards have {fewest} to {most} replicas, and the rules assume {most}");
+                row.unknowns.push(Unknown::new(UnknownScope::Property(Property::Replicas), cache.name.span, reason));
+            }
             all.diagnostics.extend(partial::diagnostic(&row));
             all.servers.push(row);
         }

@@ -43,6 +43,12 @@ pub fn import_caches(name: &str, stack: &Stack, today: Date) -> ImportedCaches {
         for unknown in cache.unknowns.iter().filter(|unknown| !unknown.reason.is_empty()) {
             note(Severity::Unknown, &unknown.reason);
         }
+        if cache.fewest_replicas.is_some() {
+            note(Severity::Error, "its shards differ in size, which a spec cannot express: it adds replicas to the smaller ones");
+        }
+        if let Some(status) = cache.outage {
+            note(Severity::Error, &format!("its status is `{status}`; `drift` will report that"));
+        }
         // A default in its place would change the cache, so the spec must not pass `check` as it is.
         let missing: BTreeSet<&str> = cache
             .unknowns

@@ -22,6 +22,12 @@ const PARAMETER_GROUP: &str = "CacheParameterGroup/CacheParameterGroupName";
 /// The limit of the service.
 const MAX_PASSWORDS: usize = 2;
 
+/// The fields in which the members of a group differ during an upgrade. Each is unknown unless they agree on it.
+const UPGRADED_FIELDS: [&str; 3] = ["Engine", "EngineVersion", PARAMETER_GROUP];
+
+/// The values of `Status` and `CacheClusterStatus` with which a cache serves no clients, from the API reference.
+const OUTAGES: [&str; 6] = ["creating", "create-failed", "deleting", "deleted", "incompatible-network", "restore-failed"];
+
 /// The list in each kind of response, and a field of its items.
 const RESPONSES: [(&str, &str); 5] = [
     ("ReplicationGroups", "ReplicationGroupId"),
@@ -164,33 +170,29 @@ fn at<'a>(body: &'a Yaml, path: &str) -> &'a Yaml {
 /// A replication group, or a cache cluster that is in none.
 struct ReportedCache<'a> {
     own: Item<'a>,
-    /// One of its cache clusters, which has the version and the parameter group.
-    member: Option<&'a Yaml>,
+    /// Its cache clusters, which have the version and the parameter group.
+    members: Vec<&'a Yaml>,
     is_group: bool,
 }
 
 impl<'a> ReportedCache<'a> {
     fn group(own: Item<'a>, clusters: &[Item<'a>]) -> Self {
         let bodies = clusters.iter().map(|cluster| cluster.body);
-        let mut members = bodies.filter(|body| body["ReplicationGroupId"].as_str() == Some(own.id.value));
-        let agree = |a: &Yaml, b: &Yaml| {
-            ["EngineVersion", PARAMETER_GROUP].iter().all(|path| at(a, path).as_str() == at(b, path).as_str())
-        };
-        // If the members disagree, the version and the parameter group stay unknown.
-        let member = members.next().filter(|first| members.all(|other| agree(first, other)));
-        ReportedCache { own, member, is_group: true }
+        let members = bodies.filter(|body| body["ReplicationGroupId"].as_str() == Some(own.id.value));
+        ReportedCache { own, members: members.collect(), is_group: true }
     }
 
     fn standalone(own: Item<'a>) -> Self {
-        ReportedCache { own, member: None, is_group: false }
+        ReportedCache { own, members: Vec::new(), is_group: false }
     }
 
-    /// Its own field, or else that of its member.
+    /// Its own field, or else that of its first member.
     fn field(&self, path: &str) -> &'a Yaml {
-        match (at(self.own.body, path), self.member) {
-            (own, Some(member)) if own.is_null() => at(member, path),
-            (own, _) => own,
-        }
+        let own = at(self.own.body, path);
+        let Some(first) = self.members.first().copied().map(|member| at(member, path)) else { return own };
+        let is_disputed = UPGRADED_FIELDS.contains(&path)
+            && self.members.iter().any(|other| at(other, path).as_str() != first.as_str());
+        if own.is_null() && !is_disputed { first } else { own }
     }
 
     fn span(&self) -> Span {
@@ -232,6 +234,12 @@ impl<'a> ReportedCache<'a> {
         };
         let mut cache = description.cache(diagnostics)?;
         cache.resource = Some(self.resource());
+        let status = self.own.body[if self.is_group { "Status" } else { "CacheClusterStatus" }].as_str();
+        cache.outage = OUTAGES.into_iter().find(|outage| Some(*outage) == status);
+        let counts = self.replica_counts().unwrap_or_default();
+        if counts.len() > 1 {
+            cache.fewest_replicas = counts.first().copied();
+        }
         let token = self.field("AuthTokenEnabled");
         if token.is_true() {
             cache.password =
@@ -240,15 +248,18 @@ impl<'a> ReportedCache<'a> {
         Some(cache)
     }
 
+    /// The numbers of replicas that its shards have. `None` if a shard lists no members.
+    fn replica_counts(&self) -> Option<BTreeSet<usize>> {
+        let shards = self.own.body["NodeGroups"].items();
+        shards.iter().map(|shard| shard["NodeGroupMembers"].items().len().checked_sub(1)).collect()
+    }
+
     fn layout(&self, group: Option<&ParameterGroup<'_>>) -> Layout {
         if !self.is_group {
             return Layout { is_cluster: Some(false), shards: Argument::Absent, replicas: Argument::Absent };
         }
         let shards = self.own.body["NodeGroups"].items();
-        let sizes: BTreeSet<usize> =
-            shards.iter().map(|shard| shard["NodeGroupMembers"].items().len()).collect();
-        let replicas =
-            if sizes.len() == 1 { sizes.first().and_then(|size| size.checked_sub(1)) } else { None };
+        let replicas = self.replica_counts().and_then(|counts| counts.last().copied());
         let count = |count: Option<usize>| match count.and_then(|count| i64::try_from(count).ok()) {
             Some(count) => Argument::Known(Spanned::new(count, self.span())),
             None => Argument::Unknown(self.span()),

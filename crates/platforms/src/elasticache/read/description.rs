@@ -60,7 +60,11 @@ impl Description<'_> {
                 Argument::Known(Spanned { span, .. }) | Argument::Unknown(span) => span,
                 Argument::Absent => self.name.span,
             };
-            cache.add_unknown(Property::Version, span, "its version is not known");
+            let reason = match self.engine {
+                Argument::Unknown(_) => "its engine and its version are not known",
+                Argument::Known(_) | Argument::Absent => "its version is not known",
+            };
+            cache.add_unknown(Property::Version, span, reason);
         }
         self.add_topology(&mut cache, diagnostics);
         match self.group {
