@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use cachewright_diagnostic::{Fact, Facts, Level, Rule};
+use cachewright_diagnostic::{Fact, Facts, Level, Rule, Tag};
 use cachewright_lint::Compiled;
 use cachewright_lint::example::{EXAMPLE_DAY, compile_example};
 use cachewright_model::AnyNode;
@@ -80,9 +80,9 @@ fn violations(stack: &Stack) -> Option<Vec<String>> {
             violations.push(format!("only the spec has {}", rule.name));
         }
     }
-    for rule in
-        in_files.difference(&in_spec).filter(|rule| rule.is_lint() && rule.applies(model.knowledge.known))
-    {
+    // A spec states how many peers there are, so it is never partly checked for that.
+    let lost = in_files.difference(&in_spec).filter(|rule| !rule.has_tag(Tag::Unchecked));
+    for rule in lost.filter(|rule| rule.is_lint() && rule.applies(model.knowledge.known)) {
         violations.push(format!("only the files have {}", rule.name));
     }
     Some(violations)

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use cachewright_diagnostic::{Fact, Span, Spanned};
 
 use super::{Network, Peer, Peers, ReplicaSet};
-use crate::{Deployment, Host, HostId, Knowledge, Model, Monitor, Node, NodeId, Topology};
+use crate::{Deployment, Host, HostId, Knowledge, Model, Monitor, Node, NodeId, Topology, Unknown, UnknownScope};
 
 /// No rule distinguishes larger numbers of identical nodes.
 const MAX_COPIES: usize = 100;
@@ -16,6 +16,8 @@ const MAX_COPIES: usize = 100;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Unread {
     MayBelong,
+    /// Only one whose address was read may belong.
+    IfAddressed,
     Ignore,
 }
 
@@ -81,6 +83,37 @@ impl Peers {
         found.into_iter()
     }
 
+    /// The reasons for [`Self::uncounted`] that are not an unreadable or invalid setting, which has its own finding.
+    /// `is_wrong` says whether the address at a span is known to be a mistake.
+    pub fn why_uncounted(&self, is_wrong: impl Fn(Span) -> bool) -> Vec<(&Peer, Unknown)> {
+        let stray = self.all.iter().find(|peer| {
+            peer.sentinel.is_none()
+                && peer.replicaof().is_some_and(|address| self.resolve(peer, &address).is_none() && !is_wrong(address.span))
+        });
+        let mut found = Vec::new();
+        let mut add = |index: usize, reason: &str, help: &str| {
+            let peer = &self.all[index];
+            found.push((peer, Unknown::new(UnknownScope::Runtime, peer.name.span, reason).help(help)));
+        };
+        for set in &self.sets {
+            if let Some(stray) = stray
+                && self.has_all_servers(set, Unread::Ignore)
+                && !self.has_all_servers(set, Unread::IfAddressed)
+            {
+                let reason = format!("`{}` may be its replica: no input has the address of that one's primary", stray.name.value);
+                for index in set.servers() {
+                    add(index, &reason, "correct that address, or check the file that declares it too");
+                }
+            }
+            if self.needs_more_sentinels(set) && !self.has_all_sentinels(set, Unread::Ignore) {
+                for index in sentinel_indexes(set) {
+                    add(index, "its quorum needs more sentinels than the input has", "declare how many of them run");
+                }
+            }
+        }
+        found
+    }
+
     /// Whether a container's quorum is above the number of sentinels. A file is one machine of any number anyway.
     fn needs_more_sentinels(&self, set: &ReplicaSet) -> bool {
         let count: usize = sentinel_indexes(set).iter().map(|index| self.all[*index].endpoint.copies).sum();
@@ -98,7 +131,7 @@ impl Peers {
                 && ((unread == Unread::MayBelong && peer.is_unknown("replicaof"))
                     || peer.replicaof().is_some_and(|address| match self.resolve(peer, &address) {
                         Some((index, _)) => members.contains(&index),
-                        None => unread == Unread::MayBelong,
+                        None => unread != Unread::Ignore,
                     }))
         };
         match members[..] {

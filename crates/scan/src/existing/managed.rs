@@ -1,7 +1,7 @@
 //! Checks the caches of managed services, each alone.
 
 use cachewright_diagnostic::{ArgLayout, Diagnostics, Fact, Notation};
-use cachewright_lint::{CheckedServer, Compiled, apply_lints, gaps};
+use cachewright_lint::{CheckedServer, Compiled, Gap, apply_lints, gaps};
 use cachewright_model::spec::Date;
 use cachewright_model::{ExistingCache, Knowledge, Property, Unknown, UnknownScope, lower_cache};
 use cachewright_platforms::backend;
@@ -46,6 +46,10 @@ pub(super) fn check(stack: &Stack, today: Date, all: &mut Compiled) {
                     .cloned()
                     .collect(),
             };
+            // As for any server, a password from a variable counts as set.
+            if cache.is_unknown(Property::Password) {
+                row.gaps.remove(&Gap::Setting("requirepass".to_owned()));
+            }
             if let Some(fewest) = cache.fewest_replicas {
                 let most = cache.replicas.value;
                 let reason = format!("its shards have {fewest} to {most} replicas, and the rules assume {most}");

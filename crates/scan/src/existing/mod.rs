@@ -71,7 +71,12 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
             .iter()
             .find(|other| other.rule.has_tag(Tag::Unchecked) && other.span() == Some(span));
         row.unknowns.extend(limit.map(|limit| Unknown::new(UnknownScope::AnySetting, span, &limit.title)));
-        row.gaps.extend(gaps.iter().filter(|(server, _)| *server == span).map(|(_, fact)| Gap::Fact(*fact)));
+        if row.unknowns.is_empty() {
+            let reasons = gaps.reasons.iter().filter(|(server, _)| *server == span);
+            unreported.unknowns = reasons.map(|(_, reason)| reason.clone()).collect();
+            all.diagnostics.extend(partial::diagnostic(&unreported).map(of_server(index)));
+        }
+        row.gaps.extend(gaps.facts.iter().filter(|(server, _)| *server == span).map(|(_, fact)| Gap::Fact(*fact)));
         all.servers.push(row);
     }
     managed::check(stack, today, &mut all);

@@ -10,7 +10,7 @@ use cachewright_lint::{apply_lints, check, refusing_peers};
 use cachewright_model::peers::{Peer, Peers};
 use cachewright_model::spec::Date;
 use cachewright_model::users::password_hash;
-use cachewright_model::{Model, ReportedServer};
+use cachewright_model::{Model, ReportedServer, Unknown};
 
 use super::{Copies, declared_replicas};
 use crate::Stack;
@@ -18,30 +18,41 @@ use crate::Stack;
 /// Rules compare servers in pairs. Identical pods count once.
 const MAX_PEERS: usize = 250;
 
-/// Adds the findings of the topology rules to those of the single servers. Returns the facts that those rules could
-/// not get, each with the declaration of the server that they would be about.
+/// What the topology rules could not get, each with the declaration of the server that it would be about.
+#[derive(Default)]
+pub(super) struct PeerGaps {
+    pub(super) facts: Vec<(Span, Fact)>,
+    /// The reasons that no other finding gives.
+    pub(super) reasons: Vec<(Span, Unknown)>,
+}
+
+/// Adds the findings of the topology rules to those of the single servers.
 pub(super) fn check_together(
     stack: &Stack,
     checked: &[Copies],
     today: Date,
     diagnostics: &mut Diagnostics,
-) -> Vec<(Span, Fact)> {
+) -> PeerGaps {
     if let Some(excess) = checked.get(MAX_PEERS) {
         let title =
             format!("the servers were not checked together: the limit is {MAX_PEERS} different servers");
         let span = stack.servers[excess.indexes[0]].declaration.span;
         diagnostics
             .push(Diagnostic::new(builtin::PARTLY_CHECKED, span, title).help("check fewer files at once"));
-        return stack.servers.iter().map(|server| (server.declaration.span, Fact::Roles)).collect();
+        let facts = stack.servers.iter().map(|server| (server.declaration.span, Fact::Roles)).collect();
+        return PeerGaps { facts, reasons: Vec::new() };
     }
     let Some(base) = checked.iter().find_map(|copies| copies.result.model.as_ref()) else {
-        return Vec::new();
+        return PeerGaps::default();
     };
     let peers = Peers::new(checked.iter().filter_map(|copies| peer(stack, copies)).collect());
-    let gaps = peers.uncounted().map(|(peer, fact)| (peer.name.span, fact)).collect();
+    let facts = peers.uncounted().map(|(peer, fact)| (peer.name.span, fact)).collect();
     let likely = peers.with_assumptions();
     let model = peers.into_model(base);
     let mut found = check(&model);
+    let is_wrong = |span: Span| found.iter().any(|error| error.level == Level::Error && error.span() == Some(span));
+    let reasons = model.peers.why_uncounted(is_wrong);
+    let reasons = reasons.into_iter().map(|(peer, reason)| (peer.name.span, reason)).collect();
     let mut refusing = refusing_peers(&model);
     if let Some(likely) = likely {
         let likely = likely.into_model(base);
@@ -58,7 +69,7 @@ pub(super) fn check_together(
     found.sort();
     drop_overlaps(&stack.sources, &mut found, diagnostics);
     diagnostics.extend(merge_copied_lines(&stack.sources, found));
-    gaps
+    PeerGaps { facts, reasons }
 }
 
 /// Adds what only follows from links that are assumed, as they are by `import`. It is never an error.

@@ -225,7 +225,7 @@ fn a_mistake_has_one_finding_and_a_normal_service_has_none() {
         ),
         ("bitnami/redis:7.4", "environment: [REDIS_PASSWORD=x], ports: [6379]", ""),
         ("bitnami/redis:7.4", "environment: [REDIS_PASSWORD=x], volumes: [./d:/data]", "ephemeral-data"),
-        ("bitnami/redis-sentinel:7.4", "ports: [26379]", "open-server"),
+        ("bitnami/redis-sentinel:7.4", "ports: [26379]", "open-server partly-checked"),
         ("redis/redis-stack", "command: redis-server", "clients-locked-out"),
         ("memcached:1.6", "command: -l 0.0.0.0 -U 11211", ""),
         ("memcached:1.6", "command: -m 512, mem_limit: 256m", "memory-overcommitted"),
@@ -249,6 +249,13 @@ fn the_examples_on_rule_pages_have_their_finding_until_they_are_fixed() {
         assert_eq!(rule_names(&Example::failing(rule)), [rule.name]);
         assert_eq!(rule_names(&Example::passing(rule)), [""; 0], "{}", rule.name);
     }
+}
+
+/// The rules that a Compose file violates. Beside an address that leads nowhere, a server is also only partly checked.
+fn mistakes(compose: &str) -> String {
+    let found = check_example(&[("compose.yaml", compose)]).diagnostics;
+    let rules = found.iter().map(|diagnostic| diagnostic.rule.name);
+    rules.filter(|rule| *rule != "partly-checked").collect::<Vec<_>>().join(" ")
 }
 
 #[test]
@@ -281,9 +288,7 @@ fn an_address_means_what_it_does_inside_the_container() {
             "services:\n  main: {{image: redis:7.4, command: --requirepass a, ports: ['7001:6379']}}\n  \
              copy: {{image: redis:7.4, command: --port 6380 --requirepass a --replicaof {primary}, {keys}}}\n"
         );
-        let found = check_example(&[("compose.yaml", &compose)]).diagnostics;
-        let rules: Vec<_> = found.iter().map(|diagnostic| diagnostic.rule.name).collect();
-        assert_eq!(rules.join(" "), expected, "{compose}");
+        assert_eq!(mistakes(&compose), expected, "{compose}");
     }
 }
 
@@ -299,9 +304,7 @@ fn a_name_may_be_that_of_a_proxy_or_of_another_project() {
             "services:\n  main: {{image: redis:7.4}}\n  \
              copy: {{image: redis:7.4, command: --replicaof proxy 6379}}\n{more}"
         );
-        let found = check_example(&[("compose.yaml", &compose)]).diagnostics;
-        let rules: Vec<_> = found.iter().map(|diagnostic| diagnostic.rule.name).collect();
-        assert_eq!(rules.join(" "), expected, "{compose}");
+        assert_eq!(mistakes(&compose), expected, "{compose}");
     }
 }
 
@@ -354,9 +357,7 @@ fn a_name_can_reach_another_network_through_a_proxy_or_a_second_key() {
             "services:\n  main: {{image: redis:7.4, networks: [a]}}\n  \
              copy: {{image: redis:7.4, command: [--replicaof, main 6379], networks: [b]}}\n{more}"
         );
-        let found = check_example(&[("compose.yaml", &compose)]).diagnostics;
-        let rules: Vec<_> = found.iter().map(|diagnostic| diagnostic.rule.name).collect();
-        assert_eq!(rules.join(" "), expected, "{compose}");
+        assert_eq!(mistakes(&compose), expected, "{compose}");
     }
 }
 

@@ -119,7 +119,18 @@ fn assumed_release(checked: &Compiled) -> Option<Release> {
     Some(Release { versions: minor.range, ..assumed })
 }
 
+/// A server that was read in full is compared in full, even if `check` could not count its peers.
+fn drop_uncounted_peers(Compiled { servers, sources, diagnostics, .. }: &mut Compiled) {
+    let read_in_full = servers.iter().filter(|server| server.unknowns.is_empty());
+    let spans: BTreeSet<_> = read_in_full.map(|server| sources.resolve(server.name.span)).collect();
+    diagnostics.retain_mut(|found| {
+        !(found.rule.has_tag(Tag::Unchecked) && found.span().is_some_and(|span| spans.contains(&sources.resolve(span))))
+    });
+}
+
 fn keep_new_and_unknown([old, new]: &mut [Compiled; 2]) {
+    drop_uncounted_peers(old);
+    drop_uncounted_peers(new);
     let keys = |checked: &Compiled| checked.diagnostics.iter().map(diagnostic_key).collect::<BTreeSet<_>>();
     let (old_keys, new_keys) = (keys(old), keys(new));
     let is_unknown = |diagnostic: &Diagnostic| diagnostic.rule.has_tag(Tag::Unchecked);
