@@ -1,11 +1,13 @@
 //! `cachewright diff`.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use cachewright_deploy::diff::report::{DiffFormat, DiffReport};
 use cachewright_deploy::diff::sides::{CompareError, RenderedSpec, StackComparison};
 use cachewright_deploy::diff::{Diff, report};
 use cachewright_deploy::{diff, plan};
+use cachewright_diagnostic::Level;
 use cachewright_scan::existing::Fleet;
 use cachewright_scan::input::Input;
 use cachewright_servers::catalog::Release;
@@ -62,9 +64,17 @@ fn try_run(args: &DiffArgs, output: &mut Output) -> Result<Exit, CompareError> {
         let message = "only one of the inputs is a spec: convert the other with `cachewright import`";
         return Ok(output.usage_error(message));
     }
-    let sides = (RenderedSpec::ignoring_rules(old.compile(today())), RenderedSpec::new(new.compile(today())));
+    let new = new.compile(today());
+    let errors = new.diagnostics.iter().filter(|finding| finding.level == Level::Error);
+    let errors: BTreeSet<&str> = errors.map(|error| error.rule.name).collect();
+    let sides = (RenderedSpec::ignoring_rules(old.compile(today())), RenderedSpec::new(new));
     let (error, path) = match sides {
         (Ok(old), Ok(new)) => {
+            // The edit is still compared: its risks matter most when a rule objects to it.
+            for rule in errors {
+                let path = args.new.display();
+                output.eprint(format!("warning: `check` reports {rule}, so `render` and `apply` refuse {path}\n"));
+            }
             return Ok(print_diff(
                 &diff::diff(old.as_diff_side(), new.as_diff_side()),
                 &old,
