@@ -73,7 +73,9 @@ fn try_run(args: &DiffArgs, output: &mut Output) -> Result<Exit, CompareError> {
             // The edit is still compared: its risks matter most when a rule objects to it.
             for rule in errors {
                 let path = args.new.display();
-                output.eprint(format!("warning: `check` reports {rule}, so `render` and `apply` refuse {path}\n"));
+                output.eprint(format!(
+                    "warning: `check` reports {rule}, so `render` and `apply` refuse {path}\n"
+                ));
             }
             return Ok(print_diff(
                 &diff::diff(old.as_diff_side(), new.as_diff_side()),

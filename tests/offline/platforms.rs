@@ -185,12 +185,14 @@ fn run_with_aws(dir: &std::path::Path, responses: &Value, args: &str) -> crate::
 #[test]
 fn a_group_keeps_its_engine_during_an_upgrade() {
     let (dir, mut responses) = (tempfile::tempdir().unwrap(), aws_responses());
-    let member = |id: &str, engine: &str, version: &str| {
-        json!({ "CacheClusterId": id, "ReplicationGroupId": "sessions", "Engine": engine, "EngineVersion": version })
-    };
-    responses["clusters"]["CacheClusters"] = json!([member("a", "redis", "6.2.6"), member("b", "redis", "7.1.0")]);
+    let member = |id: &str, engine: &str, version: &str| json!({ "CacheClusterId": id, "ReplicationGroupId": "sessions", "Engine": engine, "EngineVersion": version });
+    responses["clusters"]["CacheClusters"] =
+        json!([member("a", "redis", "6.2.6"), member("b", "redis", "7.1.0")]);
     let import = run_with_aws(dir.path(), &responses, "import aws");
-    assert!(import.out.contains("[redis.sessions]") && import.err.contains("its version is not known"), "{import:?}");
+    assert!(
+        import.out.contains("[redis.sessions]") && import.err.contains("its version is not known"),
+        "{import:?}"
+    );
 
     responses["clusters"]["CacheClusters"][1] = member("b", "valkey", "8.0.1");
     let import = run_with_aws(dir.path(), &responses, "import aws");

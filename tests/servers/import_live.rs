@@ -6,6 +6,7 @@ use std::process::Output;
 use cachewright_test_servers::fleet::{
     cluster_nodes, join_into_cluster, replicated, sentinels, wait_for_cluster, wait_for_replica,
 };
+use cachewright_test_servers::port::Port;
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Engine, Servers};
 use cachewright_test_servers::tls::Certificates;
@@ -180,7 +181,9 @@ fn all_commands_see_a_replica_that_had_a_hard_reset() {
         let run = run_in(dir.path(), &args.split(' ').collect::<Vec<_>>());
         assert!(run.code == Some(code) && run.combined_output().contains(text), "{args}: {run:?}");
     };
-    let import = |node: &RunningServer, spec: &str| format!("import --url 127.0.0.1:{} --follow -o {spec}", node.port());
+    let import = |node: &RunningServer, spec: &str| {
+        format!("import --url 127.0.0.1:{} --follow -o {spec}", node.port())
+    };
 
     expect(&import(&nodes[0], "rest.toml"), 1, "was reset or replaced and has no address");
     expect("drift rest.toml", 1, "without an address");
@@ -199,12 +202,15 @@ fn all_commands_see_a_replica_that_had_a_hard_reset() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_node_with_a_new_id_is_imported_once() {
-    let server = Servers::get(Engine::Redis, "7.0");
-    let mut nodes = cluster_nodes(server, 4, &["repl-diskless-sync-delay 0"]);
+    let mut nodes = cluster_nodes(Servers::get(Engine::Redis, "7.0"), 4, &["repl-diskless-sync-delay 0"]);
     form_cluster(&nodes);
-    let port = nodes.pop().unwrap().port();
-    let bus = format!("cluster-port {}", cachewright_test_servers::port::free_port());
-    let _new = server.start_on(port, &["cluster-enabled yes", &bus]);
+    let (port, bus) = (nodes[3].port(), Port::reserve());
+    let file = nodes[3].info_field("config_file").unwrap();
+    nodes[3].crash();
+    std::fs::remove_file(nodes[3].dir().join("nodes.conf")).unwrap();
+    let lines = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(&file, format!("{lines}\ncluster-port {}\n", bus.number())).unwrap();
+    nodes[3].try_start_again().unwrap();
     let address = format!("127.0.0.1:{}", nodes[0].port());
     let spec = run_in(Path::new("."), &["import", "--url", &address, "--follow"]).out;
     assert!(spec.contains(&format!("-{port}` was reset, but its cluster still lists it")), "{spec}");

@@ -46,7 +46,12 @@ pub async fn observe_server(
             settings.extend(more);
         }
     }
-    observed.cluster = in_cluster.then(|| replies.next_cluster_view());
+    if in_cluster {
+        observed.cluster = Some(replies.next_cluster_view());
+    } else if observed.is_cluster_enabled {
+        let mut cluster = query(server, &[Request::ClusterNodes, Request::ClusterInfo], timeouts).await?;
+        observed.cluster = Some(cluster.next_cluster_view());
+    }
     let settings_error = settings.as_ref().err().cloned();
     let config = server_config(&identity, expected, &observed, settings, users);
     Ok(ServerState { identity, observed, config, settings_error, certificate: replies.certificate })

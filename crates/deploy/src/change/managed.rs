@@ -65,8 +65,10 @@ pub(crate) fn subject(property: Property) -> Subject {
 
 /// That a cache serves no clients. `status` is the service's word for that.
 pub(crate) fn outage(status: &str) -> Change {
-    let (wanted, live) = (ComparedValue::Text("available".to_owned()), ComparedValue::Text(status.to_owned()));
-    Change::new(Subject::State, ChangeClass::Changed, wanted, live).action(manual("see its events at the service"))
+    let (wanted, live) =
+        (ComparedValue::Text("available".to_owned()), ComparedValue::Text(status.to_owned()));
+    Change::new(Subject::State, ChangeClass::Changed, wanted, live)
+        .action(manual("see its events at the service"))
 }
 
 /// That a deployment starts anew, for this reason.

@@ -172,7 +172,8 @@ fn known_value(deployment: &Deployment, property: Property) -> Option<(PropertyV
         }
         Property::Topology => (Cluster(deployment.in_cluster()), spec.topology.map(|topology| topology.span)),
         Property::Replicas => {
-            let uneven = managed.fewest_replicas.map(|fewest| PropertyValue::Uneven(fewest, managed.replicas));
+            let uneven =
+                managed.fewest_replicas.map(|fewest| PropertyValue::Uneven(fewest, managed.replicas));
             (uneven.unwrap_or(Count(managed.replicas)), spec.replicas.as_ref().map(|replicas| replicas.span))
         }
         Property::Shards => (Count(managed.shards), spec.shards.map(|shards| shards.span)),

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use cachewright_diagnostic::{Fact, Span, Spanned};
 
 use super::{Network, Peer, Peers, ReplicaSet};
-use crate::{Deployment, Host, HostId, Knowledge, Model, Monitor, Node, NodeId, Topology, Unknown, UnknownScope};
+use crate::{
+    Deployment, Host, HostId, Knowledge, Model, Monitor, Node, NodeId, Topology, Unknown, UnknownScope,
+};
 
 /// No rule distinguishes larger numbers of identical nodes.
 const MAX_COPIES: usize = 100;
@@ -88,7 +90,9 @@ impl Peers {
     pub fn why_uncounted(&self, is_wrong: impl Fn(Span) -> bool) -> Vec<(&Peer, Unknown)> {
         let stray = self.all.iter().find(|peer| {
             peer.sentinel.is_none()
-                && peer.replicaof().is_some_and(|address| self.resolve(peer, &address).is_none() && !is_wrong(address.span))
+                && peer
+                    .replicaof()
+                    .is_some_and(|address| self.resolve(peer, &address).is_none() && !is_wrong(address.span))
         });
         let mut found = Vec::new();
         let mut add = |index: usize, reason: &str, help: &str| {
@@ -100,14 +104,21 @@ impl Peers {
                 && self.has_all_servers(set, Unread::Ignore)
                 && !self.has_all_servers(set, Unread::IfAddressed)
             {
-                let reason = format!("`{}` may be its replica: no input has the address of that one's primary", stray.name.value);
+                let reason = format!(
+                    "`{}` may be its replica: no input has the address of that one's primary",
+                    stray.name.value
+                );
                 for index in set.servers() {
                     add(index, &reason, "correct that address, or check the file that declares it too");
                 }
             }
             if self.needs_more_sentinels(set) && !self.has_all_sentinels(set, Unread::Ignore) {
                 for index in sentinel_indexes(set) {
-                    add(index, "its quorum needs more sentinels than the input has", "declare how many of them run");
+                    add(
+                        index,
+                        "its quorum needs more sentinels than the input has",
+                        "declare how many of them run",
+                    );
                 }
             }
         }

@@ -52,8 +52,13 @@ pub(super) fn check(stack: &Stack, today: Date, all: &mut Compiled) {
             }
             if let Some(fewest) = cache.fewest_replicas {
                 let most = cache.replicas.value;
-                let reason = format!("its shards have {fewest} to {most} replicas, and the rules assume {most}");
-                row.unknowns.push(Unknown::new(UnknownScope::Property(Property::Replicas), cache.name.span, reason));
+                let reason =
+                    format!("its shards have {fewest} to {most} replicas, and the rules assume {most}");
+                row.unknowns.push(Unknown::new(
+                    UnknownScope::Property(Property::Replicas),
+                    cache.name.span,
+                    reason,
+                ));
             }
             all.diagnostics.extend(partial::diagnostic(&row));
             all.servers.push(row);

@@ -76,7 +76,9 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
             unreported.unknowns = reasons.map(|(_, reason)| reason.clone()).collect();
             all.diagnostics.extend(partial::diagnostic(&unreported).map(of_server(index)));
         }
-        row.gaps.extend(gaps.facts.iter().filter(|(server, _)| *server == span).map(|(_, fact)| Gap::Fact(*fact)));
+        row.gaps.extend(
+            gaps.facts.iter().filter(|(server, _)| *server == span).map(|(_, fact)| Gap::Fact(*fact)),
+        );
         all.servers.push(row);
     }
     managed::check(stack, today, &mut all);

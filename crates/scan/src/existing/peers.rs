@@ -50,7 +50,8 @@ pub(super) fn check_together(
     let likely = peers.with_assumptions();
     let model = peers.into_model(base);
     let mut found = check(&model);
-    let is_wrong = |span: Span| found.iter().any(|error| error.level == Level::Error && error.span() == Some(span));
+    let is_wrong =
+        |span: Span| found.iter().any(|error| error.level == Level::Error && error.span() == Some(span));
     let reasons = model.peers.why_uncounted(is_wrong);
     let reasons = reasons.into_iter().map(|(peer, reason)| (peer.name.span, reason)).collect();
     let mut refusing = refusing_peers(&model);

@@ -44,7 +44,10 @@ pub fn import_caches(name: &str, stack: &Stack, today: Date) -> ImportedCaches {
             note(Severity::Unknown, &unknown.reason);
         }
         if cache.fewest_replicas.is_some() {
-            note(Severity::Error, "its shards differ in size, which a spec cannot express: it adds replicas to the smaller ones");
+            note(
+                Severity::Error,
+                "its shards differ in size, which a spec cannot express: it adds replicas to the smaller ones",
+            );
         }
         if let Some(status) = cache.outage {
             note(Severity::Error, &format!("its status is `{status}`; `drift` will report that"));

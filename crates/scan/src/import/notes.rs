@@ -127,7 +127,9 @@ pub(super) fn only_in_input(input: &Compiled, imported: &ImportedSpec) -> Vec<No
     let reports_lines = imported.notes.iter().any(|note| note.severity == Severity::Error);
     for finding in input.diagnostics.iter().filter(|finding| finding.rule.is_lint() || !reports_lines) {
         // Where something outside the input could make it right, an error is only a warning.
-        let is_serious = finding.level == Level::Error || finding.rule.level == Level::Error || finding.rule.has_tag(Tag::Review);
+        let is_serious = finding.level == Level::Error
+            || finding.rule.level == Level::Error
+            || finding.rule.has_tag(Tag::Review);
         if is_serious
             && spec.diagnostics.iter().all(|other| other.rule != finding.rule)
             && let Some(span) = finding.span()

@@ -57,7 +57,8 @@ impl ServerGroup {
                 if node.id == *own_id {
                     return Some(node);
                 }
-                if node.has_address() && resolver.resolve(&reporter.endpoint, &node.address()) == Some(index) {
+                if node.has_address() && resolver.resolve(&reporter.endpoint, &node.address()) == Some(index)
+                {
                     at_address = Some(node);
                 }
             }
@@ -118,7 +119,8 @@ fn add_listed_nodes(instances: &[ImportedInstance<'_>], resolver: &Resolver, clu
         if clusters.iter().any(|cluster| cluster.members.contains(&index)) {
             continue;
         }
-        let listing = clusters.iter_mut().find(|cluster| cluster.line_for(index, instances, resolver).is_some());
+        let listing =
+            clusters.iter_mut().find(|cluster| cluster.line_for(index, instances, resolver).is_some());
         if let Some(cluster) = listing {
             cluster.members.push(index);
         }

@@ -415,7 +415,10 @@ impl<'s> ClusterComparison<'s> {
 }
 
 /// Reports a server that does not serve all keys because it is in cluster mode, in a deployment that is no cluster.
-pub(crate) fn check_stray_node(deployment: &Deployment, server: &ObservedServer<'_>) -> Option<(usize, Change)> {
+pub(crate) fn check_stray_node(
+    deployment: &Deployment,
+    server: &ObservedServer<'_>,
+) -> Option<(usize, Change)> {
     let observed = &server.reported.observed;
     let (live, note) = match &observed.cluster.as_ref()?.health {
         Err(error) => {
@@ -424,13 +427,20 @@ pub(crate) fn check_stray_node(deployment: &Deployment, server: &ObservedServer<
         }
         Ok(_) if observed.is_outside_cluster() => (State::Alone, "it has no slots, so it serves no keys"),
         Ok(health) if !health.is_ok => (State::ClusterDown, "it refuses commands"),
-        Ok(health) if health.unserved_slots > Some(0) => (State::NotServed, "some slots have no working primary"),
+        Ok(health) if health.unserved_slots > Some(0) => {
+            (State::NotServed, "some slots have no working primary")
+        }
         Ok(_) => return None,
     };
-    let difference = Change::new(Subject::Cluster, ChangeClass::Changed, ComparedValue::Text("ok".to_owned()), live.into())
-        .with_span(Some(deployment.name.span))
-        .note(note)
-        .action(Action::Manual("declare its whole cluster, or turn off `cluster-enabled`".to_owned()));
+    let difference = Change::new(
+        Subject::Cluster,
+        ChangeClass::Changed,
+        ComparedValue::Text("ok".to_owned()),
+        live.into(),
+    )
+    .with_span(Some(deployment.name.span))
+    .note(note)
+    .action(Action::Manual("declare its whole cluster, or turn off `cluster-enabled`".to_owned()));
     Some((server.report_index, difference))
 }
 

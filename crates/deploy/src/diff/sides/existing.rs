@@ -124,7 +124,8 @@ fn drop_uncounted_peers(Compiled { servers, sources, diagnostics, .. }: &mut Com
     let read_in_full = servers.iter().filter(|server| server.unknowns.is_empty());
     let spans: BTreeSet<_> = read_in_full.map(|server| sources.resolve(server.name.span)).collect();
     diagnostics.retain_mut(|found| {
-        !(found.rule.has_tag(Tag::Unchecked) && found.span().is_some_and(|span| spans.contains(&sources.resolve(span))))
+        !(found.rule.has_tag(Tag::Unchecked)
+            && found.span().is_some_and(|span| spans.contains(&sources.resolve(span))))
     });
 }
 

@@ -26,7 +26,8 @@ const MAX_PASSWORDS: usize = 2;
 const UPGRADED_FIELDS: [&str; 3] = ["Engine", "EngineVersion", PARAMETER_GROUP];
 
 /// The values of `Status` and `CacheClusterStatus` with which a cache serves no clients, from the API reference.
-const OUTAGES: [&str; 6] = ["creating", "create-failed", "deleting", "deleted", "incompatible-network", "restore-failed"];
+const OUTAGES: [&str; 6] =
+    ["creating", "create-failed", "deleting", "deleted", "incompatible-network", "restore-failed"];
 
 /// The list in each kind of response, and a field of its items.
 const RESPONSES: [(&str, &str); 5] = [
