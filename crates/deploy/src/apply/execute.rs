@@ -1,6 +1,7 @@
 //! Carries out one step.
 
 use std::net::IpAddr;
+use std::sync::atomic::Ordering;
 
 use cachewright_live::ClientError;
 use cachewright_live::memcached::MemcachedClient;
@@ -145,9 +146,14 @@ impl<'a> Fleet<'a> {
             Operation::Restart(reasons) => {
                 let (node, host) = on_host()?;
                 // Check first, so that the server keeps running if the new files are refused.
-                node.check_start(host, self.seed(node).as_deref())?;
+                if !node.is_restart_postponed.swap(false, Ordering::Relaxed) {
+                    node.check_start(host, self.seed(node).as_deref())?;
+                }
                 node.renew_at_next_start(host)?;
-                self.start(group, node, host, replaced_unit(reasons))
+                let result = self.start(group, node, host, replaced_unit(reasons));
+                node.is_restart_postponed
+                    .store(matches!(result, Err(StepError::Outdated(_))), Ordering::Relaxed);
+                result
             }
             Operation::Remove => match self.leftovers.get(&(group.name.clone(), name.to_owned())) {
                 Some((host, unit)) => Ok(host.remove(unit, self.stop_deadline(group, name, &**host)?)?),

@@ -57,6 +57,9 @@ pub(super) struct DeclaredNode<'m> {
     pub(super) certificate: Option<Vec<u8>>,
     /// Whether its unit was not running when the run began, so that a server on its port is not ours.
     pub(super) may_be_foreign: bool,
+    /// Whether its files have passed the check for a restart that was then put off. On a slow host, another check would
+    /// outdate the next observation too.
+    pub(super) is_restart_postponed: AtomicBool,
     stamp: String,
 }
 
@@ -81,6 +84,7 @@ impl<'m> DeclaredNode<'m> {
             program_file: String::new(),
             certificate: None,
             may_be_foreign: false,
+            is_restart_postponed: AtomicBool::new(false),
             stamp: start_stamp(model, &node),
         }
     }

@@ -113,8 +113,8 @@ impl Fleet<'_> {
         let databases = databases.filter(|number| *number > 0);
         let [keys]: [u64; 1] = decode(source.client().pipeline([["DBSIZE"]])?)?;
         let bytes = group.member(from).map_or(0, |member| member.data.dataset_size);
-        // If the target hangs, the source answers nobody until each `MIGRATE` of a pipeline has timed out. It must not seem
-        // dead too. An open slot may have a large key that has already timed out, so it gets all the time.
+        // If the target hangs, the source blocks until each `MIGRATE` of a pipeline has timed out. It must not be marked as
+        // failed too. An open slot may have a large key that has already timed out, so it gets all the time.
         let budget = (self.failure_timeout(group) / 2).max(MIN_MIGRATE_TIMEOUT);
         let state = group.member(from).and_then(|member| member.cluster.as_ref());
         let is_resumed = state.is_some_and(|state| !state.open_slots.is_empty());
