@@ -123,6 +123,8 @@ fn an_edit_has_the_same_changes_and_risks_everywhere() {
     for (number, edit) in EDITS.into_iter().enumerate() {
         // Each edit meets one fleet. In a long run it meets every ninth, which is some of each topology.
         let rotated = fleets.iter().cycle().skip(number).step_by(9).take(fleets.len());
+        // A cluster node has one database, whatever `databases` says.
+        let rotated = rotated.filter(|fleet| edit.0 != "databases" || fleet.topology != "cluster");
         let accepted = rotated.map(|fleet| (fleet, diffs(edit, fleet))).filter(|(_, all)| !all.is_empty());
         let mut judged = 0;
         for (fleet, all) in accepted.take(if is_exhaustive() { 11 } else { 1 }) {
