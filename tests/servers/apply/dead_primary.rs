@@ -222,21 +222,26 @@ fn heavy_failover_repairs_a_cluster_without_a_majority() {
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults"]
 fn systemd_does_not_restart_a_crashed_primary_from_its_snapshot_as_root() {
-    // systemd tries the first restart after five seconds, before Sentinel reacts.
-    let spec = Spec { down_after: 8000, ..Spec::new(Servers::get(Engine::Redis, "7.0"), Topology::Sentinel) };
+    let spec = Spec { down_after: 5000, ..Spec::new(Servers::get(Engine::Redis, "7.0"), Topology::Sentinel) };
     let site = Site::on_hosts(with_snapshots(spec), 3);
     site.apply("");
-    let (host, writer) = (&site.hosts.as_ref().unwrap().hosts[0], site.writer());
-    host.run("systemctl restart redis-cache-6379");
+    let (hosts, writer) = (&site.hosts.as_ref().unwrap().hosts, site.writer());
+    // Without a quorum, systemd is sure to react before Sentinel does.
+    let sentinels = |action: &str| {
+        for host in &hosts[..2] {
+            host.run(&format!("systemctl {action} redis-sentinel-main-26379"));
+        }
+    };
+    sentinels("stop");
+    hosts[0].run("systemctl restart redis-cache-6379");
     writer.wait_for_round();
-    site.apply("");
-    assert_eq!(site.primaries(), ["h1"]);
+    site.wait_for_replicas();
 
     pause_writes(&mut site.connect("h1"));
     site.signal("h1", "KILL");
+    until("the restart is refused", || site.log("cache", "h1").contains("did not save its last writes"));
+    sentinels("start");
     writer.finish();
     until("the old primary is back", || site.try_connect("h1").is_ok());
     assert_eq!(site.info("h1", "role"), "slave");
-    let log = host.run("journalctl -u redis-cache-6379");
-    assert!(log.contains("did not save its last writes"), "{log}");
 }
