@@ -40,7 +40,8 @@ pub(super) struct Point {
     pub(super) operation: String,
     /// The part that the receiver of a command has in the job. Unknown through a tunnel.
     pub(super) receiver: Option<&'static str>,
-    /// The command has just been sent. Only a handover has such a point, because the servers go on with it.
+    /// The command has just been sent. A handover has such a point, because the servers go on with it, and so has
+    /// `MIGRATE`, because the keys are then on a server that does not own their slot.
     pub(super) is_after: bool,
 }
 
@@ -196,7 +197,7 @@ impl Gate {
         }
         if is_cut_off() {
             Answer::Fail
-        } else if point.is_handover() {
+        } else if point.is_handover() || point.operation == "MIGRATE" {
             Answer::ProceedAndAskAgain
         } else {
             Answer::Proceed
