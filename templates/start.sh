@@ -747,8 +747,7 @@ call() (
 )
 
 # ask HOST PORT OPTION...: prints the response of a node as one line: KIND HOST PORT. For a replica, it adds the host and
-# port of its primary, its offset, and, if it has never been connected since it loaded its own files, `restored` and its
-# replication ID.
+# port of its primary, its offset, and, if it has never been connected since it loaded its own files, `restored`.
 # The kinds are `leading` and `following` with keys, `idle` and `waiting` without; `stopped`, if no server runs there;
 # `silent`, if there is no response in time; `refusing`, with its error.
 ask() {
@@ -764,11 +763,10 @@ ask() {
             role == "slave" && (NR == at + 1 || NR == at + 2) { primary = primary " " $0 }
             /^# Keyspace/ { complete = 1 }
             /^db[0-9]+:keys=/ { keys = 1 }
-            $1 == "master_replid" { id = $2 }
             $1 == "master_repl_offset" { offset = $2 }
             # For "never", Redis 6.0 reports the time since 1970. A former primary has a backlog.
             $1 == "master_link_down_since_seconds" { never = $2 < 0 || $2 > 1000000000 }
-            $1 == "repl_backlog_active" && $2 == 0 && never { restored = " restored " id }
+            $1 == "repl_backlog_active" && $2 == 0 && never { restored = " restored" }
             END {
                 if (complete && role == "master") print keys ? "leading" : "idle", node
                 else if (complete && role) print (keys ? "following" : "waiting"), node primary, offset restored
@@ -867,30 +865,30 @@ refuse_loss() {
     fi
 }
 
-# Prints the replication ID and offset in the header of the snapshot, if it has them. A number there is text after its
-# length, or 1, 2 or 4 bytes after 192, 193 or 194 (rdbEncodeInteger in rdb.c).
-snapshot_position() {
+# Prints the replication offset in the header of the snapshot, if it has one. A number there is text after its length, or
+# 1, 2 or 4 bytes after 192, 193 or 194 (rdbEncodeInteger in rdb.c).
+snapshot_offset() {
     od -An -v -tu1 -N 400 "$rdb" | awk '
         { for (i = 1; i <= NF; i++) { bytes[++count] = $i; text = text sprintf("%c", $i > 32 && $i < 127 ? $i + 0 : 46) } }
         END {
-            if (!match(text, /repl-id\([0-9a-f]+..repl-offset/)) exit
+            if (!match(text, /repl-offset/)) exit
             at = RSTART + RLENGTH
             if (bytes[at] < 192) offset = substr(text, at + 1, bytes[at])
             else for (i = bytes[at] == 194 ? 4 : bytes[at] - 191; i > 0; i--) offset = 256 * offset + bytes[at + i]
-            printf "%s %.0f\n", substr(text, RSTART + 8, 40), offset
+            printf "%.0f\n", offset
         }
     '
 }
 
 # A replica that has restarted as well only has its own files, which may be older than those of this server, or left over
 # from its first sync. If it counted, a set would wait for a person after every power failure. A cluster needs no person,
-# so there it counts if its snapshot is provably newer.
+# so there it counts if its snapshot has a higher offset. Offsets continue after a promotion, but replication IDs change.
 ignore_restored_replicas() {
     has_saved_data || [ -z "$peers_save" ] || return 0
-    position=''
-    [ "$kind" != cluster ] || ! has_saved_data || is_aof_on "$next" || position=$(snapshot_position)
-    answers=$(printf '%s\n' "$answers" | awk -v id="${position% *}" -v offset="${position#* }" '
-        $7 == "restored" && !($8 "" == id && $6 + 0 > offset + 0) { sub(/^following/, "waiting") }
+    saved_offset=''
+    [ "$kind" != cluster ] || ! has_saved_data || is_aof_on "$next" || saved_offset=$(snapshot_offset)
+    answers=$(printf '%s\n' "$answers" | awk -v saved="$saved_offset" '
+        $7 == "restored" && (saved == "" || $6 + 0 <= saved + 0) { sub(/^following/, "waiting") }
         { print }
     ')
 }

@@ -173,9 +173,12 @@ fn heavy_crashed_primaries_of_a_cluster_hand_over_without_a_majority() {
 fn heavy_a_restarted_replica_with_a_newer_snapshot_takes_over() {
     let (site, keys) =
         site_with_unsaved_keys(with_snapshots(Spec::new(newest(Engine::Redis), Topology::Cluster)));
-    let primary = &site.primaries()[0];
-    site.stop_with(&replica_of(&site, primary), "TERM");
-    site.crash(primary);
+    let old = &site.primaries()[0];
+    // Its snapshot is from before its promotion, so it has another replication ID.
+    let stand_in = &replica_of(&site, old);
+    site.succeed(&["failover", "cache", "--yes", "--to", stand_in]);
+    site.stop_with(old, "TERM");
+    site.crash(stand_in);
     apply_with_failover(&site);
     assert_eq!(site.key_count(), keys);
 }
