@@ -41,7 +41,8 @@ done
 rmdir "$aof_dir" 2>/dev/null || true
 ln "$snapshot/dump.rdb" "$rdb" 2>/dev/null || cp "$snapshot/dump.rdb" "$rdb"
 
-# start.sh only relies on the snapshot of a server that saved its data. It then makes a new working file.
+# start.sh only relies on the snapshot of a server that saved its data when it stopped. It then makes a new working file.
 echo 'save 3600 1' >>"$working"
+rm -f "${working%/*}/.unsaved"
 echo --renew >"${working%/*}/.next-start"
 echo "restored $snapshot/dump.rdb; the newer data is in $newer"

@@ -111,7 +111,7 @@ impl Fleet<'_> {
         let path = match node.node.config().and_then(|config| config.text("logfile")) {
             None | Some("") => return unit_log,
             Some(path) if path.starts_with('/') => path.to_owned(),
-            Some(name) => node.data_file(name).unwrap_or_default(),
+            Some(name) => format!("{}/{name}", node.layout.data_dir.as_deref().unwrap_or_default()),
         };
         // It may be a device, such as /dev/stdout.
         let script = r#"[ ! -f "$2" ] || tail -n "$1" "$2""#;
