@@ -553,6 +553,8 @@ plan_data_files() {
         has_content "$CACHEWRIGHT_ADOPT" || give_up "CACHEWRIGHT_ADOPT: cannot read $CACHEWRIGHT_ADOPT"
         last=$CACHEWRIGHT_ADOPT
     fi
+    # A file that only gives the role says nothing about data files. Those with the default names may be another server's.
+    [ -z "$last" ] || grep -qv -e '^replicaof ' -e '^$' "$last" || last=''
     renames=''
     follow_setting cluster-config-file nodes.conf
     follow_setting dbfilename dump.rdb

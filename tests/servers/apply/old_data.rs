@@ -13,7 +13,14 @@ use crate::support::site::{Site, Spec, Topology};
 pub(super) fn printed_commands(run: &Run) -> Vec<String> {
     let lines: Vec<&str> = run.err.lines().collect();
     let offers = lines.windows(2).filter(|pair| pair[0].ends_with("run on its host:"));
-    offers.map(|pair| pair[1].trim().to_owned()).collect()
+    let mut commands = Vec::new();
+    // The steps that are left repeat them.
+    for command in offers.map(|pair| pair[1].trim().to_owned()) {
+        if !commands.contains(&command) {
+            commands.push(command);
+        }
+    }
+    commands
 }
 
 fn paste(command: &str) {

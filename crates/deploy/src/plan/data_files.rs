@@ -21,11 +21,13 @@ impl DataFiles {
         self.command(&format!("old=$(mktemp -d old.XXXXXX) && mv -- {} \"$old\"", names.join(" ")))
     }
 
-    /// Writes a working file with the role of a primary, which is all that `start.sh` keeps of it.
+    /// Writes a working file with the role of a primary, unless there is one by now.
     pub(super) fn mark_as_primary(&self) -> Option<String> {
         let dir = self.working_file.rsplit_once('/').map_or(".", |(dir, _)| dir);
         let (dir, file) = (quote(dir).ok()?, quote(&self.working_file).ok()?);
-        self.command(&format!("mkdir -p {dir} && echo replicaof no one >>{file}"))
+        self.command(&format!(
+            "mkdir -p {dir} && ! grep -qs \"[a-z]\" {file} && echo replicaof no one >{file}"
+        ))
     }
 
     /// `None` if a shell cannot take one of the names.

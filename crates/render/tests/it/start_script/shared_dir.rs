@@ -103,3 +103,16 @@ fn the_ways_out_in_a_directory_of_its_own_lose_no_file() {
         assert_eq!(set_aside(&script), ["it's new"]);
     }
 }
+
+/// `apply` gives a new node such a working file.
+#[test]
+#[ignore = "needs tools: run scripts/test"]
+fn a_role_alone_does_not_claim_the_files_with_default_names() {
+    for shell in shells() {
+        let script = StartScript::new(shell, &spec(true, "dbfilename = \"own.rdb\""), "cache", "b");
+        add_files(&script, &["dump.rdb"]);
+        write(&script.data_dir.join("cachewright-6379/redis.conf"), b"replicaof 10.0.0.1 6379\n", 0o600);
+        script.prepare();
+        assert_eq!(script.read_data_file("dump.rdb"), "dump.rdb", "{shell:?}");
+    }
+}
