@@ -367,7 +367,11 @@ impl<'m> ObservedNode<'m> {
                 blockers.push(Blocker::Unreadable(Subject::AllUsers));
             }
         }
-        let mut work = Work::new(model, node, &self.changes, known);
+        // An idle sentinel is stopped and not changed, so it does not matter how it differs from the spec.
+        let mut work = Work::default();
+        if !self.is_idle_sentinel() {
+            work = Work::new(model, node, &self.changes, known);
+        }
         work.needs_install = self.on_host.as_ref().is_some_and(|host| host.needs_install);
         work.blockers.extend(blockers);
         if let Some(host) = &self.on_host {
