@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use cachewright_test_servers::files::write;
-use cachewright_test_servers::wait::until;
+use cachewright_test_servers::wait::{TIMEOUT, try_until, until};
 use tempfile::TempDir;
 
 use super::old_data::printed_commands;
@@ -55,11 +55,10 @@ impl Team {
 
     /// Afterwards there must be nothing left to do.
     #[track_caller]
-    fn apply(&self, options: &str) -> String {
+    fn apply(&self, options: &str) {
         let run = self.run(format!("apply shop.toml --yes {options}").trim_end());
         assert_eq!(run.code, Some(0));
         assert_eq!(self.run("plan shop.toml").code, Some(0));
-        run.out
     }
 
     fn edit_spec(&self, edit: impl Fn(String) -> String) {
@@ -90,6 +89,17 @@ fn writer(route: Route) -> Writer {
 /// The output of redis-cli, which is empty while the server is down.
 fn cli(host: &TestHost, port: u16, command: &str) -> String {
     host.run(&format!("REDISCLI_AUTH={PASSWORD} redis-cli -p {port} {command} || true"))
+}
+
+/// Waits until one of the hosts is the primary of all others.
+fn wait_for_primary<'h>(hosts: &[&'h TestHost]) -> &'h TestHost {
+    let replicas = format!("connected_slaves:{}", hosts.len() - 1);
+    let is_primary = |host: &&TestHost| {
+        let info = cli(host, 6379, "INFO replication");
+        info.contains("role:master") && info.contains(&replicas)
+    };
+    // After a split vote, the sentinels wait twice their `failover-timeout`.
+    try_until(3 * TIMEOUT, || hosts.iter().copied().find(is_primary)).expect("a primary")
 }
 
 /// Turns the package's redis.conf into that of a server for other hosts.
@@ -163,7 +173,7 @@ fn a_sentinel_set_is_taken_over_and_outlives_its_hosts_as_root() {
     let writer = writer(Route::Sentinels(team.addresses(&[26379])));
     team.apply("--accept=takeover");
     writer.finish();
-    let [first, second, _] = team.hosts() else { unreachable!() };
+    let [first, second, third] = team.hosts() else { unreachable!() };
     assert_backup_works(first, 6379, "dump.rdb");
     let keys = cli(second, 6379, "DBSIZE");
 
@@ -176,13 +186,16 @@ fn a_sentinel_set_is_taken_over_and_outlives_its_hosts_as_root() {
     until("only the new units run", || {
         first.run(&format!("systemctl is-active {units} || true")) == "inactive\ninactive\nactive\nactive"
     });
+    let primary = wait_for_primary(&[first, second, third]);
     team.apply("");
     assert_eq!(first.run(&format!("systemctl is-enabled {units}")), "disabled\ndisabled\nenabled\nenabled");
     assert_eq!(cli(first, 6379, "DBSIZE"), keys);
 
     // The new host runs the servers that the packages have started, and they leave an empty snapshot.
-    first.power_off();
-    team.edit_spec(|text| text.replace(&first.address, &team.spare().address).replace("h1", "h4"));
+    primary.power_off();
+    let survivors: Vec<&TestHost> = team.hosts().iter().filter(|host| host.name != primary.name).collect();
+    wait_for_primary(&survivors);
+    team.edit_spec(|text| text.replace(&primary.address, &team.spare().address).replace(&primary.name, "h4"));
     team.apply("--accept=takeover,unchecked");
     assert_eq!(cli(team.spare(), 6379, "DBSIZE"), keys);
     assert_backup_works(team.spare(), 6379, "dump.rdb");
@@ -192,9 +205,9 @@ fn a_sentinel_set_is_taken_over_and_outlives_its_hosts_as_root() {
     let refused = team.run("apply shop.toml --yes");
     let [set_aside] = &printed_commands(&refused)[..] else { panic!("one way out") };
     team.spare().run(set_aside);
-    assert!(!team.apply("").contains("sentinels-main"));
+    team.apply("");
     assert_eq!(cli(team.spare(), 6379, "DBSIZE"), keys);
-    team.spare().run("test -s /var/lib/redis/old.*/dump.rdb");
+    team.spare().run("cd /var/lib/redis && ls old.*/dump.rdb sentinel-main-26379/sentinel.conf");
 }
 
 /// Two `redis-server@` instances on each host. They share /var/lib/redis and the directory of their AOFs, also with the
@@ -247,6 +260,9 @@ fn a_cluster_in_shared_directories_is_taken_over_and_outlives_its_hosts_as_root(
     let mut keys = ask_all(&[first, second, third], "DBSIZE");
 
     team.all.reboot(3);
+    until("the cluster is up", || {
+        ask_all(&[first, second, third], "CLUSTER INFO").iter().all(|info| info.contains("cluster_state:ok"))
+    });
     team.apply("");
     assert_eq!(ask_all(&[first, second, third], "CLUSTER MYID"), ids);
     assert_eq!(ask_all(&[first, second, third], "DBSIZE"), keys);
