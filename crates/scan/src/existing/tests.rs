@@ -225,7 +225,7 @@ fn a_mistake_has_one_finding_and_a_normal_service_has_none() {
         ),
         ("bitnami/redis:7.4", "environment: [REDIS_PASSWORD=x], ports: [6379]", ""),
         ("bitnami/redis:7.4", "environment: [REDIS_PASSWORD=x], volumes: [./d:/data]", "ephemeral-data"),
-        ("bitnami/redis-sentinel:7.4", "ports: [26379]", "open-server partly-checked"),
+        ("bitnami/redis-sentinel:7.4", "ports: [26379]", "partly-checked open-server"),
         ("redis/redis-stack", "command: redis-server", "clients-locked-out"),
         ("memcached:1.6", "command: -l 0.0.0.0 -U 11211", ""),
         ("memcached:1.6", "command: -m 512, mem_limit: 256m", "memory-overcommitted"),
