@@ -53,6 +53,10 @@ pub(super) enum StepError {
     NotSaved(String),
     #[error("{0} did not catch up in time, so the roles are unchanged")]
     SwitchoverAborted(String),
+    #[error(
+        "the target does not take the keys in time ({0}). If one of them is very large, raise `cluster-node-timeout`"
+    )]
+    NotMigrated(String),
     #[error("no replica of {0} keeps up with the keys that it gets")]
     ReplicasLag(String),
     /// The step was planned for a state that no longer holds. Has the reason.

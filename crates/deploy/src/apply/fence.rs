@@ -13,6 +13,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use ::redis::Value;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, ConnectOptions, Timeouts};
 
@@ -20,7 +21,7 @@ use super::execute::StepError;
 use super::fleet::Fleet;
 use super::host::{Deadline, Host};
 use super::observe::has_same_process_and_role;
-use crate::plan::{Group, Member};
+use crate::plan::{Group, Member, Operation, Step};
 
 /// Well below `CLAIM_TIMEOUT`, so no other run can have begun since such an observation.
 const MAX_OBSERVATION_AGE: Duration = Duration::from_secs(20);
@@ -38,6 +39,14 @@ fn is_older(time: SystemTime, limit: Duration) -> bool {
     !time.elapsed().is_ok_and(|age| age <= limit)
 }
 
+/// The ID of a connection. Also fails if the server refuses `WAIT`, whose reply a lease never reads.
+fn id_for_lease(client: &mut RedisClient) -> Result<String, ClientError> {
+    match client.pipeline([&["CLIENT", "ID"][..], &["WAIT", "0", "1"][..]])?.first() {
+        Some(Value::Int(id)) => Ok(id.to_string()),
+        _ => Err(ClientError::Malformed("CLIENT ID")),
+    }
+}
+
 /// Connections to a primary, which it closes by itself unless the lease is renewed in time.
 ///
 /// One more connection has sent `WAIT` and `CLIENT KILL`. A server ends blocked commands before it reads from its sockets
@@ -45,6 +54,7 @@ fn is_older(time: SystemTime, limit: Duration) -> bool {
 /// Valkey 8.0 to 9.1.
 pub(super) struct Leased {
     pub(super) clients: Vec<RedisClient>,
+    /// Empty if the server refuses what a lease needs. Stopping there would leave no way to change that.
     ids: Vec<String>,
     options: ConnectOptions,
     timeouts: Timeouts,
@@ -64,9 +74,11 @@ impl Leased {
         self.clients.iter_mut().for_each(|client| client.set_reply_timeout(limit));
     }
 
-    /// Afterwards, three quarters of the term are left, or the connections are closed.
+    /// Afterwards, seven eighths of the term are left, or the connections are closed.
     pub(super) fn renew(&mut self) -> Result<(), ClientError> {
-        if self.timer.as_ref().is_some_and(|(_, since)| !is_older(*since, self.term / 4)) {
+        if self.ids.is_empty()
+            || self.timer.as_ref().is_some_and(|(_, since)| !is_older(*since, self.term / 8))
+        {
             return Ok(());
         }
         let (since, term) = (SystemTime::now(), self.term.as_millis().to_string());
@@ -125,6 +137,20 @@ impl Fleet<'_> {
         Ok(all.try_into().unwrap_or_else(|_| unreachable!("there is one for each name")))
     }
 
+    /// Why a step has to do without a lease. `None` if it gets one, or needs none.
+    pub(super) fn lease_refusal(&self, step: &Step) -> Option<String> {
+        let group = self.group(&step.group)?;
+        let from = match &step.operation {
+            Operation::MoveSlots { from, .. } => from,
+            Operation::SwitchOver { from, .. } if !group.watchers.is_empty() => from,
+            _ => return None,
+        };
+        match id_for_lease(&mut self.connect(&group.name, from).ok()?) {
+            Err(ClientError::Rejected(reply)) => Some(format!("{}/{from} refuses: {reply}", group.name)),
+            _ => None,
+        }
+    }
+
     fn connect_for_lease(&self, group: &Group, name: &str, count: usize) -> Result<Leased, StepError> {
         let mut leased = Leased {
             clients: Vec::new(),
@@ -136,7 +162,11 @@ impl Fleet<'_> {
         };
         for _ in 0..count {
             let mut client = self.connect(&group.name, name)?;
-            leased.ids.extend(client.query_strings(&["CLIENT", "ID"])?);
+            match id_for_lease(&mut client) {
+                Ok(id) => leased.ids.push(id),
+                Err(ClientError::Rejected(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
             client.set_reply_timeout(leased.term.max(self.access.timeouts.reply));
             leased.clients.push(client);
         }

@@ -291,6 +291,9 @@ impl<'r, 'a> Run<'r, 'a> {
         if claim.has_taken_over {
             return self.fleet.observe(Some(&step.group));
         }
+        if let Some(reason) = self.fleet.lease_refusal(step) {
+            self.console.warn(&format!("this step can lose writes if a primary freezes, because {reason}"));
+        }
         self.attempted.push(step.clone());
         self.fleet.before_step(step)?;
         self.console.started(step);

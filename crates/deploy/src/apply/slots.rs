@@ -114,13 +114,17 @@ impl Fleet<'_> {
         let [keys]: [u64; 1] = decode(source.client().pipeline([["DBSIZE"]])?)?;
         let bytes = group.member(from).map_or(0, |member| member.data.dataset_size);
         // If the target hangs, the source blocks until each `MIGRATE` of a pipeline has timed out. It must not be marked as
-        // failed too. An open slot may have a large key that has already timed out, so it gets all the time.
-        let budget = (self.failure_timeout(group) / 2).max(MIN_MIGRATE_TIMEOUT);
+        // failed too. An open slot may have a large key that has already timed out, so it gets as long as is safe.
+        let failure_timeout = self.failure_timeout(group);
         let state = group.member(from).and_then(|member| member.cluster.as_ref());
         let is_resumed = state.is_some_and(|state| !state.open_slots.is_empty());
+        let budget = if is_resumed { failure_timeout * 3 / 4 } else { failure_timeout / 2 };
+        let budget = budget.max(MIN_MIGRATE_TIMEOUT);
         let timeout = if is_resumed { budget } else { MIN_MIGRATE_TIMEOUT };
-        // A frozen source must be noticed before it is replaced.
-        source.set_reply_timeout(budget + self.failure_timeout(group) / 4);
+        if !is_resumed {
+            // A frozen source must be noticed before it is replaced.
+            source.set_reply_timeout(budget + failure_timeout / 8);
+        }
         let mut migration = Migration {
             migrating_since: None,
             depth: usize::try_from(budget.as_millis() / timeout.as_millis()).unwrap_or(1),
@@ -154,9 +158,11 @@ impl Fleet<'_> {
                 .max(1);
             for batch in chunk.chunks(size) {
                 if let Err(error) = migration.move_batch(batch, from) {
-                    if let Some(since) = migration.migrating_since {
+                    // After a refusal, the source is alive, and it may be the target that is cut off.
+                    let is_lost = matches!(error, StepError::Server(ClientError::ConnectionLost(_)));
+                    if is_lost && let Some(since) = migration.migrating_since {
                         // Whatever stays open is left to the next plan.
-                        let _ = self.hand_over_empty_slots(group, (from, to), batch, since);
+                        let _ = self.hand_over_empty_slots(group, from, &mut migration, batch, since);
                     }
                     return Err(error);
                 }
@@ -175,28 +181,31 @@ impl Fleet<'_> {
     fn hand_over_empty_slots(
         &self,
         group: &Group,
-        (from, to): (&str, &str),
+        from: &str,
+        migration: &mut Migration,
         slots: &[String],
         migrating_since: u64,
     ) -> Result<(), StepError> {
         let Some(replica) = group.replicas_of(from).next() else { return Ok(()) };
-        let (mut replica, mut target) =
-            (self.connect(&group.name, &replica.name)?, self.connect(&group.name, to)?);
+        let mut replica = self.connect(&group.name, &replica.name)?;
         // The source has taken no new keys since then, so a slot that is empty on such a replica is empty there too.
         let state = replica.replication()?;
         if state.is_primary() || state.offset < Some(migrating_since) {
             return Ok(());
         }
-        let (counts, id) = (count_keys(&mut replica, slots)?, node_id(group, to)?);
-        let empty = slots.iter().zip(counts).filter(|(_, count)| *count == 0);
-        Ok(target.pipeline(empty.map(|(slot, _)| ["CLUSTER", "SETSLOT", slot, "NODE", id])).map(drop)?)
+        let counts = slots.iter().zip(count_keys(&mut replica, slots)?);
+        let empty: Vec<String> =
+            counts.filter(|(_, count)| *count == 0).map(|(slot, _)| slot.clone()).collect();
+        // The lease is not renewed, so that this is refused once the source may have a successor.
+        Ok(set_slots(&mut migration.target, &empty, &["NODE", &migration.target_id])?)
     }
 }
 
 impl Migration {
     fn renew(&mut self) -> Result<(), ClientError> {
-        self.source.renew()?;
-        self.target.renew()
+        // The target first: its lease is still needed if the source does not answer.
+        self.target.renew()?;
+        self.source.renew()
     }
 
     /// Returns whether a replica of the target has the moved keys. Until then they have one copy, so no more may follow.
@@ -236,7 +245,10 @@ impl Migration {
             if self.databases.len() > 1 {
                 self.source.client().command(&["SELECT", &database])?;
             }
-            self.move_keys(slots, &database)?;
+            self.move_keys(slots, &database).map_err(|error| match error {
+                ClientError::Rejected(reply) if reply.starts_with("IOERR") => StepError::NotMigrated(reply),
+                other => StepError::Server(other),
+            })?;
         }
         // With `NODE`, the target gets the slots, and any other owner deletes its keys in them. A successor of the source
         // may have new ones. There is none before the lease of the target ends, if the source answers after its renewal.

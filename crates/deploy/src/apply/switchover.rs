@@ -2,7 +2,7 @@
 //!
 //! The servers do the critical part themselves: `FAILOVER` and `CLUSTER FAILOVER` pause writes, wait for the replica, and
 //! either finish or abort. The old primary also tells the sentinels, in the same transaction. So this code may stop
-//! anywhere, and neither loses a write nor leaves clients without a primary.
+//! anywhere. Only if the handover fails is it needed, to give the sentinels their old primary back.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
@@ -20,6 +20,8 @@ use crate::plan::Group;
 
 /// How long writes may be paused for a replica that lags.
 const CATCH_UP_MILLISECONDS: &str = "2000";
+/// A replica that lags more before the handover may not make it in that time.
+const MAX_LAG: Duration = Duration::from_millis(500);
 /// That timeout does not cover a replica that stops answering after it has caught up. If it has crashed, systemd starts it
 /// after five seconds, and it must not become the primary then.
 const ABORT_AFTER: Duration = Duration::from_millis(2500);
@@ -107,9 +109,13 @@ impl Fleet<'_> {
         for client in [&mut old, &mut new] {
             client.set_reply_timeout(self.access.timeouts.reply);
         }
-        // After a full sync, a replica counts as online up to a second before it gets writes. Clients need not wait for that.
-        let written = offset(&mut old)?;
-        if !poll(HANDOVER_TIMEOUT, || Ok(offset(&mut new)? >= written))? {
+        // Clients wait for as long as the replica lags, and if the handover times out, the sentinels name the wrong server.
+        // After a full sync, a replica also counts as online up to a second before it gets writes.
+        let keeps_up = || {
+            let written = offset(&mut old)?;
+            poll(MAX_LAG, || Ok(offset(&mut new)? >= written))
+        };
+        if !poll(HANDOVER_TIMEOUT, keeps_up)? {
             return Err(StepError::SwitchoverAborted(to.to_owned()));
         }
         if group.is_cluster() {
