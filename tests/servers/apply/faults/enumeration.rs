@@ -6,40 +6,32 @@ use cachewright_test_servers::wait;
 use regex::Regex;
 
 use super::gate::Point;
+use super::report;
 use super::scenario::{Job, Scenario, Setup};
 use super::testbed::Testbed;
-use super::{report, trial};
+use super::trial::{self, Verdict};
 
 /// A regular expression for the names of the scenarios to run.
 const FILTER_VARIABLE: &str = "CACHEWRIGHT_FAULTS";
+/// A new testbed costs more than a scenario.
+const MIN_SCENARIOS_PER_TESTBED: usize = 3;
 
-/// Runs the selected scenarios of these setups, at most `concurrency` at a time. Panics if one of them fails.
-pub(super) fn enumerate(setups: &[Setup], concurrency: usize, is_selected: impl Fn(&Scenario) -> bool) {
-    let recorded = map_in_parallel(setups, concurrency, |setup| {
-        let mut testbed = Testbed::new(*setup);
-        (record(&mut testbed), testbed)
-    });
+/// Runs the selected scenarios of all setups at once, each on at most `max_testbeds`. Panics if one of them fails.
+pub(super) fn enumerate(
+    setups: &[Setup],
+    max_testbeds: usize,
+    is_selected: impl Fn(&Scenario) -> bool + Sync,
+) {
     let filter = Regex::new(&std::env::var(FILTER_VARIABLE).unwrap_or_default()).unwrap();
-    let (scenarios, testbeds): (Vec<_>, Vec<_>) = recorded.into_iter().unzip();
-    let mut scenarios = scenarios.concat();
-    scenarios.retain(|scenario| is_selected(scenario) && filter.is_match(&scenario.to_string()));
-    // Faults of servers take longest, so they start first.
-    scenarios.sort_by_key(|scenario| std::cmp::Reverse(scenario.fault));
-    println!("{} scenarios", scenarios.len());
-
-    let idle = Mutex::new(testbeds);
-    let results = map_in_parallel(&scenarios, concurrency, |scenario| {
-        let reused = idle.lock().unwrap().extract_if(.., |testbed| testbed.setup == scenario.setup).next();
-        let mut testbed = reused.unwrap_or_else(|| Testbed::new(scenario.setup));
-        let verdict = trial::run(&mut testbed, scenario);
-        println!("{}", report::line(scenario, &verdict));
-        if verdict.failures.is_empty() {
-            idle.lock().unwrap().push(testbed);
-        } else {
-            eprintln!("=== {scenario}\n{}", verdict.details);
-        }
-        (scenario, verdict)
+    let results = map_in_parallel(setups, setups.len(), |setup| {
+        let mut testbed = Testbed::new(*setup);
+        let mut scenarios = record(&mut testbed);
+        scenarios.retain(|scenario| is_selected(scenario) && filter.is_match(&scenario.to_string()));
+        // Faults of servers take longest, so they start first.
+        scenarios.sort_by_key(|scenario| std::cmp::Reverse(scenario.fault));
+        run_all(&scenarios, testbed, max_testbeds)
     });
+    let results: Vec<(Scenario, Verdict)> = results.into_iter().flatten().collect();
     println!("\n{}", report::table(&results));
 
     let failed = results.iter().filter(|(_, verdict)| !verdict.failures.is_empty());
@@ -47,11 +39,28 @@ pub(super) fn enumerate(setups: &[Setup], concurrency: usize, is_selected: impl 
     assert!(failed.is_empty(), "to repeat a scenario, put its name into {FILTER_VARIABLE}:\n{failed}");
 }
 
+/// A testbed serves one scenario after another, until one fails.
+fn run_all(scenarios: &[Scenario], first: Testbed, max_testbeds: usize) -> Vec<(Scenario, Verdict)> {
+    let idle = Mutex::new(vec![first]);
+    let concurrency = scenarios.len().div_ceil(MIN_SCENARIOS_PER_TESTBED).min(max_testbeds);
+    map_in_parallel(scenarios, concurrency, |scenario| {
+        let reused = idle.lock().unwrap().pop();
+        let (verdict, testbed) = trial::run(reused, scenario);
+        println!("{}", report::line(scenario, &verdict));
+        if verdict.failures.is_empty() {
+            idle.lock().unwrap().extend(testbed);
+        } else {
+            eprintln!("=== {scenario}\n{}", verdict.details);
+        }
+        (scenario.clone(), verdict)
+    })
+}
+
 /// Does each job once. Returns each fault at each kind of change, in the first job that makes it.
 fn record(testbed: &mut Testbed) -> Vec<Scenario> {
     let (setup, writer) = (testbed.setup, testbed.writer());
     let mut points: Vec<(Job, Point)> = Vec::new();
-    for &job in setup.jobs() {
+    for &job in setup.jobs {
         let task = testbed.prepare(job);
         let mut run = testbed.start(&task, wait::TIMEOUT, None);
         assert_eq!(run.wait(), Some(0), "{}{}", run.output(), testbed.logs());

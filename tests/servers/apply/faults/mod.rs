@@ -30,17 +30,21 @@ use crate::support::site::{Site, Spec, Topology};
 const ENGINES: [Engine; 2] = [Engine::Redis, Engine::Valkey];
 
 fn local(engine: Engine, topology: Topology) -> Setup {
-    Setup { server: newest(engine), topology, is_on_hosts: false }
+    let jobs: &'static [Job] = match topology {
+        Topology::Cluster => &[Job::Switchover, Job::Restart, Job::SlotMove],
+        _ => &[Job::Switchover, Job::Restart],
+    };
+    Setup { server: newest(engine), topology, is_on_hosts: false, jobs }
 }
 
 fn on_hosts(engine: Engine, topology: Topology) -> Setup {
-    Setup { server: newest(engine), topology, is_on_hosts: true }
+    Setup { server: newest(engine), topology, is_on_hosts: true, jobs: &[Job::Switchover] }
 }
 
-/// How many local scenarios run at a time. They mostly wait. These tests run alone: see .config/nextest.toml.
+/// How many local scenarios of one setup run at a time. They mostly wait. These tests run alone: see .config/nextest.toml.
 fn concurrency() -> usize {
     let threads = std::env::var("NEXTEST_TEST_THREADS").ok().and_then(|threads| threads.parse().ok());
-    3 * threads.unwrap_or(5).min(9)
+    threads.unwrap_or(5_usize).min(9) + 3
 }
 
 /// What once lost writes, or stalled them for half a minute.
@@ -97,7 +101,7 @@ fn heavy_long_run_of_cluster_faults() {
 #[ignore = "needs root, Docker and minutes: run scripts/test --faults --long"]
 fn long_run_of_faults_as_root() {
     let setups = [
-        on_hosts(Engine::Valkey, Topology::Sentinel),
+        Setup { jobs: &[Job::Switchover, Job::Restart], ..on_hosts(Engine::Valkey, Topology::Sentinel) },
         on_hosts(Engine::Redis, Topology::Replicated),
         on_hosts(Engine::Redis, Topology::Cluster),
     ];
@@ -105,7 +109,9 @@ fn long_run_of_faults_as_root() {
         let has_sentinels = setup.topology == Topology::Sentinel;
         match fault {
             Fault::Killed(Victim::Primary) => point.is_handover(),
-            Fault::ApplyCutOff if *job == Job::Restart => has_sentinels && point.step == "restart",
+            _ if *job == Job::Restart => {
+                point.step == "restart" && matches!(fault, Fault::ApplyCutOff | Fault::ApplySuspended)
+            }
             _ => fault.spares_servers() && point.step == "switch" && (has_sentinels || point.is_after),
         }
     });

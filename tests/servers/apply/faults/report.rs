@@ -29,7 +29,7 @@ struct Row {
 }
 
 /// In Markdown, with a row for each kind of deployment and fault.
-pub(super) fn table(results: &[(&Scenario, Verdict)]) -> String {
+pub(super) fn table(results: &[(Scenario, Verdict)]) -> String {
     let mut rows = BTreeMap::<(String, Fault), Row>::new();
     for (scenario, verdict) in results {
         let (None, Some(outcome)) = (verdict.skipped, &verdict.outcome) else { continue };

@@ -7,23 +7,17 @@ use cachewright_test_servers::servers::Server;
 use super::gate::Point;
 use crate::support::site::Topology;
 
-/// A kind of deployment, and where it runs.
+/// A kind of deployment, where it runs, and what is done with it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Setup {
     pub(super) server: &'static Server,
     pub(super) topology: Topology,
     /// With ssh, and with systemd, which restarts a killed server. Otherwise as after `up`.
     pub(super) is_on_hosts: bool,
+    pub(super) jobs: &'static [Job],
 }
 
 impl Setup {
-    pub(super) fn jobs(self) -> &'static [Job] {
-        match self.topology {
-            Topology::Cluster => &[Job::Switchover, Job::Restart, Job::SlotMove],
-            _ => &[Job::Switchover, Job::Restart],
-        }
-    }
-
     pub(super) fn faults(self) -> impl Iterator<Item = Fault> {
         let servers = [Victim::Primary, Victim::Target, Victim::Sentinel];
         let victims = servers
@@ -62,7 +56,7 @@ pub(super) enum Victim {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fault {
     ApplyKilled,
-    /// Until the servers and sentinels have settled without it.
+    /// Until its leases and deadlines are over, and the servers and sentinels have settled without it.
     ApplySuspended,
     /// It goes on, but reaches nothing.
     ApplyCutOff,

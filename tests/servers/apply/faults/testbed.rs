@@ -140,19 +140,14 @@ impl Testbed {
         })
     }
 
-    /// Whether a sentinel or another node of the cluster takes this node for dead.
-    pub(super) fn is_seen_as_down(&self, group: &str, node: &str) -> bool {
-        let wanted = &self.site.addresses(group)[node];
+    /// Whether a sentinel or the cluster takes some node for dead. Those that it asks are never victims.
+    pub(super) fn has_noticed_a_failure(&self) -> bool {
         if self.setup.topology == Topology::Cluster {
-            // The third shard is never a victim.
-            let nodes: String = self.site.query(SHARDS[2][0], "CLUSTER NODES");
-            return nodes
-                .lines()
-                .any(|line| line.contains(&format!(" {wanted}@")) && line.contains(",fail "));
+            return self.site.query::<String>(SHARDS[2][0], "CLUSTER NODES").contains(",fail ");
         }
         let lists = ["MASTERS", "SLAVES cache", "SENTINELS cache"];
         let mut entries = lists.into_iter().flat_map(|list| self.sentinel_entries("h3", list));
-        entries.any(|entry| address(&entry) == *wanted && entry["flags"].contains("s_down"))
+        entries.any(|entry| entry["flags"].contains("s_down"))
     }
 
     fn sentinel_entries(&self, sentinel: &str, list: &str) -> Vec<BTreeMap<String, String>> {

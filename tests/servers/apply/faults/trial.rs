@@ -42,15 +42,20 @@ pub(super) struct Verdict {
     pub(super) details: String,
 }
 
-pub(super) fn run(testbed: &mut Testbed, scenario: &Scenario) -> Verdict {
+/// Sets up a testbed if there is none, and returns it for the next scenario.
+pub(super) fn run(mut testbed: Option<Testbed>, scenario: &Scenario) -> (Verdict, Option<Testbed>) {
     let mut verdict = Verdict::default();
-    if catch_unwind(AssertUnwindSafe(|| carry_out(testbed, scenario, &mut verdict))).is_err() {
+    let work =
+        || carry_out(testbed.get_or_insert_with(|| Testbed::new(scenario.setup)), scenario, &mut verdict);
+    if catch_unwind(AssertUnwindSafe(work)).is_err() {
         verdict.failures.push("the test panicked");
     }
-    if !verdict.failures.is_empty() {
+    if let Some(testbed) = &testbed
+        && !verdict.failures.is_empty()
+    {
         verdict.details += &testbed.logs();
     }
-    verdict
+    (verdict, testbed)
 }
 
 fn carry_out(testbed: &mut Testbed, scenario: &Scenario, verdict: &mut Verdict) {
@@ -137,8 +142,9 @@ impl Trial<'_> {
                 run.signal(Signal::KILL);
             }
             Fault::ApplySuspended => {
+                let end = Instant::now() + self.min_suspension();
                 run.signal(Signal::STOP);
-                self.settle(|| true);
+                self.settle(|| Instant::now() > end);
                 run.signal(Signal::CONT);
             }
             Fault::ApplyCutOff => match &site.hosts {
@@ -151,12 +157,21 @@ impl Trial<'_> {
                 run.release();
                 self.settle(|| match self.scenario.setup.topology {
                     Topology::Replicated => run.has_ended(),
-                    _ => self.testbed.is_seen_as_down(group, &node),
+                    _ => self.testbed.has_noticed_a_failure(),
                 });
                 site.signal_in(group, &node, "CONT");
             }
         }
         Ok(())
+    }
+
+    /// The run gives the servers leases and deadlines as long as their timeout, and a host waits 45 seconds for it.
+    fn min_suspension(&self) -> Duration {
+        if self.scenario.setup.is_on_hosts && self.scenario.point.is_after {
+            Duration::from_secs(50)
+        } else {
+            self.testbed.down_after() + Duration::from_secs(1)
+        }
     }
 
     /// Sends the victim a signal, and returns its group and name.
@@ -195,6 +210,8 @@ impl Trial<'_> {
             Fault::Killed(_) if setup.topology == Topology::Replicated && !setup.is_on_hosts => {
                 Duration::ZERO
             }
+            // A primary that thaws in the middle of its failover loses writes, with or without us.
+            Fault::Frozen(_) if setup.topology != Topology::Replicated => wait::TIMEOUT,
             _ => self.testbed.down_after() + FAILOVER_TIME,
         };
         let is_of_apply = !matches!(fault, Fault::Killed(_) | Fault::Frozen(_));
