@@ -299,7 +299,10 @@ impl<'r, 'a> Run<'r, 'a> {
         self.console.started(step);
         let start = Instant::now();
         self.waited = Waited::default();
-        let result = self.fleet.check_age(&step.group).and_then(|()| self.fleet.execute(step));
+        // Files do no harm when they arrive late, and a step on many hosts takes long to prepare.
+        let in_time =
+            if step.operation == Operation::Install { Ok(()) } else { self.fleet.check_age(&step.group) };
+        let result = in_time.and_then(|()| self.fleet.execute(step));
 
         // Even a step that failed may have changed a host. A switchover also rewrites the working file of the
         // old primary, which is not among the nodes of the step.

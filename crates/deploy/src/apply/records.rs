@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cachewright_diagnostic::escape::escape_controls_inline;
 
 use super::Error;
-use super::fleet::Fleet;
+use super::fleet::{Fleet, in_parallel};
 use super::host::Host;
 use super::node::DeclaredNode;
 use crate::change::Risk;
@@ -24,8 +24,13 @@ impl Fleet<'_> {
     pub(super) fn before_step(&mut self, step: &Step) -> Result<(), Error> {
         self.save_restart_requests()?;
         self.write_journal(step);
-        // From here on, the old version must not start on the data files.
-        if step.has_risk(Risk::Irreversible) { self.drop_backups(step) } else { Ok(()) }
+        let Operation::Restart(_) = step.operation else { return Ok(()) };
+        let Some(node) = self.declared(&step.group, &step.nodes[0]) else { return Ok(()) };
+        let Some(host) = node.host.as_deref() else { return Ok(()) };
+        let backup = self.current_backup(node, host).map_err(|error| self.host_error(node, &error))?;
+        // A failed restart must neither go back to older files than the server runs on, nor to a version that cannot load
+        // its data.
+        if backup.is_none() || step.has_risk(Risk::Irreversible) { self.drop_backups(step) } else { Ok(()) }
     }
 
     /// For a step that has succeeded.
@@ -82,8 +87,7 @@ impl Fleet<'_> {
             }
         }
         let line = format!("{}/{}: {}", self.model.name, step.group, report::describe(step));
-        for host in hosts {
-            host.write_journal(&escape_controls_inline(&line));
-        }
+        let line = escape_controls_inline(&line);
+        in_parallel(hosts, self.access.concurrency, |host| host.write_journal(&line));
     }
 }

@@ -3,6 +3,8 @@
 //! `apply` installs new files everywhere before it restarts the first server. If they cannot start, every other server would
 //! crash at its next restart. So each node that still has to restart keeps its last good files, until it has started.
 
+use std::collections::BTreeSet;
+
 use cachewright_live::Masked;
 
 use super::execute::replaced_unit;
@@ -15,29 +17,37 @@ use crate::plan::{Condition, Operation, Problem, Step};
 
 /// In a node's install directory, the last files that are known to start.
 const PREVIOUS_DIR: &str = ".previous";
-/// In [`PREVIOUS_DIR`], the process that ran on those files. It is empty once they are no longer needed.
-const PROCESS_FILE: &str = ".process";
+/// In [`PREVIOUS_DIR`], the [`Backup`] in two lines. It is empty once the files are no longer needed.
+const LABEL_FILE: &str = ".label";
 const LOG_LINES: &str = "12";
+
+/// Where the files in [`PREVIOUS_DIR`] come from. They outlive their use if a reboot restarts the server, and not `apply`.
+pub(super) struct Backup {
+    /// The server's process that ran on them.
+    process: String,
+    /// The run of `apply` that saved them.
+    run: String,
+}
 
 impl DeclaredNode<'_> {
     pub(super) fn previous_dir(&self) -> String {
         format!("{}/{PREVIOUS_DIR}", self.layout.install_dir)
     }
 
-    fn process_file(&self, process: &str) -> HostFile {
-        let path = format!("{}/{PROCESS_FILE}", self.previous_dir());
-        HostFile { path, mode: 0o644, bytes: process.into() }
+    fn label_file(&self, text: &str) -> HostFile {
+        HostFile { path: format!("{}/{LABEL_FILE}", self.previous_dir()), mode: 0o644, bytes: text.into() }
     }
 
-    /// The process that ran on the backup. `None` if there is no backup.
-    fn backup_process(&self, host: &dyn Host) -> Result<Option<String>, HostError> {
-        let found = host.read(self.service(), &[&self.process_file("").path])?.pop().flatten();
-        Ok(found.filter(|bytes| !bytes.is_empty()).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+    fn backup(&self, host: &dyn Host) -> Result<Option<Backup>, HostError> {
+        let found = host.read(self.service(), &[&self.label_file("").path])?.pop().flatten();
+        let text = String::from_utf8_lossy(&found.unwrap_or_default()).into_owned();
+        let fields = text.split_once('\n');
+        Ok(fields.map(|(process, run)| Backup { process: process.to_owned(), run: run.to_owned() }))
     }
 
     pub(super) fn drop_backup(&self, host: &dyn Host) -> Result<(), HostError> {
-        match self.backup_process(host)? {
-            Some(_) => host.install(self.service(), &[self.process_file("")]),
+        match self.backup(host)? {
+            Some(_) => host.install(self.service(), &[self.label_file("")]),
             None => Ok(()),
         }
     }
@@ -86,22 +96,47 @@ impl Fleet<'_> {
             return node.drop_backup(host);
         }
         // An interrupted run has installed the current files, and they have never been started either.
-        if node.backup_process(host)?.as_ref() == Some(&process) {
+        if self.current_backup(node, host)?.is_some() {
             return Ok(());
         }
         let mut files = node.copies(host, &node.layout.install_dir, &node.previous_dir())?;
-        files.push(node.process_file(&process));
+        files.push(node.label_file(&format!("{process}\n{}", Self::client_name())));
         host.install(node.service(), &files)
     }
 
-    /// Returns whether the node had files that it has not started with.
-    fn restore(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<bool, HostError> {
-        let Some(backed_up) = node.backup_process(host)? else { return Ok(false) };
-        match self.process(&node.node.group_dir(), &node.node.id().0) {
-            // It has restarted since, for example with its host.
-            Some(process) if process != backed_up => Ok(false),
-            _ => node.restore(host),
-        }
+    /// The backup of a node, if its server still runs on those files.
+    pub(super) fn current_backup(
+        &self,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+    ) -> Result<Option<Backup>, HostError> {
+        let process = self.process(&node.node.group_dir(), &node.node.id().0);
+        Ok(node.backup(host)?.filter(|backup| Some(&backup.process) == process.as_ref()))
+    }
+
+    /// The runs whose files some server has yet to start with.
+    fn unfinished_runs(&self) -> BTreeSet<String> {
+        // `restore` reports a host that cannot be read.
+        let backups =
+            self.nodes.iter().filter_map(|node| self.current_backup(node, node.host.as_deref()?).ok()?);
+        backups.map(|backup| backup.run).collect()
+    }
+
+    /// Returns whether the node had files that it has not started with. `was_restarted` is whether this run has stopped it.
+    fn restore(
+        &self,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+        was_restarted: bool,
+        unfinished_runs: &BTreeSet<String>,
+    ) -> Result<bool, HostError> {
+        let Some(backup) = node.backup(host)? else { return Ok(false) };
+        let is_untried = match self.process(&node.node.group_dir(), &node.node.id().0) {
+            Some(process) => process == backup.process,
+            // It may have run on the new files for months, and the old ones may have a revoked password.
+            None => was_restarted || unfinished_runs.contains(&backup.run),
+        };
+        if is_untried { node.restore(host) } else { Ok(false) }
     }
 
     /// The end of the unit's log, and of the server's `logfile`. Errors in the configuration go to the first, and all later
@@ -132,17 +167,19 @@ impl Run<'_, '_> {
         let log = failed.map(|(node, host)| fleet.log(node, host)).unwrap_or_default();
 
         let (mut restored, mut problems) = (Vec::new(), Vec::<HostProblem>::new());
+        let (failed_name, unfinished_runs) = (format!("{}/{name}", step.group), fleet.unfinished_runs());
         for node in &fleet.nodes {
-            match node.host.as_deref().map(|host| fleet.restore(node, host)) {
+            let was_restarted = node.node.name() == failed_name && step.operation != Operation::Start;
+            match node.host.as_deref().map(|host| fleet.restore(node, host, was_restarted, &unfinished_runs))
+            {
                 Some(Ok(true)) => restored.push(node.node.name()),
                 Some(Err(error)) => problems.push(fleet.problem(node, error.to_string())),
                 Some(Ok(false)) | None => {}
             }
         }
 
-        let node = format!("{}/{name}", step.group);
-        let has_previous_files = restored.contains(&node);
-        restored.retain(|other| *other != node);
+        let has_previous_files = restored.contains(&failed_name);
+        restored.retain(|other| *other != failed_name);
         let is_started = failed.is_some_and(|(node, host)| {
             let unit = &node.layout.unit;
             let old_unit = match &step.operation {
@@ -158,8 +195,11 @@ impl Run<'_, '_> {
                 None => has_previous_files && host.start(unit, None, None).is_ok(),
             }
         });
-        let is_running = is_started && self.comes_back(step);
-        Error::DidNotStart { node, log, is_running, restored, problems }
+        // A start may have several nodes, and only this one was started again.
+        let mut retry = step.clone();
+        retry.nodes = vec![name.to_owned()];
+        let is_running = is_started && self.comes_back(&retry);
+        Error::DidNotStart { node: failed_name, log, is_running, restored, problems }
     }
 
     fn comes_back(&mut self, step: &Step) -> bool {

@@ -280,7 +280,8 @@ pub fn error(error: &Error, options: HumanOptions) -> String {
             (
                 format!("{node} did not start, and {outcome}. The end of its log:"),
                 log.lines().map(str::to_owned).collect(),
-                String::new(),
+                "fix the cause, and run `apply` again soon: previous files lack the changes that were already made live"
+                    .to_owned(),
             )
         }
     };
