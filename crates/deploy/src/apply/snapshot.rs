@@ -65,7 +65,15 @@ impl Fleet<'_> {
         let config = server.config().ok_or_else(unknown)?;
         let setting = |name| config.text(name).ok_or_else(unknown);
         let (dir, data_dir) = (node.snapshot_dir().ok_or_else(unknown)?, setting("dir")?);
-        let cluster_file = if group.is_cluster() { setting("cluster-config-file")? } else { String::new() };
+        let cluster_file = match config.text("cluster-config-file") {
+            _ if !group.is_cluster() => String::new(),
+            Some(name) => name,
+            // Redis 6 does not report it. If the spec has another name than the server, the copy fails.
+            None => {
+                let declared = node.node.config().and_then(|config| config.text("cluster-config-file"));
+                declared.unwrap_or("nodes.conf").to_owned()
+            }
+        };
         // If the data directory changes with the upgrade, the way back leads to the old one.
         let working_file = if node.layout.data_dir.as_ref() == Some(&data_dir) {
             node.layout.working_file()
