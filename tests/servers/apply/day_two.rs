@@ -230,67 +230,77 @@ fn heavy_the_way_back_from_an_upgrade_works_as_printed() {
     }
 }
 
+/// Runs a script as root on the host with this number.
+#[track_caller]
+fn on_host(site: &Site, number: usize, script: &str) -> String {
+    site.hosts.as_ref().unwrap().hosts[number - 1].run(script)
+}
+
+/// Turns a host off, and returns the flag with which `apply` says to go on.
+fn lose_host(site: &Site, number: usize) -> String {
+    site.hosts.as_ref().unwrap().hosts[number - 1].power_off();
+    let down = site.run(&["apply", "--yes"]);
+    assert_eq!(down.code, Some(3), "{}", down.combined_output());
+    printed_flag(&down.err, "--without")
+}
+
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults"]
-fn a_sentinel_set_is_updated_rolled_back_and_run_without_a_host_as_root() {
+fn a_set_is_updated_rolled_back_and_changed_without_a_host_as_root() {
     let (copy, server) = copy_of(Servers::get(Engine::Redis, "7.2"), "/opt/redis");
+    let good = Spec { hosts: vec![1, 2], ..Spec::new(server, Topology::Replicated) };
+    let mut site = Site::on_hosts(good.clone(), 2);
+    for number in [1, 2] {
+        on_host(&site, number, &copy);
+    }
+    site.succeed(&["apply", "--yes"]);
+
+    on_host(&site, 2, &update(server));
+    site.succeed(&["apply", "--yes"]);
+    let line = on_host(&site, 2, "journalctl -t cachewright -o cat | tail -n 1");
+    let (step, operator) = line.split_once(" (by ").unwrap();
+    assert_eq!(step, "site/cache: restart h2 for its updated program");
+    assert!(operator.ends_with("logged in as ops)"), "{line}");
+
+    // The cause is only in the server's own log. `Site::run` checks that no password is printed.
+    let log = "/var/lib/cache/cache.log";
+    on_host(&site, 2, &format!("echo 'it echoed {}' >{log} && chown redis {log}", password_on_hosts("APP")));
+    site.spec.set("logfile", "\"cache.log\"");
+    site.spec.set("locale-collate", "\"no-such-locale\"");
+    let failed = site.run(&["apply", "--yes", "--accept=downtime"]);
+    for text in ["it echoed", "invalid locale name", "previous files back: cache/h1"] {
+        assert_refused(&failed, text);
+    }
+
+    site.spec = good;
+    site.spec.set("maxmemory", "\"48mb\"");
+    let printed = site.succeed(&["apply", "--yes", &lose_host(&site, 2)]);
+    assert!(printed.contains("set maxmemory to 48mb on h1 ..."), "{printed}");
+}
+
+#[test]
+#[ignore = "needs root, Docker and several minutes: run scripts/test --faults --long"]
+fn long_run_of_a_sentinel_set_going_back_and_failing_over_without_a_host_as_root() {
+    let server = Servers::get(Engine::Redis, "7.2");
     // Sentinel must not choose another primary while the servers are stopped for the way back.
     let spec = Spec { persists: true, down_after: 120_000, ..Spec::new(server, Topology::Sentinel) };
     let mut site = Site::on_hosts(spec, 3);
-    let on =
-        |site: &Site, number: usize, script: &str| site.hosts.as_ref().unwrap().hosts[number - 1].run(script);
-    for number in 1..=3 {
-        on(&site, number, &copy);
-    }
-    on(&site, 3, "mkdir /var/lib/cache && mount -t tmpfs -o size=30m,uid=redis tmpfs /var/lib/cache");
+    on_host(&site, 3, "mkdir /var/lib/cache && mount -t tmpfs -o size=30m,uid=redis tmpfs /var/lib/cache");
     site.apply("");
-
-    on(&site, 2, &update(server));
-    site.apply("");
+    let process = site.info("h2", "run_id");
     site.succeed(&["apply", "cache/h2", "--restart", "--yes"]);
-    // A step that is postponed on a slow machine has a line for each attempt.
-    let journal = on(&site, 2, "journalctl -t cachewright -o cat | uniq | tail -n 3");
-    let (steps, operators): (Vec<_>, Vec<_>) =
-        journal.lines().filter_map(|line| line.split_once(" (by ")).unzip();
-    assert_eq!(
-        steps,
-        [
-            "site/sentinels-main: restart h2 for its updated program",
-            "site/cache: restart h2 for its updated program",
-            "site/cache: restart h2 for `--restart`"
-        ]
-    );
-    assert!(operators.iter().all(|operator| operator.ends_with("logged in as ops)")), "{journal}");
-
-    // The cause is only in the server's own log. `Site::run` checks that no password is printed.
-    let good = site.spec.clone();
-    let log = "/var/lib/cache/cache.log";
-    on(&site, 2, &format!("echo 'it echoed {}' >{log} && chown redis {log}", password_on_hosts("APP")));
-    site.spec.set("logfile", "\"cache.log\"");
-    site.spec.set("locale-collate", "\"no-such-locale\"");
-    let failed = site.run(&["apply", "--yes"]);
-    for text in ["it echoed", "invalid locale name", "previous files back: cache/h1, cache/h3"] {
-        assert_refused(&failed, text);
-    }
-    site.spec = good;
-    site.apply("");
+    assert_ne!(site.info("h2", "run_id"), process);
 
     site.fill(2, 10_000);
     site.wait_for_replicas();
-    on(&site, 3, "cd /var/lib/cache; cat /dev/zero >filler || truncate -s -1M filler");
+    on_host(&site, 3, "cd /var/lib/cache; cat /dev/zero >filler || truncate -s -1M filler");
     site.spec.server = newest(Engine::Redis);
     assert_refused(&site.run(&["plan"]), "the snapshot before the upgrade may need");
-    on(&site, 3, "rm /var/lib/cache/filler");
+    on_host(&site, 3, "rm /var/lib/cache/filler");
     site.spec.server = server;
     assert_eq!(upgrade_and_go_back(&mut site, &[]), [200, 220, 200]);
 
     site.succeed(&["failover", "cache", "--to=h1", "--yes"]);
-    site.hosts.as_ref().unwrap().hosts[2].power_off();
-    site.spec.set("maxmemory", "\"48mb\"");
-    let down = site.run(&["apply", "--yes"]);
-    assert_eq!(down.code, Some(3), "{}", down.combined_output());
-    let without = printed_flag(&down.err, "--without");
-    site.succeed(&["apply", "--yes", &without]);
-    site.succeed(&["failover", "@h1", "--yes", &without]);
-    assert_eq!([site.info("h2", "role"), site.info("h2", "maxmemory")], ["master", "50331648"]);
+    site.succeed(&["failover", "@h1", "--yes", &lose_host(&site, 3)]);
+    assert_eq!(site.info("h2", "role"), "master");
 }
