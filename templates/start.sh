@@ -765,6 +765,10 @@ ask() {
             role == "slave" && (NR == at + 1 || NR == at + 2) { primary = primary " " $0 }
             /^# Keyspace/ { complete = 1 }
             /^db[0-9]+:keys=/ { keys = 1 }
+            # ROLE may be disabled. INFO replication may be forbidden, until the node has the users of this release.
+            $1 == "role" { role = $2 }
+            $1 == "master_host" { followed = substr($0, length($1) + 2) }
+            $1 == "master_port" { primary = " " followed " " $2 }
             $1 == "master_repl_offset" { offset = $2 }
             # For "never", Redis 6.0 reports the time since 1970. A former primary has a backlog.
             $1 == "master_link_down_since_seconds" { never = $2 < 0 || $2 > 1000000000 }
@@ -806,7 +810,8 @@ with_login() {
     if [ "$(setting tls-replication no "$next")" = yes ]; then
         set -- "$@" --tls
         for pair in cacert:tls-ca-cert-file cacertdir:tls-ca-cert-dir cert:tls-cert-file key:tls-key-file; do
-            path=$(setting "${pair#*:}" '' "$next")
+            # As a client, the server prefers tls-client-cert-file and tls-client-key-file.
+            path=$(setting "tls-client-${pair#*:tls-}" "$(setting "${pair#*:}" '' "$next")" "$next")
             [ -z "$path" ] || set -- "$@" "--${pair%:*}" "$path"
         done
     fi
@@ -994,6 +999,14 @@ follow() {
     mv "$staging/role" "$staging/$file"
 }
 
+# Whether all replicas follow a running primary. They may have its address where the spec has its name.
+is_failover_over() {
+    others=$(other_primaries)
+    [ -n "$others" ] || return 0
+    query_peers "$others"
+    ! printf '%s\n' "$answers" | grep -qv '^leading'
+}
+
 # Another server has replaced this primary while it was down. As a second one, it would accept writes, and then lose them.
 follow_successor() {
     successor=$matching
@@ -1003,8 +1016,8 @@ follow_successor() {
     if [ "$kind" = replicated ]; then
         # Without Sentinel, nothing says that the other one is the right primary.
         refuse_loss "would drop its data to follow the primary $successor" 'copy its data files if you need them'
-    elif [ -n "$(other_primaries)" ]; then
-        give_up "$successor is a primary, but other replicas do not follow it yet: wait until the failover is over, or run \`cachewright apply\`"
+    elif ! is_failover_over; then
+        refuse_loss "$successor is a primary, but other replicas do not follow it yet" "wait until the failover is over, or run \`cachewright apply\`"
     fi
     follow "${successor%:*} ${successor##*:}"
 }
