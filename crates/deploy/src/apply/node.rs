@@ -216,8 +216,7 @@ impl<'m> DeclaredNode<'m> {
             is_new: is_new && data_dir_error.is_none(),
             has_saved_data: has_saved_data || data_dir_error.is_some(),
             data_dir_error,
-            has_unsaved_writes: has_saved_data
-                && self.data_file(".unsaved").and_then(|path| self.read(&path)).is_some(),
+            has_unsaved_writes: has_saved_data && self.has_unsaved_note(),
             files: data_files,
             lacks_role: has_data && !has_role,
             has_empty_snapshot,
@@ -334,7 +333,17 @@ impl<'m> DeclaredNode<'m> {
         let changed = files.iter().zip(&found).filter(|(file, found)| found.as_ref() != Some(&file.bytes));
         let changed = changed.map(|(file, _)| file.clone()).chain([self.warnings_file()]);
         host.install(self.service(), &changed.collect::<Vec<_>>())?;
+        // An older unit has started it without this note, so a power failure would pass for a clean stop.
+        if enable && self.node.deployment.has_replicas() && !self.has_unsaved_note() {
+            let script = format!("{}/start.sh", self.layout.install_dir);
+            host.run(self.service(), &["sh", &script, "--starting"])?;
+        }
         host.reload(&self.layout.unit, enable)
+    }
+
+    /// Whether `start.sh` has recorded a start, and no clean stop since.
+    fn has_unsaved_note(&self) -> bool {
+        self.data_file(".unsaved").and_then(|path| self.read(&path)).is_some()
     }
 
     /// Writes a working file from which the first start takes the role and the names of the data files.
