@@ -168,9 +168,12 @@ impl<'a> Fleet<'a> {
             }
             Operation::Announce => self.announce(group, name),
             Operation::Promote if group.is_cluster() => self.elect(group, name),
-            Operation::PromoteWithoutVote => send(&["CLUSTER", "FAILOVER", "TAKEOVER"]),
+            Operation::PromoteWithoutVote => {
+                Ok(self.orphan(group, name)?.command(&["CLUSTER", "FAILOVER", "TAKEOVER"]).map(drop)?)
+            }
             Operation::Promote => {
-                self.send_and_save(&group.name, name, vec![words(&["REPLICAOF", "NO", "ONE"])])
+                let commands = vec![words(&["REPLICAOF", "NO", "ONE"])];
+                self.send_and_save_on(&mut self.orphan(group, name)?, &group.name, name, commands)
             }
             Operation::Replicate { primary } if group.is_cluster() => {
                 leave_shard(&["CLUSTER", "REPLICATE", node_id(group, primary)?])

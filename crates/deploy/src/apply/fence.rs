@@ -118,6 +118,17 @@ impl Fleet<'_> {
         Ok(client)
     }
 
+    /// Like [`Self::client`], for a replica that is to be promoted. A primary that was down must not be back.
+    pub(super) fn orphan(&self, group: &Group, name: &str) -> Result<RedisClient, StepError> {
+        let mut client = self.client(&group.name, name)?;
+        let primary = group.member(name).and_then(Member::primary).and_then(|primary| group.member(primary));
+        let was_down = !primary.is_some_and(Member::is_running);
+        if was_down && client.replication()?.upstream.is_some_and(|upstream| upstream.is_up) {
+            return Err(StepError::Outdated(format!("the primary of {name} is back")));
+        }
+        Ok(client)
+    }
+
     /// Like [`Self::client`], for `count` connections to each of these primaries.
     pub(super) fn lease<const N: usize>(
         &self,

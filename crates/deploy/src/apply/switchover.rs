@@ -226,7 +226,7 @@ impl Fleet<'_> {
 
     /// Starts an election for a cluster replica whose primary is down, and waits for the result.
     pub(super) fn elect(&self, group: &Group, name: &str) -> Result<(), StepError> {
-        let mut replica = self.client(&group.name, name)?;
+        let mut replica = self.orphan(group, name)?;
         replica.command(&["CLUSTER", "FAILOVER", "FORCE"])?;
         let has_won = poll(HANDOVER_TIMEOUT, || Ok(replica.replication()?.is_primary()))?;
         if has_won { Ok(()) } else { Err(StepError::NotElected(name.to_owned())) }
