@@ -88,7 +88,15 @@ fn a_replica_replaces_a_crashed_primary_without_sentinel() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_loss_is_accepted_for_one_start() {
     let spec = Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Replicated) };
-    let (site, _) = site_with_unsaved_keys(with_snapshots(spec));
+    let (mut site, _) = site_with_unsaved_keys(with_snapshots(spec));
+    // A server that an older unit has started gets the note with its next files.
+    let (_, dir): (String, String) = site.query("h1", "CONFIG GET dir");
+    let note = format!("{dir}/.unsaved");
+    std::fs::remove_file(&note).unwrap();
+    site.spec.set("maxmemory", "\"48mb\"");
+    site.apply("");
+    assert!(std::fs::exists(&note).unwrap());
+
     site.crash("h1");
     site.apply("data-loss");
     assert_eq!(site.key_count(), 0);
