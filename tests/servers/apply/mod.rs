@@ -6,6 +6,7 @@ pub(crate) mod dead_primary;
 mod debian;
 mod faults;
 mod hosts;
+mod interruptions;
 mod old_data;
 mod random_edits;
 mod refusals;

@@ -1,0 +1,96 @@
+//! Kills `apply` at random moments of the jobs that `faults` does not enumerate: adding and removing nodes, and rotating
+//! passwords. No acknowledged write may be lost, and the last run must finish the job.
+
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
+use std::sync::mpsc;
+use std::time::Duration;
+
+use cachewright_test_servers::random::Random;
+use cachewright_test_servers::servers::{Engine, Servers};
+
+use super::changes::newest;
+use crate::support::site::{Site, Spec, Topology};
+
+const KILLS: usize = 20;
+
+/// Changes the spec in another way for each number. Returns what that may risk.
+fn edit(spec: &mut Spec, number: usize) -> &'static str {
+    if number % 2 == 1 {
+        spec.secrets += 1;
+        spec.set("tcp-backlog", 400 + number);
+        return "downtime,lockout";
+    }
+    if spec.topology == Topology::Cluster {
+        spec.shards = 7 - spec.shards;
+    } else {
+        // The client of a replicated set only knows the first three hosts.
+        spec.hosts = if spec.hosts.len() == 3 { vec![1, 2, 3, 4] } else { vec![1, 2, 3] };
+    }
+    // `unchecked` is for a host that was removed, and comes back with its old data.
+    "downtime,lockout,removal,unchecked"
+}
+
+/// Runs `apply` until a random moment in one of its first steps. Returns `false` if the run has ended before.
+fn interrupt(site: &Site, risks: &str, random: &mut Random) -> bool {
+    let mut command = site.command(&["apply", "--yes", "--accept", risks]);
+    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let (mut output, (sender, steps)) = (BufReader::new(child.stdout.take().unwrap()), mpsc::channel());
+    // A step is announced with `...`, and its line ends when it is done.
+    std::thread::spawn(move || {
+        let mut text = Vec::new();
+        while output.read_until(b'.', &mut text).is_ok_and(|count| count > 0) {
+            if text.ends_with(b" ...") {
+                let _ = sender.send(String::from_utf8_lossy(&text).lines().last().unwrap().to_owned());
+            }
+        }
+    });
+    let chosen = steps.iter().find(|_| random.one_in(3));
+    if let Some(step) = &chosen {
+        // Most steps take milliseconds and some take seconds.
+        let limit = 1 << random.below(11);
+        std::thread::sleep(Duration::from_millis(random.below(limit) as u64));
+        child.kill().unwrap();
+        println!("killed in {step}");
+    }
+    let ended = child.wait_with_output().unwrap();
+    assert!(chosen.is_some() || ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
+    chosen.is_some()
+}
+
+fn survive(spec: Spec) {
+    let mut random = Random::new(std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap()));
+    let mut site = Site::local(spec);
+    let writer = site.writer();
+    let (keys, mut kills) = (site.key_count(), 0);
+    for number in 0.. {
+        let risks = edit(&mut site.spec, number);
+        while kills < KILLS && interrupt(&site, risks, &mut random) {
+            kills += 1;
+        }
+        site.apply(risks);
+        if kills == KILLS {
+            break;
+        }
+    }
+    writer.finish();
+    assert_eq!(site.key_count(), keys);
+}
+
+#[test]
+#[ignore = "needs servers and minutes: run scripts/test --faults --long"]
+fn heavy_long_run_of_kills_in_a_sentinel_set() {
+    survive(Spec { persists: true, ..Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Sentinel) });
+}
+
+#[test]
+#[ignore = "needs servers and minutes: run scripts/test --faults --long"]
+fn heavy_long_run_of_kills_in_a_replicated_set() {
+    survive(Spec::new(newest(Engine::Redis), Topology::Replicated));
+}
+
+#[test]
+#[ignore = "needs servers and minutes: run scripts/test --faults --long"]
+fn heavy_long_run_of_kills_in_a_cluster() {
+    survive(Spec { has_tls: true, ..Spec::new(newest(Engine::Valkey), Topology::Cluster) });
+}
