@@ -69,13 +69,16 @@ fn heavy_sample_of_faults() {
         local(Engine::Redis, Topology::Replicated),
         local(Engine::Redis, Topology::Cluster),
     ];
-    enumerate(&setups, concurrency(), is_sampled);
+    enumerate(&setups, concurrency(), |scenario| is_regression(scenario) || is_sampled(scenario));
 }
 
+/// Only hosts restart a killed primary, and have a connection to cut.
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults"]
 fn sample_of_faults_as_root() {
-    enumerate(&[on_hosts(Engine::Redis, Topology::Sentinel)], 2, is_regression);
+    enumerate(&[on_hosts(Engine::Redis, Topology::Sentinel)], 1, |scenario| {
+        is_regression(scenario) && matches!(scenario.fault, Fault::Killed(_) | Fault::ApplyCutOff)
+    });
 }
 
 #[test]
