@@ -146,6 +146,7 @@ impl Address {
     }
 
     /// The address as an argument in a suggested command. A server can report any text as its host.
+    #[expect(clippy::missing_panics_doc, reason = "only NUL cannot be quoted, and it is replaced")]
     pub fn shell_word(&self) -> String {
         let text = self.to_string().replace(char::is_control, "?");
         shell::quote(&text).expect("NUL is a control character").into_owned()

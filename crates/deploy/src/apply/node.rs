@@ -33,6 +33,7 @@ done"#;
 /// Prints the file behind the links to a program. For a script it prints nothing, because the process runs another file.
 const RESOLVE_PROGRAM: &str = r#"[ "$(head -c 2 "$1")" = '#!' ] || readlink -f "$1""#;
 
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct DeclaredNode<'m> {
     pub(super) node: AnyNode<'m>,
     pub(super) is_selected: bool,

@@ -19,6 +19,7 @@ const STOP_MARGIN_SECONDS: u64 = 30;
 
 /// The context of `server.service.j2`. Commands, paths and the description are quoted as systemd reads them.
 #[derive(Debug, Clone, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 struct ServerUnit<'a> {
     file: &'a str,
     spec: &'a str,

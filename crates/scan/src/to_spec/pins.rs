@@ -24,6 +24,14 @@ pub(super) struct ObservedLayout {
     pub(super) deviations: Vec<String>,
 }
 
+fn open_slot_note(cluster: &str, views: &[&ClusterNodes]) -> Option<String> {
+    let open = views.iter().find_map(|view| view.myself().open_slots.first())?;
+    Some(format!(
+        "slot {} of `{cluster}` is being moved, which a spec cannot express: finish the move, and import again",
+        open.slot
+    ))
+}
+
 /// `member_hosts` has the host of each member. `None` if the cluster is imported from files, or has no slots yet.
 ///
 /// A node that is down still belongs to its cluster. Without it in the spec, `apply` would remove it.
@@ -124,12 +132,7 @@ pub(super) fn observed_layout(
         }
         pins.set(&format!("{host}-{port}"), RawValue::Table(pin), Span::default());
     }
-    if let Some(open) = views.iter().find_map(|view| view.myself().open_slots.first()) {
-        deviations.push(format!(
-            "slot {} of `{name}` is being moved, which a spec cannot express: finish the move, and import again",
-            open.slot
-        ));
-    }
+    deviations.extend(open_slot_note(name, &views));
     if sizes.iter().any(|own| *own < size) {
         deviations.push(format!(
             "the shards of `{name}` differ in size, which a spec cannot express: it adds replicas to the smaller ones"

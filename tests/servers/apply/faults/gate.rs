@@ -109,10 +109,8 @@ impl GatedRun {
 
     /// Returns `false` if the run has ended without reaching the point.
     pub(super) fn wait_until_held(&mut self) -> bool {
-        let state = || match self.shared.is_held.load(Ordering::SeqCst) {
-            true => Some(true),
-            false => self.child.try_wait().unwrap().map(|_| false),
-        };
+        let state = || { if self.shared.is_held.load(Ordering::SeqCst) { return Some(true); }
+ self.child.try_wait().unwrap().map(|_| false) };
         try_until(RUN_TIMEOUT, state).unwrap_or_else(|| panic!("the run hangs:\n{}", self.output()))
     }
 
