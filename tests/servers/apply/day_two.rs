@@ -245,8 +245,8 @@ fn lose_host(site: &Site, number: usize) -> String {
 }
 
 #[test]
-#[ignore = "needs root and Docker: run scripts/test --faults"]
-fn a_set_is_updated_rolled_back_and_changed_without_a_host_as_root() {
+#[ignore = "needs root and Docker: run scripts/test --faults --long"]
+fn long_run_a_set_is_updated_rolled_back_and_changed_without_a_host_as_root() {
     let (copy, server) = copy_of(Servers::get(Engine::Redis, "7.2"), "/opt/redis");
     let good = Spec { hosts: vec![1, 2], ..Spec::new(server, Topology::Replicated) };
     let mut site = Site::on_hosts(good.clone(), 2);

@@ -169,7 +169,7 @@ fn heavy_crashed_primaries_of_a_cluster_hand_over_without_a_majority() {
     for spec in [cache, with_snapshots(Spec::new(newest(Engine::Valkey), Topology::Cluster))] {
         let (site, keys) = site_with_unsaved_keys(spec);
         let crashed = &site.primaries()[..2];
-        for node in &crashed { site.crash(node); }
+        for node in crashed { site.crash(node); }
         apply_with_failover(&site);
         assert_eq!(site.key_count(), keys);
     }

@@ -148,8 +148,8 @@ fn set_up_sentinels(team: &Team) {
 }
 
 #[test]
-#[ignore = "needs root and Docker: run scripts/test --faults"]
-fn a_sentinel_set_is_taken_over_and_outlives_its_hosts_as_root() {
+#[ignore = "needs root and Docker: run scripts/test --faults --long"]
+fn long_run_a_sentinel_set_is_taken_over_and_outlives_its_hosts_as_root() {
     let team = Team::new();
     set_up_sentinels(&team);
 

@@ -259,8 +259,8 @@ fn up_drops_a_setting_of_the_real_host_under_any_name() {
 }
 
 #[test]
-#[ignore = "needs root and Docker: run scripts/test --faults"]
-fn hosts_get_no_secret_from_plan_and_no_connection_without_trust_as_root() {
+#[ignore = "needs root and Docker: run scripts/test --faults --long"]
+fn long_run_hosts_get_no_secret_from_plan_and_no_connection_without_trust_as_root() {
     let server = Servers::get(Engine::Redis, "7.0");
     let mut site = Site::on_hosts(Spec { hosts: vec![1, 2], ..Spec::new(server, Topology::Replicated) }, 3);
     site.apply("");
