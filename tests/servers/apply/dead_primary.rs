@@ -137,8 +137,12 @@ fn heavy_a_whole_set_comes_back_after_a_power_failure() {
     ] {
         let (site, keys) = site_with_unsaved_keys(Spec { persists, ..Spec::new(server, topology) });
         let (primaries, nodes) = (site.primaries(), site.addresses("cache"));
-        for node in nodes.keys() { site.query::<()>(node, "SAVE"); }
-        for node in nodes.keys() { site.crash(node); }
+        for node in nodes.keys() {
+            site.query::<()>(node, "SAVE");
+        }
+        for node in nodes.keys() {
+            site.crash(node);
+        }
         site.apply("");
         assert_eq!(site.primaries(), primaries);
         assert!(!persists || site.key_count() == keys);
@@ -169,7 +173,9 @@ fn heavy_crashed_primaries_of_a_cluster_hand_over_without_a_majority() {
     for spec in [cache, with_snapshots(Spec::new(newest(Engine::Valkey), Topology::Cluster))] {
         let (site, keys) = site_with_unsaved_keys(spec);
         let crashed = &site.primaries()[..2];
-        for node in crashed { site.crash(node); }
+        for node in crashed {
+            site.crash(node);
+        }
         apply_with_failover(&site);
         assert_eq!(site.key_count(), keys);
     }

@@ -109,8 +109,12 @@ impl GatedRun {
 
     /// Returns `false` if the run has ended without reaching the point.
     pub(super) fn wait_until_held(&mut self) -> bool {
-        let state = || { if self.shared.is_held.load(Ordering::SeqCst) { return Some(true); }
- self.child.try_wait().unwrap().map(|_| false) };
+        let state = || {
+            if self.shared.is_held.load(Ordering::SeqCst) {
+                return Some(true);
+            }
+            self.child.try_wait().unwrap().map(|_| false)
+        };
         try_until(RUN_TIMEOUT, state).unwrap_or_else(|| panic!("the run hangs:\n{}", self.output()))
     }
 
