@@ -333,9 +333,9 @@ impl Site {
         self.try_connect(node).unwrap()
     }
 
+    /// The sentinels have no password of their own.
     pub(crate) fn connect_sentinel(&self, node: &str) -> redis::RedisResult<Connection> {
-        self.access("sentinel", &format!("SENTINEL_{}", self.spec.secrets))
-            .connect(&self.addresses(SENTINELS)[node], true)
+        self.access("app", "APP").connect(&self.addresses(SENTINELS)[node], false)
     }
 
     /// Keeps the nodes and slots of a cluster where they are, as far as its spec allows.

@@ -1,6 +1,6 @@
 //! Each fault, before each kind of change in a switchover, a restart and a slot move, while a client writes.
 //!
-//! Nobody lists the changes: `gate` finds them in a run without a fault, and later holds the binary at one of them.
+//! The changes are not listed by hand: `gate` finds them in a run without a fault, and later holds the binary at one of them.
 //! `trial` then injects the fault and judges the result, and `recovery` finishes the job.
 //!
 //! ```sh

@@ -68,8 +68,17 @@ impl Testbed {
         self.site.writer_with(Load { keys: keys.collect(), pause: Duration::from_millis(10) })
     }
 
+    /// The nodes of a cluster vote on replacing the same primary only once in twice their timeout, also for a manual failover
+    /// (`clusterSendFailoverAuthIfNeeded` in Redis). No command shows when that time is over.
+    pub(super) fn wait_for_votes(&self) {
+        if self.setup.topology == Topology::Cluster {
+            std::thread::sleep(2 * self.down_after());
+        }
+    }
+
     /// Edits the spec for a job.
     pub(super) fn prepare(&mut self, job: Job) -> Task {
+        self.wait_for_votes();
         let (from, replica) = self.primary_and_replica(self.shard);
         let (mut to, mut args) = (replica, vec!["apply".to_owned()]);
         match job {
@@ -153,7 +162,7 @@ impl Testbed {
     fn sentinel_entries(&self, sentinel: &str, list: &str) -> Vec<BTreeMap<String, String>> {
         let words: Vec<&str> = list.split(' ').collect();
         let query = |mut sentinel: Connection| redis::cmd("SENTINEL").arg(words).query(&mut sentinel);
-        self.site.connect_sentinel(sentinel).and_then(query).unwrap_or_default()
+        self.site.connect_sentinel(sentinel).and_then(query).unwrap()
     }
 
     /// The end of each node's log, without the lines that every start and sync has.
