@@ -64,11 +64,8 @@ fn is_regression(Scenario { setup, point, fault, .. }: &Scenario) -> bool {
 fn heavy_sample_of_faults() {
     // By its name, so that a new kind of change leaves the rest of the sample as it is.
     let is_sampled = |scenario: &Scenario| sha256(scenario.to_string()).as_str() < "10";
-    let setups = [
-        local(Engine::Valkey, Topology::Sentinel),
-        local(Engine::Redis, Topology::Replicated),
-        local(Engine::Redis, Topology::Cluster),
-    ];
+    // A cluster only runs with `--long`: each of its scenarios also waits until its nodes vote again.
+    let setups = [local(Engine::Valkey, Topology::Sentinel), local(Engine::Redis, Topology::Replicated)];
     enumerate(&setups, concurrency(), |scenario| is_regression(scenario) || is_sampled(scenario));
 }
 
