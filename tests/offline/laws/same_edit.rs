@@ -175,7 +175,12 @@ fn missed_edits(input: &Input, turn: &Cell<usize>) -> Option<Vec<String>> {
     let (original, mut violations) = (input.with_text(&text), Vec::new());
     let count = if is_exhaustive() { lines.len() } else { 1 };
     let first = turn.replace(turn.get() + 1);
+    let has_acl_file = text.lines().any(|line| line.trim_start().starts_with("aclfile"));
     for line in lines.iter().cycle().skip(first).take(count).filter(|line| !text.contains(**line)) {
+        // No server starts with both. `diff` reports that error, and cannot compare the users.
+        if has_acl_file && line.starts_with("user ") {
+            continue;
+        }
         let edited = input.with_text(&format!("{text}\n{line}\n"));
         for (old, new, verb) in [(&original, &edited, "adding"), (&edited, &original, "removing")] {
             // To refuse a file that no server starts with is not to miss an edit.
