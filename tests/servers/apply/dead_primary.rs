@@ -60,7 +60,7 @@ fn apply_with_failover(site: &Site) {
     site.apply("");
 }
 
-fn replica_of(site: &Site, primary: &str) -> String {
+pub(super) fn replica_of(site: &Site, primary: &str) -> String {
     let history = site.info(primary, "master_replid");
     let mut nodes = site.addresses("cache").into_keys();
     nodes.find(|node| node != primary && site.info(node, "master_replid") == history).unwrap()

@@ -9,6 +9,7 @@ use cachewright_test_servers::servers::{Engine, Servers};
 use cachewright_test_servers::wait::until;
 
 use super::changes::newest;
+use super::dead_primary::replica_of;
 use super::refusals::assert_refused;
 use crate::support::cli::capture;
 use crate::support::site::{Site, Spec, Topology};
@@ -37,6 +38,32 @@ fn heavy_the_sentinels_follow_a_switchover() {
         assert_eq!(site.query::<Vec<String>>("h1", "ACL LIST"), users);
         assert!(site.succeed(&["plan"]).ends_with("nothing to do\n"));
         println!("{}: {:?}", site.spec.server, writer.finish());
+    }
+}
+
+/// An election that comes too soon after the previous one would pause writes for five seconds, and fail.
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_shard_switches_back_and_forth() {
+    let mut servers = vec![newest(Engine::Redis)];
+    if is_exhaustive() {
+        servers = Servers::all().iter().filter(|server| server.engine != Engine::Memcached).collect();
+    }
+    for server in servers {
+        let mut spec = Spec::new(server, Topology::Cluster);
+        spec.set("cluster-node-timeout", 2000);
+        let site = Site::local(spec);
+        let (writer, first) = (site.writer(), &site.primaries()[0]);
+        let second = &replica_of(&site, first);
+        let there_and_back = [second, first, second].map(|to| vec!["failover", "cache", "--to", to]);
+        let restarts = [vec!["apply", "--restart"], vec!["apply", "--restart"]];
+        for args in there_and_back.into_iter().chain(restarts) {
+            let run = site.run(&[&args[..], &["--yes"]].concat());
+            let is_elected = run.code == Some(0) && !run.err.contains("did not elect");
+            assert!(is_elected, "{server} {args:?}:\n{}", run.combined_output());
+        }
+        assert_eq!(site.info(second, "role"), "master");
+        println!("{server}: {:?}", writer.finish());
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use cachewright_live::ClientError;
 use cachewright_live::memcached::MemcachedClient;
@@ -41,10 +42,12 @@ pub(super) enum StepError {
     Server(#[from] ClientError),
     #[error("{0} is not connected")]
     NotConnected(String),
-    #[error(
-        "{0} did not get enough votes: the primaries vote once per shard in twice `cluster-node-timeout`"
-    )]
-    NotElected(String),
+    #[error("the other primaries did not elect {name}")]
+    NotElected {
+        name: String,
+        /// How long it takes until it can try again.
+        delay: Duration,
+    },
     #[error("the secret {0} is missing")]
     MissingSecret(String),
     #[error("{0} does not report where its data files are")]

@@ -3,6 +3,7 @@
 //! It keeps no state. After each step it observes the fleet and plans again.
 
 mod data_dir;
+mod election;
 mod execute;
 mod fence;
 mod fleet;
@@ -115,6 +116,9 @@ pub struct Run<'r, 'a> {
     waited: Waited,
     /// The steps that were put off, because the state had changed.
     postponed: Vec<Step>,
+    /// The steps that have waited for an earlier election, and those that have lost their own.
+    delayed: Vec<Step>,
+    lost_elections: Vec<Step>,
     /// Starts with the first approval: what happens before is not during a change.
     detector: LossDetector,
 }
@@ -137,6 +141,8 @@ impl<'r, 'a> Run<'r, 'a> {
             approved: None,
             waited: Waited::default(),
             postponed: Vec::new(),
+            delayed: Vec::new(),
+            lost_elections: Vec::new(),
             detector: LossDetector::default(),
         }
     }
@@ -291,6 +297,12 @@ impl<'r, 'a> Run<'r, 'a> {
         if claim.has_taken_over {
             return self.fleet.observe(Some(&step.group));
         }
+        // The time may seem to start again, if a replica keeps losing its link.
+        let delay = self.fleet.time_until_election(step, &self.attempted);
+        if !delay.is_zero() && !self.delayed.contains(step) {
+            self.delayed.push(step.clone());
+            return self.await_election(step, delay, "this shard has just had an election");
+        }
         if let Some(reason) = self.fleet.lease_refusal(step) {
             self.console.warn(&format!("this step can lose writes if a primary freezes, because {reason}"));
         }
@@ -315,6 +327,14 @@ impl<'r, 'a> Run<'r, 'a> {
         }
 
         if let Err(error) = result {
+            // An earlier election may explain that. Clients notice each attempt, so there is only one more.
+            if let StepError::NotElected { delay, .. } = error
+                && !self.lost_elections.contains(step)
+            {
+                self.lost_elections.push(step.clone());
+                self.postponed.push(step.clone());
+                return self.await_election(step, delay.max(RETRY_DELAY), &error.to_string());
+            }
             if matches!(error, StepError::Outdated(_)) && postponements < MAX_POSTPONEMENTS {
                 self.console.warn(&format!("planning again, because {error}"));
                 self.postponed.push(step.clone());
@@ -332,6 +352,13 @@ impl<'r, 'a> Run<'r, 'a> {
         self.console.finished(step, start.elapsed());
         self.waited = Waited::default();
         Ok(())
+    }
+
+    /// The servers do not show when they are ready for another election, so this can only sleep.
+    fn await_election(&mut self, step: &Step, delay: Duration, reason: &str) -> Result<(), Error> {
+        self.console.warn(&format!("{}: waiting for {}s, because {reason}", step.group, delay.as_secs()));
+        std::thread::sleep(delay);
+        self.fleet.observe(Some(&step.group))
     }
 
     fn await_result(&mut self, step: &Step) -> Result<(), Error> {

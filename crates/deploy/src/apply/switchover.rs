@@ -111,15 +111,11 @@ impl Fleet<'_> {
         }
         // Clients wait for as long as the replica lags, and if the handover times out, the sentinels name the wrong server.
         // After a full sync, a replica also counts as online up to a second before it gets writes.
-        let keeps_up = || {
-            let written = offset(&mut old)?;
-            poll(MAX_LAG, || Ok(offset(&mut new)? >= written))
-        };
-        if !poll(HANDOVER_TIMEOUT, keeps_up)? {
+        if !poll(HANDOVER_TIMEOUT, || keeps_up(&mut old, &mut new))? {
             return Err(StepError::SwitchoverAborted(to.to_owned()));
         }
         if group.is_cluster() {
-            return hand_over_shard(&mut old, &mut new, to);
+            return self.hand_over_shard(group, &mut old, (to, &mut new));
         }
 
         let (is_watched, hello) = (!group.watchers.is_empty(), self.hello(group, to));
@@ -229,7 +225,33 @@ impl Fleet<'_> {
         let mut replica = self.orphan(group, name)?;
         replica.command(&["CLUSTER", "FAILOVER", "FORCE"])?;
         let has_won = poll(HANDOVER_TIMEOUT, || Ok(replica.replication()?.is_primary()))?;
-        if has_won { Ok(()) } else { Err(StepError::NotElected(name.to_owned())) }
+        if has_won { Ok(()) } else { Err(self.not_elected(group, name)) }
+    }
+
+    fn not_elected(&self, group: &Group, name: &str) -> StepError {
+        StepError::NotElected { name: name.to_owned(), delay: self.time_after_lost_election(group) }
+    }
+
+    fn hand_over_shard(
+        &self,
+        group: &Group,
+        old: &mut RedisClient,
+        (to, new): (&str, &mut RedisClient),
+    ) -> Result<(), StepError> {
+        new.command(&["CLUSTER", "FAILOVER"])?;
+        if !poll(HANDOVER_TIMEOUT, || Ok(new.replication()?.is_primary()))? {
+            let is_lagging = !keeps_up(old, new)?;
+            return Err(if is_lagging {
+                StepError::SwitchoverAborted(to.to_owned())
+            } else {
+                self.not_elected(group, to)
+            });
+        }
+        // Redis 6.2 keeps its clients paused for ten seconds. Redis 6.0 does not, and lacks the command.
+        if poll(HANDOVER_TIMEOUT, || Ok(!old.replication()?.is_primary()))? {
+            let _ = old.command(&["CLIENT", "UNPAUSE"]);
+        }
+        Ok(())
     }
 
     pub(super) fn announce(&self, group: &Group, primary: &str) -> Result<(), StepError> {
@@ -253,16 +275,9 @@ fn can_hand_over(group: &Group, name: &str) -> bool {
     group.member(name).is_some_and(|member| member.can_hand_over)
 }
 
-fn hand_over_shard(old: &mut RedisClient, new: &mut RedisClient, to: &str) -> Result<(), StepError> {
-    new.command(&["CLUSTER", "FAILOVER"])?;
-    if !poll(HANDOVER_TIMEOUT, || Ok(new.replication()?.is_primary()))? {
-        return Err(StepError::SwitchoverAborted(to.to_owned()));
-    }
-    // Redis 6.2 keeps its clients paused for ten seconds. Redis 6.0 does not, and lacks the command.
-    if poll(HANDOVER_TIMEOUT, || Ok(!old.replication()?.is_primary()))? {
-        let _ = old.command(&["CLIENT", "UNPAUSE"]);
-    }
-    Ok(())
+fn keeps_up(primary: &mut RedisClient, replica: &mut RedisClient) -> Result<bool, StepError> {
+    let written = offset(primary)?;
+    poll(MAX_LAG, || Ok(offset(replica)? >= written))
 }
 
 /// The other replicas of a shard follow its new primary by themselves, but rarely one stays with the old one (seen on Redis 8.8).

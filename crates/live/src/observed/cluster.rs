@@ -17,6 +17,8 @@ pub struct ClusterView {
 /// `CLUSTER INFO`.
 #[derive(Debug, Clone, Copy)]
 pub struct ClusterHealth {
+    /// Whether it has been the candidate in an election since its start.
+    pub has_asked_for_votes: bool,
     /// Whether the node serves clients.
     pub is_ok: bool,
     /// The slots that have no working primary.
@@ -74,6 +76,8 @@ impl ClusterHealth {
     fn parse(rows: &Rows) -> Option<Self> {
         Some(ClusterHealth {
             is_ok: rows.text("cluster_state")? == "ok",
+            // A counter that is 0 is left out.
+            has_asked_for_votes: rows.text("cluster_stats_messages_auth-req_sent").is_some(),
             unserved_slots: rows.parse("cluster_slots_ok").and_then(|served| SLOT_COUNT.checked_sub(served)),
         })
     }

@@ -64,8 +64,11 @@ fn is_regression(Scenario { setup, point, fault, .. }: &Scenario) -> bool {
 fn heavy_sample_of_faults() {
     // By its name, so that a new kind of change leaves the rest of the sample as it is.
     let is_sampled = |scenario: &Scenario| sha256(scenario.to_string()).as_str() < "10";
-    // A cluster only runs with `--long`: each of its scenarios also waits until its nodes vote again.
-    let setups = [local(Engine::Valkey, Topology::Sentinel), local(Engine::Redis, Topology::Replicated)];
+    let setups = [
+        local(Engine::Valkey, Topology::Sentinel),
+        local(Engine::Redis, Topology::Replicated),
+        local(Engine::Valkey, Topology::Cluster),
+    ];
     enumerate(&setups, concurrency(), |scenario| is_regression(scenario) || is_sampled(scenario));
 }
 

@@ -68,17 +68,8 @@ impl Testbed {
         self.site.writer_with(Load { keys: keys.collect(), pause: Duration::from_millis(10) })
     }
 
-    /// The nodes of a cluster vote on replacing the same primary only once in twice their timeout, also for a manual failover
-    /// (`clusterSendFailoverAuthIfNeeded` in Redis). No command shows when that time is over.
-    pub(super) fn wait_for_votes(&self) {
-        if self.setup.topology == Topology::Cluster {
-            std::thread::sleep(2 * self.down_after());
-        }
-    }
-
     /// Edits the spec for a job.
     pub(super) fn prepare(&mut self, job: Job) -> Task {
-        self.wait_for_votes();
         let (from, replica) = self.primary_and_replica(self.shard);
         let (mut to, mut args) = (replica, vec!["apply".to_owned()]);
         match job {

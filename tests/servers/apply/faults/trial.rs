@@ -92,9 +92,6 @@ fn carry_out(testbed: &mut Testbed, scenario: &Scenario, verdict: &mut Verdict) 
     // An operator takes longer than the servers. A second run right away would hide a stall.
     trial.settle(|| true);
     let without_replica = trial.without_replica;
-    if !scenario.fault.spares_servers() {
-        testbed.wait_for_votes();
-    }
 
     let mut recovery = Recovery::new(testbed);
     let finished = recovery.finish(&task, scenario.fault);
