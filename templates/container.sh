@@ -338,7 +338,7 @@ prepare() {
             [ -z "$problem" ] || say "$problem"
             replicas=$(mistaken_replicas)
             [ -n "$replicas" ] || return 0
-            problem="the primary of $replicas had this address: wait for the failover, or run \`cachewright failover $deployment --no-ssh\`"
+            problem="the primary of $replicas had this address: wait for the failover, or run \`cachewright failover SPEC $deployment --no-ssh\`"
         fi
         [ "$problem" = "$said" ] || say "$problem"
         said=$problem

@@ -913,7 +913,7 @@ may_return_with_keys() {
 protect_others() {
     ignore_restored_replicas
     if has_peers following; then
-        replicas=$matching way_out="promote one with \`cachewright failover $deployment\`"
+        replicas=$matching way_out="promote one with \`cachewright failover SPEC $deployment\`"
         [ "$kind" = replicated ] || way_out="wait for the failover, or $way_out"
         [ "$kind" != cluster ] || ! with_login promote_replica || return 0
         refuse_loss "its replicas ($replicas) would delete their keys to copy it" "$way_out"
@@ -1017,7 +1017,7 @@ follow_successor() {
         # Without Sentinel, nothing says that the other one is the right primary.
         refuse_loss "would drop its data to follow the primary $successor" 'copy its data files if you need them'
     elif ! is_failover_over; then
-        refuse_loss "$successor is a primary, but other replicas do not follow it yet" "wait until the failover is over, or run \`cachewright apply\`"
+        refuse_loss "$successor is a primary, but other replicas do not follow it yet" "wait until the failover is over, or run \`cachewright apply SPEC\`"
     fi
     follow "${successor%:*} ${successor##*:}"
 }

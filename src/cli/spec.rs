@@ -7,7 +7,7 @@ use cachewright_diagnostic::Rule;
 use cachewright_lint::Compiled;
 use cachewright_lint::silence::allow_lints;
 use cachewright_model::{Checked, Model};
-use cachewright_platforms::render_all;
+use cachewright_platforms::{command_line, render_all};
 use cachewright_render::{Artifact, RenderOptions};
 use cachewright_scan::files::{LocalSecrets, SecretsFileError};
 use cachewright_scan::input::Input;
@@ -125,8 +125,9 @@ impl LoadedSpec {
     pub(super) fn into_running_local(self, output: &mut Output) -> Result<Self, Exit> {
         if LocalFleet::new(&self.model.name).is_ok_and(|fleet| !fleet.exists()) {
             return Err(output.usage_error(format!(
-                "`{}` does not run on this machine: start it with `cachewright up`",
-                self.model.name
+                "`{}` does not run on this machine: start it with `{}`",
+                self.model.name,
+                command_line("up", self.path(), [])
             )));
         }
         self.into_local(output)
@@ -136,7 +137,7 @@ impl LoadedSpec {
     pub(super) fn suggest_local(&self, exit: Exit, output: &mut Output) -> Exit {
         let runs_here = || LocalFleet::new(&self.model.name).is_ok_and(|fleet| fleet.exists());
         if exit == Exit::Unchecked && self.local.is_none() && runs_here() {
-            output.eprint("note: for the servers that `cachewright up` has started, add `--local`\n");
+            output.eprint("note: for the servers that `up` has started, add `--local`\n");
         }
         exit
     }

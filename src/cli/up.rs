@@ -51,8 +51,7 @@ pub(super) fn up(args: &LocalArgs, output: &mut Output) -> Exit {
             Ok(Err(error)) => return output.usage_error(&error),
             Err(errors) => return super::render::print_errors(&errors, &spec.compiled, output),
         }
-        let path = Some(args.spec.as_path()).filter(|path| path.as_os_str() != DEFAULT_SPEC);
-        output.print(report::how_to_connect(&spec.model, fleet, path));
+        output.print(report::how_to_connect(&spec.model, fleet, &args.spec));
         output.print(report::differences(&spec.deviations, output.human_options()));
     }
     exit

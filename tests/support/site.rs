@@ -197,6 +197,33 @@ impl Site {
         self.dir.path().join(name)
     }
 
+    /// Without arguments, in the directory of the spec and with its secrets.
+    fn binary(&self) -> Command {
+        let mut command = self.dir.cachewright(self.spec.server);
+        let names = ["ADMIN", "REPLICA", "SENTINEL"].map(|name| format!("{name}_{}", self.spec.secrets));
+        command.envs(
+            names.iter().map(String::as_str).chain(["APP"]).map(|name| (name, password_on_hosts(name))),
+        );
+        command
+    }
+
+    /// Runs a line that starts with `cachewright` in a shell, as if it was pasted.
+    pub(crate) fn paste(&self, line: &str) -> Run {
+        assert!(
+            self.hosts.is_some() || line.contains(" --local"),
+            "it would connect to the spec's hosts: {line}"
+        );
+        let (binary, mut shell) = (self.binary(), Command::new("sh"));
+        shell.args(["-c", &format!("cachewright() {{ \"$0\" \"$@\"; }}; {line}")]).arg(binary.get_program());
+        for (name, value) in binary.get_envs() {
+            match value {
+                Some(value) => shell.env(name, value),
+                None => shell.env_remove(name),
+            };
+        }
+        capture(shell.current_dir(self.dir.path()))
+    }
+
     /// Writes the spec, and returns the command for it. The first argument is the subcommand.
     pub(crate) fn command(&self, args: &[&str]) -> Command {
         let address = |host: usize| match &self.hosts {
@@ -206,12 +233,8 @@ impl Site {
         };
         let layers = if self.path("pins.toml").exists() { "extends = [\"pins.toml\"]\n" } else { "" };
         std::fs::write(self.path("site.toml"), layers.to_owned() + &self.spec.text(address)).unwrap();
-        let mut command = self.dir.cachewright(self.spec.server);
+        let mut command = self.binary();
         command.args([args[0], "site.toml"]).args(&args[1..]);
-        let names = ["ADMIN", "REPLICA", "SENTINEL"].map(|name| format!("{name}_{}", self.spec.secrets));
-        command.envs(
-            names.iter().map(String::as_str).chain(["APP"]).map(|name| (name, password_on_hosts(name))),
-        );
         match (&self.hosts, args[0]) {
             (None, "plan" | "apply" | "failover" | "drift") => _ = command.arg("--local"),
             (Some(hosts), "plan" | "apply" | "failover") if !args.contains(&"--no-ssh") => {
@@ -265,6 +288,12 @@ impl Site {
             local_files.flat_map(|file| std::fs::read_to_string(file?.path())).collect();
         passwords.push("password-of-".to_owned());
         assert!(!passwords.iter().any(|password| printed.contains(password)), "{args:?}:\n{printed}");
+        // Pasted, a command without the spec would work on other servers.
+        for command in ["apply", "down", "drift", "failover", "place", "plan", "up"] {
+            let names_spec = |rest: &str| rest.starts_with(" site.toml") || rest.starts_with(" SPEC");
+            let (output, start) = (run.combined_output(), format!("cachewright {command}"));
+            assert!(output.split(&start).skip(1).all(names_spec), "{args:?}:\n{output}");
+        }
         run
     }
 
@@ -492,6 +521,11 @@ impl Site {
     pub(crate) fn key_count(&self) -> usize {
         self.primaries().iter().map(|node| self.query::<usize>(node, "DBSIZE")).sum()
     }
+}
+
+/// The `failover` command that the output of a run suggests, on a line of its own.
+pub(crate) fn suggested_failover(output: &str) -> Option<&str> {
+    output.lines().map(str::trim).find(|line| line.starts_with("cachewright failover "))
 }
 
 pub(crate) fn password_on_hosts(secret: &str) -> String {

@@ -17,8 +17,8 @@ pub fn commands(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact], spec: 
         platforms.entry(node.platform()).or_default().push(*node);
     }
     let mut text = format!(
-        "`apply` only changes hosts. For the other platforms, run:\n\n  cachewright render {} -o out\n",
-        word(&spec.to_string_lossy())
+        "`apply` only changes hosts. For the other platforms, run:\n\n  {}\n",
+        command_line("render", spec, ["-o", "out"])
     );
     for (platform, selected) in platforms {
         let lines = backend(platform).commands(model, &selected, files);
@@ -26,6 +26,14 @@ pub fn commands(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact], spec: 
         text.extend(lines.iter().flat_map(|line| ["  ", line, "\n"]));
     }
     text
+}
+
+/// A command of this tool, ready to paste. It always names the spec: without that, it would work on the servers of
+/// `cachewright.toml`.
+pub fn command_line<'a>(command: &str, spec: &Path, arguments: impl IntoIterator<Item = &'a str>) -> String {
+    let mut words = vec!["cachewright".to_owned(), command.to_owned(), word(&spec.to_string_lossy())];
+    words.extend(arguments.into_iter().map(word));
+    words.join(" ")
 }
 
 /// Quotes a path, or an option with one, for a shell.

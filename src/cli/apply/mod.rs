@@ -1,6 +1,7 @@
 //! `cachewright plan`, `cachewright apply` and `cachewright failover`.
 
 mod console;
+mod given;
 mod vacate;
 
 use std::path::{Path, PathBuf};
@@ -22,6 +23,7 @@ use cachewright_render::Artifact;
 use cachewright_servers::value::parse_duration;
 
 use self::console::Terminal;
+use self::given::GivenOptions;
 use super::args::{AllowArgs, ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs, PlainFormat};
 use super::drift::access::access;
 use super::exit::Exit;
@@ -134,6 +136,10 @@ pub(super) struct ExecuteArgs {
 /// How to reach the hosts and their servers.
 #[derive(Debug, Default, clap::Args)]
 pub(super) struct HostArgs {
+    // First, because each of the other fields takes its value out of the matches.
+    #[command(flatten)]
+    given: GivenOptions,
+
     /// Work on the servers that `up` has started on this machine
     #[arg(long, conflicts_with_all = ["no_ssh", "ssh_config"])]
     local: bool,
@@ -323,13 +329,12 @@ fn run_on_hosts(
         return Ok(fail(&error, output));
     }
     output.eprint(plan::report::unknown_servers(&fleet.groups, &trusted));
-    let goal = (job.goal)(&fleet);
+    let (goal, is_up) = ((job.goal)(&fleet), spec.local.is_some() && !job.hosts.local);
     // Only this goal installs files.
     if matches!(goal, Ok(Goal::Everything)) {
         let Compiled { diagnostics, sources, .. } = spec.as_written();
         let new = fleet.compare_warnings(diagnostics);
         // `up` only records them, so that a later `--local` shows what an edit adds.
-        let is_up = spec.local.is_some() && !job.hosts.local;
         if !new.is_empty() && !is_up {
             let warnings = human::render(&new, sources, &PrintOptions { color: output.stderr_uses_color() });
             output.eprint(format!("New since the files on the hosts were installed:\n\n{warnings}\n"));
@@ -339,7 +344,12 @@ fn run_on_hosts(
         (Ok(goal), Mode::Report(args)) => report(&fleet, &goal, args, output),
         (Ok(goal), Mode::Execute(args)) => {
             let options = Options { goal, accepted: args.accept.clone(), wait: args.wait };
-            carry_out(&mut fleet, &options, args.yes, output)
+            let mut reach = job.hosts.given.0.clone();
+            if is_up {
+                reach.push("--local".to_owned());
+            }
+            let suggest = |error: &Error| plan::report::failover_commands(error, spec.path(), &reach);
+            carry_out(&mut fleet, &options, args.yes, suggest, output)
         }
         (Err(error), _) => output.usage_error(&error),
     };
@@ -385,7 +395,14 @@ fn report(fleet: &Fleet<'_>, goal: &Goal, args: &ReportArgs, output: &mut Output
     }
 }
 
-fn carry_out(fleet: &mut Fleet<'_>, options: &Options, yes: bool, output: &mut Output) -> Exit {
+/// `suggest` returns the commands that get around an error.
+fn carry_out(
+    fleet: &mut Fleet<'_>,
+    options: &Options,
+    yes: bool,
+    suggest: impl Fn(&Error) -> String,
+    output: &mut Output,
+) -> Exit {
     let mut terminal = Terminal::new(output, yes);
     let mut run = Run::new(fleet, options, &mut terminal);
     let result = run.finish();
@@ -401,6 +418,7 @@ fn carry_out(fleet: &mut Fleet<'_>, options: &Options, yes: bool, output: &mut O
         return if losses.is_empty() { Exit::Clean } else { Exit::Findings };
     };
     let exit = fail(&error, output);
+    output.eprint(suggest(&error));
     if attempted.is_empty() {
         output.eprint("nothing was changed\n");
     } else if is_current {

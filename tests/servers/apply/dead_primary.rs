@@ -11,7 +11,7 @@ use redis::{Connection, InfoDict};
 use super::changes::newest;
 use super::refusals::assert_refused;
 use crate::support::cli::Run;
-use crate::support::site::{Site, Spec, Topology};
+use crate::support::site::{Site, Spec, Topology, suggested_failover};
 
 /// Replication is asynchronous, so any crash can lose the last write. This excludes that from a test under a writer.
 pub(crate) fn pause_writes(primary: &mut Connection) {
@@ -42,9 +42,10 @@ fn site_with_unsaved_keys(spec: Spec) -> (Site, usize) {
 /// Runs the `cachewright failover` that a refusal names. It must ask for exactly these risks.
 #[track_caller]
 fn fail_over_as_printed(site: &Site, refusal: &Run, risks: &str) {
-    assert_refused(refusal, "`cachewright failover cache`");
-    assert_refused(&site.run(&["failover", "cache", "--yes"]), &format!("add `--accept {risks}`"));
-    site.succeed(&["failover", "cache", "--yes", "--accept", risks]);
+    let command = suggested_failover(&refusal.err).unwrap_or_else(|| panic!("{}", refusal.err));
+    assert_refused(&site.paste(command), &format!("add `--accept {risks}`"));
+    let run = site.paste(&format!("{command} --accept {risks} --yes"));
+    assert_eq!(run.code, Some(0), "{}", run.combined_output());
 }
 
 #[track_caller]
@@ -74,8 +75,8 @@ fn a_replica_replaces_a_crashed_primary_without_sentinel() {
     for spec in [snapshots, aof] {
         let (site, keys) = site_with_unsaved_keys(spec);
         site.crash("h1");
-        assert_refused(&site.run(&["apply", "--yes"]), "To keep them, run `cachewright failover cache`");
-        fail_over_as_printed(&site, &site.prepare_start("h1"), "data-loss");
+        assert_refused(&site.prepare_start("h1"), "`cachewright failover SPEC cache`");
+        fail_over_as_printed(&site, &site.run(&["apply", "--yes"]), "data-loss");
 
         assert_refused(&site.prepare_start("h1"), "would drop its data to follow the primary");
         assert_refused(&site.run(&["apply", "--yes"]), "h1 drops its data to follow the primary");

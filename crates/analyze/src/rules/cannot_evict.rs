@@ -28,7 +28,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
             if let SettingValue::Value(value) = &policy.value { value.as_enum() } else { None }
         });
     if let Some(policy) = declared.filter(|policy| *policy != node.eviction_policy()) {
-        let help = format!("the spec says {policy}: `cachewright drift` shows how to get there");
+        let help = format!("the spec says {policy}: `drift` shows how to get there");
         return Some(node.diagnostic_at_setting(RULE, "maxmemory-policy", title).help(help));
     }
     let setting = if node.is_cache() { "maxmemory-policy" } else { "maxmemory" };

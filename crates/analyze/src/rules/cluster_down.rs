@@ -15,7 +15,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     if node.is_outside_cluster() {
         let title =
             "it is not part of a cluster and serves no keys: it has no slots, and knows no other node";
-        let tool = if node.spec_node.is_some() { "cachewright apply" } else { "redis-cli --cluster" };
+        let tool = if node.spec_node.is_some() { "apply" } else { "redis-cli --cluster" };
         return Some(
             node.diagnostic(RULE, title).help(format!("it is new or was reset: add it with `{tool}`")),
         );

@@ -23,7 +23,7 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
     let is_replica = |name: &str| set.observed.role(name).is_some();
     if set.observed.role(&node.name)?.primary().is_some_and(is_replica) {
         let title = "it replicates from another replica, and no node is the primary: all writes fail";
-        return Some(node.diagnostic(RULE, title).help("`cachewright plan` shows how to get one"));
+        return Some(node.diagnostic(RULE, title).help("`plan` shows how to get one"));
     }
     let primary = format!("{}:{}", upstream.host, upstream.port);
     let title = format!("the primary {primary} is gone, and no replica has taken over: all writes fail");

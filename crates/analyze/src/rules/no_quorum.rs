@@ -28,9 +28,7 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
         _ if !down.is_empty() => format!("start {}", down.join(", ")),
         _ if is_alone_with_its_primary => {
             let Instance { host, port, .. } = &monitored.primary;
-            format!(
-                "it monitors {host}:{port}, but the other sentinels name another primary: see `cachewright drift`"
-            )
+            format!("it monitors {host}:{port}, but the other sentinels name another primary: see `drift`")
         }
         Some((known, quorum)) if quorum > known.max(running) => {
             format!(

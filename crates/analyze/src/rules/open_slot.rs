@@ -18,7 +18,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let title = format!(
         "slot {slot} is half migrated: its commands are redirected, and those with several keys can fail"
     );
-    let tool = if node.spec_node.is_some() { "cachewright apply" } else { "redis-cli --cluster fix" };
+    let tool = if node.spec_node.is_some() { "apply" } else { "redis-cli --cluster fix" };
     Some(node.diagnostic(RULE, title).help(format!("if no resharding is running, `{tool}` finishes it")))
 }
 

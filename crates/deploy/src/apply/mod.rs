@@ -286,7 +286,7 @@ impl<'r, 'a> Run<'r, 'a> {
         let failed = |reason: String| Error::Failed { step: Box::new(step.clone()), reason };
         if attempts >= max_attempts {
             return Err(failed(
-                "it was already done, but had no lasting effect: compare with `cachewright drift`".to_owned(),
+                "it was already done, but had no lasting effect: compare with `drift`".to_owned(),
             ));
         }
 

@@ -46,7 +46,7 @@ fn slots_change(previous: &Deployment, [before, after]: [usize; 2], moved: usize
     // Only the slots of new or removed shards must move. Each of their shares may be rounded up.
     let needed = usize::from(SLOT_COUNT).div_ceil(before.max(after)) * before.abs_diff(after);
     if moved > needed && !previous.cluster_members().iter().all(|member| member.is_pinned) {
-        return change.note("fewer slots move if you pin the nodes first: see `cachewright place`");
+        return change.note("fewer slots move if you pin the nodes first: see `place`");
     }
     change
 }

@@ -59,7 +59,7 @@ pub(super) fn group_changes(old: (&Model, &AnyNode<'_>), new: (&Model, &AnyNode<
             // Unlike `apply` on hosts, the tools that roll out containers move no slots.
             let change = changed("shards", from.to_string(), to.to_string());
             changes.push(if to > from {
-                change.note("new shards start empty: give them slots with `cachewright apply --no-ssh`")
+                change.note("new shards start empty: give them slots with `apply --no-ssh`")
             } else {
                 change.risky(Harm::LostShard.hazard())
             });

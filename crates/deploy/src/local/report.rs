@@ -9,6 +9,7 @@ use cachewright_diagnostic::output::terminal::TerminalText;
 use cachewright_live::declared_address;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Model, User, identifier};
+use cachewright_platforms::command_line;
 use cachewright_render::client_binary;
 
 use crate::local::{Deviation, LocalFleet};
@@ -26,8 +27,8 @@ pub fn differences(deviations: &[Deviation], options: HumanOptions) -> String {
     page.text
 }
 
-/// `model` is the rewritten one, whose paths need no quotes. `spec` is `None` for the default spec.
-pub fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: Option<&Path>) -> String {
+/// `model` is the rewritten one, whose paths need no quotes.
+pub fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: &Path) -> String {
     let nodes: Vec<AnyNode<'_>> = AnyNode::all(model).collect();
     let mut text = String::new();
     // Writing to a String cannot fail.
@@ -40,9 +41,9 @@ pub fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: Option<&Path>) ->
     text.extend(python_command(model, &nodes, fleet));
     let _ = write!(
         text,
-        "\nPasswords, logs and data are in {}.\nAdd `--local` to apply, failover, drift or analyze. `cachewright down{}` deletes everything.\n",
+        "\nPasswords, logs and data are in {}.\nAdd `--local` to apply, failover, drift or analyze. `{}` deletes everything.\n",
         fleet.dir.display(),
-        spec.map(|path| format!(" {}", path.display())).unwrap_or_default()
+        command_line("down", spec, [])
     );
     text
 }

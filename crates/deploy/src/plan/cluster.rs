@@ -45,7 +45,7 @@ impl Planner<'_> {
         if let Some(stopped) =
             self.names(|member| member.status == Status::Stopped && member.has_slots()).first()
         {
-            return Err(self.block(stopped, Blocker::SlotsOnStoppedNode(self.group.name.clone())));
+            return Err(self.block(stopped, Blocker::SlotsOnStoppedNode));
         }
         self.wait(
             Phase::Join,

@@ -10,6 +10,8 @@ pub(super) enum StartVerdict {
     Safe,
     /// A replica has newer data, and the servers or sentinels are expected to promote it.
     AfterFailover,
+    /// A replica has newer data, and only `failover` promotes it.
+    LosesWithoutFailover(Warning),
     Loses(Warning),
 }
 
@@ -48,9 +50,11 @@ impl Group {
             // If all replicas answer, `start.sh` itself makes one take over.
             (true, None) if is_cluster => StartVerdict::Safe,
             (true, _) if is_cluster || is_watched => StartVerdict::AfterFailover,
-            (true, _) => loses(format!(
-                "the replicas of {name} drop all writes that it has not saved. To keep them, run `cachewright failover {}`",
-                self.name
+            (true, _) => StartVerdict::LosesWithoutFailover(Warning::new(
+                Risk::DataLoss,
+                format!(
+                    "the replicas of {name} drop all writes that it has not saved. `failover` keeps them"
+                ),
             )),
             (false, Some(silent)) => loses(format!(
                 "{} does not respond, and may have writes that {name} has not saved",

@@ -192,6 +192,7 @@ impl Planner<'_> {
             until: Vec::new(),
             risks: Vec::new(),
             note: None,
+            is_avoided_by_failover: false,
             phase,
         })
     }
@@ -204,7 +205,8 @@ impl Planner<'_> {
 
     /// Adds a manual step. It sorts before all other steps, so `apply` stops before it changes anything more.
     fn block(&mut self, node: &str, blocker: Blocker) -> Unpredictable {
-        self.add(Phase::Blocked, [node], Operation::Manual(blocker));
+        let lacks_primary = matches!(blocker, Blocker::NoPrimary | Blocker::SlotsOnStoppedNode);
+        self.add(Phase::Blocked, [node], Operation::Manual(blocker)).is_avoided_by_failover = lacks_primary;
         Unpredictable
     }
 

@@ -129,6 +129,10 @@ impl Planner<'_> {
                 StartVerdict::Loses(loss) => {
                     self.add(phase, name, Operation::Start).until(&[Condition::Responds]).risks([loss]);
                 }
+                StartVerdict::LosesWithoutFailover(loss) => {
+                    let step = self.add(phase, name, Operation::Start);
+                    step.until(&[Condition::Responds]).risks([loss]).is_avoided_by_failover = true;
+                }
             }
         }
         self.add(phase, safe, Operation::Start).until(&[Condition::Responds]);

@@ -127,9 +127,7 @@ impl Planner<'_> {
         if let Some(primary) = self.names(|member| member.is_absent && is_reached(member)).first() {
             return Err(self.block(primary, Blocker::AbsentPrimary));
         }
-        replicas
-            .first()
-            .map_or(Ok(()), |first| Err(self.block(first, Blocker::NoPrimary(self.group.name.clone()))))
+        replicas.first().map_or(Ok(()), |first| Err(self.block(first, Blocker::NoPrimary)))
     }
 
     /// Waits for something that only the sentinels can do. If some are stopped, they start first.

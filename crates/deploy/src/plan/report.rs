@@ -1,6 +1,7 @@
 //! Plans and their outcome as text, for `apply`, `diff`, `drift` and `upgrade`.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use anstyle::Style;
 use cachewright_diagnostic::escape::{escape_controls_inline, markdown};
@@ -9,6 +10,7 @@ use cachewright_diagnostic::output::table::TextTable;
 use cachewright_diagnostic::output::terminal::{BOLD, ERROR_STYLE, TerminalText};
 use cachewright_diagnostic::pluralize;
 use cachewright_live::{Link, Role, TrustedServers};
+use cachewright_platforms::command_line;
 use serde::Serialize;
 
 use crate::apply::{Error, HostProblem, WayBack};
@@ -255,11 +257,6 @@ pub fn error(error: &Error, options: HumanOptions) -> String {
             Vec::new(),
             "without a terminal, pass `--yes`".to_owned(),
         ),
-        Error::TimedOut { group, reason } if reason.problem == Problem::NotPromoted => (
-            format!("`{group}` is not healthy: {reason}"),
-            Vec::new(),
-            format!("if no failover is coming, promote a replica with `cachewright failover {group}`"),
-        ),
         Error::TimedOut { group, reason } => {
             (format!("`{group}` is not healthy: {reason}"), Vec::new(), way_out(&reason.problem).to_owned())
         }
@@ -297,6 +294,28 @@ pub fn error(error: &Error, options: HumanOptions) -> String {
         page.paragraph("help: ", &help, Style::new());
     }
     page.text
+}
+
+/// The `failover` commands that get around an error. `options` are those that reach the servers of `spec`.
+pub fn failover_commands(error: &Error, spec: &Path, options: &[String]) -> String {
+    let groups: BTreeSet<&str> = match error {
+        Error::TimedOut { group, reason } if reason.problem == Problem::NotPromoted => {
+            [group.as_str()].into()
+        }
+        Error::Blocked(steps) | Error::NotAccepted(steps) => {
+            steps.iter().filter(|step| step.is_avoided_by_failover).map(|step| step.group.as_str()).collect()
+        }
+        _ => return String::new(),
+    };
+    let mut text = String::new();
+    for group in groups {
+        let arguments = [group].into_iter().chain(options.iter().map(String::as_str));
+        // Not wrapped, so that it can be pasted.
+        text.push_str("help: to promote the replica with the most data instead, run:\n  ");
+        text.push_str(&command_line("failover", spec, arguments));
+        text.push('\n');
+    }
+    text
 }
 
 /// How to undo an irreversible upgrade.
@@ -341,6 +360,7 @@ fn way_out(problem: &Problem) -> &'static str {
              that is not in the spec, put that into REDISCLI_AUTH, with `--user` for its user. If its host is down, add \
              `--without HOST`"
         }
+        Problem::NotPromoted => "if a failover is still coming, run this again afterwards",
         Problem::Stopped => "start it, or remove it from the spec",
         Problem::Busy(Activity::FailingOver) => {
             "run this again when the failover is over. If its replica is gone, send the server `FAILOVER ABORT`"
@@ -349,7 +369,7 @@ fn way_out(problem: &Problem) -> &'static str {
         problem if problem.depends_on_data_size() => {
             "check its log and its free disk space. If it only needs more time, run this again with a longer `--wait`"
         }
-        _ => "`cachewright drift` shows more. Fix the cause, and run this again",
+        _ => "`drift` shows more. Fix the cause, and run this again",
     }
 }
 

@@ -22,6 +22,8 @@ pub struct Step {
     pub risks: Vec<Warning>,
     /// An effect that needs no `--accept`, but may surprise.
     pub note: Option<&'static str>,
+    /// Whether `failover` is the way around it.
+    pub(super) is_avoided_by_failover: bool,
     pub(super) phase: Phase,
 }
 
@@ -162,10 +164,8 @@ pub enum Blocker {
         .0.shell_word()
     )]
     Untrusted(Address),
-    #[error(
-        "no server is the primary: start the old one, or promote a replica with `cachewright failover {0}`"
-    )]
-    NoPrimary(String),
+    #[error("no server is the primary: start the old one, or promote a replica with `failover`")]
+    NoPrimary,
     #[error(
         "it and its primary replicate from each other, and its offset is unknown: send `REPLICAOF NO ONE` to the one with the newer data"
     )]
@@ -180,8 +180,8 @@ pub enum Blocker {
         "no server has the slots {0}, although the cluster has keys: start the server that had them, or accept the loss with `CLUSTER ADDSLOTS` on this node"
     )]
     LostSlots(Slots),
-    #[error("it is down and still has slots: start it, or promote a replica with `cachewright failover {0}`")]
-    SlotsOnStoppedNode(String),
+    #[error("it is down and still has slots: start it, or promote a replica with `failover`")]
+    SlotsOnStoppedNode,
 }
 
 impl Blocker {

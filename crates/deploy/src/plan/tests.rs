@@ -449,11 +449,7 @@ fn a_primary_that_is_dead_for_good_can_be_replaced() {
         let is_watched = !group.watchers.is_empty();
         group.members[0].status = Status::Unresponsive("no connection".to_owned());
         (group.members[0].is_declared, group.members[0].has_unit) = (false, false);
-        let stuck = if is_watched {
-            Operation::Wait
-        } else {
-            Operation::Manual(Blocker::NoPrimary("cache".to_owned()))
-        };
+        let stuck = if is_watched { Operation::Wait } else { Operation::Manual(Blocker::NoPrimary) };
         assert_eq!(first_operation(&group), stuck);
 
         group.members[1].role = Role::Primary;

@@ -25,7 +25,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         diagnostics.push(
             Diagnostic::new(RULE, deployment.name.span, title)
                 .related(first.name.span, "other nodes are pinned")
-                .help("run `cachewright place -o pins.toml` and commit what it writes")
+                .help("run `cachewright place SPEC -o pins.toml` and commit what it writes")
                 .owned_by(&deployment.name),
         );
     }

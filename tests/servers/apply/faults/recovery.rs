@@ -4,7 +4,7 @@ use regex::Regex;
 
 use super::scenario::Fault;
 use super::testbed::{Task, Testbed};
-use crate::support::cli::capture;
+use crate::support::site::suggested_failover;
 
 /// For one command.
 const MAX_RUNS: usize = 4;
@@ -27,26 +27,31 @@ impl<'t> Recovery<'t> {
         let is_failover = task.args[0] == "failover";
         // `failover` starts no server.
         if is_failover && matches!(fault, Fault::Killed(_)) {
-            self.repeat(vec!["apply".to_owned()])?;
+            self.repeat(self.command_line(&["apply"]))?;
         }
-        self.repeat(task.args.clone())?;
+        self.repeat(self.command_line(&task.args))?;
         if is_failover && !self.testbed.is_primary(&task.to) {
             return Err("the target is not the primary");
         }
-        self.run(&["drift"]).map_err(|_| "there is drift")
+        self.run(&self.command_line(&["drift"])).map_err(|_| "there is drift")
     }
 
-    fn repeat(&mut self, mut args: Vec<String>) -> Result<(), &'static str> {
-        args.push("--yes".to_owned());
+    /// What the operator types. No word needs quotes.
+    fn command_line(&self, args: &[impl AsRef<str>]) -> String {
+        let command = self.testbed.site.command(&args.iter().map(AsRef::as_ref).collect::<Vec<_>>());
+        let words: Vec<_> = command.get_args().map(|word| word.to_string_lossy()).collect();
+        format!("cachewright {}", words.join(" "))
+    }
+
+    fn repeat(&mut self, mut line: String) -> Result<(), &'static str> {
+        line += " --yes";
         for _ in 0..MAX_RUNS {
-            let Err(output) = self.run(&args) else { return Ok(()) };
+            let Err(output) = self.run(&line) else { return Ok(()) };
             // The job is done, but the servers have failed over meanwhile.
             if output.contains("\ndone: ") {
                 return Ok(());
             }
-            // Messages are wrapped.
-            let message = output.split_whitespace().collect::<Vec<_>>().join(" ");
-            let way_out = self.follow(&message, &mut args).ok_or("a run failed, and printed no way out")?;
+            let way_out = self.follow(&output, &mut line).ok_or("a run failed, and printed no way out")?;
             self.transcript += &format!("followed: {way_out}\n");
             self.ways_out.push(way_out);
         }
@@ -54,28 +59,27 @@ impl<'t> Recovery<'t> {
     }
 
     /// Returns the output of a run that fails.
-    fn run(&mut self, args: &[impl AsRef<str>]) -> Result<(), String> {
-        let args: Vec<&str> = args.iter().map(AsRef::as_ref).collect();
-        let run = capture(&mut self.testbed.site.command(&args));
-        self.transcript += &format!("$ cachewright {}\n{}", args.join(" "), run.combined_output());
+    fn run(&mut self, line: &str) -> Result<(), String> {
+        let run = self.testbed.site.paste(line);
+        self.transcript += &format!("$ {line}\n{}", run.combined_output());
         if run.code == Some(0) { Ok(()) } else { Err(run.combined_output()) }
     }
 
-    /// Takes the way out that keeps the most data, and returns it. It may add to the arguments of the next run.
-    fn follow(&mut self, message: &str, args: &mut Vec<String>) -> Option<String> {
-        let find = |pattern: &str| Regex::new(pattern).unwrap().captures(message);
-        if let Some(found) = find("`cachewright (failover [^`]+)`") {
-            // The site adds the spec, and how to reach it.
-            let words = found[1].split(' ').filter(|word| !["site.toml", "--local"].contains(word));
-            self.repeat(words.map(str::to_owned).collect()).ok()?;
+    /// Takes the way out that keeps the most data, and returns it. It may add to the line of the next run.
+    fn follow(&mut self, output: &str, line: &mut String) -> Option<String> {
+        if let Some(command) = suggested_failover(output) {
+            self.repeat(command.to_owned()).ok()?;
             return Some("failover".to_owned());
         }
+        // Messages are wrapped.
+        let message = output.split_whitespace().collect::<Vec<_>>().join(" ");
+        let find = |pattern: &str| Regex::new(pattern).unwrap().captures(&message);
         if let Some(found) = find(r"send `([A-Z ]+)` to (h[\d-]+)") {
             self.testbed.site.query::<()>(&found[2], &found[1]);
             return Some(found[1].to_owned());
         }
         let risks = find("add `--accept ([a-z,-]+)`")?;
-        args.push(format!("--accept={}", &risks[1]));
+        line.extend([" --accept ", &risks[1]]);
         Some(format!("--accept {}", &risks[1]))
     }
 }

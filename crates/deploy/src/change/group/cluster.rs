@@ -299,7 +299,7 @@ impl<'s> ClusterComparison<'s> {
                 )
                 .with_span(Some(self.deployment.name.span))
                 .action(Action::Manual(format!(
-                    "if it is yours, declare it, or run `cachewright apply --trust {word}`, which removes it"
+                    "if it is yours, declare it, or run `apply` with `--trust {word}`, which removes it"
                 )));
                 if !node.slots.0.is_empty() {
                     difference =
@@ -451,7 +451,7 @@ fn allows_migration(member: &ObservedMember<'_>) -> bool {
 
 /// `effect` says what `apply` does about a difference.
 fn apply_action(effect: &str) -> Action {
-    Action::Manual(format!("run `cachewright apply`, which {effect}"))
+    Action::Manual(format!("run `apply`, which {effect}"))
 }
 
 /// Whether cluster mode is off on a server.

@@ -110,7 +110,7 @@ impl Harm {
                 "a cache that this no longer covers is deleted with its data; read the plan"
             }
             Self::LostShard => {
-                "a removed shard takes its keys along: move its slots away first, with `cachewright apply --no-ssh`"
+                "a removed shard takes its keys along: move its slots away first, with `apply --no-ssh`"
             }
             Self::PossiblyLostShard => {
                 "if it is the last node of its shard, it takes the keys along: see CLUSTER NODES, and move its slots \

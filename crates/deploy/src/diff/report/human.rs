@@ -18,7 +18,7 @@ pub(super) fn render(report: &DiffReport<'_>, options: HumanOptions) -> String {
         write_blocks(&mut page, &blocks);
         page.blank_line();
     }
-    page.text += &crate::plan::report::human("Steps of `cachewright apply`", report.steps, options);
+    page.text += &crate::plan::report::human("Steps of `apply`", report.steps, options);
     let style = if report.diff.is_empty() { GREEN } else { RED };
     let totals = page.paint(style, &summary(report.summary()));
     // It is never wrapped, so that scripts can take the last line.

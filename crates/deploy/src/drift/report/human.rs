@@ -32,7 +32,7 @@ pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String 
         page.blank_line();
     }
     if report.totals().differences > 0 {
-        page.text += &crate::plan::report::human("Steps of `cachewright apply`", report.steps, options);
+        page.text += &crate::plan::report::human("Steps of `apply`", report.steps, options);
     }
     write_totals(report, &mut page, options.verbose);
     page.text

@@ -69,7 +69,7 @@ fn no_replica_restarts_or_is_promoted_while_its_primary_is_absent() {
     for replica in &mut group.members[1..] {
         replica.role = Role::Replica { primary: Some("a".to_owned()), link: Link::Down };
     }
-    assert_eq!(first_operation(&group), Operation::Manual(Blocker::NoPrimary("cache".to_owned())));
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::NoPrimary));
     assert_eq!(outline(&watched(group)), ["wait b,c"]);
 }
 
