@@ -90,6 +90,8 @@ if [ "$kind" != sentinel ]; then
 fi
 working=$work/$file
 unsaved=$work/.unsaved accepted=$work/.accept-data-loss
+# How long the port of a restarting server is closed. It opens before the server loads its data.
+restart_seconds=3
 
 newline='
 '
@@ -751,13 +753,13 @@ call() (
 # ask HOST PORT OPTION...: prints the response of a node as one line: KIND HOST PORT. For a replica, it adds the host and
 # port of its primary, its offset, and, if it has never been connected since it loaded its own files, `restored`.
 # The kinds are `leading` and `following` with keys, `idle` and `waiting` without; `stopped`, if no server runs there;
-# `silent`, if there is no response in time; `refusing`, with its error.
+# `silent`, if there is no response in time; `loading`, for a replica that reads its data; `refusing`, with its error.
 ask() {
     host=$1 port=$2
     shift 2
     # Given commands on standard input, the client of 6.2 would also send COMMAND, which is refused and logged.
     {
-        call "$@" ROLE && call "$@" INFO keyspace && call "$@" INFO replication
+        call "$@" ROLE && call "$@" INFO keyspace && call "$@" INFO replication && call "$@" PING
     } 2>&1 </dev/null | tr -d '\r' |
         awk -F : -v node="$host $port" -v offset=0 '
             NF && (!reply || role) { reply = $0 }
@@ -765,6 +767,7 @@ ask() {
             role == "slave" && (NR == at + 1 || NR == at + 2) { primary = primary " " $0 }
             /^# Keyspace/ { complete = 1 }
             /^db[0-9]+:keys=/ { keys = 1 }
+            /^LOADING/ { loading = 1 }
             # ROLE may be disabled. INFO replication may be forbidden, until the node has the users of this release.
             $1 == "role" { role = $2 }
             $1 == "master_host" { followed = substr($0, length($1) + 2) }
@@ -774,7 +777,8 @@ ask() {
             $1 == "master_link_down_since_seconds" { never = $2 < 0 || $2 > 1000000000 }
             $1 == "repl_backlog_active" && $2 == 0 && never { restored = " restored" }
             END {
-                if (complete && role == "master") print keys ? "leading" : "idle", node
+                if (loading) print role == "master" ? "leading" : "loading", node
+                else if (complete && role == "master") print keys ? "leading" : "idle", node
                 else if (complete && role) print (keys ? "following" : "waiting"), node primary, offset restored
                 else if (reply ~ /^Could not connect.*refused/) print "stopped", node
                 else if (!reply || reply ~ /^Could not connect/ && reply !~ /SSL|certificate/) print "silent", node
@@ -836,6 +840,11 @@ query_peers() {
     answers=$(with_login query_in_parallel)
     # Sentinel disconnects clients during a failover.
     ! has_peers refusing || answers=$(with_login query_in_parallel)
+    # A replica that is restarting may have just saved the writes that this server has lost.
+    if [ "$nodes" = "$peers" ] && has_peers stopped && [ -e "$unsaved" ] && [ -n "$peers_save" ] && [ -z "$only_check" ]; then
+        sleep "$restart_seconds"
+        answers=$(with_login query_in_parallel)
+    fi
 }
 
 # query_in_parallel OPTION...: prints the responses of all `nodes`.
@@ -888,12 +897,12 @@ snapshot_offset() {
 }
 
 # A replica that has restarted as well only has its own files, which may be older than those of this server, or left over
-# from its first sync. If it counted, a set would wait for a person after every power failure. A cluster needs no person,
-# so there it counts if its snapshot has a higher offset. Offsets continue after a promotion, but replication IDs change.
+# from its first sync. So it only counts if its snapshot has a higher offset, as when this server has crashed during its
+# restart. Offsets continue after a promotion, but replication IDs change. An AOF has no offset, and lacks very little.
 ignore_restored_replicas() {
     has_saved_data || [ -z "$peers_save" ] || return 0
     saved_offset=''
-    [ "$kind" != cluster ] || ! has_saved_data || is_aof_on "$next" || saved_offset=$(snapshot_offset)
+    ! has_saved_data || is_aof_on "$next" || saved_offset=$(snapshot_offset)
     answers=$(printf '%s\n' "$answers" | awk -v saved="$saved_offset" '
         $7 == "restored" && (saved == "" || $6 + 0 <= saved + 0) { sub(/^following/, "waiting") }
         { print }
@@ -917,6 +926,8 @@ protect_others() {
         [ "$kind" = replicated ] || way_out="wait for the failover, or $way_out"
         [ "$kind" != cluster ] || ! with_login promote_replica || return 0
         refuse_loss "its replicas ($replicas) would delete their keys to copy it" "$way_out"
+    elif has_peers loading; then
+        refuse_loss "$matching is still loading its keys" 'wait for it'
     elif has_peers refusing; then
         reply=$(printf '%s\n' "$answers" | sed -n 's/^refusing \([^ ]*\) \([^ ]*\) /\1:\2 answers: /p' | head -n 1)
         refuse_loss 'does not know whether its replicas have keys' "allow it to send ROLE and INFO keyspace ($reply)"
@@ -932,7 +943,8 @@ protect_others() {
 # server does not run, and each replica has just answered as one, and is connected to the chosen one. So the whole shard
 # is on one side, and the other side has no candidate. If any node is silent, only an election can promote a replica.
 promote_replica() {
-    [ -z "$only_check" ] && ! has_peers silent && ! has_peers stopped && ! has_peers refusing || return 1
+    [ -z "$only_check" ] || return 1
+    ! has_peers silent && ! has_peers stopped && ! has_peers loading && ! has_peers refusing || return 1
     read -r _ host port _ <<NEWEST
 $(printf '%s\n' "$answers" | grep '^following' | sort -k 6,6nr)
 NEWEST

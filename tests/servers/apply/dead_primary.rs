@@ -198,6 +198,21 @@ fn heavy_a_restarted_replica_with_a_newer_snapshot_takes_over() {
     assert_eq!(site.key_count(), keys);
 }
 
+/// The same without a cluster. Its old snapshot would overwrite the only copy of the other keys.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_primary_that_crashes_while_its_only_replica_restarts_stays_down() {
+    let spec = Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Valkey), Topology::Replicated) };
+    let (site, keys) = site_with_unsaved_keys(with_snapshots(spec));
+    site.stop_with("h2", "TERM");
+    site.crash("h1");
+    let refusal = site.run(&["apply", "--yes"]);
+    assert_refused(&site.prepare_start("h1"), "would delete their keys");
+    fail_over_as_printed(&site, &refusal, "data-loss");
+    site.apply("data-loss");
+    assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], keys));
+}
+
 /// The replica that is cut off might be elected on the other side of the partition.
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]

@@ -67,13 +67,22 @@ impl DeclaredNode<'_> {
     /// Whether its only file is a snapshot without keys, such as the server of a package writes when it stops.
     pub(super) fn has_only_empty_snapshot(&self, host: &dyn Host, files: &DataFiles) -> bool {
         let [name] = &files.names[..] else { return false };
+        self.header(host, files, name).is_some_and(|bytes| is_empty_snapshot(&bytes))
+    }
+
+    /// The replication offset of the snapshot that it will load. `None` with an AOF, which has none.
+    pub(super) fn snapshot_offset(&self, host: &dyn Host, files: &DataFiles) -> Option<u64> {
+        let config = self.node.config()?;
+        if config.bool_equals("appendonly", true) {
+            return None;
+        }
+        replication_offset(&self.header(host, files, config.text("dbfilename")?)?)
+    }
+
+    fn header(&self, host: &dyn Host, files: &DataFiles, name: &str) -> Option<Vec<u8>> {
         let path = format!("{}/{name}", files.dir);
-        let Ok(dump) = host.run(self.service(), &["od", "-An", "-v", "-tu1", "-N", HEADER_BYTES, &path])
-        else {
-            return false;
-        };
-        let bytes: Result<Vec<u8>, _> = dump.split_whitespace().map(str::parse).collect();
-        bytes.is_ok_and(|bytes| is_empty_snapshot(&bytes))
+        let dump = host.run(self.service(), &["od", "-An", "-v", "-tu1", "-N", HEADER_BYTES, &path]).ok()?;
+        dump.split_whitespace().map(|byte| byte.parse().ok()).collect()
     }
 }
 
@@ -115,6 +124,18 @@ fn is_empty_snapshot(bytes: &[u8]) -> bool {
     matches!(rest, Some([END, ..]))
 }
 
+/// The auxiliary field `repl-offset` of an RDB file.
+fn replication_offset(header: &[u8]) -> Option<u64> {
+    const NAME: &[u8] = b"\xFA\x0Brepl-offset";
+    let start = header.windows(NAME.len()).position(|window| window == NAME)? + NAME.len();
+    let field = &header[start..];
+    let value = &field[1..field.len() - skip_string(field)?.len()];
+    match field[0] {
+        0..64 => str::from_utf8(value).ok()?.parse().ok(),
+        _ => Some(value.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte))),
+    }
+}
+
 /// Knows strings of under 64 bytes, and integers.
 fn skip_string(bytes: &[u8]) -> Option<&[u8]> {
     let (first, rest) = bytes.split_first()?;
@@ -142,5 +163,14 @@ mod tests {
         assert!(!is_empty(b"\xf5\x01f\xffchecksum"));
         assert!(!is_empty(b""));
         assert!(!is_empty_snapshot(b"REDIS"));
+    }
+
+    #[test]
+    fn an_offset_is_an_integer_or_text() {
+        let offset =
+            |value: &[u8]| replication_offset(&[&b"REDIS0010\xfa\x0brepl-offset"[..], value].concat());
+        assert_eq!(offset(b"\xc1\x01\x02\xff"), Some(513));
+        assert_eq!(offset(b"\x0a5000000000\xff"), Some(5_000_000_000));
+        assert_eq!([offset(b""), offset(b"\xc2\x01"), replication_offset(b"REDIS0010")], [None; 3]);
     }
 }

@@ -218,6 +218,7 @@ impl<'m> DeclaredNode<'m> {
             has_saved_data: has_saved_data || data_dir_error.is_some(),
             data_dir_error,
             has_unsaved_writes: has_saved_data && self.has_unsaved_note(),
+            snapshot_offset: if has_saved_data { self.snapshot_offset(host, &data_files) } else { None },
             files: data_files,
             lacks_role: has_data && !has_role,
             has_empty_snapshot,

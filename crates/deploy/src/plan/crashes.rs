@@ -37,10 +37,14 @@ impl Group {
             return StartVerdict::Safe;
         }
 
-        // A replica that has restarted as well only has its own files. They count if the primary has none, unless they
-        // are left over from the first sync of a replica that saves nothing.
+        // A replica that has restarted as well only has its own files. They count if they are newer. So they do if the
+        // primary has none, unless they are left over from the first sync of a replica that saves nothing.
         let has_more = |Member { data, .. }: &Member| {
-            data.has_keys && (!data.is_restored || saved == Saved::Nothing && data.survives_restart)
+            let has_newer_files = match saved {
+                Saved::Nothing => data.survives_restart,
+                _ => stopped.data.offset.is_some_and(|own| data.offset > Some(own)),
+            };
+            data.has_keys && (!data.is_restored || has_newer_files)
         };
         let silent = self.members.iter().find(|other| {
             let is_peer = if is_cluster { other.primary() == Some(name) } else { other.is_declared };

@@ -124,7 +124,7 @@ pub struct Data {
     pub run_id: Option<String>,
     /// The current replication ID, then the previous one.
     pub history: Vec<String>,
-    /// `None` if it is unknown.
+    /// `None` if it is unknown. For a stopped server, that of its snapshot.
     pub offset: Option<u64>,
     /// In bytes. A limit of 0 means none.
     pub dataset_size: u64,

@@ -61,6 +61,8 @@ pub(crate) struct OnHost {
     pub data_dir_error: Option<String>,
     /// Whether it is stopped, and `start.sh` has no record of a clean stop.
     pub has_unsaved_writes: bool,
+    /// The replication offset of the snapshot that a stopped server will load.
+    pub snapshot_offset: Option<u64>,
     /// Those of a node that is stopped or has no working file.
     pub files: DataFiles,
     /// Whether it has data files, but no working file.
@@ -299,6 +301,7 @@ impl<'m> ObservedNode<'m> {
                 files: host.files.clone(),
                 lacks_role,
                 saved: self.saved(),
+                offset: host.snapshot_offset,
                 ..Data::default()
             };
         };

@@ -64,6 +64,18 @@ fn restored_replicas_only_count_if_they_save_and_the_primary_has_nothing() {
 }
 
 #[test]
+fn a_restored_replica_counts_if_its_snapshot_is_newer() {
+    for (offset, expected) in [(10, "start a"), (11, "start a !data-loss")] {
+        let mut group = without_primary(replicated(), Saved::Part);
+        group.members[0].data.offset = Some(10);
+        for replica in &mut group.members[1..] {
+            (replica.data.is_restored, replica.data.offset) = (true, Some(offset));
+        }
+        assert_eq!(outline(&group), [expected]);
+    }
+}
+
+#[test]
 fn a_silent_replica_may_have_newer_data() {
     for (saved, expected) in [(Saved::Part, "start a !data-loss"), (Saved::Everything, "start a")] {
         let mut group = without_primary(shards(), saved);
