@@ -56,7 +56,20 @@ impl Planner<'_> {
             );
             Warning::new(Risk::Unchecked, reason)
         });
-        self.add(Phase::Install, self.names(is_due), Operation::Install).risks(unchecked);
+        // After a crash, `start.sh` only asks the replicas that its files name. So a primary keeps the name of one that
+        // leaves until the others have the data, unless it needs its new files for something else.
+        let can_wait = |member: &Member| {
+            let loses_replica = self.group.replicas_of(&member.name).any(|replica| !replica.is_declared);
+            loses_replica
+                && member.is_running()
+                && member.work.restart.is_empty()
+                && member.work.updates.is_empty()
+        };
+        let later = self.names(|member| is_due(member) && can_wait(member));
+        let now = self.names(|member| is_due(member) && !can_wait(member));
+        self.add(Phase::Install, now, Operation::Install).risks(unchecked);
+        self.add(Phase::InstallWhenSynchronized, later, Operation::Install)
+            .requires(&[Condition::Synchronized]);
         self.retire_rivals();
         self.configure(Phase::Configure);
         self.configure(Phase::Revoke);

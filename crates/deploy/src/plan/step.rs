@@ -219,6 +219,8 @@ pub(super) enum Phase {
     Monitor,
     RestartSentinels,
     Revoke,
+    /// For a primary whose replica is being replaced.
+    InstallWhenSynchronized,
     /// Before `Reshape`, because an old version may be unable to load keys from a new one.
     Restart,
     Reshape,
