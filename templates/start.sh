@@ -467,8 +467,11 @@ refuse_data() {
             first=${first:-$entry} entries="${entries:+$entries }$(shell_word "$entry")"
         fi
     done
-    [ -z "$first" ] ||
-        give_up "$first is there but no $working, so the role of this server is not known, and as a replica it would drop its data. If you have the file that it ran with, name it once in CACHEWRIGHT_ADOPT. If it is the primary, as $(id -un), run \`CACHEWRIGHT_ROLE=primary sh $(shell_word "$0")\`. To start it empty, $(set_aside "$entries")"
+    [ -n "$first" ] || return 0
+    way_out="To start it empty, $(set_aside "$entries")"
+    [ -z "$(running_server)" ] ||
+        way_out="A server runs in this directory, so do not move any file. If it is another one, set 'data-dir-shared = true' in the spec"
+    give_up "$first is there but no $working, so the role of this server is not known, and as a replica it would drop its data. If you have the file that it ran with, name it once in CACHEWRIGHT_ADOPT. If it is the primary, as $(id -un), run \`CACHEWRIGHT_ROLE=primary sh $(shell_word "$0")\`. $way_out"
 }
 
 # translate_role MOVE: one of our servers is the same on its plain and its TLS port. When replication moves to the port

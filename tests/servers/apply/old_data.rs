@@ -45,11 +45,13 @@ fn data_without_a_role_can_become_the_primary() {
     let working_file = site.info("h2", "config_file");
     assert!(working_file.ends_with("/cachewright-6379/redis.conf"), "{working_file}");
     site.crash("h2");
+    std::fs::remove_file(working_file.replace("redis.conf", ".unsaved")).unwrap();
     std::fs::remove_file(working_file).unwrap();
     let refused = site.run(&["apply", "--yes"]);
     assert_refused(&refused, "the role of the server that wrote it is unknown");
     let [_, start_as_primary] = &printed_commands(&refused)[..] else { panic!("{}", refused.err) };
     paste(start_as_primary);
+    assert_refused(&site.run(&["apply", "--yes"]), "add `--accept data-loss`");
     site.apply("data-loss");
     assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], 1));
 }

@@ -15,18 +15,29 @@ pub struct DataFiles {
 }
 
 impl DataFiles {
+    /// Whether they cannot all be those of one server outside a cluster. Moving them would then harm another.
+    pub(super) fn include_other_servers(&self) -> bool {
+        let with_ending = |ending: &'static str| {
+            self.names.iter().filter(move |name| name.ends_with(ending) && !name.contains('/'))
+        };
+        // A crash in a snapshot or a sync leaves `temp-*.rdb` behind.
+        with_ending(".conf").any(|name| *name != self.working_file)
+            || with_ending(".rdb").filter(|name| !name.starts_with("temp-")).count() > 1
+    }
+
     /// Moves them into a new directory, so that nothing is overwritten.
     pub(super) fn set_aside(&self) -> Option<String> {
         let names = self.names.iter().map(|name| quote(name).ok()).collect::<Option<Vec<_>>>()?;
         self.command(&format!("old=$(mktemp -d old.XXXXXX) && mv -- {} \"$old\"", names.join(" ")))
     }
 
-    /// Writes a working file with the role of a primary, unless there is one by now.
+    /// Writes a working file with the role of a primary, unless there is one by now. Nothing shows that the data is
+    /// complete, so it also gets the note of a crash, and cannot overwrite a replica unasked.
     pub(super) fn mark_as_primary(&self) -> Option<String> {
         let dir = self.working_file.rsplit_once('/').map_or(".", |(dir, _)| dir);
         let (dir, file) = (quote(dir).ok()?, quote(&self.working_file).ok()?);
         self.command(&format!(
-            "mkdir -p {dir} && ! grep -qs \"[a-z]\" {file} && echo replicaof no one >{file}"
+            "mkdir -p {dir} && ! grep -qs \"[a-z]\" {file} && touch {dir}/.unsaved && echo replicaof no one >{file}"
         ))
     }
 

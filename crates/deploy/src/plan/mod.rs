@@ -35,7 +35,7 @@ pub(crate) use self::losses::LossDetector;
 pub(crate) use self::observed::{ObservedNode, OnHost, UnitState, for_drift, groups};
 pub use self::predicted::for_diff;
 pub(crate) use self::predicted::moved_slots;
-use self::step::{Blocker, Phase};
+use self::step::{Blocker, OtherServers, Phase};
 pub use self::step::{Operation, Step};
 pub(crate) use self::work::{RestartReason, Update};
 
@@ -205,7 +205,12 @@ impl Planner<'_> {
 
     /// Adds a manual step. It sorts before all other steps, so `apply` stops before it changes anything more.
     fn block(&mut self, node: &str, blocker: Blocker) -> Unpredictable {
-        let lacks_primary = matches!(blocker, Blocker::NoPrimary | Blocker::SlotsOnStoppedNode);
+        let lacks_primary = matches!(
+            blocker,
+            Blocker::NoPrimary
+                | Blocker::SlotsOnStoppedNode
+                | Blocker::UnknownData { others: OtherServers::ReplicasWithKeys, .. }
+        );
         self.add(Phase::Blocked, [node], Operation::Manual(blocker)).is_avoided_by_failover = lacks_primary;
         Unpredictable
     }

@@ -148,11 +148,12 @@ pub enum Blocker {
         "its primary runs, or its replicas are still connected to it: if it hangs, stop it or wait for `repl-timeout`, and run this again"
     )]
     PrimaryMayRun,
+    #[error("{} has data, but the role of the server that wrote it is unknown. {}", files.dir, others.advice())]
+    UnknownData { files: DataFiles, others: OtherServers },
     #[error(
-        "{} has data, but the role of the server that wrote it is unknown. If that server is only stopped, start it, so that it can be taken over",
-        files.dir
+        "{0} has the files of several servers: set `data-dir-shared = true`, and the names of this server's files, in the spec"
     )]
-    UnknownData { files: DataFiles, may_be_primary: bool },
+    UndeclaredSharing(String),
     #[error("its replicas could not copy the data of the new version: select them too")]
     ReplicasFirst,
     #[error(
@@ -184,14 +185,33 @@ pub enum Blocker {
     SlotsOnStoppedNode,
 }
 
+/// The running servers of a set, next to one with unknown data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OtherServers {
+    HavePrimary,
+    ReplicasWithKeys,
+    Empty,
+}
+
+impl OtherServers {
+    fn advice(self) -> &'static str {
+        match self {
+            OtherServers::ReplicasWithKeys => {
+                "The replicas may have newer keys, and would drop them if it starts as their primary"
+            }
+            _ => "If that server is only stopped, start it, so that it can be taken over",
+        }
+    }
+}
+
 impl Blocker {
     /// The ways out that are shell commands for the node's host, each after its purpose.
     pub(super) fn commands(&self) -> Vec<(&'static str, String)> {
-        let Blocker::UnknownData { files, may_be_primary } = self else { return Vec::new() };
+        let Blocker::UnknownData { files, others } = self else { return Vec::new() };
         let mut commands = Vec::new();
         commands
             .extend(files.set_aside().map(|command| ("To set its files aside and start it empty", command)));
-        if *may_be_primary {
+        if *others != OtherServers::HavePrimary {
             commands.extend(
                 files.mark_as_primary().map(|command| ("To start it as the primary with this data", command)),
             );

@@ -1,7 +1,7 @@
 //! What other units have left on a host: their claim to a node's port, and their data.
 
 use super::group::{GroupKind, Member, Status};
-use super::step::{Blocker, Operation, Phase, Warning};
+use super::step::{Blocker, Operation, OtherServers, Phase, Warning};
 use super::{Planner, Unpredictable};
 use crate::change::Risk;
 
@@ -42,11 +42,22 @@ impl Planner<'_> {
         if !matches!(self.group.kind, GroupKind::Replicated { .. }) || self.group.declared().count() < 2 {
             return Ok(());
         }
-        let may_be_primary = !self.group.running().any(Member::is_primary);
+        let others = if self.group.running().any(Member::is_primary) {
+            OtherServers::HavePrimary
+        } else if self.group.running().any(|member| member.data.has_keys) {
+            OtherServers::ReplicasWithKeys
+        } else {
+            OtherServers::Empty
+        };
         let mut outcome = Ok(());
         for member in self.members(|member| member.is_selected && member.status == Status::Stopped) {
             if member.data.lacks_role {
-                let blocker = Blocker::UnknownData { files: member.data.files, may_be_primary };
+                let files = member.data.files;
+                let blocker = if files.include_other_servers() {
+                    Blocker::UndeclaredSharing(files.dir)
+                } else {
+                    Blocker::UnknownData { files, others }
+                };
                 outcome = Err(self.block(&member.name, blocker));
             }
         }

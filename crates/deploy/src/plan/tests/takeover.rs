@@ -52,4 +52,11 @@ fn unknown_data_may_only_become_the_primary_if_there_is_none() {
     assert_eq!(commands(&group), [set_aside]);
     group.members[0].status = Status::Stopped;
     assert_eq!(commands(&group).len(), 2);
+    assert!(steps(&group)[0].is_avoided_by_failover, "`b` may have newer keys");
+
+    for neighbor in ["nodes-7001.conf", "other.rdb"] {
+        group.members[2].data.files.names = vec!["c.rdb".to_owned(), neighbor.to_owned()];
+        let blocker = Blocker::UndeclaredSharing("/srv/my data".to_owned());
+        assert_eq!(first_operation(&group), Operation::Manual(blocker));
+    }
 }
