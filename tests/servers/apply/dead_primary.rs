@@ -253,6 +253,19 @@ fn heavy_failover_repairs_a_cluster_without_a_majority() {
 }
 
 #[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_shard_without_a_replica_starts_empty_on_a_new_host() {
+    let (mut site, keys) =
+        site_with_unsaved_keys(Spec { replicas: 0, ..Spec::new(newest(Engine::Redis), Topology::Cluster) });
+    let lost: usize = site.query("h3-7000", "DBSIZE");
+    site.crash("h3-7000");
+    site.spec.hosts = vec![1, 2, 4];
+    assert_refused(&site.run(&["apply", "--yes"]), "add `--accept data-loss`");
+    site.apply("data-loss");
+    assert_eq!(site.key_count(), keys - lost);
+}
+
+#[test]
 #[ignore = "needs root and Docker: run scripts/test --faults"]
 fn systemd_does_not_restart_a_crashed_primary_from_its_snapshot_as_root() {
     let spec = Spec { down_after: 5000, ..Spec::new(Servers::get(Engine::Redis, "7.0"), Topology::Sentinel) };

@@ -43,9 +43,9 @@ impl Planner<'_> {
         }
         let Some(seed) = self.group.seed().cloned() else { return Ok(()) };
         if let Some(stopped) =
-            self.names(|member| member.status == Status::Stopped && member.has_slots()).first()
+            self.members(|member| member.status == Status::Stopped && member.has_slots()).first()
         {
-            return Err(self.block(stopped, Blocker::SlotsOnStoppedNode));
+            return Err(self.release_slots(stopped));
         }
         self.wait(
             Phase::Join,
@@ -94,6 +94,24 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// The slots of a node that is down need a replica to take over. Without one, they can only start empty.
+    fn release_slots(&mut self, stopped: &Member) -> Unpredictable {
+        let name = &stopped.name;
+        let has_replica = self.group.members.iter().any(|member| {
+            member.primary() == Some(name) && (member.is_declared || member.status != Status::Stopped)
+        });
+        if has_replica {
+            return self.block(name, Blocker::SlotsOnStoppedNode);
+        }
+        if stopped.is_declared || !self.group.is_fully_selected() {
+            return self.block(name, Blocker::ShardDown);
+        }
+        let reason =
+            "it is down and has no replica, so the keys in its slots are lost. To keep them, start it";
+        self.add(Phase::Join, [name], Operation::Forget).risks([Warning::new(Risk::DataLoss, reason)]);
+        Unpredictable
+    }
+
     fn finish_migrations(&mut self) {
         let mut open: BTreeMap<(String, String), BTreeSet<u16>> = BTreeMap::new();
         let primary_of =
@@ -127,17 +145,18 @@ impl Planner<'_> {
                 continue;
             }
             let Some(leader) = leader else { continue };
-            // In a cluster that is in use, a slot without an owner may have had keys. Assigning it would hide
-            // that loss.
+            // In a cluster that is in use, a slot without an owner may have had keys.
+            let mut risks = Vec::new();
             if self.group.running().any(|member| member.data.has_keys) {
                 // A slot has no owner for a moment while it moves.
-                return match self.group.check(&[Condition::Agreed], &[]) {
-                    Ok(()) => Err(self.block(&leader, Blocker::LostSlots(free))),
-                    Err(_) => self.wait(Phase::Join, vec![leader], &[Condition::Agreed]),
-                };
+                if self.group.check(&[Condition::Agreed], &[]).is_err() {
+                    return self.wait(Phase::Join, vec![leader], &[Condition::Agreed]);
+                }
+                let reason = "no server has these slots, so they start empty. To keep their keys, start the server that had them";
+                risks.push(Warning::new(Risk::DataLoss, reason));
             }
             self.simulate_slots(&leader, &free, true);
-            self.add(Phase::Join, [leader], Operation::AssignSlots(free));
+            self.add(Phase::Join, [leader], Operation::AssignSlots(free)).risks(risks);
         }
         Ok(())
     }

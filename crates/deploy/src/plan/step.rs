@@ -178,9 +178,9 @@ pub enum Blocker {
     )]
     ForeignCluster,
     #[error(
-        "no server has the slots {0}, although the cluster has keys: start the server that had them, or accept the loss with `CLUSTER ADDSLOTS` on this node"
+        "it is down, and no replica has its slots: start it. If its data is gone, replace its host in the spec, and apply all of it"
     )]
-    LostSlots(Slots),
+    ShardDown,
     #[error("it is down and still has slots: start it, or promote a replica with `failover`")]
     SlotsOnStoppedNode,
 }

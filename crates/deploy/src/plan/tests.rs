@@ -366,7 +366,8 @@ fn an_open_slot_is_finished_first() {
 #[test]
 fn lost_slots_are_only_assigned_in_an_empty_cluster() {
     let mut group = cluster(&[("a", slots(0..100), slots(0..SLOT_COUNT))]);
-    assert_eq!(first_operation(&group), Operation::Manual(Blocker::LostSlots(slots(100..SLOT_COUNT))));
+    assert_eq!(first_operation(&group), Operation::AssignSlots(slots(100..SLOT_COUNT)));
+    assert!(steps(&group)[0].has_risk(Risk::DataLoss));
     group.members[0].data.has_keys = false;
     assert_eq!(outline(&group), ["assign-slots a"]);
 }

@@ -46,7 +46,12 @@ fn a_node_with_keys_or_peers_of_its_own_does_not_join() {
 fn the_slots_of_a_node_that_is_down_are_not_given_away() {
     let mut group = two_shards(["a", "b"]);
     (group.members[1].is_selected, group.members[1].status) = (false, Status::Stopped);
-    assert_eq!(first_operation(&group), Operation::Manual(Blocker::SlotsOnStoppedNode));
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::ShardDown));
+    let replicated = with_replica(group.clone(), "c", "b");
+    assert_eq!(first_operation(&replicated), Operation::Manual(Blocker::SlotsOnStoppedNode));
+    let mut replaced = group.clone();
+    replaced.members[1].is_declared = false;
+    assert_eq!(outline(&replaced), ["forget b !data-loss"]);
     group.members[1].status = Status::Unresponsive("timeout".to_owned());
     assert_eq!(outline(&group), ["wait b"]);
 }
