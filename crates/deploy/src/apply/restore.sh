@@ -1,5 +1,6 @@
 # Replaces the data of a stopped server with the snapshot in this directory, which drops all later writes. The newer data
-# files are moved to a directory `newer.*` here. Run it as the user of the server.
+# files are moved to a directory `newer.*` here. Run it as the user of the server. With --check, it only says whether it
+# would refuse, and the server may still run.
 # shellcheck shell=sh disable=SC2154 # snapshot.rs sets `data`, `working` and `snapshot` above this text
 
 set -eu
@@ -23,11 +24,13 @@ aof=$(setting appendfilename appendonly.aof)
 aof_dir=$(setting appenddirname appendonlydir)
 nodes=$(setting cluster-config-file nodes.conf)
 
+if [ -f "$snapshot/nodes.conf" ] && [ "$(slots "$snapshot/nodes.conf")" != "$(slots "$nodes")" ]; then
+    echo "$0: slots have moved since the snapshot, so it cannot be restored" >&2
+    exit 1
+fi
+[ "${1-}" != --check ] || exit 0
+
 if [ -f "$snapshot/nodes.conf" ]; then
-    if [ "$(slots "$snapshot/nodes.conf")" != "$(slots "$nodes")" ]; then
-        echo "$0: slots have moved since the snapshot, so nothing was restored: start the server again" >&2
-        exit 1
-    fi
     # The current roles stay. Newer versions add fields after the address, which older ones refuse.
     sed 's/^\([^ ]* [^ ,]*\),[^ ]*/\1/' "$nodes" >"$nodes.new"
     mv "$nodes.new" "$nodes"

@@ -356,7 +356,8 @@ pub fn losses(losses: &[Loss], options: HumanOptions) -> String {
 fn way_out(problem: &Problem) -> &'static str {
     match problem {
         Problem::Unresponsive(_) => {
-            "if it hangs or has a broken configuration, stop its unit: the next run starts it with the spec's files. If it has a password \
+            "if it has a broken configuration, stop its unit: the next run starts it with the spec's files. If it hangs, it does not \
+             stop until `systemctl kill -s KILL UNIT`, which loses what it has neither saved nor replicated. If it has a password \
              that is not in the spec, put that into REDISCLI_AUTH, with `--user` for its user. If its host is down, add \
              `--without HOST`"
         }
@@ -366,6 +367,10 @@ fn way_out(problem: &Problem) -> &'static str {
             "run this again when the failover is over. If its replica is gone, send the server `FAILOVER ABORT`"
         }
         Problem::CannotSave => "free some space, send it `BGSAVE` or `BGREWRITEAOF`, and run this again",
+        Problem::Busy(Activity::StartingOrStopping) => {
+            "check its log and its free disk space. If it only needs more time, run this again with a longer `--wait`. If it \
+             hangs, `systemctl kill -s KILL UNIT` ends it, and loses what it has neither saved nor replicated"
+        }
         problem if problem.depends_on_data_size() => {
             "check its log and its free disk space. If it only needs more time, run this again with a longer `--wait`"
         }

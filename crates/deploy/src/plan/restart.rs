@@ -11,6 +11,9 @@ use crate::change::Risk;
 /// reads the setting, and it needs no temporary primaries. So the servers themselves remember what is left to do.
 const STAND_IN_PRIORITY: u32 = 900_000;
 
+/// An interrupted run never prints the commands.
+const WAY_BACK: &str = "`cachewright explain upgrade#go-back` shows how to restore these snapshots";
+
 const COLD_CACHE: &str = "every memcached server comes back empty, and the next restart does not wait until it has filled again. \
                           To spread the misses, apply to one node at a time";
 
@@ -108,7 +111,8 @@ impl Planner<'_> {
         let has_broken_link = due.iter().any(|member| member.has_link(Link::Down));
         let requires = if has_broken_link { &[Condition::AllRespond] } else { self.group.health() };
         for member in due {
-            self.add(Phase::Restart, [member.name], Operation::Snapshot).requires(requires);
+            self.add(Phase::Restart, [member.name], Operation::Snapshot).requires(requires).note =
+                Some(WAY_BACK);
         }
     }
 

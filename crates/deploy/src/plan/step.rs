@@ -130,7 +130,10 @@ pub enum Blocker {
     AbsentPrimary,
     #[error("it stays the primary, because no replica on another host can take over: add one to the spec")]
     NoReplicaElsewhere,
-    #[error("a process that systemd does not manage has its port: stop that process")]
+    #[error(
+        "a process that systemd does not manage has its port. Stopping it loses the keys that only it has, so run it from a systemd \
+         unit instead, one server at a time and replicas first. `apply` can then take it over"
+    )]
     UnmanagedProcess,
     #[error(
         "{0} uses the same data directory on another port: follow `cachewright explain rollout#changing-addresses-or-ports`"
@@ -145,7 +148,7 @@ pub enum Blocker {
     )]
     TwoPrimaries(String),
     #[error(
-        "its primary runs, or its replicas are still connected to it: if it hangs, stop it or wait for `repl-timeout`, and run this again"
+        "its primary runs, or its replicas are still connected to it: if it hangs, end it with `systemctl kill -s KILL UNIT` or wait for `repl-timeout`, and run this again"
     )]
     PrimaryMayRun,
     #[error("{} has data, but the role of the server that wrote it is unknown. {}", files.dir, others.advice())]

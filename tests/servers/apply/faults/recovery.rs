@@ -73,12 +73,7 @@ impl<'t> Recovery<'t> {
         }
         // Messages are wrapped.
         let message = output.split_whitespace().collect::<Vec<_>>().join(" ");
-        let find = |pattern: &str| Regex::new(pattern).unwrap().captures(&message);
-        if let Some(found) = find(r"send `([A-Z ]+)` to (h[\d-]+)") {
-            self.testbed.site.query::<()>(&found[2], &found[1]);
-            return Some(found[1].to_owned());
-        }
-        let risks = find("add `--accept ([a-z,-]+)`")?;
+        let risks = Regex::new("add `--accept ([a-z,-]+)`").unwrap().captures(&message)?;
         line.extend([" --accept ", &risks[1]]);
         Some(format!("--accept {}", &risks[1]))
     }

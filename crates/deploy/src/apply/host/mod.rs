@@ -54,8 +54,8 @@ pub trait Host: Send + Sync {
     fn request_restart(&self, unit: &str) -> Result<(), HostError>;
     /// The last lines of a unit's log.
     fn log(&self, unit: &str) -> Masked;
-    /// A shell command for the operator, which stops a unit and then runs a script as the service's user. `None` if a path
-    /// cannot be quoted.
+    /// A shell command for the operator, which stops a unit and then runs a script as the service's user. It does neither
+    /// if the script fails with `--check`. `None` if a path cannot be quoted.
     fn command_to_stop_and_run(&self, service: &Service, unit: &str, script: &str) -> Option<String>;
 
     /// Writes a line to the system's log, with who runs cachewright. A failure must not hold up a step, so it is ignored.

@@ -253,7 +253,7 @@ impl Host for ProcessHost {
         let stop = format!(
             "until flock -w 1 {pid_file} true; [ $? != 1 ]; do kill \"$(cut -d ' ' -f 1 {pid_file})\"; done"
         );
-        Some(format!("{stop}; flock {pid_file} sh {script}"))
+        Some(format!("sh {script} --check && {{ {stop}; flock {pid_file} sh {script}; }}"))
     }
 
     fn log(&self, unit: &str) -> Masked {

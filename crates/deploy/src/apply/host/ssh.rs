@@ -385,7 +385,8 @@ impl Host for SshHost {
     fn command_to_stop_and_run(&self, service: &Service, unit: &str, script: &str) -> Option<String> {
         let quote = |word: &str| shell::quote(word).ok().map(String::from);
         let (unit, user, script) = (quote(unit)?, quote(&service.user)?, quote(script)?);
-        let remote = quote(&format!("sudo systemctl stop {unit} && sudo -u {user} sh {script}"))?;
+        let run = format!("sudo -u {user} sh {script}");
+        let remote = quote(&format!("{run} --check && sudo systemctl stop {unit} && {run}"))?;
         let config = match &self.config {
             Some(path) => format!(" -F {}", quote(path.to_str()?)?),
             None => String::new(),
