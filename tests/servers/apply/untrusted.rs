@@ -306,7 +306,21 @@ fn long_run_hosts_get_no_secret_from_plan_and_no_connection_without_trust_as_roo
     assert!(sent.contains("ADMIN_1=placeholder") && !sent.contains("password-of-"));
     assert_eq!(new.run("sort -u /tmp/ran"), "nobody\nops");
 
-    site.succeed(&[&["apply", "--yes", "--accept=removal,downtime"][..], &trust].concat());
+    // Something listens on the new host, and only the old hosts have the passwords.
+    let cli = format!("{:?} --no-auth-warning", server.binary.with_file_name("redis-cli"));
+    new.run(&format!("cd /tmp && {:?} --protected-mode no --daemonize yes", server.binary));
+    until("it listens", || new.run(&format!("{cli} PING || true")) == "PONG");
+    let without_secrets = |args: &[&str]| {
+        let mut command = site.command(&[args, &trust].concat());
+        capture(command.env_remove("ADMIN_1").env_remove("REPLICA_1").env_remove("APP"))
+    };
+    let plan = without_secrets(&["plan"]);
+    let commands = new.run(&format!("{cli} INFO commandstats"));
+    assert!(commands.contains("cmdstat_config") && !commands.contains("auth"), "{commands}{}", plan.err);
+    new.run(&format!("{cli} SHUTDOWN NOSAVE"));
+
+    let run = without_secrets(&["apply", "--yes", "--accept=removal,downtime"]);
+    assert_eq!(run.code, Some(0), "{}", run.combined_output());
     assert_eq!(removed.run("pgrep -u redis || true"), "");
     site.apply("");
 }

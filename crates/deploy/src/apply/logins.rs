@@ -38,6 +38,12 @@ impl Fleet<'_> {
         {
             candidates.push(Credentials { user: None, password: admin.password.clone() });
         }
+        // Anything may listen on a host that a pull request has added.
+        let typed = self.access.login.as_ref().and_then(|login| login.password_for(&node.node));
+        candidates.retain(|login| {
+            !node.secrets.borrowed.contains(&login.password)
+                || typed.is_some_and(|typed| *typed == login.password)
+        });
         let mut logins: Vec<Option<Credentials>> = Vec::new();
         for login in candidates.into_iter().map(Some).chain([None]) {
             if !logins.contains(&login) {
@@ -56,6 +62,16 @@ impl Fleet<'_> {
             logins.iter().map(move |login| ConnectOptions { login: login.clone(), ..way.clone() })
         };
         Ok([base].into_iter().chain(plain).flat_map(with_logins).collect())
+    }
+
+    /// Once a plan is approved, new hosts may see the passwords that the others have.
+    pub(super) fn share_secrets(&mut self) {
+        for index in 0..self.nodes.len() {
+            let had_borrowed = !std::mem::take(&mut self.nodes[index].secrets.borrowed).is_empty();
+            if had_borrowed && !self.nodes[index].is_absent {
+                self.logins[index] = self.logins_for(&self.nodes[index]);
+            }
+        }
     }
 
     /// Without `--user`, `REDISCLI_AUTH` is a password of the admin or of the default user.

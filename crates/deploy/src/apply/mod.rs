@@ -231,6 +231,7 @@ impl<'r, 'a> Run<'r, 'a> {
         self.approved
             .get_or_insert_default()
             .extend(steps.iter().map(|step| (step.group.clone(), step.operation.name())));
+        self.fleet.share_secrets();
         // The operator may have taken long.
         self.fleet.forget_inspections(|_| true);
         self.fleet.observe(None)

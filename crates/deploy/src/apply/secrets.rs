@@ -4,6 +4,7 @@
 //! environment, and then what an earlier run has installed. So a change that has nothing to do with secrets needs none.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use cachewright_live::Credentials;
 use cachewright_model::spec::SecretRef;
@@ -31,6 +32,8 @@ pub(super) struct NodeSecrets {
     /// Whether the host provides the whole secrets file.
     is_file_provided: bool,
     installed: Secrets,
+    /// The wanted values that come from another host. Its own host must not see them before a plan is approved.
+    pub(super) borrowed: Vec<Secret>,
     /// The logins of admins that the server may still have. The spec may no longer have these users.
     pub(super) previous_logins: Vec<Credentials>,
 }
@@ -169,7 +172,20 @@ pub(super) fn resolve(nodes: &mut [DeclaredNode<'_>], local: &dyn SecretSource) 
                 Err(problem) => problems.push((index, problem)),
             }
         }
-        nodes[index].secrets.wanted = wanted;
+        let is_borrowed = |(reference, value): &(&SecretRef, &Secret)| {
+            let host = &nodes[index].host;
+            let mut neighbors = nodes.iter().filter(|other| {
+                other.host.as_ref().zip(host.as_ref()).is_some_and(|(a, b)| Arc::ptr_eq(a, b))
+            });
+            let has_value = |NodeSecrets { provided, installed, .. }: &NodeSecrets| {
+                [provided, installed].iter().any(|secrets| secrets.get(*reference) == Some(*value))
+            };
+            host.is_some()
+                && local.get(reference).as_ref() != Some(*value)
+                && !neighbors.any(|other| has_value(&other.secrets))
+        };
+        let borrowed = wanted.iter().filter(is_borrowed).map(|(_, value)| value.clone()).collect();
+        (nodes[index].secrets.wanted, nodes[index].secrets.borrowed) = (wanted, borrowed);
     }
 
     // Clients and replicas use one password for all servers of a group, whichever is the primary.
