@@ -195,7 +195,10 @@ fn long_run_a_sentinel_set_is_taken_over_and_outlives_its_hosts_as_root() {
     let survivors: Vec<&TestHost> = team.hosts().iter().filter(|host| host.name != primary.name).collect();
     wait_for_primary(&survivors);
     team.edit_spec(|text| text.replace(&primary.address, &team.spare().address).replace(&primary.name, "h4"));
+    // A unit that is down would still come back at the next boot.
+    team.spare().run("systemctl enable redis-sentinel && systemctl stop redis-sentinel");
     team.apply("--accept=takeover,unchecked");
+    assert_eq!(team.spare().run("systemctl is-enabled redis-sentinel || true"), "disabled");
     assert_eq!(cli(team.spare(), 6379, "DBSIZE"), keys);
     assert_backup_works(team.spare(), 6379, "dump.rdb");
 

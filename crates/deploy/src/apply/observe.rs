@@ -148,6 +148,7 @@ impl Probe<'_> {
                 }
                 None => None,
             };
+            on_host.stopped_rival = host.stopped_unit_on_port(node.node.node.port)?;
             // The process may be our own, if the unit has started since the inspection.
             let has_process = pid.is_some() || on_host.foreign_unit.is_some();
             if has_process && host.unit(&node.layout.unit)?.state != UnitState::Stopped {

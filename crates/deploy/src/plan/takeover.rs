@@ -10,6 +10,8 @@ use crate::change::Risk;
 pub enum Rival {
     /// The node has replaced it, and it was enabled again.
     Enabled(String),
+    /// It was down when the node came, so no process has led to it.
+    Stopped(String),
     /// A sentinel that nobody has configured, as a package starts it.
     IdleSentinel(String),
     /// It listens on loopback, but not at the node's address, as a package starts it.
@@ -21,7 +23,10 @@ impl Planner<'_> {
     pub(super) fn retire_rivals(&mut self) {
         for member in self.members(|member| member.is_selected) {
             for rival in member.work.rivals {
-                let (Rival::Enabled(unit) | Rival::IdleSentinel(unit) | Rival::OnLoopback(unit)) = &rival;
+                let (Rival::Enabled(unit)
+                | Rival::Stopped(unit)
+                | Rival::IdleSentinel(unit)
+                | Rival::OnLoopback(unit)) = &rival;
                 let step = self.add(Phase::Install, [&member.name], Operation::Retire(unit.clone()));
                 if !matches!(rival, Rival::Enabled(_)) {
                     step.risks([Warning::new(Risk::Takeover, format!("{unit} is stopped and disabled"))]);

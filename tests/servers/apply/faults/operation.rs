@@ -44,6 +44,7 @@ const READ_ONLY_REQUESTS: &[&str] = &[
     "read_files",
     "rendered_units",
     "resolve",
+    "stopped_unit_on_port",
     "unit",
     "unit_of",
     "unit_on_loopback",

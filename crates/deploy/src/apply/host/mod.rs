@@ -74,6 +74,11 @@ pub trait Host: Send + Sync {
         Ok(None)
     }
 
+    /// Another unit that is stopped, but enabled, and whose configuration file has this port.
+    fn stopped_unit_on_port(&self, _port: u16) -> Result<Option<String>, HostError> {
+        Ok(None)
+    }
+
     /// Whether servers run as the user of their service, and not as the operator.
     fn switches_user(&self) -> bool;
 

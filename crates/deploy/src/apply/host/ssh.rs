@@ -417,6 +417,10 @@ impl Host for SshHost {
         Ok(Some(self.text(&["unit_on_loopback", &port.to_string()])?).filter(|unit| !unit.is_empty()))
     }
 
+    fn stopped_unit_on_port(&self, port: u16) -> Result<Option<String>, HostError> {
+        Ok(Some(self.text(&["stopped_unit_on_port", &port.to_string()])?).filter(|unit| !unit.is_empty()))
+    }
+
     fn switches_user(&self) -> bool {
         true
     }

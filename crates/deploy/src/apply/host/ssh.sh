@@ -166,6 +166,21 @@ unit_on_loopback() {
     [ -z "$path" ] || unit_of "${path//[!0-9]/}"
 }
 
+# stopped_unit_on_port PORT: prints a unit of Redis or Valkey that is enabled and would take the port at the next boot.
+stopped_unit_on_port() {
+    local link unit file default
+    for link in /etc/systemd/system/*.wants/{redis,valkey}*.service; do
+        unit=${link##*/}
+        [ -e "$link" ] && ! grep -qs '^X-Cachewright=' "$link" && ! systemctl is-active -q -- "$unit" || continue
+        file=$(systemctl show -p ExecStart --value -- "$unit" | grep -o '/[^ ;]*\.conf' | head -n 1)
+        [[ $unit = *sentinel* ]] && default=26379 || default=6379
+        if [ "$(awk -v port=$default 'tolower($1) == "port" { port = $2 } END { print port + 0 }' "${file:-/}" 2>/dev/null)" = "$1" ] && [ -f "$file" ]; then
+            echo "$unit"
+            return
+        fi
+    done
+}
+
 # drop_in_values UNIT PREFIX. `systemctl cat` would need the unit itself, which may not be installed yet.
 drop_in_values() {
     cat "/etc/systemd/system/$1.d/"*.conf 2>/dev/null | sed -n "s/^$2//p"

@@ -87,6 +87,8 @@ pub(crate) struct OnHost {
     pub has_old_secrets: bool,
     /// The unit of the process that has its port, if that is not its own.
     pub foreign_unit: Option<String>,
+    /// While it is stopped: another stopped unit that would take its port at the next boot.
+    pub stopped_rival: Option<String>,
     /// The units that it has replaced, and that are enabled again.
     pub enabled_predecessors: Vec<String>,
     /// A unit that is no longer in the spec, and has the same data directory on another port.
@@ -238,6 +240,8 @@ impl<'m> ObservedNode<'m> {
         let enabled =
             host.enabled_predecessors.iter().filter(|unit| host.foreign_unit.as_ref() != Some(unit));
         let mut rivals: Vec<Rival> = enabled.cloned().map(Rival::Enabled).collect();
+        let stopped = host.stopped_rival.iter().filter(|unit| !host.enabled_predecessors.contains(unit));
+        rivals.extend(stopped.cloned().map(Rival::Stopped));
         if let (Status::Stopped, Some(unit)) = (status, host.foreign_unit.clone()) {
             rivals.push(if self.is_idle_sentinel() {
                 Rival::IdleSentinel(unit)
