@@ -103,7 +103,11 @@ impl Spec {
             self.server.binary.display(),
             if self.has_tls { tls } else { "" }
         );
-        let login = format!("replication = {{ user = \"replica\", password = {} }}", secret("REPLICA"));
+        let login = if self.config.contains_key("masteruser") {
+            String::new()
+        } else {
+            format!("replication = {{ user = \"replica\", password = {} }}", secret("REPLICA"))
+        };
         let replicas =
             format!("initial-primary = \"h{first}\"\nreplicas = {}\n{login}", names(&self.hosts[1..]));
         let (mut sentinels, all) = (String::new(), names(&self.hosts));

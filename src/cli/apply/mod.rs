@@ -333,6 +333,9 @@ fn run_on_hosts(
     // Only this goal installs files.
     if matches!(goal, Ok(Goal::Everything)) {
         let Compiled { diagnostics, sources, .. } = spec.as_written();
+        for missing in fleet.missing_rights() {
+            output.eprint(format!("warning: {missing}\n"));
+        }
         let new = fleet.compare_warnings(diagnostics);
         // `up` only records them, so that a later `--local` shows what an edit adds.
         if !new.is_empty() && !is_up {

@@ -87,6 +87,25 @@ fn a_replica_replaces_a_crashed_primary_without_sentinel() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
+fn a_replication_user_that_cannot_ask_the_replicas_gets_a_warning() {
+    let mut spec = Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Replicated) };
+    let user =
+        |rules: &str| format!("users.replica = {{ passwords.env = \"REPLICA_1\", rules = \"{rules}\" }}");
+    spec.set("masteruser", "\"replica\"");
+    spec.set("masterauth", "{ env = \"REPLICA_1\" }");
+    spec.extra = user("+psync +replconf +ping");
+    let (mut site, _) = site_with_unsaved_keys(with_snapshots(spec));
+    let warning = site.run(&["plan"]).err;
+    let (_, advice) = warning.split_once("cannot ask its replicas: add `").expect(&warning);
+    site.spec.extra = user(&format!("+psync +replconf +ping {}", advice.split('`').next().unwrap()));
+    site.apply("");
+    assert_eq!(site.run(&["plan"]).err, "");
+    site.crash("h1");
+    assert_refused(&site.prepare_start("h1"), "would delete their keys");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_loss_is_accepted_for_one_start() {
     let spec = Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Replicated) };
     let (mut site, _) = site_with_unsaved_keys(with_snapshots(spec));

@@ -29,6 +29,7 @@ use cachewright_live::Masked;
 use self::execute::StepError;
 pub use self::fleet::Fleet;
 pub use self::snapshot::WayBack;
+pub use self::warnings::MissingRights;
 use crate::change::Risk;
 use crate::plan::{self, Condition, Goal, Loss, LossDetector, Operation, Problem, Step, Unmet};
 

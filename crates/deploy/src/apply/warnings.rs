@@ -2,6 +2,8 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Owner};
 use cachewright_model::sentinels_dir;
+use cachewright_model::users::replication_rules;
+use cachewright_servers::text::acl::AclRule;
 
 use super::fleet::Fleet;
 use super::host::HostFile;
@@ -25,7 +27,50 @@ impl DeclaredNode<'_> {
     }
 }
 
+/// A replication user with rules of its own, who may not send all that `start.sh` needs after a crash.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "a crashed primary of `{deployment}` will not start again by itself, because it cannot ask its replicas: add `{}` to the rules of `{user}`",
+    rules.join(" ")
+)]
+pub struct MissingRights {
+    deployment: String,
+    user: String,
+    rules: Vec<String>,
+}
+
 impl Fleet<'_> {
+    /// The user that Redis's documentation suggests for replicas is one of these.
+    pub fn missing_rights(&self) -> Vec<MissingRights> {
+        let mut found: Vec<MissingRights> = Vec::new();
+        for DeclaredNode { node, .. } in self.nodes.iter().filter(|node| node.is_selected) {
+            let (deployment, target) = (node.deployment, node.target());
+            let name = node.config().and_then(|config| config.text("masteruser"));
+            let Some(user) = name.and_then(|name| deployment.user(name)) else { continue };
+            let permissions = deployment.permissions(user);
+            let mut rules = Vec::new();
+            for rule in
+                replication_rules(target.engine, target.release().versions.first, deployment.in_cluster())
+            {
+                if let AclRule::Command { name, sub, .. } = rule
+                    && name != "sync"
+                    && !permissions.allows(&name, sub.as_deref())
+                {
+                    rules.push(sub.map_or_else(|| format!("+{name}"), |sub| format!("+{name}|{sub}")));
+                }
+            }
+            let is_known = found.iter().any(|other| other.deployment == deployment.name.value);
+            if deployment.has_replicas() && !rules.is_empty() && !is_known {
+                found.push(MissingRights {
+                    deployment: deployment.name.value.clone(),
+                    user: user.name.value.clone(),
+                    rules,
+                });
+            }
+        }
+        found
+    }
+
     /// Takes the findings of the spec, to install them with its files. Returns the warnings about selected nodes that no
     /// node was installed with.
     pub fn compare_warnings(&mut self, findings: &Diagnostics) -> Diagnostics {
