@@ -963,10 +963,36 @@ NEWEST
             "$(call "$@" CLUSTER FAILOVER "$mode" 2>&1 </dev/null)" >&2
         for _ in 1 2 3; do
             sleep 1
-            ! call "$@" ROLE 2>&1 </dev/null | grep -q '^master' || return 0
+            if call "$@" ROLE 2>&1 </dev/null | grep -q '^master'; then
+                outrank_this_server "$@"
+                return
+            fi
         done
     done
     return 1
+}
+
+# outrank_this_server OPTION...: makes sure that the primary at `host` and `port` has a higher epoch than this server.
+#
+# Shortly after a switchover and back, a replica of Redis wins with the votes and the epoch of its previous election
+# (clusterHandleSlaveFailover). This server would then take the slots back, and that one would copy its old data.
+outrank_this_server() {
+    has_stale_epoch "$@" || return 0
+    printf '%s: raising the epoch of %s:%s: %s\n' "$0" "$host" "$port" "$(call "$@" CLUSTER BUMPEPOCH 2>&1 </dev/null)" >&2
+    ! has_stale_epoch "$@"
+}
+
+# Not for a node that this server has last seen as down: that is an earlier primary, whose epoch must stay lower.
+has_stale_epoch() {
+    call "$@" CLUSTER NODES 2>&1 </dev/null | awk '
+        FILENAME == ARGV[1] {
+            if ($3 ~ /myself/) own = $7
+            was_up[$1] = $3 ~ /slave/ || $3 !~ /fail(,|\?|$)/ && $8 == "connected"
+            next
+        }
+        $3 ~ /myself/ && was_up[$1] && $7 + 0 < own + 0 { is_stale = 1 }
+        END { exit !is_stale }
+    ' "$cluster_file" -
 }
 
 # The primary of the replicas, if it is not one of the nodes that were asked.
@@ -1002,7 +1028,14 @@ is_shard_primary() {
 consider_shard() {
     [ -n "$peers" ] && is_shard_primary || return 0
     ! has_saved_data || { [ -e "$unsaved" ] && [ -z "$only_check" ]; } || return 0
-    find_primary || protect_others
+    if ! find_primary; then
+        protect_others
+    elif [ -z "$only_check" ] && has_peers leading; then
+        successor=${matching%%,*}
+        host=${successor%:*} port=${successor##*:}
+        with_login outrank_this_server ||
+            refuse_loss "would take its slots back from $successor" 'send CLUSTER BUMPEPOCH to that server'
+    fi
 }
 
 # follow ADDRESS: makes the server a replica.

@@ -217,7 +217,31 @@ fn heavy_a_restarted_replica_with_a_newer_snapshot_takes_over() {
     assert_eq!(site.key_count(), keys);
 }
 
-/// The same without a cluster. Its old snapshot would overwrite the only copy of the other keys.
+/// The replica then wins with the epoch of its previous election, which is lower than that of the crashed primary.
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_primary_that_crashes_after_it_got_its_role_back_does_not_take_it_again() {
+    for uses_failover in [false, true] {
+        let (site, keys) =
+            site_with_unsaved_keys(with_snapshots(Spec::new(newest(Engine::Redis), Topology::Cluster)));
+        let primary = &site.primaries()[0];
+        let replica = &replica_of(&site, primary);
+        for to in [replica, primary] {
+            site.succeed(&["failover", "cache", "--yes", "--to", to]);
+        }
+        site.crash(primary);
+        if uses_failover {
+            site.succeed(&["failover", "cache", "--yes", "--accept=data-loss"]);
+            site.writer().finish();
+        }
+        site.run(&["apply", "--yes"]);
+        site.apply("");
+        assert_eq!(site.info(replica, "role"), "master");
+        assert!(site.key_count() >= keys);
+    }
+}
+
+/// Its old snapshot would overwrite the only copy of the other keys.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_primary_that_crashes_while_its_only_replica_restarts_stays_down() {

@@ -16,7 +16,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use super::execute::{StepError, Words, node_id, words};
 use super::fleet::Fleet;
 use super::hello::{Hello, with_hello_channel};
-use crate::plan::Group;
+use crate::plan::{Group, Member};
 
 /// How long writes may be paused for a replica that lags.
 const CATCH_UP_MILLISECONDS: &str = "2000";
@@ -225,7 +225,18 @@ impl Fleet<'_> {
         let mut replica = self.orphan(group, name)?;
         replica.command(&["CLUSTER", "FAILOVER", "FORCE"])?;
         let has_won = poll(HANDOVER_TIMEOUT, || Ok(replica.replication()?.is_primary()))?;
-        if has_won { Ok(()) } else { Err(self.not_elected(group, name)) }
+        if !has_won {
+            return Err(self.not_elected(group, name));
+        }
+        // Shortly after a switchover and back, Redis wins with the votes and the epoch of its previous election. The other
+        // nodes then keep the old primary.
+        let nodes = replica.cluster_nodes()?;
+        let primary =
+            group.member(name).and_then(Member::primary).map(|old| node_id(group, old)).transpose()?;
+        if nodes.others().any(|node| Some(node.id.as_str()) == primary && node.epoch > nodes.myself().epoch) {
+            replica.command(&["CLUSTER", "BUMPEPOCH"])?;
+        }
+        Ok(())
     }
 
     fn not_elected(&self, group: &Group, name: &str) -> StepError {

@@ -16,7 +16,7 @@ pub fn replication_rules(engine: Engine, version: Version, in_cluster: bool) -> 
     rules.extend(["ping", "psync", "replconf", "role"].map(|name| allow_command(name, None)));
     rules.extend(["keyspace", "replication"].map(|section| allow_command("info", Some(section))));
     if in_cluster {
-        rules.extend(["failover", "nodes"].map(|sub| allow_command("cluster", Some(sub))));
+        rules.extend(["bumpepoch", "failover", "nodes"].map(|sub| allow_command("cluster", Some(sub))));
     }
     if engine == Engine::Valkey && version >= Version::new(8, 0, 0) {
         rules.push(allow_command("sync", None));
