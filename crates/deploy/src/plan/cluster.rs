@@ -168,10 +168,17 @@ impl Planner<'_> {
                 Some(primary) if shard.members.contains(&primary) => primary,
                 // It is leaving, or belongs to another shard. Its replica in this one takes over with all keys.
                 Some(primary) => {
-                    let heir = self
+                    let heirs = self
                         .group
                         .replicas_of(&primary)
-                        .find(|replica| shard.members.contains(&replica.name));
+                        .filter(|replica| shard.members.contains(&replica.name));
+                    // A host with most of the primaries would take the majority along when it fails.
+                    let heir = heirs.min_by_key(|replica| {
+                        self.group
+                            .running()
+                            .filter(|other| other.has_slots() && other.host == replica.host)
+                            .count()
+                    });
                     let heir = heir.ok_or(Unpredictable)?.name.clone();
                     let primary = self.group.member(&primary).ok_or(Unpredictable)?.clone();
                     self.switch_over(Phase::Reshape, &primary, &heir, false);

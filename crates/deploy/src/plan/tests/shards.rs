@@ -65,6 +65,18 @@ fn a_slot_without_an_owner_only_counts_as_lost_once_all_nodes_agree() {
 }
 
 #[test]
+fn a_primary_that_leaves_hands_over_to_a_host_without_one() {
+    let mut group = with_replica(with_replica(two_shards(["a", "b"]), "c", "a"), "d", "a");
+    for (member, host) in group.members.iter_mut().zip(["1", "2", "2", "3"]) {
+        member.host = host.to_owned();
+    }
+    group.members[0].is_declared = false;
+    let GroupKind::Cluster(shards) = &mut group.kind else { unreachable!() };
+    shards[0].members.remove(0);
+    assert_eq!(outline(&group)[0], "switch-over d");
+}
+
+#[test]
 fn a_shard_restarts_without_a_risk_and_keeps_its_primary() {
     let mut group = needing_restart(with_replica(two_shards(["a", "b"]), "c", "a"));
     group.members[1].work.restart.clear();
