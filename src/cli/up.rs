@@ -6,6 +6,7 @@ use std::time::Duration;
 use cachewright_deploy::change::Risk;
 use cachewright_deploy::local::{LocalFleet, report};
 use cachewright_deploy::plan::Goal;
+use cachewright_deploy::plan::report::Invocation;
 use cachewright_diagnostic::pluralize;
 use cachewright_render::local_clients;
 use clap::ValueEnum;
@@ -82,6 +83,8 @@ pub(super) fn down(args: &LocalArgs, output: &mut Output) -> Exit {
             Exit::Clean
         }
         Ok(Err(error)) => output.usage_error(format!("cannot remove {}: {error}", fleet.dir.display())),
-        Err(error) => apply::fail(&error, output),
+        Err(error) => {
+            apply::fail(&error, &Invocation { spec: &args.spec, options: vec!["--local".to_owned()] }, output)
+        }
     }
 }

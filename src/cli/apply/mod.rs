@@ -13,6 +13,7 @@ use cachewright_deploy::apply::host::{Connector, Host, HostError};
 use cachewright_deploy::apply::{Error, Fleet, Options, Run};
 use cachewright_deploy::change::Risk;
 use cachewright_deploy::local::LocalFleet;
+use cachewright_deploy::plan::report::Invocation;
 use cachewright_deploy::plan::{self, Goal, Operation, Step};
 use cachewright_diagnostic::output::{HumanOptions, PrintOptions, human};
 use cachewright_diagnostic::pluralize;
@@ -205,9 +206,9 @@ fn match_spec(selection: &SelectionArgs, hosts: &HostArgs, mode: Mode<'_>, outpu
 
 pub(super) fn failover(args: &FailoverArgs, output: &mut Output) -> Exit {
     let goal = |fleet: &Fleet<'_>| {
-        let group = fleet
-            .group(&args.deployment)
-            .with_context(|| format!("`{}` is not a deployment", args.deployment))?;
+        let group = fleet.group(&args.deployment).with_context(|| {
+            format!("`{}` is not a deployment: use `DEPLOYMENT --to NODE`, or `@HOST`", args.deployment)
+        })?;
         if let Some(goal) = group.promotion_goal(args.to.as_deref()) {
             return Ok(goal);
         }
@@ -294,13 +295,16 @@ fn run_on_hosts(
     output: &mut Output,
 ) -> anyhow::Result<Exit> {
     let (model, secrets) = (&spec.model, spec.secrets()?);
+    let is_up = spec.local.is_some() && !job.hosts.local;
+    let options = if is_up { vec!["--local".to_owned()] } else { job.hosts.given.0.clone() };
+    let invocation = Invocation { spec: spec.path(), options };
     let access = access(&job.hosts.access, spec, selected, &secrets)?;
     // A report changes nothing, so it must not keep a colleague from applying.
     let takes_lock = matches!(job.mode, Mode::Execute(_));
     let _local_lock = match &spec.local {
         Some(local) if takes_lock => match local.lock() {
             Ok(lock) => Some(lock),
-            Err(error) => return Ok(fail(&error, output)),
+            Err(error) => return Ok(fail(&error, &invocation, output)),
         },
         _ => None,
     };
@@ -316,20 +320,20 @@ fn run_on_hosts(
     let trusted: TrustedServers = job.hosts.trust.iter().cloned().chain(installed).collect();
     let mut fleet = match Fleet::open(model, rendered, selected, &access, &trusted, connector) {
         Ok(fleet) => fleet,
-        Err(error) => return Ok(fail(&error, output)),
+        Err(error) => return Ok(fail(&error, &invocation, output)),
     };
     if !left_out.is_empty()
         && let Err(error) = fleet.leave_out(&left_out)
     {
-        return Ok(fail(&error, output));
+        return Ok(fail(&error, &invocation, output));
     }
     if job.restart
         && let Err(error) = fleet.request_restart()
     {
-        return Ok(fail(&error, output));
+        return Ok(fail(&error, &invocation, output));
     }
     output.eprint(plan::report::unknown_servers(&fleet.groups, &trusted));
-    let (goal, is_up) = ((job.goal)(&fleet), spec.local.is_some() && !job.hosts.local);
+    let goal = (job.goal)(&fleet);
     // Only this goal installs files.
     if matches!(goal, Ok(Goal::Everything)) {
         let Compiled { diagnostics, sources, .. } = spec.as_written();
@@ -344,15 +348,10 @@ fn run_on_hosts(
         }
     }
     let exit = match (goal, job.mode) {
-        (Ok(goal), Mode::Report(args)) => report(&fleet, &goal, args, output),
+        (Ok(goal), Mode::Report(args)) => report(&fleet, &goal, args, &invocation, output),
         (Ok(goal), Mode::Execute(args)) => {
             let options = Options { goal, accepted: args.accept.clone(), wait: args.wait };
-            let mut reach = job.hosts.given.0.clone();
-            if is_up {
-                reach.push("--local".to_owned());
-            }
-            let suggest = |error: &Error| plan::report::failover_commands(error, spec.path(), &reach);
-            carry_out(&mut fleet, &options, args.yes, suggest, output)
+            carry_out(&mut fleet, &options, args.yes, &invocation, output)
         }
         (Err(error), _) => output.usage_error(&error),
     };
@@ -367,14 +366,20 @@ fn run_on_hosts(
     Ok(if !is_done && fleet.has_unresponsive_server() { Exit::Unchecked } else { exit })
 }
 
-fn report(fleet: &Fleet<'_>, goal: &Goal, args: &ReportArgs, output: &mut Output) -> Exit {
+fn report(
+    fleet: &Fleet<'_>,
+    goal: &Goal,
+    args: &ReportArgs,
+    invocation: &Invocation<'_>,
+    output: &mut Output,
+) -> Exit {
     if args.format == PlainFormat::Human {
         output.print(format!("{}\n", plan::report::state(&fleet.groups, output.human_options())));
     }
     let steps = plan::plan(&fleet.groups, goal);
     // With the wrong program on a host, the plan is wrong too.
     if let Err(error) = fleet.preflight(&steps) {
-        return fail(&error, output);
+        return fail(&error, invocation, output);
     }
     let starts_servers =
         |group: &str| steps.iter().any(|step| step.group == group && step.operation == Operation::Start);
@@ -390,6 +395,7 @@ fn report(fleet: &Fleet<'_>, goal: &Goal, args: &ReportArgs, output: &mut Output
             format!("{plan}{}; nothing was changed\n", pluralize(steps.len(), "step"))
         }
     });
+    output.eprint(invocation.failovers(&steps));
     match unhealthy {
         // The plan may be incomplete.
         Some(_) => Exit::Findings,
@@ -398,12 +404,11 @@ fn report(fleet: &Fleet<'_>, goal: &Goal, args: &ReportArgs, output: &mut Output
     }
 }
 
-/// `suggest` returns the commands that get around an error.
 fn carry_out(
     fleet: &mut Fleet<'_>,
     options: &Options,
     yes: bool,
-    suggest: impl Fn(&Error) -> String,
+    invocation: &Invocation<'_>,
     output: &mut Output,
 ) -> Exit {
     let mut terminal = Terminal::new(output, yes);
@@ -420,8 +425,7 @@ fn carry_out(
         output.print(summary);
         return if losses.is_empty() { Exit::Clean } else { Exit::Findings };
     };
-    let exit = fail(&error, output);
-    output.eprint(suggest(&error));
+    let exit = fail(&error, invocation, output);
     if attempted.is_empty() {
         output.eprint("nothing was changed\n");
     } else if is_current {
@@ -441,12 +445,12 @@ fn show_ways_back(fleet: &Fleet<'_>, attempted: &[Step], output: &mut Output) {
     }
 }
 
-pub(super) fn fail(error: &Error, output: &mut Output) -> Exit {
+pub(super) fn fail(error: &Error, invocation: &Invocation<'_>, output: &mut Output) -> Exit {
     if let Error::NotAccepted(steps) = error {
         output.print(plan::report::human("Plan", steps, output.human_options()));
     }
     let style = HumanOptions { color: output.stderr_uses_color(), ..output.human_options() };
-    output.eprint(plan::report::error(error, style));
+    output.eprint(plan::report::error(error, invocation, style));
     if matches!(error, Error::Unreachable(_) | Error::HostsDown(_)) {
         Exit::Unchecked
     } else {

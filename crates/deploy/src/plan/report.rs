@@ -209,7 +209,7 @@ pub fn unknown_servers(groups: &[Group], trusted: &TrustedServers) -> String {
 }
 
 /// Why a run has stopped, and the way out.
-pub fn error(error: &Error, options: HumanOptions) -> String {
+pub fn error(error: &Error, invocation: &Invocation<'_>, options: HumanOptions) -> String {
     let by_host = |problems: &[HostProblem]| -> Vec<String> {
         problems.iter().map(|problem| format!("{}: {}", problem.host, problem.text)).collect()
     };
@@ -290,32 +290,42 @@ pub fn error(error: &Error, options: HumanOptions) -> String {
     for note in &notes {
         page.paragraph("note: ", note, Style::new());
     }
+    // Before the other help, which may be to accept a loss.
+    page.text += &match error {
+        Error::Blocked(steps) | Error::NotAccepted(steps) => invocation.failovers(steps),
+        Error::TimedOut { group, reason } if reason.problem == Problem::NotPromoted => {
+            invocation.failover(group)
+        }
+        _ => String::new(),
+    };
     if !help.is_empty() {
         page.paragraph("help: ", &help, Style::new());
     }
     page.text
 }
 
-/// The `failover` commands that get around an error. `options` are those that reach the servers of `spec`.
-pub fn failover_commands(error: &Error, spec: &Path, options: &[String]) -> String {
-    let groups: BTreeSet<&str> = match error {
-        Error::TimedOut { group, reason } if reason.problem == Problem::NotPromoted => {
-            [group.as_str()].into()
-        }
-        Error::Blocked(steps) | Error::NotAccepted(steps) => {
-            steps.iter().filter(|step| step.is_avoided_by_failover).map(|step| step.group.as_str()).collect()
-        }
-        _ => return String::new(),
-    };
-    let mut text = String::new();
-    for group in groups {
-        let arguments = [group].into_iter().chain(options.iter().map(String::as_str));
-        // Not wrapped, so that it can be pasted.
-        text.push_str("help: to promote the replica with the most data instead, run:\n  ");
-        text.push_str(&command_line("failover", spec, arguments));
-        text.push('\n');
+/// How the user has named the servers, so that a suggested command reaches the same ones.
+#[derive(Debug)]
+pub struct Invocation<'a> {
+    pub spec: &'a Path,
+    /// Such as `--local` or `--ssh-config=FILE`.
+    pub options: Vec<String>,
+}
+
+impl Invocation<'_> {
+    /// The `failover` commands that avoid some of these steps. Empty if there are none.
+    pub fn failovers(&self, steps: &[Step]) -> String {
+        let avoidable = steps.iter().filter(|step| step.is_avoided_by_failover);
+        let groups: BTreeSet<&str> = avoidable.map(|step| step.group.as_str()).collect();
+        groups.into_iter().map(|group| self.failover(group)).collect()
     }
-    text
+
+    fn failover(&self, group: &str) -> String {
+        let arguments = [group].into_iter().chain(self.options.iter().map(String::as_str));
+        // Not wrapped, so that it can be pasted.
+        let command = command_line("failover", self.spec, arguments);
+        format!("help: to keep the most data, promote a replica:\n  {command}\n")
+    }
 }
 
 /// How to undo an irreversible upgrade.
@@ -361,7 +371,7 @@ fn way_out(problem: &Problem) -> &'static str {
              that is not in the spec, put that into REDISCLI_AUTH, with `--user` for its user. If its host is down, add \
              `--without HOST`"
         }
-        Problem::NotPromoted => "if a failover is still coming, run this again afterwards",
+        Problem::NotPromoted => "or, if a failover is still coming, run this again afterwards",
         Problem::Stopped => "start it, or remove it from the spec",
         Problem::Busy(Activity::FailingOver) => {
             "run this again when the failover is over. If its replica is gone, send the server `FAILOVER ABORT`"

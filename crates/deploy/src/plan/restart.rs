@@ -234,10 +234,11 @@ impl Planner<'_> {
             risks.push(Warning::new(Risk::DataLoss, reason));
         }
         // `health[1..]` leaves out `Synchronized`: a replica that has not followed is left to the next plan.
-        self.add_disruptive(phase, to, Operation::SwitchOver { from: from.clone(), is_temporary })
-            .until(&[Condition::Primary])
-            .until(&health[1..])
-            .risks(risks);
+        let step = self.add_disruptive(phase, to, Operation::SwitchOver { from: from.clone(), is_temporary });
+        step.until(&[Condition::Primary]).until(&health[1..]).risks(risks);
+        if is_requested && !is_watched && !is_cluster {
+            step.note = Some("without Sentinel, you must point your clients to the new primary yourself");
+        }
         self.simulate_switchover(primary, to, is_temporary);
     }
 
