@@ -2,10 +2,11 @@
 //! they print must work.
 
 use std::process::Command;
+use std::time::Duration;
 
 use cachewright_test_servers::servers::{Engine, Servers};
 use cachewright_test_servers::tools::run_successfully;
-use cachewright_test_servers::wait::until;
+use cachewright_test_servers::wait::{try_until, until};
 use redis::{Connection, InfoDict};
 
 use super::changes::newest;
@@ -330,7 +331,9 @@ fn systemd_does_not_restart_a_crashed_primary_from_its_snapshot_as_root() {
     site.signal("h1", "KILL");
     until("the restart is refused", || site.log("cache", "h1").contains("did not save its last writes"));
     sentinels("start");
+    // On a busy machine, Sentinel may pause for 30 seconds (TILT), or need a second election.
+    let is_back = try_until(Duration::from_mins(3), || site.try_connect("h1").ok());
+    assert!(is_back.is_some(), "{}", site.log("cache", "h1"));
     writer.finish();
-    until("the old primary is back", || site.try_connect("h1").is_ok());
     assert_eq!(site.info("h1", "role"), "slave");
 }

@@ -70,8 +70,7 @@ fn is_healthy(instances: &[RunningServer]) -> bool {
 /// Asserts that every difference suggests `apply`, runs it, and asserts that no drift remains.
 fn apply_as_suggested(fleet: &LocalFleet, server: &Server) {
     for difference in drift(fleet, &DriftOptions::default()).into_values().flat_map(Result::unwrap) {
-        let is_advised =
-            matches!(&difference.action, Some(Action::Manual(text)) if text.contains("cachewright apply"));
+        let is_advised = matches!(&difference.action, Some(Action::Manual(text)) if text.contains("`apply"));
         assert!(is_advised, "{difference:?}");
     }
     let run = run_in(&fleet.root(), &["apply", super::fixes::SPEC_FILE_NAME, "--no-ssh", "--yes"]);
