@@ -39,6 +39,7 @@ pub(super) fn up(args: &LocalArgs, output: &mut Output) -> Exit {
     let execute = ExecuteArgs { yes: true, accept: Risk::value_variants().to_vec(), wait: WAIT };
     let hosts = HostArgs::default();
     let job = Job {
+        only_changes_roles: false,
         selectors: &[],
         hosts: &hosts,
         mode: Mode::Execute(&execute),

@@ -11,6 +11,7 @@ use cachewright_diagnostic::io_error_message;
 use cachewright_model::Secret;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHalf, Take, WriteHalf, split};
 use tokio::net::{TcpStream, UnixStream, lookup_host};
+use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -18,7 +19,7 @@ use tokio_rustls::client::TlsStream;
 use super::command_log::CommandLog;
 use super::error::ErrorReply;
 use super::tls::{self, PeerCertificate, TlsClient};
-use super::{Address, ConnectOptions, Error, KnownSecrets};
+use super::{Address, ConnectOptions, Error, KnownSecrets, Tunnel};
 
 /// Far more than `CONFIG GET *`, thousands of users and a cluster of a thousand nodes need.
 const MAX_REPLY_BYTES: u64 = 32 << 20;
@@ -71,10 +72,10 @@ impl Connection {
     }
 
     async fn open_unlogged(server: &ConnectOptions, timeouts: Timeouts) -> Result<Self, Error> {
-        let deadline = Instant::now() + timeouts.connect;
+        let mut deadline = Instant::now() + timeouts.connect;
         let mut retries = timeouts.retries;
         let tcp = loop {
-            match open_stream(server, deadline).await {
+            match open_stream(server, &mut deadline).await {
                 Ok(stream) => break stream,
                 Err(error) if is_transient(&error) && retries > 0 => {
                     retries -= 1;
@@ -216,11 +217,18 @@ impl Connection {
     }
 }
 
-async fn open_stream(server: &ConnectOptions, deadline: Instant) -> io::Result<Stream> {
-    if let Some(socket) = &server.tunnel {
-        return Ok(Box::new(UnixStream::connect(socket).await?));
-    }
-    let stream = connect(&server.address, deadline).await?;
+/// Extends `deadline` by the time that `kubectl` takes to start, which has its own limit.
+async fn open_stream(server: &ConnectOptions, deadline: &mut Instant) -> io::Result<Stream> {
+    let stream = match server.tunnel.clone() {
+        Some(Tunnel::Socket(socket)) => return Ok(Box::new(UnixStream::connect(socket).await?)),
+        Some(Tunnel::Pod(kubectl, pod)) => {
+            let (start, port) = (Instant::now(), server.address.port);
+            let local = spawn_blocking(move || kubectl.forward(&pod, port)).await??;
+            *deadline += start.elapsed();
+            TcpStream::connect(local).await?
+        }
+        None => connect(&server.address, *deadline).await?,
+    };
     // Requests are written in one piece, so Nagle's algorithm would only add delay.
     let _ = stream.set_nodelay(true);
     Ok(Box::new(stream))

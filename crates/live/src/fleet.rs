@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 
 use cachewright_diagnostic::Spanned;
 use cachewright_model::spec::TlsSpec;
@@ -20,7 +21,7 @@ use super::route::ConnectionDetails;
 use super::sentinel::{SentinelState, observe_sentinel};
 use super::server_state::{ServerState, observe_server};
 use super::tls::{PeerCertificate, TlsClient, TlsSettings};
-use super::{Address, Error, Identity, KnownSecrets, Protocol};
+use super::{Address, Error, Identity, KnownSecrets, Kubectl, Protocol, Tunnel};
 
 /// The observed state of a node.
 #[derive(Debug, Clone)]
@@ -74,6 +75,8 @@ pub struct FleetAccess<'a> {
     pub tls_cli_args: Vec<String>,
     /// Address overrides for tunnels and NAT, keyed by the address in the spec, such as `10.0.1.11:6379`.
     pub address_overrides: BTreeMap<String, Address>,
+    /// Reaches the pods that have no address override. Without it, their names must resolve here.
+    pub kubectl: Option<Arc<Kubectl>>,
     /// The user guarantees that no memcached runs with `-N`; see `observe_memcached`.
     pub without_napi_ids: bool,
     /// Resolves the spec's secret references.
@@ -83,6 +86,13 @@ pub struct FleetAccess<'a> {
     pub timeouts: Timeouts,
     /// How many servers are queried at a time.
     pub concurrency: usize,
+}
+
+impl FleetAccess<'_> {
+    /// `None` unless the node is a pod that `kubectl` may know.
+    pub fn kubectl_for(&self, node: &AnyNode<'_>) -> Option<&Arc<Kubectl>> {
+        if node.platform().has_pods() { self.kubectl.as_ref() } else { None }
+    }
 }
 
 /// A login from the command line. If the password is missing, it is looked up in the spec.
@@ -145,9 +155,10 @@ pub fn connect_options(
             return Err(Error::NoEndpoint(node.platform()));
         }
         let route = ConnectionDetails::new(model, node, access);
+        let kubectl = if route.address_override.is_none() { access.kubectl_for(node) } else { None };
         Ok(ConnectOptions {
             address: route.connect_address(),
-            tunnel: None,
+            tunnel: kubectl.map(|kubectl| Tunnel::Pod(Arc::clone(kubectl), node.id().0.clone())),
             login: route.login.as_ref().and_then(|source| source.resolve_credentials(access)),
             // Verify the certificate against the server's address, not the tunnel's.
             tls: clients.get(node)?.map(|client| client.with_default_name(&route.address.host)),

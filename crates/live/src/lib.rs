@@ -20,7 +20,7 @@
 //!
 //! # Modules
 //!
-//! - [`select`], `fleet`, `login`, `route`: which nodes to query, at which address, and as which user.
+//! - [`select`], `fleet`, `login`, `route`: which nodes to query, at which address, and as which user. `kubectl` reaches pods.
 //! - `connection`, `tls`, `query`: one connection, and a pipeline of requests on it. `command_log` logs them for `-v`.
 //! - `masking`: removes [`KnownSecrets`] from what a server or a host prints.
 //! - `server_state`, `sentinel`, [`memcached`]: what each kind of server is asked.
@@ -56,6 +56,7 @@ mod error;
 mod fleet;
 mod identity;
 mod keys;
+mod kubectl;
 pub mod learn;
 mod login;
 mod masking;
@@ -92,6 +93,7 @@ pub use self::fleet::{
 };
 pub use self::identity::Identity;
 pub use self::keys::{KeySample, KeyType, SampledKey, hot_keys, sample, scan_all, start_hot_key_tracking};
+pub use self::kubectl::{Kubectl, Pod};
 pub use self::login::{LoginSource, PasswordSource};
 pub use self::masking::{KnownSecrets, Masked};
 pub use self::memcached::MemcachedState;
@@ -101,7 +103,7 @@ pub use self::observed::{
     MonitoredPeers, Observed, ObservedSet, Replication, Role, SetMember, Upstream, choose_primary,
     choose_seed,
 };
-pub use self::query::{ConnectOptions, Credentials, RequestError};
+pub use self::query::{ConnectOptions, Credentials, RequestError, Tunnel};
 pub use self::reading::{Reading, read};
 pub use self::refusals::refused_writes;
 pub use self::request::{HELLO_CHANNEL, Request};

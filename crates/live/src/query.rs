@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use ::redis::{Cmd, FromRedisValue, Pipeline, Value, from_redis_value};
 use cachewright_servers::secret::Secret;
 
 use super::connection::{Connection, Reply, Timeouts};
 use super::error::ReplyKind;
+use super::kubectl::Kubectl;
 use super::observed::{ClusterView, Rows};
 use super::request::Request;
 use super::tls::{PeerCertificate, TlsClient};
@@ -20,12 +22,20 @@ pub struct Credentials {
     pub password: Secret,
 }
 
+/// A way to a server whose address this machine does not reach.
+#[derive(Debug, Clone)]
+pub enum Tunnel {
+    /// A Unix socket that ssh forwards.
+    Socket(PathBuf),
+    /// The pod with this name.
+    Pod(Arc<Kubectl>, String),
+}
+
 /// Everything needed to connect and log in to a server.
 #[derive(Debug, Clone)]
 pub struct ConnectOptions {
     pub address: Address,
-    /// A Unix socket that leads to `address`.
-    pub tunnel: Option<PathBuf>,
+    pub tunnel: Option<Tunnel>,
     pub login: Option<Credentials>,
     pub tls: Option<TlsClient>,
     /// The `rename-command` map, keyed by the lowercase original name. An empty value means disabled.
@@ -158,6 +168,7 @@ impl ConnectOptions {
         let tls = self.tls.clone().map(|tls| tls.renamed(&self.address.host, host));
         ConnectOptions {
             address: Address { host: host.to_owned(), port, ..self.address },
+            tunnel: None,
             tls,
             ..self.clone()
         }

@@ -184,6 +184,8 @@ pub(super) struct Job<'a> {
     pub(super) mode: Mode<'a>,
     /// Whether every selected server is to restart.
     pub(super) restart: bool,
+    /// Whether it installs nothing, and so also works on containers.
+    pub(super) only_changes_roles: bool,
     /// Chooses the goal once the state is known.
     pub(super) goal: &'a dyn Fn(&Fleet<'_>) -> anyhow::Result<Goal>,
 }
@@ -199,7 +201,14 @@ pub(super) fn apply(args: &ApplyArgs, output: &mut Output) -> Exit {
 fn match_spec(selection: &SelectionArgs, hosts: &HostArgs, mode: Mode<'_>, output: &mut Output) -> Exit {
     let goal = if hosts.no_ssh { Goal::Topology } else { Goal::Everything };
     let SelectionArgs { spec, selectors, restart, allow } = selection;
-    let job = Job { selectors, hosts, mode, restart: *restart, goal: &|_| Ok(goal.clone()) };
+    let job = Job {
+        selectors,
+        hosts,
+        mode,
+        restart: *restart,
+        only_changes_roles: false,
+        goal: &|_| Ok(goal.clone()),
+    };
     let strictness = Strictness::NoErrors { allowed: &allow.rules };
     with_spec(spec, strictness, hosts, output, |spec, output| run(spec, &job, output))
 }
@@ -227,7 +236,11 @@ pub(super) fn failover(args: &FailoverArgs, output: &mut Output) -> Exit {
         if is_host {
             vacate::vacate(spec, &args.deployment, hosts, mode, output)
         } else {
-            run(spec, &Job { selectors, hosts, mode, restart: false, goal: &goal }, output)
+            run(
+                spec,
+                &Job { selectors, hosts, mode, restart: false, only_changes_roles: true, goal: &goal },
+                output,
+            )
         }
     })
 }
@@ -264,7 +277,8 @@ pub(super) fn run(spec: &LoadedSpec, job: &Job<'_>, output: &mut Output) -> Exit
 fn try_run(spec: &LoadedSpec, job: &Job<'_>, output: &mut Output) -> anyhow::Result<Exit> {
     let model = &spec.model;
     let is_reachable = |node: &AnyNode<'_>| {
-        node.platform().has_hosts() || job.hosts.no_ssh && node.platform().has_containers()
+        node.platform().has_hosts()
+            || (job.hosts.no_ssh || job.only_changes_roles) && node.platform().has_containers()
     };
     let (mut nodes, left_out) =
         (select::nodes_with_sentinels(model, job.selectors)?, job.hosts.left_out(model)?);
@@ -315,7 +329,8 @@ fn run_on_hosts(
         Some(local) => Ok(local.host(address, secrets)),
         None => ssh.connect(name, address, may_prompt, secrets).map(|host| Box::new(host) as Box<dyn Host>),
     };
-    let connector = if job.hosts.no_ssh { None } else { Some(&connect as &Connector<'_>) };
+    let has_containers = selected.iter().any(|node| node.platform().has_containers());
+    let connector = if job.hosts.no_ssh || has_containers { None } else { Some(&connect as &Connector<'_>) };
     let installed = spec.local.iter().flat_map(LocalFleet::installed_servers);
     let trusted: TrustedServers = job.hosts.trust.iter().cloned().chain(installed).collect();
     let mut fleet = match Fleet::open(model, rendered, selected, &access, &trusted, connector) {

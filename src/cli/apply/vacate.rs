@@ -37,6 +37,13 @@ pub(super) fn vacate(
         selectors = movable.iter().map(AnyNode::group_dir).collect();
     }
     let goal = Goal::Vacate { host: address };
-    let job = Job { selectors: &selectors, hosts, mode, restart: false, goal: &|_| Ok(goal.clone()) };
+    let job = Job {
+        selectors: &selectors,
+        hosts,
+        mode,
+        restart: false,
+        only_changes_roles: true,
+        goal: &|_| Ok(goal.clone()),
+    };
     run(spec, &job, output)
 }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use cachewright_live::{FleetAccess, LoginOverride, Timeouts, TlsSettings};
+use cachewright_live::{FleetAccess, Kubectl, LoginOverride, Timeouts, TlsSettings};
 use cachewright_model::AnyNode;
 use cachewright_scan::files::{LocalSecrets, read_cli_file, read_unconfined};
 use cachewright_servers::secret::Secret;
@@ -49,6 +49,7 @@ pub(in crate::cli) fn access<'s>(
         tls: read_tls_settings(&args.tls)?,
         tls_cli_args: redis_cli_tls_args(&args.tls),
         address_overrides: via::address_overrides(&args.via, &spec.model)?,
+        kubectl: spec.model.namespace.as_ref().and_then(|namespace| Kubectl::find(namespace)),
         // `up` never passes that option, and all its passwords are at hand.
         without_napi_ids: args.without_napi_ids || spec.local.is_some(),
         as_admin: spec.local.is_some(),

@@ -63,6 +63,7 @@ pub(crate) fn drift(
         for_sentinels: false,
     });
     let access = FleetAccess {
+        kubectl: None,
         login,
         tls: options.tls.clone(),
         tls_cli_args: Vec::new(),

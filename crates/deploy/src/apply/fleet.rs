@@ -183,8 +183,16 @@ impl<'a> Fleet<'a> {
     }
 
     fn resolve_names(&mut self) {
-        let names = self.nodes.iter().map(|node| &self.model.host(node.node.host()).address.value);
-        for name in names.filter(|address| address.parse::<IpAddr>().is_err()).collect::<BTreeSet<_>>() {
+        let mut names = BTreeSet::new();
+        for DeclaredNode { node, .. } in &self.nodes {
+            let name = &self.model.host(node.host()).address.value;
+            match self.access.kubectl_for(node).and_then(|kubectl| kubectl.pod(&node.id().0)) {
+                Some(pod) => _ = self.addresses.insert(name.clone(), pod.ip.iter().cloned().collect()),
+                None if name.parse::<IpAddr>().is_err() => _ = names.insert(name),
+                None => {}
+            }
+        }
+        for name in names {
             // On Debian, a host's own name is 127.0.1.1.
             let mut hosts: Vec<_> = self
                 .hosts

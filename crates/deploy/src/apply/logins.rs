@@ -20,6 +20,7 @@ impl Fleet<'_> {
             tls: self.access.tls.clone(),
             tls_cli_args: Vec::new(),
             address_overrides: self.access.address_overrides.clone(),
+            kubectl: self.access.kubectl.clone(),
             secrets: &node.secrets,
             read_file: &read_file,
             ..*self.access

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use cachewright_live::{
-    ClusterNode, ClusterNodes, ConnectOptions, ErrorKind, NodeState, Observed, Timeouts, Upstream,
+    ClusterNode, ClusterNodes, ConnectOptions, ErrorKind, NodeState, Observed, Timeouts, Tunnel, Upstream,
     declared_address, observe_node, run_concurrently,
 };
 use cachewright_model::peers::{self, Endpoint};
@@ -57,7 +57,10 @@ impl Probe<'_> {
     ) -> Result<Reading, HostError> {
         let (mut first_error, mut closed_ports) = (None, Vec::new());
         for way in ways {
-            let tunnel = || host.map_or(Ok(None), |host| host.tunnel(&way.address));
+            let tunnel = || match host {
+                Some(host) => Ok(host.tunnel(&way.address)?.map(Tunnel::Socket)),
+                None => Ok::<_, HostError>(way.tunnel.clone()),
+            };
             let mut options = ConnectOptions { tunnel: tunnel()?, ..way.clone() };
             // Without TLS, only a tunnel keeps the password off the network.
             let is_exposed = way.tls.is_none()
@@ -295,11 +298,23 @@ impl<'a> Fleet<'a> {
             if was_removed {
                 // The others may not have noticed yet that it has stopped. They must still forget it.
                 self.observed.push(server);
-            } else if self.trusted.contains(&host, port) {
+            } else if self.trusted.contains(&host, port) || self.pod_tunnel(&server).is_some() {
                 self.observe_trusted(server).map_err(|error| Error::unreachable(&host, &error))?;
             }
         }
         Ok(())
+    }
+
+    /// The way to a server outside the spec, if it is a pod that has the labels of its deployment, as in a removed shard.
+    /// Kubernetes vouches for it: whoever can create such a pod can also read the Secret.
+    fn pod_tunnel(&self, server: &ObservedNode<'_>) -> Option<Tunnel> {
+        let peer = self.nodes.iter().find(|node| node.node.group_dir() == server.group)?;
+        let kubectl = self.access.kubectl_for(&peer.node)?;
+        let pod = kubectl.pods().iter().find(|pod| {
+            let has_name = server.host.split('.').next() == Some(&pod.name);
+            pod.group == server.group && (has_name || pod.ip.as_ref() == Some(&server.host))
+        })?;
+        Some(Tunnel::Pod(Arc::clone(kubectl), pod.name.clone()))
     }
 
     fn observe_trusted(&mut self, server: ObservedNode<'a>) -> Result<(), HostError> {
@@ -423,8 +438,9 @@ impl<'a> Fleet<'a> {
         let Some((peer, Ok(ways))) = peers.max_by_key(|(_, ways)| ways.as_ref().map_or(0, Vec::len)) else {
             return Ok(server);
         };
-        let moved = |way: &ConnectOptions| {
-            way.at(&server.host, server.port_for(way.tls.is_some()).unwrap_or_default())
+        let moved = |way: &ConnectOptions| ConnectOptions {
+            tunnel: self.pod_tunnel(&server),
+            ..way.at(&server.host, server.port_for(way.tls.is_some()).unwrap_or_default())
         };
         let host = self.hosts.get(&server.host).and_then(Option::as_deref);
         let (state, options) =

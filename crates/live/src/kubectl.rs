@@ -1,0 +1,202 @@
+//! Reaches pods through the user's `kubectl`, with its current context and credentials.
+
+use std::collections::BTreeMap;
+use std::io::{self, BufRead, BufReader, Read};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, TryRecvError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::thread;
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+/// A plugin may have to fetch credentials first.
+const TIMEOUT: Duration = Duration::from_secs(30);
+const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
+/// The label with the directory name of a deployment. See templates/kubernetes.yaml.j2.
+const GROUP_LABEL: &str = "app.kubernetes.io/instance";
+
+/// Runs `kubectl` until our end of its input closes, so that it also ends if this process is killed.
+const FORWARD: &str = r#"kubectl "$@" </dev/null & exec >&- 2>&-; read -r _; kill $! 2>/dev/null; wait"#;
+
+/// The pods of one namespace.
+#[derive(Debug)]
+pub struct Kubectl {
+    namespace: String,
+    pods: OnceLock<Vec<Pod>>,
+    zones: OnceLock<BTreeMap<String, String>>,
+    /// By pod and port. Each has its own lock, so that they can start at the same time.
+    forwards: Mutex<BTreeMap<(String, u16), SharedForward>>,
+}
+
+type SharedForward = Arc<Mutex<Option<Forward>>>;
+
+/// A pod that runs from our manifests.
+#[derive(Debug, Clone)]
+pub struct Pod {
+    pub name: String,
+    /// The directory name of its deployment or Sentinel set.
+    pub group: String,
+    /// `None` until it runs.
+    pub ip: Option<String>,
+    /// The Kubernetes node. `None` until it is scheduled.
+    pub host: Option<String>,
+}
+
+/// A running `kubectl port-forward`.
+#[derive(Debug)]
+struct Forward {
+    shell: Child,
+    local: SocketAddr,
+    /// Its first line. The channel closes when it exits.
+    output: Receiver<String>,
+}
+
+#[derive(Deserialize)]
+struct List {
+    items: Vec<Object>,
+}
+
+#[derive(Deserialize)]
+struct Object {
+    metadata: Metadata,
+    #[serde(default)]
+    spec: serde_json::Value,
+    #[serde(default)]
+    status: serde_json::Value,
+}
+
+#[derive(Deserialize)]
+struct Metadata {
+    name: String,
+    #[serde(default)]
+    labels: BTreeMap<String, String>,
+}
+
+impl Kubectl {
+    /// `None` if `kubectl` is not in `PATH`.
+    pub fn find(namespace: &str) -> Option<Arc<Self>> {
+        std::env::split_paths(&std::env::var_os("PATH")?).find(|dir| dir.join("kubectl").is_file())?;
+        Some(Arc::new(Kubectl {
+            namespace: namespace.to_owned(),
+            pods: OnceLock::new(),
+            zones: OnceLock::new(),
+            forwards: Mutex::default(),
+        }))
+    }
+
+    /// Our pods, as they were at the first call. Empty if they cannot be listed; connecting to one then shows why.
+    pub fn pods(&self) -> &[Pod] {
+        self.pods.get_or_init(|| {
+            let list: Option<List> =
+                self.get(&["pods", "--selector=app.kubernetes.io/managed-by=cachewright"]);
+            let text = |value: &serde_json::Value| value.as_str().map(str::to_owned);
+            let pod = |mut object: Object| {
+                Some(Pod {
+                    group: object.metadata.labels.remove(GROUP_LABEL)?,
+                    name: object.metadata.name,
+                    ip: text(&object.status["podIP"]),
+                    host: text(&object.spec["nodeName"]),
+                })
+            };
+            list.into_iter().flat_map(|list| list.items).filter_map(pod).collect()
+        })
+    }
+
+    pub fn pod(&self, name: &str) -> Option<&Pod> {
+        self.pods().iter().find(|pod| pod.name == name)
+    }
+
+    /// `None` if its node has no zone, or the user may not list nodes.
+    pub fn zone(&self, pod: &Pod) -> Option<&str> {
+        let zones = self.zones.get_or_init(|| {
+            let list: Option<List> = self.get(&["nodes"]);
+            let zone =
+                |mut node: Object| Some((node.metadata.name, node.metadata.labels.remove(ZONE_LABEL)?));
+            list.into_iter().flat_map(|list| list.items).filter_map(zone).collect()
+        });
+        zones.get(pod.host.as_ref()?).map(String::as_str)
+    }
+
+    fn get<T: DeserializeOwned>(&self, what: &[&str]) -> Option<T> {
+        let mut command = Command::new("kubectl");
+        command.args(["get", "--output=json", &format!("--namespace={}", self.namespace)]);
+        // Without `--request-timeout`, which would turn off the credentials of a pod.
+        let output = command.args(what).stdin(Stdio::null()).output().ok()?;
+        tracing::debug!(error = ?String::from_utf8_lossy(&output.stderr), "kubectl get {}", what.join(" "));
+        if !output.status.success() {
+            return None;
+        }
+        serde_json::from_slice(&output.stdout).ok()
+    }
+
+    /// A loopback address that leads to a port of a pod. It blocks while `kubectl` starts, and fails with its message.
+    pub(super) fn forward(&self, pod: &str, port: u16) -> io::Result<SocketAddr> {
+        let shared = {
+            let mut forwards = self.forwards.lock().unwrap_or_else(PoisonError::into_inner);
+            Arc::clone(forwards.entry((pod.to_owned(), port)).or_default())
+        };
+        let mut forward = shared.lock().unwrap_or_else(PoisonError::into_inner);
+        // It exits when its pod is replaced, or refuses a connection.
+        match &*forward {
+            Some(running) if running.output.try_recv() != Err(TryRecvError::Disconnected) => {
+                Ok(running.local)
+            }
+            _ => Ok(forward.insert(Forward::start(&self.namespace, pod, port)?).local),
+        }
+    }
+}
+
+impl Forward {
+    fn start(namespace: &str, pod: &str, port: u16) -> io::Result<Self> {
+        let mut command = Command::new("sh");
+        command.args(["-c", FORWARD, "sh", "port-forward", "--address=127.0.0.1"]);
+        command.args([format!("--namespace={namespace}"), format!("pod/{pod}"), format!(":{port}")]);
+        let mut shell =
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        let (stdout, stderr) = (shell.stdout.take(), shell.stderr.take());
+        let (sender, output) = mpsc::channel();
+        // It prints a line for each connection, and would block if nobody read them.
+        thread::spawn(move || {
+            let mut lines =
+                stdout.into_iter().flat_map(|pipe| BufReader::new(pipe).lines()).map_while(Result::ok);
+            let _ = lines.next().map(|first| sender.send(first));
+            lines.for_each(drop);
+        });
+        let errors = thread::spawn(move || {
+            let mut text = String::new();
+            let _ = stderr.map(|mut pipe| pipe.read_to_string(&mut text));
+            text
+        });
+        let mut forward = Forward { shell, local: (Ipv4Addr::LOCALHOST, 0).into(), output };
+        let problem = match forward.output.recv_timeout(TIMEOUT) {
+            Ok(line) => match local_address(&line) {
+                Some(local) => {
+                    forward.local = local;
+                    return Ok(forward);
+                }
+                None => format!("unexpected output: {}", line.escape_debug()),
+            },
+            Err(RecvTimeoutError::Timeout) => "no answer in time".to_owned(),
+            Err(RecvTimeoutError::Disconnected) => {
+                let text = errors.join().unwrap_or_default();
+                text.lines().last().unwrap_or("it has exited").replace(char::is_control, " ")
+            }
+        };
+        Err(io::Error::other(format!("kubectl port-forward: {problem}")))
+    }
+}
+
+impl Drop for Forward {
+    fn drop(&mut self) {
+        // This closes its input first.
+        let _ = self.shell.wait();
+    }
+}
+
+/// Reads `Forwarding from 127.0.0.1:40123 -> 6379`.
+fn local_address(line: &str) -> Option<SocketAddr> {
+    line.strip_prefix("Forwarding from ")?.split(' ').next()?.parse().ok()
+}
