@@ -353,10 +353,14 @@ fn running_servers_are_taken_over() {
 
     let spec = std::fs::read_to_string(root.join("shop.toml")).unwrap();
     let deployment = std::fs::read_dir(root.join("out")).unwrap().map(|entry| entry.unwrap().path());
-    let deployment = deployment.filter(|path| path.is_dir()).last().unwrap();
+    let deployment = deployment.filter(|path| path.is_dir() && !path.ends_with("scripts")).last().unwrap();
     let take_over = |old: RunningServer, port: u16| {
         old.stop();
-        let script = deployment.join(format!("local-{port}/start.sh"));
+        let node = deployment.join(format!("local-{port}"));
+        cachewright_test_servers::tools::run_successfully(
+            std::process::Command::new("cp").arg("-r").arg(root.join("out/scripts/.")).arg(&node),
+        );
+        let script = node.join("start.sh");
         let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
         let secrets = root.join("secrets.env").display().to_string();
         let launch =

@@ -64,6 +64,17 @@ impl UserSpec {
 }
 
 impl Deployment {
+    /// The name of the first user with `library = "redis-exporter"`.
+    pub fn exporter_user(&self) -> Option<&str> {
+        let is_exporter = |user: &UserSpec| {
+            user.library
+                .iter()
+                .flat_map(|names| &names.value.0)
+                .any(|name| name.value == LibraryName::RedisExporter)
+        };
+        self.spec.users.iter().find(|(_, user)| is_exporter(user)).map(|(name, _)| name.value.as_str())
+    }
+
     /// The libraries of its users, each once.
     pub fn libraries(&self) -> impl Iterator<Item = Spanned<&'static Library>> {
         let all = self.spec.users.iter().flat_map(|(_, user)| user.libraries());

@@ -38,6 +38,8 @@ pub struct Capabilities {
     /// The name at which a node is reached, with the placeholders `{node}`, `{group}` and `{namespace}`. `None` if the
     /// spec declares the address, or a service assigns it.
     pub(crate) address: Option<String>,
+    /// The same for a standalone server or a memcached, if it differs.
+    pub(crate) standalone_address: Option<String>,
     /// Over how many zones it spreads the nodes of a deployment by itself.
     pub zones: Option<usize>,
     is_one_machine: bool,

@@ -1,7 +1,9 @@
 //! Renders a model: the files of its nodes, those of its platforms, and the rest.
 
 use cachewright_model::{Checked, Deployment, Model};
-use cachewright_render::{Artifact, Layout, MANIFEST, RenderError, RenderOptions, Renderer, render_manifest};
+use cachewright_render::{
+    Artifact, Layout, MANIFEST, RenderError, RenderOptions, Renderer, render_manifest, scripts,
+};
 
 use crate::backend::by_platform;
 
@@ -33,6 +35,10 @@ pub fn render_file(
 ) -> Result<Option<Artifact>, Vec<RenderError>> {
     let files = match path.split_once('/') {
         None => render_all(model, options)?,
+        // Which scripts there are depends on all deployments, but not on their secrets.
+        Some((scripts::DIR, name)) if !name.contains('/') => {
+            render_selected(model, &RenderOptions { secrets: None, ..*options }, |_| true)?
+        }
         Some((first, rest)) => {
             // In the host layout, the deployment comes after the host, except for files of the whole deployment.
             let second = match options.layout {

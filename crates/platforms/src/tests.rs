@@ -8,8 +8,8 @@ use cachewright_diagnostic::{Diagnostics, Span, Spanned};
 use cachewright_model::spec::{FileReader, SecretRef, Spec, UserPassword};
 use cachewright_model::{
     Checked, Deployment, Derivation, HostId, Login, Model, Node, NodeId, NodeKind, Origin, Secret,
-    SecretSource, Setting, SettingValue, Settings, Shard, ShardId, SlotRange, Slots, Tls, Topology, User,
-    lower, spec,
+    SecretSource, Setting, SettingValue, Settings, Shard, ShardId, SlotRange, Slots, Topology, User, lower,
+    spec,
 };
 use cachewright_render::{
     Artifact, Bytes, MANIFEST, RenderErrorKind, RenderOptions, password_index, sha256_hex,
@@ -609,67 +609,50 @@ fn passwords_come_after_rules_that_reset_them() {
     assert_eq!(index("on ~a nopass +get"), 3);
 }
 
-fn is_script(file: &Artifact) -> bool {
-    file.mode == 0o755
-}
-
-#[test]
-fn scripts_are_valid_sh() {
-    for artifact in files(shop_model()).iter().filter(|file| is_script(file)) {
-        let text = String::from_utf8(artifact.bytes.to_vec()).unwrap();
-        let output = std::process::Command::new("sh").args(["-n", "-c", &text]).output().unwrap();
-        assert!(output.status.success(), "{}: {}", artifact.path, String::from_utf8_lossy(&output.stderr));
-    }
-}
-
+/// Each script that runs is checked together with those that it loads, so that an unset variable shows.
 #[test]
 #[ignore = "needs tools: run scripts/test"]
 fn shellcheck_finds_nothing_in_the_scripts() {
     use std::io::Write as _;
     use std::process::{Command, Stdio};
 
-    // Covers the template branches for host names and TLS.
-    let mut other = shop_model();
-    other.hosts[0].address.value = "a.example".into();
-    for deployment in other.deployments.iter_mut().filter(|d| d.is_server()) {
-        deployment.target.versions = "6.2".parse().unwrap();
-        let span = Span::default();
-        deployment.tls = Some(Tls { has_plain_port: false, replication: true, cluster_bus: true, span });
-    }
-    // The scripts of a deployment's nodes differ only in addresses.
-    let kind = |file: &Artifact| {
-        let (deployment, path) = file.path.split_once('/').unwrap();
-        (deployment.to_owned(), path.rsplit('/').next().unwrap().to_owned())
+    let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+    let read = |names: &str| -> Vec<u8> {
+        let file = |name| std::fs::read(format!("{dir}/templates/scripts/{name}.sh")).unwrap();
+        names.split(' ').flat_map(file).collect()
     };
-    let one_of_each = |files: Vec<Artifact>| {
-        let scripts = files.into_iter().filter(is_script).map(|file| (kind(&file), file));
-        scripts.collect::<std::collections::BTreeMap<_, _>>().into_values()
-    };
-    let mut scripts: Vec<Artifact> =
-        one_of_each(files(shop_model())).chain(one_of_each(files(other))).collect();
-    scripts.sort_by(|a, b| a.bytes.cmp(&b.bytes[..]));
-    scripts.dedup_by(|a, b| a.bytes == b.bytes);
-    assert!(scripts.len() >= 3);
-    for artifact in scripts {
-        let mut child =
-            Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.tools/debian/bin/shellcheck"))
-                .args(["-s", "sh", "-"])
-                .stdin(Stdio::piped())
-                .stdout(Stdio::piped())
-                .spawn()
-                .expect("shellcheck is missing: run scripts/fetch");
-        child.stdin.take().unwrap().write_all(&artifact.bytes).unwrap();
+    let rendered = files(shop_model());
+    let bootstrap = rendered.iter().find(|file| file.path == "catalog/bootstrap.sh").unwrap();
+    let programs = [
+        [&bootstrap.bytes[..], &read("form-cluster")].concat(),
+        read(
+            "common secrets secret-files data-dir host data-files roles sentinel peers crashes cluster start",
+        ),
+        read("common container container-peers container-watched"),
+        read("common container container-peers container-cluster"),
+        read("common container container-sentinel"),
+        read("container-namespace"),
+    ];
+    for program in programs {
+        let mut child = Command::new(format!("{dir}/.tools/debian/bin/shellcheck"))
+            // It cannot follow `.`, and so also not see that a part replaces a step, or who else uses a variable.
+            .args(["--shell=sh", "--exclude=SC1090,SC1091,SC1128,SC2034,SC2317", "-"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("shellcheck is missing: run scripts/fetch");
+        child.stdin.take().unwrap().write_all(&program).unwrap();
         let output = child.wait_with_output().unwrap();
-        assert!(output.status.success(), "{}: {}", artifact.path, String::from_utf8_lossy(&output.stdout));
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
     }
 }
 
 #[test]
-fn nodes_share_one_start_script() {
+fn an_output_has_each_script_once() {
     let artifacts = files(shop_model());
-    let scripts: Vec<&Artifact> = artifacts.iter().filter(|file| file.path.ends_with("/start.sh")).collect();
-    assert!(
-        scripts.len() > 6 && scripts.iter().all(|file| file.bytes == scripts[0].bytes && file.mode == 0o755)
-    );
-    assert!(!scripts.iter().any(|file| file.deployment == "fragments"));
+    let scripts = artifacts.iter().filter(|file| file.path.rsplit('.').next() == Some("sh"));
+    let others: Vec<&str> =
+        scripts.map(|file| file.path.as_str()).filter(|path| !path.starts_with("scripts/")).collect();
+    assert_eq!(others, ["catalog/bootstrap.sh"]);
+    assert!(artifacts.iter().all(|file| !file.path.contains("container")));
 }

@@ -26,7 +26,7 @@
 //! |---|---|
 //! | `renderer`, `artifact`, `conflicts`, `manifest` | collects the files and errors of one run, and lists the files |
 //! | `server_conf`, `sentinel_conf`, `users_acl`, `memcached` | the configuration of the servers |
-//! | `start_script` | the variables of `templates/start.sh`, which is a plain script |
+//! | [`scripts`], `start_script` | the plain scripts in `templates/scripts/`, which of them a node needs, and their variables |
 //! | `node_layout`, `node_dirs`, `unit_dirs` | where the files of a node are, and which directories it needs |
 //! | `clients`, `integrations` | the Python client, whose modules are listed there; monitoring and `.mcp.json` |
 //! | `templates`, `artifacts`, `data` | the template engine, a spec's own templates, and what those can see |
@@ -47,6 +47,7 @@ pub mod memcached;
 mod node_dirs;
 mod node_layout;
 mod renderer;
+pub mod scripts;
 mod secret;
 mod sentinel_conf;
 mod sentinel_lines;

@@ -22,14 +22,6 @@ pub(super) fn versions(model: &Model) -> Versions {
 }
 
 #[derive(Serialize)]
-struct Manifest<'a> {
-    format: u32,
-    spec: &'a str,
-    versions: Versions,
-    files: Vec<ManifestEntry<'a>>,
-}
-
-#[derive(Serialize)]
 struct ManifestEntry<'a> {
     path: &'a str,
     sha256: String,
@@ -43,33 +35,36 @@ struct ManifestEntry<'a> {
 }
 
 /// The manifest that lists `files`.
-#[expect(clippy::missing_panics_doc, reason = "only a map with other keys than strings fails to serialize")]
 pub fn render_manifest(model: &Model, files: &[Artifact]) -> Artifact {
-    // Every node has a copy of the same long start script.
-    let mut checksums: BTreeMap<&[u8], String> = BTreeMap::new();
-    let files = files.iter().map(|file| ManifestEntry {
-        path: &file.path,
-        sha256: checksums.entry(&file.bytes).or_insert_with(|| sha256_hex(&file.bytes)).clone(),
-        mode: file.mode_text(),
-        install: file.install,
-        deployment: &file.deployment,
-        node: file.node.as_ref().map(|node| node.0.as_str()),
-        secrets: &file.secrets,
-    });
-    let manifest = Manifest {
-        format: FORMAT_VERSION,
-        spec: &model.name,
-        versions: versions(model),
-        files: files.collect(),
+    // One line for each file, so that a diff has a line for each changed file.
+    let line = |file: &Artifact| {
+        to_json(&ManifestEntry {
+            path: &file.path,
+            sha256: sha256_hex(&file.bytes),
+            mode: file.mode_text(),
+            install: file.install,
+            deployment: &file.deployment,
+            node: file.node.as_ref().map(|node| node.0.as_str()),
+            secrets: &file.secrets,
+        })
     };
-    let json = serde_json::to_string_pretty(&manifest).expect("all keys are strings");
+    let json = format!(
+        "{{\n  \"format\": {FORMAT_VERSION},\n  \"spec\": {},\n  \"versions\": {},\n  \"files\": [\n    {}\n  ]\n}}\n",
+        to_json(&model.name),
+        to_json(&versions(model)),
+        files.iter().map(line).collect::<Vec<_>>().join(",\n    ")
+    );
     Artifact {
         path: MANIFEST.to_owned(),
-        bytes: (json + "\n").into(),
+        bytes: json.into(),
         install: InstallPolicy::Replace,
         mode: WORLD_READABLE_MODE,
         deployment: String::new(),
         node: None,
         secrets: Vec::new(),
     }
+}
+
+fn to_json(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("all keys are strings")
 }

@@ -40,7 +40,7 @@ fn writable_dirs(server: &EffectiveConfig<'_>) -> Vec<String> {
 }
 
 /// The passwords of a node's users, and those that a sentinel logs in with.
-fn secrets<'m>(model: &'m Model, deployment: &'m Deployment, node: &Node) -> Vec<&'m SecretRef> {
+pub(super) fn secrets<'m>(model: &'m Model, deployment: &'m Deployment, node: &Node) -> Vec<&'m SecretRef> {
     let monitored = model.monitored_deployments(deployment).flat_map(|(.., monitor)| monitor.settings.list());
     let settings =
         deployment.global_directives_for(node).into_iter().chain(monitored).filter_map(Setting::secret);

@@ -10,12 +10,15 @@ use serde::Serialize;
 use super::artifact::{Artifact, InstallPolicy, PRIVATE_MODE, SecretSlot, WORLD_READABLE_MODE};
 use super::bytes::Bytes;
 use super::error::{RenderError, RenderErrorKind};
+use super::scripts::Script;
 use super::secret::SecretResolver;
 use super::templates::{BuiltInTemplates, CustomRenderer, Template};
 use super::{
     Layout, RenderOptions, artifacts, clients, conflicts, integrations, memcached, sentinel_conf,
     server_conf, users_acl,
 };
+
+const GIT_ATTRIBUTES: &str = include_str!("../../../templates/gitattributes");
 
 /// Collects the output while the files of a model are rendered.
 pub struct Renderer<'a> {
@@ -27,6 +30,8 @@ pub struct Renderer<'a> {
     /// That of the deployment that is being rendered.
     platform: Platform,
     files: Vec<Artifact>,
+    /// Those that any node needs, by name.
+    scripts: BTreeMap<&'static str, Script>,
     hosts: Option<NodeHosts<'a>>,
     errors: Vec<RenderError>,
     /// The paths of declared artifacts, and where each is declared.
@@ -65,6 +70,7 @@ impl<'a> Renderer<'a> {
             secrets: SecretResolver(options.secrets),
             platform: Platform::default(),
             files: Vec::new(),
+            scripts: BTreeMap::new(),
             hosts: (options.layout == Layout::Host).then(|| NodeHosts::new(model)),
             custom_paths: Vec::new(),
             errors: Vec::new(),
@@ -90,6 +96,7 @@ impl<'a> Renderer<'a> {
 
     /// Adds clients, integrations and the spec's own artifacts. `is_selected` filters deployments by their directory.
     pub fn add_other_files(&mut self, is_selected: impl Fn(&str) -> bool) {
+        self.add_global(".gitattributes", WORLD_READABLE_MODE, GIT_ATTRIBUTES);
         clients::emit(self);
         integrations::emit(self);
         artifacts::emit(self, is_selected);
@@ -158,6 +165,11 @@ impl<'a> Renderer<'a> {
         });
     }
 
+    /// Adds scripts that the output does not have yet.
+    pub fn add_scripts(&mut self, scripts: impl IntoIterator<Item = Script>) {
+        self.scripts.extend(scripts.into_iter().map(|script| (script.name, script)));
+    }
+
     /// Adds a file that belongs to no deployment.
     pub fn add_global(&mut self, path: &str, mode: u32, bytes: impl Into<Bytes>) {
         self.files.push(Artifact {
@@ -213,6 +225,7 @@ impl<'a> Renderer<'a> {
 
     /// Returns the files sorted by path, or all errors.
     pub fn finish(mut self) -> Result<Vec<Artifact>, Vec<RenderError>> {
+        self.files.extend(self.scripts.values().map(|script| script.artifact()));
         self.files.sort_by(|a, b| a.path.cmp(&b.path));
         let host_dirs = self.hosts.iter().flat_map(|hosts| hosts.0.values().copied()).collect();
         self.errors.extend(conflicts::find(&self.files, &self.custom_paths, &host_dirs));

@@ -9,7 +9,7 @@ use cachewright_diagnostic::output::{PrintOptions, human};
 use cachewright_lint::{Compiled, compile};
 use cachewright_model::spec::{Date, FileReader};
 use cachewright_platforms::render_all;
-use cachewright_render::{Artifact, RenderOptions};
+use cachewright_render::{Artifact, RenderOptions, scripts};
 use cachewright_test_servers::files;
 
 /// Early enough that no lint level has expired.
@@ -65,6 +65,26 @@ impl SpecFiles {
 pub fn render(spec: &str) -> Vec<Artifact> {
     let path = Path::new("test.toml");
     SpecFiles::default().with_file(path, spec.to_owned()).render(path)
+}
+
+/// Adds a copy of all scripts to the directory of each server, as docs/hosts.md tells those who install the files.
+pub fn with_installed_scripts(mut files: Vec<Artifact>) -> Vec<Artifact> {
+    let mut copies = Vec::new();
+    for dir in files.iter().filter_map(|file| file.path.strip_suffix("/start.vars")) {
+        for script in &files {
+            if let Some(name) = script.path.strip_prefix(scripts::DIR) {
+                copies.push(Artifact { path: format!("{dir}{name}"), ..script.clone() });
+            }
+        }
+    }
+    files.extend(copies);
+    files
+}
+
+/// Renders a spec without its secrets, with the scripts beside the files of each server.
+#[track_caller]
+pub fn render_installed(spec: &str) -> Vec<Artifact> {
+    with_installed_scripts(render(spec))
 }
 
 /// The findings in readable form.

@@ -56,7 +56,7 @@ const INVOCATIONS: &[(&[&str], i32)] = &[
     (&["check", "secret/sentinels-whole/h1/sentinel.conf", "secret/whole/h1/users.acl"], 0),
     (&["render", "spec.toml", "whole/h1/users.acl"], 0),
     (&["render", "spec.toml", "sentinels-whole/h1/sentinel.conf"], 0),
-    (&["render", "spec.toml", "sentinels-whole/h1/start.sh"], 0),
+    (&["render", "spec.toml", "scripts/start.sh"], 0),
     (&["render", "spec.toml", "manifest.json"], 0),
     (&["render", "spec.toml", "no-such-file", "--with-secrets"], 2),
     // There are no servers to ask here; tests/servers/drift looks for secrets with real servers.

@@ -25,8 +25,8 @@ else
     add "$redis/bin/redis-server" opt
     add "$redis/bin/redis-cli" bin
 fi
-for tool in awk bash cat chmod cp cut date df find getent grep head id ln ls mkdir mktemp mv printenv rm sed seq sh sha256sum \
-    sleep sort sync timeout tr true uname wc; do
+for tool in awk bash cat chmod cp cut date df find getent grep head id ln ls mkdir mktemp mv od printenv rm sed seq sh \
+    sha256sum sleep sort sync tail timeout tr true uname wc; do
     add "$(PATH=/usr/bin:/bin which $tool)" bin
 done
 add "$memcached/root/usr/bin/memcached" opt "$memcached/root/usr/lib/$(uname -m)-linux-gnu"

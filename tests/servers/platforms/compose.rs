@@ -49,6 +49,8 @@ impl Project {
             "addresses.yaml",
         ]);
         command.args(args).envs(VARIABLES.map(|name| (name, PASSWORD))).current_dir(&self.dir);
+        // As in a Secret that was made with `echo`.
+        command.env("REPLICA_PASSWORD", format!("{PASSWORD}\n"));
         command
     }
 
@@ -77,6 +79,7 @@ impl Project {
         });
         let mut command = cachewright();
         command.arg("drift").args(via).envs(VARIABLES.map(|name| (name, PASSWORD))).current_dir(&self.dir);
+        command.env("REPLICA_PASSWORD", format!("{PASSWORD}\n"));
         let mut last = String::new();
         let is_clean = try_until(TIMEOUT, || {
             let run = capture(&mut command);

@@ -7,7 +7,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 use std::process::Command;
 
-use cachewright_test_fleets::spec_files::render;
+use cachewright_test_fleets::spec_files::render_installed;
 use cachewright_test_servers::files::write;
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::running_server::RunningServer;
@@ -113,7 +113,7 @@ impl Testbed {
         ];
         let text = placeholders.iter().fold(text, |text, (word, value)| text.replace(word, value));
         let _ = std::fs::remove_dir_all(self.root.path().join("etc"));
-        for artifact in render(&text) {
+        for artifact in render_installed(&text) {
             write(&self.rendered_dir().join(&artifact.path), &artifact.bytes, artifact.mode);
         }
     }

@@ -10,7 +10,7 @@ use std::process::Command;
 
 use cachewright_test_fleets::local_fleet::LocalFleet;
 use cachewright_test_fleets::passwords::Passwords;
-use cachewright_test_fleets::spec_files::{SpecFiles, render};
+use cachewright_test_fleets::spec_files::{SpecFiles, render_installed};
 use cachewright_test_servers::files::write;
 use cachewright_test_servers::fleet::wait_for_replica;
 use cachewright_test_servers::port::Port;
@@ -41,7 +41,7 @@ impl Host {
         std::fs::set_permissions(root.path(), PermissionsExt::from_mode(0o755)).unwrap();
         let host =
             Host { server, root, ports: Port::reserve_range(2, false), sentinel_port: Port::reserve() };
-        for artifact in render(&host.spec()) {
+        for artifact in render_installed(&host.spec()) {
             write(&host.root.path().join("etc").join(&artifact.path), &artifact.bytes, artifact.mode);
         }
         host

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use cachewright_model::peers::Address;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Model, Service};
-use cachewright_render::{Artifact, NodeLayout, start_stamp};
+use cachewright_render::{Artifact, NodeLayout, scripts, start_stamp};
 use cachewright_servers::catalog::{Engine, Release, Version, VersionRange};
 use cachewright_servers::text::conf::ConfDoc;
 
@@ -46,7 +46,7 @@ pub(super) struct DeclaredNode<'m> {
     /// A line for each warning of `check` about it.
     pub(super) warnings: String,
     pub(super) layout: NodeLayout,
-    /// Its rendered files, by name.
+    /// Its rendered files and its scripts, by name.
     files: BTreeMap<String, Artifact>,
     /// `None` without ssh, or if the node is not selected and its host is unreachable.
     pub(super) host: Option<Arc<dyn Host>>,
@@ -69,6 +69,8 @@ impl<'m> DeclaredNode<'m> {
         let dir = format!("{}/", node.name());
         let own =
             rendered.iter().filter_map(|file| Some((file.path.strip_prefix(&dir)?.to_owned(), file.clone())));
+        let scripts =
+            scripts::of_node(model, &node).into_iter().map(|script| (script.file_name(), script.artifact()));
         let layout = NodeLayout::new(model, &node);
         DeclaredNode {
             node,
@@ -78,7 +80,7 @@ impl<'m> DeclaredNode<'m> {
             has_snapshot: AtomicBool::new(false),
             warnings: String::new(),
             layout,
-            files: own.collect(),
+            files: own.chain(scripts).collect(),
             host: None,
             secrets: NodeSecrets::default(),
             binary: None,
@@ -141,6 +143,8 @@ impl<'m> DeclaredNode<'m> {
     /// Its files in the install directory, followed by the copies that the system reads.
     fn installed_files(&self, host: &dyn Host) -> Vec<HostFile> {
         let mut files: Vec<HostFile> = self.files_in(&self.layout.install_dir).collect();
+        // If this is interrupted, start.sh must not be newer than its variables, or than the scripts that they name.
+        files.sort_by_key(|file| (file.path.ends_with("/start.sh"), file.path.ends_with("/start.vars")));
         for (name, path) in [
             ("sysctl.conf", host.sysctl_path()),
             (&self.layout.unit, Some(host.unit_path(&self.layout.unit))),

@@ -81,6 +81,16 @@ fn changed(name: &'static str, old: String, new: String) -> Change {
     )
 }
 
+/// The keys of `container` that only replace a pod, with their names in a report.
+fn pod_keys<'m>(node: &AnyNode<'m>) -> [(&'static str, Option<&'m str>); 3] {
+    let container = node.container();
+    [
+        ("CPU request", container.and_then(|container| Some(container.cpu.as_ref()?.as_str()))),
+        ("TLS Secret", container.and_then(|container| Some(container.tls_secret.as_ref()?.as_str()))),
+        ("exporter", container.and_then(|container| Some(container.exporter.as_ref()?.as_str()))),
+    ]
+}
+
 /// A container is replaced for every change of its files, and keeps only its volume.
 pub(super) fn adjust_for_container(old: &AnyNode<'_>, new: &AnyNode<'_>, changes: &mut Vec<Change>) {
     if !new.platform().has_containers() {
@@ -98,6 +108,15 @@ pub(super) fn adjust_for_container(old: &AnyNode<'_>, new: &AnyNode<'_>, changes
     if before != after {
         let text = |limit: Option<u64>| limit.map_or_else(|| "derived".to_owned(), format_size);
         changes.push(changed("memory limit", text(before), text(after)));
+    }
+    if new.platform().has_pods() {
+        let [before, after] = [old, new].map(pod_keys);
+        for ((name, before), (_, after)) in before.into_iter().zip(after) {
+            if before != after {
+                let text = |value: Option<&str>| value.unwrap_or("not set").to_owned();
+                changes.push(changed(name, text(before), text(after)));
+            }
+        }
     }
     for change in changes.iter_mut() {
         if matches!(change.action, Some(Action::Commands(_)) | None) {

@@ -1,4 +1,4 @@
-//! What it costs to start a stopped primary. The section "Other nodes" of templates/start.sh has the same rules, and
+//! What it costs to start a stopped primary. templates/scripts/crashes.sh has the same rules, and
 //! refuses each start that is `data-loss` here.
 
 use super::group::{Group, Member, Saved, Status};

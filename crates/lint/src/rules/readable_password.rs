@@ -60,6 +60,10 @@ fn diagnostic(
     let explicit = setting.name == "requirepass" && !matches!(setting.origin, Origin::Derived(..));
     let help = if explicit && user == DEFAULT_USER {
         "declare the user `default` with this password instead: servers then store only its hash"
+    } else if deployment.platform().has_containers()
+        && deployment.replication.as_ref().is_some_and(|login| login.user.is_some())
+    {
+        "in containers, this user also hands over, so guard the observer's password like an admin's, and allow this rule"
     } else {
         "give replicas their own user: `replication = { user = \"replica\", password = … }`"
     };

@@ -41,6 +41,8 @@ struct Group<'a> {
     platform: Platform,
     /// The limit of each container.
     memory: Option<Spanned<ByteSize>>,
+    /// Whether its servers are independent of each other.
+    is_standalone: bool,
 }
 
 pub(crate) fn namespace(spec: &Spec) -> Option<Spanned<String>> {
@@ -66,7 +68,7 @@ pub(super) fn expand(declared: &Spec, diagnostics: &mut Diagnostics) -> Option<E
         let platform = own.as_ref()?.value;
         let memory =
             if platform.has_containers() { container.and_then(|container| container.memory) } else { None };
-        (!platform.has_hosts()).then_some(Group { name, span, platform, memory })
+        (!platform.has_hosts()).then_some(Group { name, span, platform, memory, is_standalone: false })
     };
     for (name, record) in spec.redis.named_mut().chain(spec.valkey.named_mut()) {
         if let Some(group) =
@@ -79,6 +81,7 @@ pub(super) fn expand(declared: &Spec, diagnostics: &mut Diagnostics) -> Option<E
         if let Some(group) =
             group(name.value.as_str(), name.span, &mut record.platform, record.container.as_ref())
         {
+            let group = Group { is_standalone: true, ..group };
             record.hosts = Some(expander.list(group, record.count, record.hosts.take(), 1));
             (record.service, record.install_dir) = (None, None);
         }
@@ -115,7 +118,10 @@ impl Expander<'_> {
         let replicas = replicas.unwrap_or(Spanned::new(0, group.span));
         let first = self.hosts.len();
         match topology.value {
-            TopologyKind::Standalone => record.hosts = Some(self.list(group, record.count, hosts, 1)),
+            TopologyKind::Standalone => {
+                let group = Group { is_standalone: true, ..group };
+                record.hosts = Some(self.list(group, record.count, hosts, 1));
+            }
             TopologyKind::Replicated | TopologyKind::Sentinel => {
                 self.ignore(hosts.map(|hosts| hosts.value).unwrap_or_default());
                 let mut names =
@@ -222,7 +228,11 @@ impl Expander<'_> {
                 );
             }
             let capabilities = group.platform.capabilities();
-            let address = match &capabilities.address {
+            let pattern = match &capabilities.standalone_address {
+                Some(pattern) if group.is_standalone => Some(pattern),
+                _ => capabilities.address.as_ref(),
+            };
+            let address = match pattern {
                 Some(pattern) => pattern
                     .replace("{node}", name)
                     .replace("{group}", group.name)

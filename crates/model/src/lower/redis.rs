@@ -86,6 +86,7 @@ fn deployment(
             samples_keys: spec.observer.as_ref().and_then(|own| own.analyze).is_some_and(|on| on.value),
             platform,
             in_cluster: topology.value == TopologyKind::Cluster,
+            is_watched: topology.value == TopologyKind::Sentinel,
             has_aof: has_aof(&explicit.settings),
             target: &target,
             all_channels_by_default: pubsub_default_is_allchannels(&explicit.settings),

@@ -182,13 +182,29 @@ pub fn footprints(model: &Model) -> Vec<Footprint<'_>> {
     estimate(model, empty_footprints(model, |host| Some(host.spec.memory?.map(|size| size.0))))
 }
 
-/// How many bytes each container may need at its peak. A server without a limit is left out.
-pub fn container_memory(model: &Model) -> BTreeMap<HostId, u64> {
+/// How many bytes a container needs.
+#[derive(Debug, Clone, Copy)]
+pub struct ContainerMemory {
+    /// At its usual peak.
+    pub request: u64,
+    /// Without a declared write rate, this allows for a save or a full sync that copies every page. At its limit, a
+    /// container is killed.
+    pub limit: u64,
+}
+
+/// The memory of each container. A server without `maxmemory` is left out.
+pub fn container_memory(model: &Model) -> BTreeMap<HostId, ContainerMemory> {
     let unlimited =
         |host: &Host| host.platform.has_containers().then_some(Spanned::new(u64::MAX, host.name.span));
     let footprints = estimate(model, empty_footprints(model, unlimited)).into_iter();
     let limited = footprints.filter(|footprint| footprint.unlimited_deployments.is_empty());
-    limited.map(|footprint| (footprint.host, footprint.sum(|_| true))).collect()
+    let memory = |footprint: &Footprint<'_>| {
+        let request = footprint.sum(|_| true);
+        let assumed = footprint.sum(|kind| kind == MemoryUse::AssumedCopyOnWrite);
+        let rest = assumed.saturating_mul(COPY_ON_WRITE_DIVISOR - 1);
+        ContainerMemory { request, limit: request.saturating_add(rest) }
+    };
+    limited.map(|footprint| (footprint.host, memory(&footprint))).collect()
 }
 
 fn estimate<'m>(model: &'m Model, mut machines: FootprintsByAddress<'m>) -> Vec<Footprint<'m>> {

@@ -24,15 +24,21 @@ pub fn replication_rules(engine: Engine, version: Version, in_cluster: bool) -> 
     rules
 }
 
-/// The rules for what templates/container.sh sends: it probes the server, forms a cluster, and hands over before a stop.
-pub(super) fn container_rules(in_cluster: bool) -> Vec<AclRule> {
+/// The rules for what container.sh sends: it probes the server, forms a cluster, and hands over before a stop.
+pub(super) fn container_rules(in_cluster: bool, is_watched: bool) -> Vec<AclRule> {
     let mut rules = vec![allow_command("info", None)];
-    rules.extend(["pause", "unpause"].map(|sub| allow_command("client", Some(sub))));
+    rules.push(allow_command("client", Some("pause")));
+    if in_cluster || is_watched {
+        // For `replica-priority`. ACL rules cannot name a single setting.
+        rules.push(allow_command("config", Some("set")));
+    }
     if in_cluster {
         let subcommands = ["addslots", "forget", "info", "meet", "replicate"];
         rules.extend(subcommands.map(|sub| allow_command("cluster", Some(sub))));
-    } else {
-        rules.extend([allow_command("replicaof", None), allow_command("config", Some("rewrite"))]);
+    } else if is_watched {
+        rules.push(AclRule::Channel(b"__sentinel__:hello".to_vec()));
+        rules.extend(["failover", "publish", "replicaof", "subscribe"].map(|name| allow_command(name, None)));
+        rules.extend([allow_command("config", Some("rewrite")), allow_command("pubsub", Some("numsub"))]);
     }
     rules
 }

@@ -39,6 +39,7 @@ pub const DEFAULT_USER: &str = "default";
 
 /// What the users of a deployment are derived from.
 #[derive(Debug, Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct UserInputs<'a> {
     pub declared_users: &'a NameMap<UserSpec>,
     /// The keyspaces of all deployments.
@@ -53,6 +54,8 @@ pub struct UserInputs<'a> {
     pub samples_keys: bool,
     pub platform: Platform,
     pub in_cluster: bool,
+    /// Whether sentinels monitor the servers.
+    pub is_watched: bool,
     pub has_aof: bool,
     pub target: &'a Target,
     /// The value of `acl-pubsub-default`: true for `allchannels`, `None` if it is not set.
@@ -237,7 +240,7 @@ fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<
     let (engine, version) = (target.engine, target.versions.first);
     let mut replication = replication_rules(engine, version, inputs.in_cluster);
     if inputs.platform.has_containers() {
-        replication.extend(derived::container_rules(inputs.in_cluster));
+        replication.extend(derived::container_rules(inputs.in_cluster, inputs.is_watched));
     }
     let logins = [
         (inputs.replication, Derivation::Replication, replication),

@@ -29,6 +29,7 @@ fn lower(engine: &str, version: &str, rest: &str) -> (Vec<String>, Vec<(&'static
     });
     let sentinel = if rest.contains("# sentinel too") { login.clone() } else { None };
     let inputs = UserInputs {
+        is_watched: false,
         platform: crate::spec::Platform::default(),
         samples_keys: false,
         keyspaces: &[],

@@ -28,7 +28,7 @@ impl Backend for Compose {
     }
 
     fn render(&self, renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
-        let workloads = containers::add_scripts(renderer, deployments);
+        let workloads = containers::add_variables(renderer, deployments);
         let text = containers::render_manifest(renderer, platform(), "compose.yaml.j2", &workloads);
         renderer.try_add_global(FILE, WORLD_READABLE_MODE, text);
     }

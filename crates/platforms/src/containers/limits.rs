@@ -24,8 +24,10 @@ const HOST_SETTINGS: [(&str, &str); 11] = [
     ("unixsocket", "clients connect over the network"),
     ("user", "declare ACL users under `users`; the container runs as the user of the image"),
 ];
-/// What templates/container.sh cannot do without.
+/// What container.sh cannot do without.
 const SCRIPT_COMMANDS: [&str; 3] = ["client", "cluster", "info"];
+/// What it also needs to choose and announce a successor.
+const FAILOVER_COMMANDS: [&str; 4] = ["config", "failover", "pubsub", "replicaof"];
 
 pub(crate) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
     let nodes = nodes(&[deployment]);
@@ -54,7 +56,11 @@ fn settings(node: &AnyNode<'_>) -> Vec<Diagnostic> {
         let is_renamed = |command: &&str| {
             renames.iter().any(|rename| matches!(rename, Value::Args(args) if args.first().is_some_and(|name| name.eq_ignore_ascii_case(command.as_bytes()))))
         };
-        found.extend(SCRIPT_COMMANDS.into_iter().find(is_renamed).map(|command| {
+        let for_failovers: &[&str] = match node.deployment.topology {
+            Topology::Sentinel { .. } => &FAILOVER_COMMANDS,
+            Topology::Standalone | Topology::Replicated { .. } | Topology::Cluster { .. } => &[],
+        };
+        found.extend(SCRIPT_COMMANDS.iter().chain(for_failovers).copied().find(is_renamed).map(|command| {
             let title = format!("the scripts on {platform} need the command `{}`", command.to_uppercase());
             unsupported(span, title, "keep its name, and take it away from the users of the application")
         }));

@@ -1,21 +1,25 @@
 //! What platforms with containers share. The containers run on the same node files as hosts do, through
-//! templates/container.sh.
+//! templates/scripts/container.sh.
 
+mod exporter;
 mod limits;
 mod variables;
 mod workloads;
 
+use std::collections::BTreeSet;
+
 use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, Deployment, Model, NodeKind};
-use cachewright_render::{RenderErrorKind, Renderer, SCRIPT_MODE, start_script};
+use cachewright_render::{RenderErrorKind, Renderer};
 use cachewright_servers::catalog::Engine;
 use serde::Serialize;
 
+pub(crate) use self::exporter::exporter_login;
 pub(crate) use self::limits::check;
+use self::workloads::ScriptFile;
 pub(crate) use self::workloads::{Workload, workloads};
 use crate::backend::nodes;
 
-const SCRIPT_FILE: &str = "container.sh";
 /// For the handover, and a last save of about 25 GB.
 const STOP_SECONDS: u32 = 300;
 
@@ -31,6 +35,8 @@ struct Context<'a> {
     stop_seconds: u32,
     zones: Option<usize>,
     workloads: &'a [Workload],
+    /// Those of all workloads.
+    scripts: BTreeSet<&'a ScriptFile>,
 }
 
 /// The name of the Compose project and of the Kubernetes Secret.
@@ -47,27 +53,23 @@ pub fn image(node: &AnyNode<'_>) -> String {
 }
 
 /// The size of the volume that a node claims, in bytes. It does not follow from `maxmemory`, because it cannot change.
-/// `None` for memcached.
+/// `None` if it has no volume.
 pub(crate) fn volume_size(node: &AnyNode<'_>) -> Option<u64> {
     let default = match node.kind() {
         NodeKind::Server => 10 << 30,
         NodeKind::Sentinel => 1 << 30,
         NodeKind::Memcached => return None,
     };
-    Some(node.container().and_then(|container| container.volume_size).map_or(default, |size| size.value.0))
+    let size =
+        node.container().and_then(|container| container.volume_size).map_or(default, |size| size.value.0);
+    (size > 0).then_some(size)
 }
 
-/// Adds the scripts and their variables, and returns the workloads that run them.
-pub(crate) fn add_scripts(renderer: &mut Renderer<'_>, deployments: &[&Deployment]) -> Vec<Workload> {
+/// Adds the variables of container.sh, and returns the workloads that run it.
+pub(crate) fn add_variables(renderer: &mut Renderer<'_>, deployments: &[&Deployment]) -> Vec<Workload> {
     let nodes = nodes(deployments);
     for node in &nodes {
         variables::emit(renderer, node);
-    }
-    // memcached runs without the scripts, and two platforms in one spec share them.
-    let needs_scripts = deployments.iter().any(|deployment| !deployment.is_memcached());
-    if needs_scripts && renderer.files().iter().all(|file| file.path != SCRIPT_FILE) {
-        renderer.add_global(SCRIPT_FILE, SCRIPT_MODE, workloads::SCRIPT);
-        renderer.add_global("start.sh", SCRIPT_MODE, start_script::SCRIPT);
     }
     workloads(renderer.model, &nodes, renderer.files())
 }
@@ -88,6 +90,7 @@ pub(crate) fn render_manifest(
         stop_seconds: STOP_SECONDS,
         zones: platform.capabilities().zones,
         workloads,
+        scripts: workloads.iter().flat_map(|workload| &workload.scripts).collect(),
     };
     renderer.render_template(template, context)
 }

@@ -1,11 +1,11 @@
-//! Renders container.vars. `load_variables` in templates/container.sh describes the variables.
+//! Renders container.vars. Each script describes its variables at its top.
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Model, Node, Setting, Tls, Topology};
-use cachewright_render::start_script::{Variables, assignments, flag, list};
+use cachewright_render::start_script::{Variables, assignments, list};
 use cachewright_render::{
-    FileLocation, InstallPolicy, Renderer, WORLD_READABLE_MODE, client_binary, meet_address,
+    FileLocation, InstallPolicy, Renderer, WORLD_READABLE_MODE, client_binary, meet_address, scripts,
 };
 
 /// Options of the client, and the settings that have their values.
@@ -15,6 +15,9 @@ const TLS_OPTIONS: [(&str, &str); 4] = [
     ("--cert", "tls-cert-file"),
     ("--key", "tls-key-file"),
 ];
+
+/// The default of `replica-priority`.
+const DEFAULT_PRIORITY: i128 = 100;
 
 pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
     let Some(config) = node.config() else { return };
@@ -38,6 +41,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
         }
     }
     let mut variables = vec![
+        ("container_parts", scripts::names(&scripts::container_parts(model, node))),
         ("program", format!("{engine}-server")),
         ("client", client_binary(engine).to_owned()),
         ("port", if uses_tls(deployment.tls) { node.client_port() } else { node.node.port }.to_string()),
@@ -65,11 +69,6 @@ fn source(secret: Option<&SecretRef>) -> String {
     secret.map(|(SecretRef::Env(source) | SecretRef::File(source))| source.clone()).unwrap_or_default()
 }
 
-/// The password with which a server asks its sentinels for a failover.
-pub(super) fn sentinel_password<'m>(model: &'m Model, node: &AnyNode<'_>) -> Option<&'m SecretRef> {
-    model.sentinels_of(node.deployment)?.shared_settings.get("requirepass")?.secret()
-}
-
 /// The user and the password with which the scripts log in to a server.
 pub(super) fn login<'m>(
     deployment: &'m Deployment,
@@ -90,18 +89,13 @@ fn server(model: &Model, deployment: &Deployment, node: &Node, config: &Effectiv
     match &deployment.topology {
         Topology::Standalone | Topology::Replicated { .. } => {}
         Topology::Sentinel { monitor, .. } => {
-            let set = model.sentinels_of(deployment);
-            let sentinels = set
-                .iter()
-                .flat_map(|set| &set.nodes)
-                .map(|sentinel| format!("{} {}", address(sentinel), sentinel.port));
+            let majority = model.sentinels_of(deployment).map_or(0, |set| set.nodes.len()) / 2 + 1;
+            let votes = majority.max(usize::try_from(monitor.quorum.value).unwrap_or(0));
+            let priority = config.number("replica-priority").unwrap_or(DEFAULT_PRIORITY);
             variables.extend([
-                ("sentinels", list(sentinels)),
-                ("sentinel_secret", source(sentinel_password(model, &AnyNode::new(deployment, node)))),
-                (
-                    "sentinel_uses_tls",
-                    flag(set.and_then(|set| set.tls).is_some_and(|tls| !tls.has_plain_port)),
-                ),
+                ("announced", config.text("replica-announce-ip").unwrap_or(address(node)).to_owned()),
+                ("votes", votes.to_string()),
+                ("priority", priority.to_string()),
                 ("monitored", monitor.master_name.clone()),
             ]);
         }

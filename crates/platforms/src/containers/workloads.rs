@@ -2,21 +2,28 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_model::sizing::footprint::container_memory;
+use cachewright_model::sizing::footprint::{ContainerMemory, container_memory};
 use cachewright_model::spec::{SecretRef, Survives};
 use cachewright_model::{AnyNode, HostId, Model, NodeId, NodeKind};
-use cachewright_render::{Artifact, NodeLayout, meet_address, memcached, sha256_hex, start_script};
+use cachewright_render::{Artifact, NodeLayout, meet_address, memcached, scripts, sha256_hex};
 use serde::Serialize;
 
+use super::exporter::Exporter;
 use super::{image, variables, volume_size};
 
-pub(super) const SCRIPT: &str = include_str!("../../../../templates/container.sh");
 /// The users in the official images.
 const SERVER_USER: u32 = 999;
 const MEMCACHED_USER: u32 = 11211;
 /// For the scripts and probes, and for the buffers of clients.
 const SPARE_MIB: u64 = 48;
-const CHECKSUM_DIGITS: usize = 16;
+const CHECKSUM_DIGITS: usize = 10;
+const DEFAULT_CPU: &str = "100m";
+/// The keys of a Secret of the type `kubernetes.io/tls`, and the settings of the servers and of memcached for each.
+const TLS_KEYS: [(&str, [&str; 2]); 3] = [
+    ("tls.crt", ["tls-cert-file", "ssl_chain_cert"]),
+    ("tls.key", ["tls-key-file", "ssl_key"]),
+    ("ca.crt", ["tls-ca-cert-file", "ssl_ca_cert"]),
+];
 
 /// A deployment, a sentinel set, or one shard of a cluster.
 #[derive(Serialize)]
@@ -24,12 +31,21 @@ pub(crate) struct Workload {
     name: String,
     /// The directory of its deployment or sentinel set.
     pub group: String,
+    engine: &'static str,
+    version: String,
     image: String,
+    cpu: String,
+    exporter: Option<Exporter>,
     user: u32,
     ports: Vec<Port>,
     /// Those of all its pods, for a platform on which they have one template.
     pub secrets: Secrets,
-    /// `None` for memcached.
+    tls_secret: Option<String>,
+    /// Empty for memcached.
+    pub(super) scripts: Vec<ScriptFile>,
+    /// Covers the files of all its pods.
+    checksum: String,
+    /// `None` without a volume.
     volume_mib: Option<u64>,
     storage_class: Option<String>,
     survives: Option<&'static str>,
@@ -37,6 +53,12 @@ pub(crate) struct Workload {
     /// The containers that start before it, and stop after it.
     waits_for: Vec<String>,
     pods: Vec<Pod>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub(super) struct ScriptFile {
+    name: &'static str,
+    checksum: String,
 }
 
 #[derive(Serialize)]
@@ -57,8 +79,10 @@ pub(crate) struct Secrets {
 #[derive(Serialize)]
 pub(crate) struct HostFile {
     pub path: String,
-    /// Its key in the Kubernetes Secret.
+    /// Its key in a Kubernetes Secret.
     pub key: String,
+    /// Whether that is the `container.tls-secret`, and not the Secret of the spec.
+    pub is_in_tls_secret: bool,
 }
 
 #[derive(Serialize)]
@@ -66,7 +90,9 @@ struct Pod {
     name: String,
     port: u16,
     published_port: Option<u16>,
+    /// The limit.
     memory_mib: Option<u64>,
+    requested_mib: Option<u64>,
     secrets: Secrets,
     /// Only for memcached.
     arguments: Option<Vec<String>>,
@@ -90,10 +116,11 @@ pub(crate) fn workloads(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]
         let files = |node: &AnyNode<'_>| by_node.get(node.id()).map_or(&[][..], Vec::as_slice);
         let pod = |node: &AnyNode<'_>| {
             let secrets = Secrets::new(model, &[*node], files(node).iter().copied());
-            Pod::new(node, files(node), secrets, &memory)
+            Pod::new(model, node, files(node), secrets, &memory)
         };
         let secrets = Secrets::new(model, nodes, nodes.iter().flat_map(files).copied());
-        Workload::new(model, nodes, secrets, nodes.iter().map(pod).collect())
+        let checksum = checksum(nodes.iter().flat_map(files).map(|file| &*file.bytes));
+        Workload::new(model, nodes, secrets, checksum, nodes.iter().map(pod).collect())
     };
     nodes.chunk_by(|a, b| a.workload() == b.workload()).map(workload).collect()
 }
@@ -104,7 +131,6 @@ impl Secrets {
         let mut secrets: Vec<&SecretRef> =
             files.flat_map(|file| &file.secrets).map(|slot| &slot.reference).collect();
         for node in nodes.iter().filter(|node| node.deployment.is_server()) {
-            secrets.extend(variables::sentinel_password(model, node));
             secrets.extend(variables::login(node.deployment, node.node).1);
         }
         let mut paths: BTreeSet<String> =
@@ -116,17 +142,46 @@ impl Secrets {
                 SecretRef::File(path) => paths.insert(path.clone()),
             };
         }
-        let key = |path: &str| {
-            path.trim_start_matches('/')
-                .replace(|c: char| !c.is_ascii_alphanumeric() && !"._".contains(c), "-")
-        };
-        let host_files = paths.into_iter().map(|path| HostFile { key: key(&path), path }).collect();
+        let host_files = paths.into_iter().map(|path| HostFile::new(&nodes[0], path)).collect();
         Secrets { variables, host_files }
     }
 }
 
+impl HostFile {
+    fn new(node: &AnyNode<'_>, path: String) -> Self {
+        let has_path = |name: &&str| match node.config() {
+            Some(config) => config.text(name) == Some(&path),
+            None => node.setting(name).and_then(|option| option.first_arg()) == Some(&path),
+        };
+        match TLS_KEYS.iter().find(|(_, settings)| settings.iter().any(has_path)) {
+            Some((key, _)) if node.container().is_some_and(|container| container.tls_secret.is_some()) => {
+                HostFile { key: (*key).to_owned(), path, is_in_tls_secret: true }
+            }
+            _ => HostFile { key: file_key(&path), path, is_in_tls_secret: false },
+        }
+    }
+}
+
+/// The key of a file in the Secret of the spec.
+pub(super) fn file_key(path: &str) -> String {
+    path.trim_start_matches('/').replace(|c: char| !c.is_ascii_alphanumeric() && !"._".contains(c), "-")
+}
+
+/// A checksum of files without their comments, so that new wording restarts no container.
+fn checksum<'f>(files: impl IntoIterator<Item = &'f [u8]>) -> String {
+    let lines = files.into_iter().flat_map(|file| file.split_inclusive(|byte| *byte == b'\n'));
+    let code = lines.filter(|line| line.trim_ascii_start().first().is_some_and(|first| *first != b'#'));
+    sha256_hex(&code.collect::<Vec<_>>().concat())[..CHECKSUM_DIGITS].to_owned()
+}
+
 impl Workload {
-    fn new(model: &Model, nodes: &[AnyNode<'_>], secrets: Secrets, pods: Vec<Pod>) -> Self {
+    fn new(
+        model: &Model,
+        nodes: &[AnyNode<'_>],
+        secrets: Secrets,
+        files_checksum: String,
+        pods: Vec<Pod>,
+    ) -> Self {
         let first = &nodes[0];
         let deployments: Vec<_> = match first.kind() {
             NodeKind::Server => vec![first.deployment],
@@ -147,17 +202,36 @@ impl Workload {
                 waits_for.extend(deployment.nodes.iter().map(|node| node.id.0.clone()));
             }
         }
+        let container = first.container();
+        let script_file = |script: scripts::Script| ScriptFile {
+            name: script.name,
+            checksum: checksum([script.text.as_bytes()]),
+        };
+        // The pods may have different settings, and so need different scripts.
+        let needed: BTreeMap<_, _> = nodes
+            .iter()
+            .flat_map(|node| scripts::of_node(model, node))
+            .map(|script| (script.name, script))
+            .collect();
         Workload {
             name: first.workload().to_owned(),
             group: first.group_dir(),
+            engine: first.target().engine.name(),
+            version: first.target().versions.to_string(),
             image: image(first),
+            cpu: container
+                .and_then(|container| container.cpu.as_deref())
+                .map_or(DEFAULT_CPU, String::as_str)
+                .to_owned(),
+            exporter: Exporter::new(first),
+            tls_secret: container.and_then(|container| Some(container.tls_secret.clone()?.value)),
+            scripts: needed.into_values().map(script_file).collect(),
+            checksum: files_checksum,
             user: if first.config().is_some() { SERVER_USER } else { MEMCACHED_USER },
             ports: ports(first),
             secrets,
             volume_mib: volume_size(first).map(|bytes| bytes.div_ceil(1 << 20).max(1)),
-            storage_class: first
-                .container()
-                .and_then(|container| Some(container.storage_class.clone()?.value)),
+            storage_class: container.and_then(|container| Some(container.storage_class.clone()?.value)),
             survives: [Survives::Zone, Survives::Host].into_iter().find(is_survived).map(Survives::name),
             has_peers: is_sentinel || deployments.iter().any(|deployment| !deployment.is_standalone()),
             waits_for,
@@ -177,28 +251,43 @@ fn ports(node: &AnyNode<'_>) -> Vec<Port> {
 
 impl Pod {
     fn new(
+        model: &Model,
         node: &AnyNode<'_>,
         files: &[&Artifact],
         secrets: Secrets,
-        memory: &BTreeMap<HostId, u64>,
+        memory: &BTreeMap<HostId, ContainerMemory>,
     ) -> Self {
-        let contents =
-            files.iter().map(|file| &*file.bytes).chain([SCRIPT, start_script::SCRIPT].map(str::as_bytes));
+        let scripts = scripts::of_node(model, node).into_iter().map(|script| script.text.as_bytes());
         let mut names: Vec<String> =
             files.iter().filter_map(|file| file.path.rsplit('/').next()).map(str::to_owned).collect();
         names.sort();
-        let declared = node.container().and_then(|container| container.memory);
-        let needed = memory.get(&node.host()).map(|bytes| bytes.div_ceil(1 << 20) + SPARE_MIB);
+        let declared = node.container().and_then(|container| Some(container.memory?.0.div_ceil(1 << 20)));
+        let (derived, with_spare) =
+            (memory.get(&node.host()), |bytes: u64| bytes.div_ceil(1 << 20) + SPARE_MIB);
         Pod {
             name: node.id().0.clone(),
             port: node.node.port,
             published_port: node.deployment.published_port().map(|port| port.value),
-            memory_mib: declared.map(|size| size.0.div_ceil(1 << 20)).or(needed),
+            memory_mib: declared.or(derived.map(|memory| with_spare(memory.limit))),
+            requested_mib: declared.or(derived.map(|memory| with_spare(memory.request))),
             // memcached.argv has reported any error.
             arguments: node.config().is_none().then(|| memcached::arguments(node.node).unwrap_or_default()),
             secrets,
             files: names,
-            checksum: sha256_hex(&contents.collect::<Vec<_>>().concat())[..CHECKSUM_DIGITS].to_owned(),
+            checksum: checksum(files.iter().map(|file| &*file.bytes).chain(scripts)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::checksum;
+
+    #[test]
+    fn only_comments_and_empty_lines_keep_the_checksum() {
+        let of = |text: &str| checksum([text.as_bytes()]);
+        assert_eq!(of("# one\nhz 10\n"), of("\n    # two\nhz 10\n# three\n"));
+        assert_ne!(of("hz 10\n"), of("hz 11\n"));
+        assert_ne!(of("user a #1\n"), of("user a #2\n"));
     }
 }

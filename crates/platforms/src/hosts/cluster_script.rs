@@ -4,7 +4,7 @@ use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::{Deployment, Shard, Slots, Topology};
 use cachewright_render::start_script::quote_for_assignment;
 use cachewright_render::{
-    FileLocation, InstallPolicy, RenderErrorKind, Renderer, SCRIPT_MODE, client_binary, meet_address,
+    FileLocation, InstallPolicy, RenderErrorKind, Renderer, SCRIPT_MODE, client_binary, meet_address, scripts,
 };
 use serde::Serialize;
 
@@ -28,6 +28,7 @@ struct ClusterScript<'a> {
 /// Adds the script, if the deployment is a cluster.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
     let Topology::Cluster { shards } = &deployment.topology else { return };
+    renderer.add_scripts([scripts::FORM_CLUSTER]);
     let location = FileLocation { dir: &deployment.name, node: None, file: "bootstrap.sh" };
     match script(renderer, deployment, shards) {
         Ok(text) => {

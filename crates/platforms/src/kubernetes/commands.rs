@@ -17,6 +17,7 @@ pub(super) fn kubectl(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]) 
     let paths = workloads
         .iter()
         .flat_map(|workload| &workload.secrets.host_files)
+        .filter(|file| !file.is_in_tls_secret)
         .map(|file| word(&format!("--from-file={}={}", file.key, file.path)));
     // Process substitution keeps the passwords out of the arguments. A failure in it would not stop kubectl.
     let required: Vec<String> = variables.iter().map(|name| format!("\"${{{name}:?}}\"")).collect();
@@ -32,5 +33,11 @@ pub(super) fn kubectl(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]) 
         ));
     }
     lines.extend(["# Every time:".to_owned(), "kubectl apply -k out".to_owned()]);
+    if nodes.iter().any(|node| node.deployment.in_cluster()) {
+        lines.push(
+            "# Before you remove a shard, and after you add one, move the slots with `apply --no-ssh`."
+                .to_owned(),
+        );
+    }
     lines
 }

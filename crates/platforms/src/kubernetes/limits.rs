@@ -16,7 +16,8 @@ pub(super) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
     let mut found = Vec::new();
     // These are about a whole StatefulSet.
     for workload in nodes(&[deployment]).chunk_by(|a, b| a.workload() == b.workload()) {
-        found.extend([names, volume, memcached_nodes].into_iter().filter_map(|check| check(&workload[0])));
+        let checks = [names, volume, memcached_nodes, cpu, tls_secret, exporter];
+        found.extend(checks.into_iter().filter_map(|check| check(&workload[0])));
     }
     found.extend(containers::check(deployment));
     if deployment.is_server() {
@@ -63,8 +64,19 @@ fn volume(node: &AnyNode<'_>) -> Option<Diagnostic> {
         return None;
     }
     let config = deployment.config_for(node.node);
-    let (size, needed) = (containers::volume_size(node)?, config.bytes("maxmemory")?.saturating_mul(2));
     let declared = node.container().and_then(|container| container.volume_size);
+    let Some(size) = containers::volume_size(node) else {
+        if !config.persists()? {
+            return None;
+        }
+        let title = format!("`{}` saves its data, but has no volume to keep it on", deployment.name.value);
+        return Some(unsupported(
+            declared?.span,
+            title,
+            "remove this, or write `save = []` and leave `appendonly` off",
+        ));
+    };
+    let needed = config.bytes("maxmemory")?.saturating_mul(2);
     if size >= needed {
         return None;
     }
@@ -83,6 +95,39 @@ fn volume(node: &AnyNode<'_>) -> Option<Diagnostic> {
         title,
         format!("write `container.volume-size = \"{}gb\"` or more", needed.div_ceil(1 << 30)),
     ))
+}
+
+fn cpu(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let cpu = node.container()?.cpu.as_ref()?;
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let is_valid = match cpu.split_once('.') {
+        Some((whole, fraction)) => is_number(whole) && is_number(fraction),
+        None => is_number(cpu.strip_suffix('m').unwrap_or(cpu)),
+    };
+    if is_valid {
+        return None;
+    }
+    let title = format!("`{}` is not an amount of processor time", cpu.value.escape_debug());
+    Some(unsupported(cpu.span, title, "write cores, such as `\"2\"`, or thousandths, such as `\"500m\"`"))
+}
+
+fn tls_secret(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let name = node.container()?.tls_secret.as_ref()?;
+    if node.tls().is_some() || node.setting("enable-ssl").is_some() {
+        return None;
+    }
+    let title = format!("`{}` does not use TLS, so nothing would read this Secret", node.group_name().value);
+    Some(unsupported(name.span, title, "turn TLS on, with any paths for its files, or remove this"))
+}
+
+fn exporter(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let image = node.container()?.exporter.as_ref()?;
+    if containers::exporter_login(node).is_some() {
+        return None;
+    }
+    let title = format!("the exporter of `{}` has no user to log in as", node.group_name().value);
+    let help = "add `users.exporter = { library = \"redis-exporter\", passwords = { env = \"EXPORTER_PASSWORD\" } }`";
+    Some(unsupported(image.span, title, help))
 }
 
 fn memcached_nodes(node: &AnyNode<'_>) -> Option<Diagnostic> {

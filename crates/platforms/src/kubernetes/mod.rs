@@ -10,7 +10,7 @@ use cachewright_render::{Artifact, FileLocation, InstallPolicy, Renderer, Templa
 use cachewright_servers::value::format_size_rounded;
 
 use crate::backend::{Backend, ManualChange, row};
-use crate::containers::{add_scripts, render_manifest, volume_size};
+use crate::containers::{add_variables, render_manifest, volume_size};
 
 /// Its row in the table of platforms.
 pub fn platform() -> Platform {
@@ -32,7 +32,7 @@ impl Backend for Kubernetes {
     }
 
     fn render(&self, renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
-        let workloads = add_scripts(renderer, deployments);
+        let workloads = add_variables(renderer, deployments);
         let text = render_manifest(renderer, platform(), "kustomization.yaml.j2", &workloads);
         renderer.try_add_global("kustomization.yaml", WORLD_READABLE_MODE, text);
         for group in workloads.chunk_by(|a, b| a.group == b.group) {
@@ -81,7 +81,7 @@ impl Backend for Kubernetes {
 /// The volume that each pod claims.
 #[derive(PartialEq, Eq)]
 struct Claim<'m> {
-    /// `None` for memcached.
+    /// `None` without a volume.
     bytes: Option<u64>,
     storage_class: Option<&'m str>,
 }
@@ -93,7 +93,7 @@ impl<'m> Claim<'m> {
     }
 
     fn describe(&self) -> String {
-        let size = format_size_rounded(self.bytes.unwrap_or(0));
+        let Some(size) = self.bytes.map(format_size_rounded) else { return "none".to_owned() };
         match self.storage_class {
             Some(class) => format!("{size} of {class}"),
             None => size,

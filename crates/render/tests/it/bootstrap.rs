@@ -160,8 +160,10 @@ struct Fleet {
 impl Fleet {
     /// Writes bootstrap.sh, and returns its path.
     fn script(&self) -> PathBuf {
-        let path = self.nodes[0].dir().join("bootstrap.sh");
-        std::fs::write(&path, &self.script).expect("the script");
+        let (dir, shared) = (self.nodes[0].dir(), cachewright_render::scripts::FORM_CLUSTER.artifact());
+        write(&dir.join(&shared.path), &shared.bytes, shared.mode);
+        let path = dir.join("fleet/bootstrap.sh");
+        write(&path, self.script.as_bytes(), 0o755);
         path
     }
 
@@ -357,10 +359,8 @@ fn a_server_that_does_not_reply_is_not_assumed_empty() {
         let text =
             format!("#!/bin/sh\ncase \"$*\" in *'INFO {section}') exit 1 ;; esac\nexec {client} \"$@\"\n");
         write(&failing_client, text.as_bytes(), 0o755);
-        let script = fleet.nodes[0].dir().join("bootstrap.sh");
-        std::fs::write(&script, &fleet.script).expect("the script");
         let mut command = Command::new("sh");
-        command.arg(script).args(["--wait", "5"]).env("CACHE_CLI", failing_client);
+        command.arg(fleet.script()).args(["--wait", "5"]).env("CACHE_CLI", failing_client);
         fleet.assert_exit(&command.output().expect("a shell"), 3, "does not report whether it has keys");
         assert_eq!(roles(), before, "{server}, {section}");
     }

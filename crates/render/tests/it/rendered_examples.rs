@@ -28,10 +28,7 @@ fn render(example: &str) -> Vec<Artifact> {
 fn one_node_of_each_kind() {
     let artifacts = render("shop/production.toml");
     for shown in SNAPSHOT_PATH_PREFIXES {
-        let mut files = artifacts
-            .iter()
-            .filter(|artifact| artifact.path.starts_with(shown) && !artifact.path.ends_with("/start.sh"))
-            .peekable();
+        let mut files = artifacts.iter().filter(|artifact| artifact.path.starts_with(shown)).peekable();
         assert!(files.peek().is_some(), "{shown} is not rendered");
         for artifact in files {
             insta::assert_snapshot!(
@@ -39,6 +36,36 @@ fn one_node_of_each_kind() {
                 String::from_utf8_lossy(&artifact.bytes)
             );
         }
+    }
+}
+
+/// A colleague must be able to review the output.
+#[test]
+fn outputs_stay_short() {
+    let lines = |files: Vec<Artifact>| -> usize {
+        files.iter().map(|file| String::from_utf8_lossy(&file.bytes).lines().count()).sum()
+    };
+    let of_spec = |spec: &str| lines(cachewright_test_fleets::spec_files::render(spec));
+    let shop = lines(render("shop/production.toml"));
+    assert!(shop <= 4500, "{shop}");
+
+    let cache = of_spec(
+        "format = 1\nname = 'x'\nplatform = 'kubernetes'\n[redis.cache]\nversion = '7.4'\ntopology = 'standalone'\n\
+         purpose = 'cache'\nconfig = { maxmemory = '1gb', maxmemory-policy = 'allkeys-lru', save = [] }\n\
+         users.app = { passwords.env = 'P', rules = '~* +@all' }",
+    );
+    assert!(cache <= 600, "{cache}");
+
+    for platform in ["hosts", "compose", "kubernetes"] {
+        let [three, four] = [3, 4].map(|shards| {
+            of_spec(&format!(
+                "format = 1\nname = 'x'\nplatform = '{platform}'\n\
+                 hosts = {{ a.address = '10.0.0.1', b.address = '10.0.0.2', c.address = '10.0.0.3' }}\n\
+                 [redis.cache]\nversion = '7.4'\ntopology = 'cluster'\nhosts = ['a', 'b', 'c']\nshards = {shards}\nreplicas = 1\n\
+                 replication = {{ user = 'replica', password.env = 'R' }}\nusers.app = {{ passwords.env = 'P', rules = '~* +@all' }}"
+            ))
+        });
+        assert!(four - three <= 400, "{platform}: {three} and {four}");
     }
 }
 

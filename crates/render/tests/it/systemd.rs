@@ -10,7 +10,7 @@ use cachewright_model::{Checked, Model};
 use cachewright_platforms::render_all;
 use cachewright_render::{Artifact, RenderOptions};
 use cachewright_test_fleets::compare;
-use cachewright_test_fleets::spec_files::{SpecFiles, format_diagnostics};
+use cachewright_test_fleets::spec_files::{SpecFiles, format_diagnostics, with_installed_scripts};
 use cachewright_test_servers::files::{repo_path, write};
 use cachewright_test_servers::launch::Launch;
 use cachewright_test_servers::port::Port;
@@ -74,7 +74,7 @@ impl Installed {
         let text = spec(&root.path().canonicalize().unwrap(), port.number());
         let compiled = SpecFiles::default().with_file(path, text).compile(path);
         let model = compiled.checked_model().unwrap_or_else(|| panic!("{}", format_diagnostics(&compiled)));
-        let artifacts = render_all(&model, &RenderOptions::default()).unwrap();
+        let artifacts = with_installed_scripts(render_all(&model, &RenderOptions::default()).unwrap());
         for artifact in &artifacts {
             let path = root.path().join("out").join(&artifact.path);
             write(&path, &artifact.bytes, artifact.mode);

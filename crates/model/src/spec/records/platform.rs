@@ -45,10 +45,19 @@ record! {
         /// Compose: the port on which the machine forwards to the server, on all of its addresses (none if absent). Only
         /// for a deployment with one server.
         publish: optional Port,
-        /// Kubernetes: the size of each pod's volume (`"10gb"` if absent, `"1gb"` for sentinels).
+        /// Kubernetes: the processor time that each pod requests, such as `"500m"` or `"2"` (`"100m"` if absent). There is no
+        /// limit, because a throttled server stalls all of its clients.
+        cpu: optional String,
+        /// Kubernetes: the size of each pod's volume (`"10gb"` if absent, `"1gb"` for sentinels). With 0, it has none, and
+        /// starts empty whenever it is replaced.
         volume_size: optional ByteSize,
         /// Kubernetes: the storage class of the volumes (the cluster's default if absent).
         storage_class: optional String,
+        /// Kubernetes: a Secret with `tls.crt`, `tls.key` and `ca.crt`, such as cert-manager writes. They are mounted at the
+        /// paths of the certificate, the key and the authority (from the Secret of the spec if absent).
+        tls_secret: optional String,
+        /// Kubernetes: the image of an exporter for Prometheus, which then runs in each pod (none if absent).
+        exporter: optional String,
     }
 }
 

@@ -196,6 +196,17 @@ fn missing_or_truncated_variables_start_nothing() {
     }
 }
 
+/// Otherwise, a guard would be skipped.
+#[test]
+#[ignore = "needs tools: run scripts/test"]
+fn a_missing_or_zeroed_script_starts_nothing() {
+    let script = replica(&shells()[0]);
+    std::fs::write(script.rendered_dir.join("crashes.sh"), [0; 100]).unwrap();
+    script.assert_fails("crashes.sh is missing or empty");
+    std::fs::remove_file(script.rendered_dir.join("common.sh")).unwrap();
+    script.assert_fails("common.sh is missing");
+}
+
 #[test]
 #[ignore = "needs tools: run scripts/test"]
 fn a_relative_path_may_look_like_an_assignment() {

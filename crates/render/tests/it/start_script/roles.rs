@@ -206,9 +206,9 @@ fn a_failure_leaves_everything_as_it_was() {
         assert!(!command.output().unwrap().status.success(), "{shell:?}");
         assert_eq!(script.read_data_file("redis.conf"), before, "{shell:?}");
         std::fs::remove_file(script.rendered_dir.join("redis.conf")).unwrap();
-        script.assert_fails("roll out the whole folder");
+        script.assert_fails("roll out the whole directory");
         write(&script.rendered_dir.join("redis.conf"), b"", 0o644);
-        script.assert_fails("roll out the whole folder");
+        script.assert_fails("roll out the whole directory");
     }
 }
 

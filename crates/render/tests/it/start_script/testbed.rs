@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use cachewright_render::Artifact;
-pub(crate) use cachewright_test_fleets::spec_files::render;
+pub(crate) use cachewright_test_fleets::spec_files::render_installed as render;
 pub(crate) use cachewright_test_servers::files::write;
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::servers::{Engine, Server, Version};

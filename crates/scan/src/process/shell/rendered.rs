@@ -8,7 +8,7 @@ use super::state::{Interpreter, Status};
 use crate::process::FileEntry;
 use crate::server::StartVars;
 
-/// Whether a script is templates/container.sh.
+/// Whether a script is templates/scripts/container.sh.
 pub(super) fn is_container_script(script: &str) -> bool {
     script.lines().nth(1).is_some_and(|line| line.contains("This script is part of cachewright"))
         && script.contains("container.sh run DIRECTORY")

@@ -1,0 +1,74 @@
+//! The exporter for Prometheus that runs beside a server in its pod.
+
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{AnyNode, Setting};
+use serde::Serialize;
+
+use super::workloads::file_key;
+
+/// The default ports of `redis_exporter` and `memcached_exporter`.
+const REDIS_EXPORTER_PORT: u16 = 9121;
+const MEMCACHED_EXPORTER_PORT: u16 = 9150;
+
+#[derive(Serialize)]
+pub(super) struct Exporter {
+    image: String,
+    port: u16,
+    arguments: Vec<String>,
+    /// The paths of the files that it reads.
+    files: Vec<String>,
+    /// The key of its password in the Secret of the spec.
+    password_key: Option<String>,
+}
+
+/// The user, unless it is the default one, and the password with which the exporter logs in. `None` if there are users, but
+/// none for it.
+pub(crate) fn exporter_login<'m>(node: &AnyNode<'m>) -> Option<(Option<&'m str>, Option<&'m SecretRef>)> {
+    let deployment = node.deployment;
+    if let Some(name) = deployment.exporter_user() {
+        return Some((Some(name), deployment.user(name)?.plain_password()));
+    }
+    let password = node.setting("requirepass").and_then(Setting::secret);
+    if password.is_some() || !deployment.is_server() || deployment.users.is_empty() {
+        Some((None, password))
+    } else {
+        None
+    }
+}
+
+impl Exporter {
+    /// `None` unless the spec asks for one.
+    pub(super) fn new(node: &AnyNode<'_>) -> Option<Self> {
+        let image = node.container()?.exporter.clone()?.value;
+        let address = format!("localhost:{}", node.client_port());
+        let Some(config) = node.config() else {
+            let arguments = vec![format!("--memcached.address={address}")];
+            return Some(Exporter {
+                image,
+                port: MEMCACHED_EXPORTER_PORT,
+                arguments,
+                files: Vec::new(),
+                password_key: None,
+            });
+        };
+        let (user, password) = exporter_login(node)?;
+        let scheme = if node.tls().is_some() { "rediss" } else { "redis" };
+        let mut arguments = vec![format!("--redis.addr={scheme}://{address}")];
+        arguments.extend(user.map(|user| format!("--redis.user={user}")));
+        let mut files = Vec::new();
+        if node.tls().is_some() {
+            // The certificate is not for `localhost`, and the connection never leaves the pod.
+            arguments.push("--skip-tls-verification".to_owned());
+            for (option, setting) in [("cert", "tls-cert-file"), ("key", "tls-key-file")] {
+                let Some(path) = config.text(setting) else { continue };
+                arguments.push(format!("--tls-client-{option}-file={path}"));
+                files.push(path.to_owned());
+            }
+        }
+        let password_key = password.map(|password| match password {
+            SecretRef::Env(name) => name.clone(),
+            SecretRef::File(path) => file_key(path),
+        });
+        Some(Exporter { image, port: REDIS_EXPORTER_PORT, arguments, files, password_key })
+    }
+}

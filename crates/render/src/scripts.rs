@@ -1,0 +1,155 @@
+//! The shell scripts in `templates/scripts/`, and which of them a node needs.
+//!
+//! An output has each script once, in [`DIR`]. On a host or in a container, they are beside the files of the node.
+
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{AnyNode, Model, NodeKind, Topology};
+
+use super::artifact::{Artifact, InstallPolicy, SCRIPT_MODE, WORLD_READABLE_MODE};
+use super::node_dirs::secrets;
+
+/// The directory of the scripts in the output.
+pub const DIR: &str = "scripts";
+
+/// A plain script, which is the same for every spec.
+#[derive(Debug, Clone, Copy)]
+pub struct Script {
+    /// Without `.sh`.
+    pub name: &'static str,
+    pub text: &'static str,
+}
+
+macro_rules! scripts {
+    ($($visibility:vis $constant:ident = $name:literal;)*) => {$(
+        $visibility const $constant: Script =
+            Script { name: $name, text: include_str!(concat!("../../../templates/scripts/", $name, ".sh")) };
+    )*};
+}
+
+scripts! {
+    CLUSTER = "cluster";
+    COMMON = "common";
+    CONTAINER = "container";
+    CONTAINER_CLUSTER = "container-cluster";
+    CONTAINER_NAMESPACE = "container-namespace";
+    CONTAINER_PEERS = "container-peers";
+    CONTAINER_SENTINEL = "container-sentinel";
+    CONTAINER_WATCHED = "container-watched";
+    CRASHES = "crashes";
+    DATA_DIR = "data-dir";
+    DATA_FILES = "data-files";
+    pub FORM_CLUSTER = "form-cluster";
+    HOST = "host";
+    PEERS = "peers";
+    ROLES = "roles";
+    SECRET_FILES = "secret-files";
+    SECRETS = "secrets";
+    SENTINEL = "sentinel";
+    START = "start";
+}
+
+impl Script {
+    pub fn file_name(self) -> String {
+        format!("{}.sh", self.name)
+    }
+
+    pub fn artifact(self) -> Artifact {
+        Artifact {
+            path: format!("{DIR}/{}", self.file_name()),
+            bytes: self.text.into(),
+            install: InstallPolicy::Replace,
+            // The others are only read by these.
+            mode: if self.text.starts_with("#!") { SCRIPT_MODE } else { WORLD_READABLE_MODE },
+            deployment: String::new(),
+            node: None,
+            secrets: Vec::new(),
+        }
+    }
+}
+
+/// The value of a shell variable that lists parts.
+pub fn names(parts: &[Script]) -> String {
+    parts.iter().map(|part| part.name).collect::<Vec<_>>().join(" ")
+}
+
+/// All scripts that a node runs. A memcached has none.
+pub fn of_node(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
+    if node.kind() == NodeKind::Memcached {
+        return Vec::new();
+    }
+    let mut scripts = vec![COMMON, START];
+    scripts.extend(start_parts(model, node));
+    if node.platform().has_containers() {
+        scripts.push(CONTAINER);
+        scripts.extend(container_parts(model, node));
+    }
+    if node.platform().has_pods() && has_peers(node) {
+        scripts.push(CONTAINER_NAMESPACE);
+    }
+    scripts.sort_by_key(|script| script.name);
+    scripts.dedup_by_key(|script| script.name);
+    scripts
+}
+
+/// What start.sh loads, in order.
+pub(super) fn start_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
+    let is_on_host = !node.platform().has_containers();
+    let mut parts = secret_parts(model, node);
+    // On a host, a server that saves nothing may still find the files of an earlier one.
+    let may_have_data = node.deployment.is_server()
+        && (is_on_host
+            || has_peers(node)
+            || node.config().and_then(|config| config.persists()) != Some(false));
+    if is_on_host || may_have_data {
+        parts.push(DATA_DIR);
+    }
+    if is_on_host {
+        parts.push(HOST);
+    }
+    if may_have_data {
+        parts.extend([DATA_FILES, ROLES]);
+    }
+    if node.deployment.is_sentinel() {
+        parts.push(SENTINEL);
+    } else if has_peers(node) {
+        parts.extend([PEERS, CRASHES]);
+    }
+    if node.deployment.in_cluster() {
+        parts.push(CLUSTER);
+    }
+    parts
+}
+
+/// What container.sh loads, in order: a part replaces steps of those before it.
+pub fn container_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
+    let mut parts = secret_parts(model, node);
+    if node.deployment.is_sentinel() {
+        parts.push(CONTAINER_SENTINEL);
+    } else if has_peers(node) {
+        parts.push(CONTAINER_PEERS);
+        match node.deployment.topology {
+            Topology::Sentinel { .. } => parts.push(CONTAINER_WATCHED),
+            Topology::Cluster { .. } => parts.push(CONTAINER_CLUSTER),
+            Topology::Standalone | Topology::Replicated { .. } => {}
+        }
+    }
+    parts
+}
+
+fn secret_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
+    let is_file = |secret: &&SecretRef| matches!(secret, SecretRef::File(_));
+    // A host may have a secrets file.
+    if !node.platform().has_containers() || secrets(model, node.deployment, node.node).iter().any(is_file) {
+        vec![SECRETS, SECRET_FILES]
+    } else {
+        vec![SECRETS]
+    }
+}
+
+/// Whether it connects to other nodes of its deployment.
+pub fn has_peers(node: &AnyNode<'_>) -> bool {
+    let deployment = node.deployment;
+    deployment.is_sentinel()
+        || deployment.in_cluster()
+        || (deployment.is_server() && deployment.has_replicas())
+}

@@ -1,0 +1,77 @@
+# Reads the variables of a node, and has what all other scripts use. start.sh and container.sh begin with it.
+
+# give_up MESSAGE
+give_up() {
+    printf '%s: %s\n' "$0" "$1" >&2
+    exit 1
+}
+
+# Tries to read it, because `[ -r` of busybox ignores access control lists.
+is_readable() {
+    { true <"$1"; } 2>/dev/null
+}
+
+# Whether a file has content: after a power failure, it may be empty or contain only NUL bytes.
+has_content() {
+    [ -f "$1" ] && grep -q '[!-~]' "$1"
+}
+
+# Refuses a file that exists but cannot be read, so that it does not count as missing.
+check_readable() {
+    [ ! -e "$1" ] || is_readable "$1" || give_up "$(id -un) cannot read $1: make it readable by this user"
+}
+
+# need FILE: refuses to go on without a rendered file.
+need() {
+    check_readable "$1"
+    has_content "$1" || give_up "$1 is missing or empty: roll out the whole directory of the node again, with the scripts"
+}
+
+# for_each LIST COMMAND: runs a command with each line of a list, in this shell.
+for_each() {
+    rows=$1$newline
+    while [ -n "$rows" ]; do
+        row=${rows%%"$newline"*} rows=${rows#*"$newline"}
+        [ -z "$row" ] || "$2" "$row"
+    done
+}
+
+# load PART...: reads more scripts. A node only has those that it needs.
+load() {
+    for part; do need "$here/$part.sh" && . "$here/$part.sh"; done
+}
+
+has_part() {
+    case " ${parts?} " in *" $1 "*) ;; *) false ;; esac
+}
+
+# with_part PART COMMAND...: runs a function of a part, if this node has that.
+with_part() {
+    if has_part "$1"; then shift && "$@"; fi
+}
+
+# take_secrets NAME...: removes variables from the environment, so that no program started from here sees them.
+# start.vars begins with this, because a secret may have the name of one of our own variables.
+take_secrets() {
+    cachewright_taken=$*
+    while [ $# -gt 0 ]; do
+        # An inherited variable stays exported when it is assigned.
+        unset -v "cachewright_secret_$1"
+        eval "cachewright_secret_$1=\${$1-}"
+        unset -v "$1"
+        shift
+    done
+}
+
+cachewright_taken=''
+# No program may run before this, because it would get the secrets.
+is_readable "$cachewright_dir/start.vars" || give_up "cannot read $cachewright_dir/start.vars: roll out the whole directory of the node again"
+. "$cachewright_dir/start.vars"
+# It comes last in the file, so the others are complete.
+[ -n "${kind-}" ] || give_up "$cachewright_dir/start.vars is incomplete: roll out the whole directory of the node again"
+: "${kind:?}"                # standalone, replicated, watched (by sentinels), cluster or sentinel
+: "${parts:?}"               # the scripts that start.sh loads; each describes its own variables
+: "${file:?}" "${data:?}"    # the name of the configuration file, and the data directory
+: "${work:?}"                # the directory of the working files: that one, or if it is shared, cachewright-PORT in it
+here=$cachewright_dir working=$work/$file newline='
+'

@@ -1,0 +1,135 @@
+# Runs a server that sentinels watch. They decide who the primary is, and publish that on every server every two seconds.
+# So this script needs no connection to them, and not their password.
+
+: "${monitored:?}" # the name of this deployment in Sentinel
+: "${announced:?}" # the host name under which they know this server
+: "${votes:?}"     # how many sentinels a failover needs
+: "${priority:?}"  # the `replica-priority` of the spec
+: "${peers_save?}" # see peers.sh
+channel=__sentinel__:hello
+# After this time without any primary, a replica with old data is better than none.
+orphan_seconds=60
+
+# hellos HOST PORT: prints the messages of the sentinels on a server, the newest configuration first. Each has the
+# sender's HOST,PORT,ID,EPOCH and the primary's NAME,HOST,PORT,EPOCH (sentinelSendHello in sentinel.c).
+hellos() (
+    reply_seconds=3
+    ask "$1" "$2" SUBSCRIBE "$channel" | awk -F , -v name="$monitored" 'NF == 8 && $5 == name' | sort -t , -k 8,8nr
+)
+
+# names HELLOS HOST: whether the sentinels have this host as the primary.
+names() {
+    named=$(printf '%s\n' "$1" | head -n 1 | cut -d , -f 6)
+    [ -n "$named" ] && { [ "$named" = "$2" ] || [ "$named" = "$(address_of "$2")" ]; }
+}
+
+# A rollout goes on as soon as this passes, so the sentinels must be able to fail over to this server by then.
+check_role() {
+    [ -e "$here/joined" ] || not_ready 'it cannot be promoted yet'
+    watchers=$(own PUBSUB NUMSUB "$channel" | tail -n 1)
+    [ "$watchers" -ge "$votes" ] 2>/dev/null ||
+        not_ready "a failover needs $votes sentinels, but $watchers are connected: check that they run, and their password for the servers"
+    primary=$(field "$info" master_host)
+    names "$(hellos 127.0.0.1 "$port")" "${primary:-$announced}" ||
+        not_ready "its primary is ${primary:-itself}, but that of the sentinels is ${named:-unknown}"
+}
+
+# Sentinel would promote a replica that has never synced, except with this priority.
+launch() {
+    exec "$program" "$working" --replica-priority 0
+}
+
+# The primary that this replica has saved may be gone for good, and Sentinel takes minutes to correct that.
+find_lost_primary() {
+    while read -r host peer_port; do
+        [ -n "$host" ] || continue
+        has "$(ask "$host" "$peer_port" INFO replication)" '^role:master' || continue
+        orphaned=$(date +%s)
+        [ "$host" != "$(field "$info" master_host)" ] || continue
+        names "$(hellos "$host" "$peer_port")" "$host" || continue
+        # It may have been promoted in the meantime.
+        is_primary || say "following the primary $host: $(own REPLICAOF "$host" "$peer_port") $(own CONFIG REWRITE)"
+    done <<PEERS
+$peers
+PEERS
+}
+
+# An empty replica is only promoted if no peer can come back with data.
+is_promotable() {
+    ! has "$info" '^role:master\|^master_link_status:up' || return 0
+    [ -z "$peers_save" ] || has "$info" '^db[0-9]*:keys=' || return
+    [ $(($(date +%s) - orphaned)) -gt "$orphan_seconds" ] && [ -z "$(refusing_peers)" ]
+}
+
+# After all servers have lost their volumes, the sentinels may name a replica of this server, and have no candidate.
+correct_sentinels() {
+    heard=$(hellos 127.0.0.1 "$port")
+    if names "$heard" "$announced"; then
+        is_named=yes
+    elif [ -n "$named" ] && [ "$(field "$(ask "$named" "$port" INFO replication)" master_host)" = "$announced" ] && is_primary; then
+        announce "$announced" "$port"
+    fi
+}
+
+maintain() {
+    orphaned=$(date +%s) is_named=''
+    while :; do
+        info=$(own INFO)
+        if has "$info" '^loading:0'; then
+            ! has "$info" '^master_link_status:down' || find_lost_primary
+            if [ ! -e "$here/joined" ] && is_promotable && has "$(own CONFIG SET replica-priority "$priority")" '^OK'; then
+                : >"$here/joined"
+            fi
+            [ -n "$is_named" ] || ! has "$info" '^role:master' || correct_sentinels
+        else
+            orphaned=$(date +%s)
+        fi
+        if [ -e "$here/joined" ]; then sleep 5; else sleep 1; fi
+    done
+}
+
+# switch_to HOST PORT: the server pauses writes, waits for the replica, and then either follows it or goes on as before.
+switch_to() {
+    say "handing over to $1: $(own FAILOVER TO "$1" "$2" TIMEOUT 2000)"
+    for _ in $(seq 50); do
+        ! has "$(own INFO replication)" '^master_failover_state:no-failover' || break
+        sleep 0.1
+    done
+    # Its timeout does not cover a replica that stops answering after it has caught up. This is refused if it is over.
+    own FAILOVER ABORT >/dev/null
+    has "$(own INFO replication)" '^role:slave'
+}
+
+# announce HOST PORT: tells the sentinels and the replicas about the new primary. `SENTINEL FAILOVER` would choose one
+# itself, and lose the writes that arrive until clients notice. This message is ignored if a failover has come first.
+announce() {
+    printf '%s\n' "$heard" | awk -F , -v OFS=, -v host="$1" -v port="$2" '
+        { sender[$3] = $1 OFS $2 OFS $3; name = $5; if ($4 >= epoch) epoch = $4 + 1 }
+        END { for (id in sender) print sender[id], epoch, name, host, port, epoch }
+    ' | while read -r message; do
+        own PUBLISH "$channel" "$message"
+        ask "$1" "$2" PUBLISH "$channel" "$message"
+    done >/dev/null
+    say "saving the new roles: $(ask "$1" "$2" CONFIG REWRITE) $(own CONFIG REWRITE)"
+    printf '%s\n' "$peers" | while read -r host peer_port; do
+        case $host in '' | "$1") continue ;; esac
+        has "$(ask "$host" "$peer_port" INFO replication)" '^role:slave' || continue
+        say "pointing $host to it: $(ask "$host" "$peer_port" REPLICAOF "$1" "$2") $(ask "$host" "$peer_port" CONFIG REWRITE)"
+    done
+}
+
+hand_over() {
+    while is_primary && find_successor; do
+        heard=$(hellos 127.0.0.1 "$port")
+        if [ "$votes" = 1 ] || { [ -n "$heard" ] && ! names "$heard" "$announced"; }; then
+            say 'cannot hand over: it takes two sentinels that have this server as their primary'
+            return
+        fi
+        # A sentinel ignores its own messages, and would count an unknown sender as one more sentinel.
+        [ "$(printf '%s\n' "$heard" | cut -d , -f 3 | sort -u | wc -l)" -ge 2 ] || { say 'waiting for two sentinels' && continue; }
+        # Again, because other containers may have got SIGTERM a moment later.
+        find_successor || return
+        # shellcheck disable=SC2086 # a host and a port
+        if switch_to $successor; then announce $successor; fi
+    done
+}

@@ -1,0 +1,118 @@
+# Replicas copy whatever their primary has loaded: nothing, or after a crash less than they have. So a primary asks the
+# other nodes first. If one of them has replaced it, it follows that one. If they wait for it and have more, it does not
+# start. docs/rollout.md lists what ends each wait. `judge_start` in the planner of `apply` has the same rules.
+
+: "${accepts_loss?}" # whether every start is as after --accept-data-loss
+: "${deployment?}"   # its name, for messages
+# Nothing runs after a power failure. So the note `unsaved` is written before the start, and only a good end removes it.
+unsaved=$work/.unsaved accepted=$work/.accept-data-loss
+
+# Without Sentinel or a cluster, a refused start is an outage. An AOF that is flushed before each reply avoids that.
+can_fall_behind() {
+    [ -n "${peers-}" ] || return 1
+    ! { [ "$kind" = replicated ] && is_aof_on "$working" && [ "$(setting appendfsync '' "$working")" = always ] &&
+        [ "$(setting no-appendfsync-on-rewrite no "$working")" = no ]; }
+}
+
+# is_newer_than SECONDS FILE
+is_newer_than() {
+    [ -e "$2" ] && [ $(($(date +%s) - $(date -r "$2" +%s))) -le "$1" ]
+}
+
+note_start() {
+    can_fall_behind || { rm -f "$unsaved" && return; }
+    # A full disk must not prevent the start. An empty file needs no space.
+    touch "$unsaved" && { sync "$unsaved" "$work" 2>/dev/null || sync; }
+}
+
+# note_stop STATUS: empty if the server has not run.
+note_stop() {
+    [ -n "$1" ] && can_fall_behind || return 0
+    rm -f "$accepted"
+    case $1 in
+        # It also exits with 0 after SHUTDOWN NOSAVE. Freeing a lot of memory after the last snapshot takes a while.
+        0) is_aof_on "$working" || { saves "$working" && is_newer_than 60 "$data/$(setting dbfilename dump.rdb "$working")"; } ;;
+        # It has rejected its configuration, or could not be run (sh, systemd.exec), so it has taken no writes.
+        1 | 12[67] | 2??) is_newer_than 5 "$unsaved" ;;
+        *) false ;;
+    esac && rm -f "$unsaved" && return
+    # The unit that started it may have been too old to leave the note.
+    [ -e "$unsaved" ] || note_start
+}
+
+note_accepted_loss() {
+    refuse_running
+    { mkdir -p "$work" && touch "$accepted"; } 2>/dev/null || give_up "$(id -un) cannot write to $data: run this as the user of the server"
+    printf '%s: the next start may lose data\n' "$0"
+}
+
+# refuse_loss WHY WHAT_TO_DO: refuses a start that may lose keys. A running server still has its data.
+refuse_loss() {
+    state='has no data to start with'
+    if has_saved_data; then
+        state='was the primary'
+        [ ! -e "$unsaved" ] || state='did not save its last writes'
+    fi
+    if [ -n "$only_check" ]; then
+        printf '%s: note: after a restart this server would have no data, and %s: %s\n' "$0" "$1" "$2" >&2
+    elif [ -n "$accepts_loss" ] || [ -e "$accepted" ]; then
+        printf '%s: this server %s, and %s: starting anyway\n' "$0" "$state" "$1" >&2
+    else
+        give_up "this server $state, and $1: $2. To start it once and accept the loss, run as $(id -un): sh $0 --accept-data-loss"
+    fi
+}
+
+# Prints the replication offset in the header of the snapshot, if it has one. A number there is text after its length, or
+# 1, 2 or 4 bytes after 192, 193 or 194 (rdbEncodeInteger in rdb.c).
+snapshot_offset() {
+    od -An -v -tu1 -N 400 "$rdb" | awk '
+        { for (i = 1; i <= NF; i++) { bytes[++count] = $i; text = text sprintf("%c", $i > 32 && $i < 127 ? $i + 0 : 46) } }
+        END {
+            if (!match(text, /repl-offset/)) exit
+            at = RSTART + RLENGTH
+            if (bytes[at] < 192) offset = substr(text, at + 1, bytes[at])
+            else for (i = bytes[at] == 194 ? 4 : bytes[at] - 191; i > 0; i--) offset = 256 * offset + bytes[at + i]
+            printf "%.0f\n", offset
+        }
+    '
+}
+
+# A replica that has restarted as well only has its own files, which may be older than those of this server, or left over
+# from its first sync. So it only counts if its snapshot has a higher offset, as when this server has crashed during its
+# restart. Offsets continue after a promotion, but replication IDs change. An AOF has no offset, and lacks very little.
+ignore_restored_replicas() {
+    has_saved_data || [ -z "$peers_save" ] || return 0
+    saved_offset=''
+    ! has_saved_data || is_aof_on "$next" || saved_offset=$(snapshot_offset)
+    answers=$(printf '%s\n' "$answers" | awk -v saved="$saved_offset" '
+        $7 == "restored" && (saved == "" || $6 + 0 <= saved + 0) { sub(/^following/, "waiting") }
+        { print }
+    ')
+}
+
+# Whether a stopped node may come back with keys that this server lacks. Without a client, all nodes seem stopped.
+may_return_with_keys() {
+    if saves "${last:-$next}"; then
+        [ -n "$no_client" ] && [ -e "$unsaved" ]
+    else
+        [ -n "$no_client$peers_save" ]
+    fi
+}
+
+# Refuses if other nodes may have keys that the files of this server lack. In a cluster, it lets a replica take over.
+protect_others() {
+    ignore_restored_replicas
+    if has_peers following; then
+        replicas=$matching way_out="promote one with \`cachewright failover SPEC $deployment\`"
+        [ "$kind" = replicated ] || way_out="wait for the failover, or $way_out"
+        [ "$kind" != cluster ] || ! with_login promote_replica || return 0
+        refuse_loss "its replicas ($replicas) would delete their keys to copy it" "$way_out"
+    elif has_peers loading; then
+        refuse_loss "$matching is still loading its keys" 'wait for it'
+    elif has_peers refusing; then
+        reply=$(printf '%s\n' "$answers" | sed -n 's/^refusing \([^ ]*\) \([^ ]*\) /\1:\2 answers: /p' | head -n 1)
+        refuse_loss 'does not know whether its replicas have keys' "allow it to send ROLE and INFO keyspace ($reply)"
+    elif [ -z "$is_first" ] && { has_peers silent || { has_peers stopped && may_return_with_keys; }; }; then
+        refuse_loss "cannot ask $matching, which may have the keys" "${no_client:+install $client or set CACHE_CLI to its path, and }start them first"
+    fi
+}

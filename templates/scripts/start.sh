@@ -1,0 +1,125 @@
+#!/bin/sh
+# Prepares the working file of a Redis, Valkey or Sentinel server: the rendered file with the secrets, which the server
+# may rewrite. This script is part of cachewright; see `cachewright explain rollout`. Run it as the user of the server.
+#
+#   start.sh [OPTION]                        prepares; without an option, only while the server is stopped
+#   start.sh [OPTION] PROGRAM [ARGUMENT...]  prepares, then runs PROGRAM with the working file
+#     --check                                only checks everything that a start needs
+#     --renew                                drops what the server has saved in the file; without PROGRAM, at the next start
+#   start.sh --starting | --stopped STATUS   notes that the server is about to run, or how it has ended
+#   start.sh --accept-data-loss              lets a primary start once, even if it or its replicas then lose keys
+#
+# Exit codes: 0 prepared · 1 not prepared, and the working files are as they were; one line says why · 2 wrong usage
+
+set -u
+umask 077
+# Without the dot, awk would take a path such as env=prod/users.acl for an assignment.
+case $0 in /*) cachewright_dir=${0%/*} ;; */*) cachewright_dir=./${0%/*} ;; *) cachewright_dir=. ;; esac
+[ -s "$cachewright_dir/common.sh" ] || { echo "$0: common.sh is missing: install all scripts beside this one" >&2 && exit 1; }
+. "$cachewright_dir/common.sh"
+# shellcheck disable=SC2086 # a list of names
+load $parts
+
+cannot_write() {
+    give_up "cannot write to $data: is the disk full?"
+}
+
+# Creates the directory for new files. Leftovers of a killed start are removed after a day.
+make_staging_dir() {
+    [ -z "$staging" ] || return 0
+    [ -n "$only_check" ] || with_part data-dir refuse_running
+    find "$data/." ! -name . -prune -name '.start.*' -mtime +0 -exec rm -rf {} + 2>/dev/null
+    staging=$(mktemp -d "$data/.start.XXXXXX" 2>/dev/null) || cannot_write
+}
+
+# Whether a new file was written; there is none if nothing changed.
+is_new() {
+    [ -n "$staging" ] && [ -f "$staging/$1" ]
+}
+
+# put NAME FILE: atomically moves a new file into place.
+put() {
+    is_new "$1" || return 0
+    # If sync does not support files, it takes longer.
+    sync "$staging/$1" 2>/dev/null || sync
+    why=$(mv -f "$staging/$1" "$2" 2>&1) || give_up "cannot write $2: ${why:-mv fails}"
+}
+
+# The text of the working file, without the parts that are kept from the old one.
+assemble() {
+    cat "$rendered" || return
+    [ -z "$added" ] || printf '\n# Secrets, added by start.sh\n%s' "$added"
+}
+
+# Whether the working file is up to date, apart from changes by the server itself.
+is_current() {
+    first=''
+    [ ! -f "$working" ] || IFS= read -r first <"$working"
+    [ "$first" = "$marker" ] && [ "$option" != --renew ]
+}
+
+# Of its old working file, a server keeps only its role.
+make_server_file() {
+    old=$working is_first='' role=''
+    ! is_current || return 0
+    with_part roles find_role
+    make_staging_dir
+    [ -z "$role" ] || role="$newline# The role is the servers' own business$newline$role$newline"
+    { printf '%s\n' "$marker" && assemble && printf '%s' "$role"; } 2>/dev/null >"$staging/$file" || cannot_write
+}
+
+install() {
+    with_part data-files install_data_files
+    with_part host install_copies
+    # In this order: if it ends between the two, the next start does both.
+    put users "$users"
+    put stamp "$users.stamp"
+    put "$file" "$working"
+    # Without the stamp, old users do not come back if the spec has users again.
+    [ -n "$users" ] || rm -f "$work/users.acl.stamp"
+    with_part roles remove_predecessor
+    rm -f "$work/.next-start" "$work/.accept-data-loss"
+}
+
+prepare() {
+    # Variables from the environment would be passed on with their new values.
+    unset -v value stored added line quoted hashes text password sum
+    export LC_ALL=C
+    rendered=$here/$file staging='' hasher=sha256sum secrets_file=''
+    need "$rendered"
+    [ -z "$users" ] || need "$here/users.acl"
+    with_part host inspect_host
+    gather_secrets
+    with_part host check_host
+    [ -d "$data" ] || mkdir -p "$data" 2>/dev/null || cannot_write
+    trap '[ -z "$staging" ] || rm -rf "$staging"' EXIT
+    trap 'exit 1' HUP INT TERM
+    sum=$(assemble | sha256)
+    check_sum
+    marker="# Working file, made by start.sh of the SHA-256 $sum"
+    [ -z "$users" ] || make_users_file
+    if [ "$kind" = sentinel ]; then make_sentinel_file; else make_server_file; fi
+    with_part data-files plan_data_files
+    with_part roles consider_peers
+    with_part cluster consider_shard
+    with_part host check_destinations
+    if [ -z "$only_check" ]; then install; else with_part host finish_check; fi
+}
+
+option='' only_check=''
+case ${1-} in
+    --help | -h) awk 'NR == 1 { next } /^$/ { exit } { sub(/^# ?/, ""); print }' "$0"; exit ;;
+    --starting) with_part crashes note_start; exit ;;
+    --stopped) with_part crashes note_stop "${2-}"; exit ;;
+    --accept-data-loss) with_part crashes note_accepted_loss; exit ;;
+    --check | --renew) option=$1 && shift ;;
+    -*) printf '%s: unknown option %s; see %s --help\n' "$0" "$1" "$0" >&2; exit 2 ;;
+esac
+case $option:$# in --check:* | --*:0) only_check=yes ;; esac
+program=${1-}
+# In a separate step, so that the server does not get the locale and variables of the preparation.
+(prepare) || exit
+[ -z "$only_check" ] && [ $# -gt 0 ] || exit 0
+shift
+[ "$kind" != sentinel ] || set -- --sentinel "$@"
+exec "$program" "$working" "$@"
