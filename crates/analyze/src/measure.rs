@@ -17,7 +17,7 @@ use cachewright_scan::existing::check_stack;
 use cachewright_scan::{Stack, server_from_state};
 
 use crate::set::synced_replicas;
-use crate::{KeyCounter, MeasuredNode, sampling};
+use crate::{KeyCounter, MeasuredNode, Place, sampling};
 
 /// About a fifth of the rate of an unlimited scan over loopback.
 pub const DEFAULT_KEYS_PER_SECOND: u32 = 20_000;
@@ -32,6 +32,7 @@ pub struct MeasureTarget<'m> {
     pub connection_details: ConnectionDetails,
     /// Where its peers reach it, according to the spec.
     pub declared: Option<Endpoint>,
+    pub place: Place,
     pub connect_options: Result<ConnectOptions, Error>,
 }
 
@@ -50,6 +51,7 @@ impl MeasureTarget<'_> {
                 tls_cli_args: Vec::new(),
             },
             declared: None,
+            place: Place::default(),
             connect_options: Ok(server),
         }
     }
@@ -73,6 +75,7 @@ pub fn endpoints<'m>(
                 },
                 connection_details: ConnectionDetails::new(model, node, access),
                 declared: Some(Endpoint::from_node(model, node)),
+                place: Place::new(model, node, access),
                 connect_options: server,
             }
         });
@@ -108,6 +111,7 @@ pub fn measure<'m>(
                 .declared
                 .clone()
                 .unwrap_or_else(|| running_endpoint(&endpoint.connection_details.address, &first.state)),
+            place: endpoint.place.clone(),
             last_reading: first.clone(),
             first_reading: first,
             now: time::OffsetDateTime::now_utc(),

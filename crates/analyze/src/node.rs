@@ -9,7 +9,7 @@ use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Deployment, Keyspace, ServerConfig};
 use time::OffsetDateTime;
 
-use super::KeyUsage;
+use super::{KeyUsage, Place};
 
 /// With a smaller share of expiring keys, a `volatile-*` policy frees too little memory.
 const MIN_EVICTABLE_FRACTION: f64 = 0.1;
@@ -29,6 +29,7 @@ pub struct MeasuredNode<'m> {
     pub connection: ConnectionDetails,
     /// Where its peers reach it.
     pub endpoint: Endpoint,
+    pub place: Place,
     pub first_reading: Reading,
     pub last_reading: Reading,
     /// The date and time of the readings.

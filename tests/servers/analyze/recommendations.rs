@@ -99,6 +99,7 @@ fn memory_is_unused_after_a_week() {
     let NodeState::Server(state) = &mut last.state else { panic!("{last:?}") };
     state.observed.counters.set("uptime_in_days", 7);
     let nodes = [MeasuredNode {
+        place: cachewright_analyze::Place::default(),
         group_name: String::new(),
         name: String::new(),
         spec_node: None,

@@ -21,6 +21,7 @@ mod no_quorum;
 mod no_replica;
 mod open_slot;
 mod outgrown_encoding;
+mod primaries_gathered;
 mod primary_down;
 mod replica_lagging;
 mod replication_broken;

@@ -36,6 +36,9 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     if tolerance == FaultTolerance::Nothing {
         return None;
     }
+    if deployment.in_cluster() && deployment.platform().has_pods() {
+        return check_scheduled_cluster(deployment);
+    }
     let groups = ReplicationGroupsByHost::new(deployment);
     let check_domains = |kind: Survives| {
         failure_domains(model, deployment, kind).iter().find_map(|domain| match &deployment.topology {
@@ -63,6 +66,21 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         let diagnostic = check_domains(kind)?;
         Some(suggest_lower_survives(diagnostic, kind))
     })
+}
+
+/// The manifests keep the pods of a shard apart. But a scheduler knows no roles, and each rollout moves them.
+fn check_scheduled_cluster(deployment: &Deployment) -> Option<Diagnostic> {
+    let survives = deployment.spec.survives?;
+    let (name, kind, platform) =
+        (&deployment.name.value, survives.value.name(), deployment.platform().title());
+    let title = format!(
+        "on {platform}, most primaries of `{name}` can end up in one {kind}, whose failure stops the cluster"
+    );
+    let diagnostic = Diagnostic::new(RULE, survives.span, title)
+        .help("run `analyze` after each rollout and drain: it reports that, with the failover that spreads them")
+        .help("then allow this rule in `[lints]`; or use `topology = \"sentinel\"`, which keeps the promise by itself")
+        .note(format!("each shard still has its data in another {kind}, where `failover` can promote it"));
+    Some(diagnostic.owned_by(name))
 }
 
 fn check_sentinels(

@@ -1,0 +1,38 @@
+//! Where a server runs.
+
+use cachewright_live::FleetAccess;
+use cachewright_model::spec::Survives;
+use cachewright_model::{AnyNode, Model};
+
+/// The machine and the zone of a server. Each is `None` if it is unknown.
+#[derive(Debug, Clone, Default)]
+pub struct Place {
+    host: Option<String>,
+    zone: Option<String>,
+}
+
+impl Place {
+    /// Asks `kubectl` for the pods of a cluster. No rule needs the place of other pods.
+    pub(crate) fn new(model: &Model, node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Self {
+        if node.platform().has_hosts() {
+            let host = model.machine_address(node.host());
+            // As for `check`, a host without a zone is a zone of its own.
+            let zone = model.host(node.host()).zone().unwrap_or(host);
+            return Place { host: Some(host.to_owned()), zone: Some(zone.to_owned()) };
+        }
+        if node.deployment.in_cluster()
+            && let Some(kubectl) = access.kubectl_for(node)
+            && let Some(pod) = kubectl.pod(&node.id().0)
+        {
+            return Place { host: pod.host.clone(), zone: kubectl.zone(pod).map(str::to_owned) };
+        }
+        Place::default()
+    }
+
+    pub(crate) fn of(&self, kind: Survives) -> Option<&str> {
+        match kind {
+            Survives::Zone => self.zone.as_deref(),
+            Survives::Host | Survives::Nothing => self.host.as_deref(),
+        }
+    }
+}
