@@ -1,0 +1,85 @@
+//! Starts the cluster of cluster.sh, and runs a test in its network.
+
+use std::process::Command;
+
+use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::servers::{Engine, Server, Servers};
+use cachewright_test_servers::tools::{run_successfully, tool_path};
+use tempfile::TempDir;
+
+use crate::containers::Image;
+use crate::platforms::docker;
+
+/// Set for the commands of cluster.sh, and so also for a test that runs inside.
+const STATE_VARIABLE: &str = "KUBE_STATE";
+pub(super) const EXPORTER_IMAGE: &str = "exporter:test";
+
+pub(super) fn server(engine: Engine) -> &'static Server {
+    Servers::get(engine, if engine == Engine::Valkey { "9.1.0" } else { "7.4" })
+}
+
+pub(super) fn image(engine: Engine) -> String {
+    format!("{}:test", engine.name())
+}
+
+pub(super) fn cluster_script() -> Command {
+    Command::new(repo_path("tests/servers/platforms/kubernetes/cluster.sh"))
+}
+
+struct Cluster {
+    dir: TempDir,
+}
+
+impl Cluster {
+    fn command(&self, name: &str) -> Command {
+        let mut command = cluster_script();
+        command.arg(name).env(STATE_VARIABLE, self.dir.path().join("state"));
+        command.env("KUBE_TOOLS", repo_path(".tools")).env("KUBE_IMAGES", self.dir.path().join("images.tar"));
+        command
+    }
+
+    /// The other images are that of Redis with another entry point.
+    fn save_images(&self) {
+        let [redis, valkey] = [Engine::Redis, Engine::Valkey].map(|engine| Image::build(server(engine)));
+        let tags = [&image(Engine::Redis), &image(Engine::Valkey), "pause:test", EXPORTER_IMAGE];
+        docker(&["tag", &redis.tag, tags[0]]);
+        docker(&["tag", &valkey.tag, tags[1]]);
+        let container = docker(&["create", &redis.tag]).trim().to_owned();
+        docker(&[
+            "commit",
+            r#"--change=ENTRYPOINT ["sh", "-c", "exec sleep infinity"]"#,
+            &container,
+            tags[2],
+        ]);
+        let exporter = tool_path("libraries/root/usr/bin/prometheus-redis-exporter");
+        docker(&["cp", exporter.to_str().unwrap(), &format!("{container}:/bin/exporter")]);
+        docker(&["commit", r#"--change=ENTRYPOINT ["exporter"]"#, &container, tags[3]]);
+        docker(&["rm", "--volumes", &container]);
+        docker(
+            &[&["save", "--output", self.dir.path().join("images.tar").to_str().unwrap()], &tags[..]]
+                .concat(),
+        );
+        docker(&[&["rmi"], &tags[..]].concat());
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        let _ = self.command("down").status();
+    }
+}
+
+/// Starts a cluster, and runs the current test again in a process that has its network and its DNS, and `kubectl`.
+/// There, this calls `test`. Each pod uses up one of `volumes_per_node`.
+pub(super) fn in_cluster(volumes_per_node: usize, test: impl FnOnce()) {
+    if std::env::var_os(STATE_VARIABLE).is_some() {
+        return test();
+    }
+    let cluster = Cluster { dir: TempDir::with_prefix("cachewright-kube-").unwrap() };
+    cluster.save_images();
+    run_successfully(cluster.command("up").env("VOLUMES", volumes_per_node.to_string()));
+    let mut inside = cluster.command("inside");
+    inside.arg(std::env::current_exe().unwrap()).args(["--exact", "--ignored", "--nocapture"]);
+    let status = inside.arg(std::thread::current().name().unwrap()).status().unwrap();
+    assert!(status.success(), "the test has failed in the cluster");
+}

@@ -1,0 +1,269 @@
+//! Runs the manifests on a real cluster with three nodes in three zones, under a client that writes all the time.
+
+mod cluster;
+mod release;
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use cachewright_test_servers::files::{repo_path, tree, write};
+use cachewright_test_servers::servers::Engine;
+use cachewright_test_servers::tls::Certificates;
+use cachewright_test_servers::tools::run_successfully;
+use cachewright_test_servers::wait::try_until;
+
+use self::cluster::{EXPORTER_IMAGE, cluster_script, image, in_cluster};
+use self::release::{Release, TIMEOUT, access, spread_spec, wait_for_round};
+use super::{Topology, render_example};
+use crate::apply::dead_primary::pause_writes;
+use crate::support::cli::run_in;
+use crate::support::writer::{Route, Writer};
+
+const ENGINES: [Engine; 2] = [Engine::Redis, Engine::Valkey];
+
+/// The results are in the order of the items.
+fn at_once<I: Send, T: Send>(items: impl IntoIterator<Item = I>, work: impl Fn(I) -> T + Sync) -> Vec<T> {
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = items.into_iter().map(|item| scope.spawn(|| work(item))).collect();
+        threads.into_iter().map(|thread| thread.join().unwrap()).collect()
+    })
+}
+
+#[track_caller]
+fn finish(release: &Release, scenario: &str, writer: Writer) {
+    wait_for_round(&writer);
+    println!("{}: {scenario}: {:?}", release.namespace, writer.finish());
+}
+
+/// Kubernetes removes the primary and replaces the next pod at the same time.
+fn scale_down(release: &Release, spec: &str) {
+    let writer = release.writer(Topology::Sentinel);
+    release.succeed("failover cache --to cache-2 --yes");
+    release.apply(&spec.replace("replicas = 2", "replicas = 1"));
+    finish(release, "scale-down", writer);
+}
+
+/// The rollout stops at the first replica, and says why. Then an operator pushes it through.
+fn change_replication_password(release: &Release, pods: &[&str]) {
+    let writer = release.writer(Topology::Sentinel);
+    release.set_secret("REPLICA_PASSWORD", "another-0123456789");
+    let (replicas, primaries): (Vec<&str>, Vec<&str>) = pods.iter().partition(|pod| !release.is_primary(pod));
+    for pod in replicas {
+        release.kubectl(&format!("delete pod {pod}"));
+        release.wait_for_output(&format!("logs {pod}"), "put the old value back");
+    }
+    wait_for_round(&writer);
+    release.kubectl(&format!("delete pod {}", primaries[0]));
+    release.settle();
+    finish(release, "changed password", writer);
+}
+
+/// A cache without a volume, with the certificate of a TLS Secret and an exporter.
+fn standalone_cache() {
+    let (release, files) = (Release::new("standalone"), Certificates::generate());
+    release.kubectl(&format!(
+        "create secret generic issued --from-file=tls.crt={} --from-file=tls.key={} --from-file=ca.crt={}",
+        files.cert(),
+        files.key(),
+        files.ca_cert()
+    ));
+    release.apply(&format!(
+        "format = 1\nname = 'test'\nplatform = 'kubernetes'\n[redis.cache]\nversion = '7.4'\ntopology = 'standalone'\n\
+         config = {{ maxmemory = '64mb', save = [] }}\n\
+         container = {{ image = '{}', volume-size = 0, cpu = '50m', tls-secret = 'issued', exporter = '{EXPORTER_IMAGE}' }}\n\
+         tls = {{ port = 6380, cert-file = '/tls/cert', key-file = '/tls/key', ca-cert-file = '/tls/ca' }}\n\
+         users.app = {{ passwords.env = 'APP_PASSWORD', rules = '~* +@all' }}\n\
+         users.exporter = {{ passwords.env = 'OBSERVER_PASSWORD', library = 'redis-exporter' }}",
+        image(Engine::Redis)
+    ));
+    let mut exporter = TcpStream::connect(format!("{}:9121", release.host("cache-0"))).unwrap();
+    exporter.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+    let mut metrics = String::new();
+    exporter.read_to_string(&mut metrics).unwrap();
+    assert!(metrics.contains("\nredis_up 1"), "{metrics}");
+
+    let writer = Writer::start(Route::Servers(vec!["cache-0.standalone.svc:6379".to_owned()]), access());
+    release.kubectl("delete pod cache-0");
+    release.settle();
+    writer.wait_for_round();
+    println!("standalone: no writes for {:?}", writer.longest_stall());
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn a_scale_down_and_a_standalone_cache_as_root() {
+    in_cluster(4, || {
+        std::thread::scope(|scope| {
+            scope.spawn(standalone_cache);
+            let spec = spread_spec(Topology::Sentinel, Engine::Redis);
+            scale_down(&Release::install("watched", &spec), &spec);
+        });
+    });
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults --long"]
+fn long_run_scale_downs_and_changed_passwords_lose_no_write_as_root() {
+    const RUNS: usize = 20;
+    const AT_ONCE: usize = 5;
+    in_cluster(2 * RUNS + 5, || {
+        let next = AtomicUsize::new(0);
+        at_once(0..AT_ONCE, |_| {
+            while let run @ 0..RUNS = next.fetch_add(1, Ordering::Relaxed) {
+                let spec = spread_spec(Topology::Sentinel, ENGINES[run % 2]);
+                let release = Release::install(&format!("run-{run}"), &spec);
+                scale_down(&release, &spec);
+                change_replication_password(&release, &["cache-1", "cache-0"]);
+            }
+        });
+    });
+}
+
+/// Follows the advice of `analyze` until no zone has most primaries.
+fn spread_primaries(release: &Release) {
+    for _ in 0..6 {
+        let report = release.cachewright("analyze --duration=1s").combined_output();
+        let words = report.split_whitespace().collect::<Vec<_>>().join(" ");
+        let Some((_, advice)) = words.split_once("`cachewright failover SPEC ") else {
+            assert!(!report.contains("primaries-gathered"), "{report}");
+            return;
+        };
+        println!("{}: the primaries have gathered", release.namespace);
+        release.succeed(&format!("failover {} --yes", advice.split('`').next().unwrap()));
+    }
+    panic!("the advice leads nowhere");
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults --long"]
+fn long_run_a_rolling_update_a_drain_and_a_power_off_lose_no_write_as_root() {
+    in_cluster(12, || {
+        let kinds = ENGINES.into_iter().flat_map(|engine| {
+            [(Topology::Sentinel, "watched"), (Topology::Cluster, "sharded")].map(|kind| (engine, kind))
+        });
+        let releases = at_once(kinds, |(engine, (topology, name))| {
+            let spec = spread_spec(topology, engine);
+            let release = Release::install(&format!("{}-{name}", engine.name()), &spec);
+            let writer = release.writer(topology);
+            release.apply(&spec.replace("64mb", "65mb"));
+            release
+                .kubectl("rollout restart statefulset --selector=app.kubernetes.io/instance=sentinels-main");
+            release.settle();
+            finish(&release, "rolling update", writer);
+            release.wait_for_no_drift();
+            (release, topology)
+        });
+        let start_writers = || at_once(&releases, |(release, topology)| release.writer(*topology));
+        let any = &releases[0].0;
+
+        // A volume stays on its node, so an evicted pod waits until it is uncordoned. The budgets allow one at a time.
+        let writers = start_writers();
+        let drained = try_until(2 * TIMEOUT, || {
+            let report = any.try_kubectl("drain node1 --delete-emptydir-data --timeout=20s");
+            any.kubectl("uncordon node1");
+            report.contains("node1 drained").then_some(())
+        });
+        assert!(drained.is_some());
+        at_once(releases.iter().zip(writers), |((release, _), writer)| {
+            release.settle();
+            finish(release, "drain", writer);
+            spread_primaries(release);
+        });
+
+        let writers = start_writers();
+        let before = Instant::now();
+        run_successfully(cluster_script().args(["power-off", "2"]));
+        let after = Instant::now();
+        writers.iter().for_each(wait_for_round);
+        run_successfully(cluster_script().args(["power-on", "2"]));
+        at_once(releases.iter().zip(writers), |((release, _), writer)| {
+            release.wait_for_no_drift();
+            release.settle();
+            let outcome = writer.check();
+            println!("{}: power-off: {outcome:?}", release.namespace);
+            // Replication is asynchronous, so the very last writes may have reached no replica.
+            let window = before.checked_sub(Duration::from_millis(200)).unwrap()..after;
+            assert!(outcome.lost.iter().all(|write| window.contains(&write.acknowledged)));
+        });
+    });
+}
+
+/// The shipped overlay moves the pods to the namespace `staging`.
+fn overlay() {
+    let live = Release::install("caches", &spread_spec(Topology::Sentinel, Engine::Valkey));
+    let (writer, staging) = (live.writer(Topology::Sentinel), Release::new("staging"));
+    for (path, bytes) in tree(&repo_path("examples/platforms/overlay")) {
+        write(&live.dir.path().join("overlay").join(path), &bytes, 0o644);
+    }
+    staging.kubectl(&format!("apply --kustomize={}/overlay", live.dir.path().display()));
+    staging.settle();
+    assert_eq!(staging.kubectl("exec cache-1 -- id -u").trim(), "10001");
+    assert_eq!(redis::cmd("DBSIZE").query(&mut staging.connect("cache-1")), Ok(0));
+    staging.writer(Topology::Sentinel).finish();
+    finish(&live, "overlay", writer);
+    live.wait_for_no_drift();
+
+    // Sentinels that cannot log in would fail over to the first replica that accepts them.
+    let writer = live.writer(Topology::Sentinel);
+    live.set_secret("SENTINEL_PASSWORD", "another-0123456789");
+    live.kubectl("rollout restart statefulset");
+    live.wait_for_output("get events", "put the old value back");
+    live.wait_for_output("get events", "their password for the servers");
+    finish(&live, "changed password of the sentinels", writer);
+}
+
+fn add_and_remove_a_shard() {
+    // Of four primaries in three zones, two share one.
+    let spec = spread_spec(Topology::Cluster, Engine::Redis).replace("'zone'", "'host'");
+    let release = Release::install("resized", &spec.replace("shards = 3", "shards = 4"));
+    let writer = release.writer(Topology::Cluster);
+    release.write_spec(&spec);
+    release.succeed("apply --no-ssh --yes --accept=removal");
+    release.kubectl("delete statefulset cache-4");
+    release.apply(&spec);
+    release.wait_for_no_drift();
+    finish(&release, "removed shard", writer);
+
+    let writer = release.writer(Topology::Cluster);
+    release.kubectl("delete pvc data-cache-4-0 data-cache-4-1");
+    release.apply(&spec.replace("shards = 3", "shards = 4"));
+    release.succeed("apply --no-ssh --yes");
+    release.wait_for_no_drift();
+    finish(&release, "added shard", writer);
+}
+
+/// Neither of the two can vote for the other's replica.
+fn crash_most_primaries_of_a_cache() {
+    let spec = spread_spec(Topology::Cluster, Engine::Valkey).replace("appendonly = true", "save = []");
+    let release = Release::install("crashed", &spec);
+    let writer = release.writer(Topology::Cluster);
+    let mut primaries = ["cache-1-0", "cache-2-0"].map(|pod| release.connect(pod));
+    primaries.iter_mut().for_each(pause_writes);
+    for primary in &mut primaries {
+        redis::cmd("SHUTDOWN").arg("NOSAVE").arg("NOW").exec(primary).unwrap_err();
+    }
+    finish(&release, "two crashed primaries", writer);
+    release.settle();
+    release.wait_for_no_drift();
+    assert!(!release.is_primary("cache-1-0") && !release.is_primary("cache-2-0"));
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults --long"]
+fn long_run_an_overlay_other_shards_and_crashes_lose_no_write_as_root() {
+    in_cluster(20, || {
+        at_once([overlay, add_and_remove_a_shard, crash_most_primaries_of_a_cache], |scenario| scenario());
+
+        let example = Release::new("example");
+        render_example(example.dir.path(), "kubernetes");
+        std::fs::write(example.dir.path().join("all.yaml"), example.kubectl("kustomize out")).unwrap();
+        let run = run_in(example.dir.path(), &["check", "all.yaml"]);
+        assert!(
+            run.out.ends_with("no findings\n") && !run.out.contains("partly"),
+            "{}",
+            run.combined_output()
+        );
+    });
+}
