@@ -23,7 +23,7 @@ pub mod cli;
 
 use std::path::Path;
 
-use cachewright_scan::files::AccessPolicy;
+use cachewright_files::AccessPolicy;
 use cachewright_scan::input::Input;
 #[doc(inline)]
 pub use {

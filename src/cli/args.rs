@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use cachewright_deploy::change::Risk;
 use cachewright_diagnostic::{Rule, closest_match};
+use cachewright_files::{AccessPolicy, FileError, is_stdin, reject_checkout_symlinks};
 use cachewright_lint::Compiled;
 use cachewright_live::Address;
-use cachewright_scan::files::{AccessPolicy, FileError, is_stdin, reject_checkout_symlinks};
 use cachewright_scan::input::Input;
 use cachewright_servers::value::parse_duration;
 use clap::parser::ValueSource;

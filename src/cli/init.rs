@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
+use cachewright_files::{check_can_create, write_atomic};
 use cachewright_model::spec::is_name;
-use cachewright_scan::files::{check_can_create, write_atomic};
 
 use super::args::DEFAULT_SPEC;
 use super::exit::Exit;

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::pluralize;
+use cachewright_files::{check_can_overwrite, read_cli_file, write_atomic};
 use cachewright_live::learn::{
     FACTS_FILE_HEADER, facts_file, learn_from_binary, learn_from_server, parameters_file,
 };
@@ -10,7 +11,6 @@ use cachewright_live::redis::Credentials;
 use cachewright_live::{Address, Protocol};
 use cachewright_model::spec::Platform;
 use cachewright_platforms::{FamilyDefaults, backend};
-use cachewright_scan::files::{check_can_overwrite, read_cli_file, write_atomic};
 use cachewright_servers::catalog::{FactChanges, LearnedFacts};
 
 use super::drift::access::password_from_env;

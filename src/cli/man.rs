@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use cachewright_scan::files::{check_can_overwrite, write_atomic};
+use cachewright_files::{check_can_overwrite, write_atomic};
 use clap::Command;
 use clap_mangen::Man;
 

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::pluralize;
+use cachewright_files::{check_can_overwrite, write_atomic};
 use cachewright_lint::silence::allow_lints;
 use cachewright_model::Model;
 use cachewright_model::placement::report::{PINS_MARKER, json, pins_layer, table};
-use cachewright_scan::files::{check_can_overwrite, write_atomic};
 use cachewright_scan::input::Input;
 
 use super::args::{AllowArgs, DEFAULT_SPEC, FileAccessArgs, PlainFormat};

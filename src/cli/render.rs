@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 
 use cachewright_deploy::output::{file_changes, report};
 use cachewright_diagnostic::output::{PrintOptions, human};
+use cachewright_files::LocalSecrets;
 use cachewright_lint::silence::allow_lints;
 use cachewright_lint::{Compiled, template_diagnostics};
 use cachewright_model::{Model, SecretSource};
 use cachewright_platforms::{command_line, render_all, render_file};
 use cachewright_render::{Artifact, Layout, RenderError, RenderOptions, tree};
-use cachewright_scan::files::LocalSecrets;
 use cachewright_scan::repository::{RenderedOutput, find_outputs};
 
 use super::args::{AllowArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs};

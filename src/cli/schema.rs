@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use cachewright_explain::schema;
-use cachewright_scan::files::{check_can_overwrite, write_atomic};
+use cachewright_files::{check_can_overwrite, write_atomic};
 use cachewright_servers::catalog::Catalog;
 
 use super::args::FileAccessArgs;

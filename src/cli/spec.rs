@@ -4,12 +4,12 @@ use std::path::Path;
 
 use cachewright_deploy::local::{Binaries, Deviation, LocalFleet, compile};
 use cachewright_diagnostic::Rule;
+use cachewright_files::{LocalSecrets, SecretsFileError};
 use cachewright_lint::Compiled;
 use cachewright_lint::silence::allow_lints;
 use cachewright_model::{Checked, Model};
 use cachewright_platforms::{command_line, render_all};
 use cachewright_render::{Artifact, RenderOptions};
-use cachewright_scan::files::{LocalSecrets, SecretsFileError};
 use cachewright_scan::input::Input;
 
 use super::args::FileAccessArgs;

@@ -54,19 +54,11 @@ pub struct EditedFile {
     pub new: String,
 }
 
-/// A reader that can tell when two paths refer to the same file.
-pub trait CanonicalReader: FileReader {
-    /// The canonical form of `path`.
-    fn canonical_path(&self, path: &Path) -> PathBuf {
-        path.to_owned()
-    }
-}
-
 /// Applies the fixes of all specs. They must have been compiled from the current files.
 pub fn apply_fixes(
     specs: &[PathBuf],
     compiled: Vec<Compiled>,
-    files: &dyn CanonicalReader,
+    files: &dyn FileReader,
     today: Date,
 ) -> FixOutcome {
     apply_fixes_with(specs, compiled, files, &|texts| compile_edited(specs, files, texts, today))
@@ -79,7 +71,7 @@ type Recheck<'a> = dyn Fn(&BTreeMap<PathBuf, EditedFile>) -> Vec<Compiled> + 'a;
 pub fn apply_fixes_with(
     specs: &[PathBuf],
     compiled: Vec<Compiled>,
-    files: &dyn CanonicalReader,
+    files: &dyn FileReader,
     recheck: &Recheck<'_>,
 ) -> FixOutcome {
     Fixer { specs, files, recheck, editable: None }
@@ -88,7 +80,7 @@ pub fn apply_fixes_with(
 
 fn compile_edited(
     specs: &[PathBuf],
-    files: &dyn CanonicalReader,
+    files: &dyn FileReader,
     texts: &BTreeMap<PathBuf, EditedFile>,
     today: Date,
 ) -> Vec<Compiled> {
@@ -113,7 +105,7 @@ pub fn edit_and_fix(
     spec: &Path,
     compiled: Compiled,
     edits: &[Edit],
-    files: &dyn CanonicalReader,
+    files: &dyn FileReader,
     today: Date,
 ) -> Option<EditedSpec> {
     let specs = &[spec.to_owned()];
@@ -143,7 +135,7 @@ pub fn edit_and_fix(
 
 /// Reads edited files from memory, and all others from `files`.
 struct Overlay<'a> {
-    files: &'a dyn CanonicalReader,
+    files: &'a dyn FileReader,
     texts: &'a BTreeMap<PathBuf, EditedFile>,
 }
 
@@ -195,7 +187,7 @@ struct PendingFix {
 
 struct Fixer<'a> {
     specs: &'a [PathBuf],
-    files: &'a dyn CanonicalReader,
+    files: &'a dyn FileReader,
     recheck: &'a Recheck<'a>,
     /// The canonical paths of the files that fixes may change. `None` allows all.
     editable: Option<BTreeSet<PathBuf>>,
@@ -373,8 +365,6 @@ mod tests {
 
     use super::*;
     use crate::example::{EXAMPLE_DAY, Example, compile_example};
-
-    impl CanonicalReader for MemoryFiles {}
 
     /// Applies fixes to specs and writes them. Checks that a second run changes nothing.
     fn run(specs: &[&str], files: &mut MemoryFiles) -> FixOutcome {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::Edit;
+use cachewright_files::{AccessPolicy, ConfinedReader, Excludes, FileError, WriteError};
 use cachewright_lint::fix::EditedFile;
 use cachewright_lint::{Compiled, compile, compile_modified, fix};
 use cachewright_model::placement::repin;
@@ -13,7 +14,7 @@ use cachewright_servers::catalog::Release;
 
 use super::discover::{Discovery, discover, remove_alternatives};
 use super::existing::check_stack;
-use crate::files::{self, AccessPolicy, ConfinedReader, Excludes, FileError, WriteError};
+use crate::confined::ServerConfigReader;
 use crate::{ExistingServer, Loader, Stack, UnsupportedFormat};
 
 /// Why a path from the command line is not a usable input.
@@ -136,7 +137,7 @@ fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) ->
         return Err(InputError::NotServerConfig(spec.clone()));
     }
     // Spans must refer to one set of sources, so the groups are read again.
-    let files = reader.server_config_reader();
+    let files = ServerConfigReader::new(reader);
     let (mut loader, mut servers, mut seen) = (Loader::new(&files), Vec::new(), BTreeSet::new());
     for (project, (group, _)) in found.stacks.into_iter().enumerate() {
         let mut more = group.read_into(&mut loader);
@@ -171,7 +172,7 @@ pub fn check_command(
     today: Date,
 ) -> Compiled {
     let reader = ConfinedReader::for_inputs(&["."], policy);
-    let reader = reader.server_config_reader();
+    let reader = ServerConfigReader::new(&reader);
     let mut loader = Loader::new(&reader);
     let server = ExistingServer::from_command_line(command, &mut loader);
     check_stack(&loader.finish(vec![server]), release, today)
@@ -179,11 +180,5 @@ pub fn check_command(
 
 /// Writes edited specs back to the files that they were read from.
 pub fn save_edits(reader: &ConfinedReader, texts: &BTreeMap<PathBuf, EditedFile>) -> Result<(), WriteError> {
-    files::rewrite_files(reader, texts.values().map(|text| (&*text.name, &*text.old, &*text.new)))
-}
-
-impl fix::CanonicalReader for ConfinedReader {
-    fn canonical_path(&self, path: &Path) -> PathBuf {
-        self.resolve(path).unwrap_or_else(|_| path.to_owned())
-    }
+    cachewright_files::rewrite_files(reader, texts.values().map(|text| (&*text.name, &*text.old, &*text.new)))
 }

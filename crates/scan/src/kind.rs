@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use cachewright_diagnostic::closest_match;
+use cachewright_files::is_majority;
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::text::code_lines;
@@ -90,14 +91,6 @@ fn is_malformed_config(path: &Path, text: &str) -> bool {
             || has_server_name(path) && is_config_line(line)
     };
     code_lines(text).any(is_evidence) && !code_lines(text).any(|line| line.starts_with(['[', '<', '}']))
-}
-
-/// Whether more than half are true. An empty file passes.
-pub(crate) fn is_majority(recognized: impl Iterator<Item = bool>) -> bool {
-    recognized
-        .map(|is_known| if is_known { 1 } else { -1 })
-        .reduce(|a, b| a + b)
-        .is_none_or(|balance: i64| balance > 0)
 }
 
 /// Whether the name of a file or of its directory suggests a server.

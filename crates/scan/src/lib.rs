@@ -78,10 +78,10 @@
 
 pub mod check;
 mod conceal;
+mod confined;
 mod discover;
 pub mod example;
 pub mod existing;
-pub mod files;
 mod format;
 pub mod import;
 pub mod input;

@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use cachewright_files::{LocalSecrets, read_cli_file, read_unconfined};
 use cachewright_live::{FleetAccess, Kubectl, LoginOverride, Timeouts, TlsSettings};
 use cachewright_model::AnyNode;
-use cachewright_scan::files::{LocalSecrets, read_cli_file, read_unconfined};
 use cachewright_servers::secret::Secret;
 
 use super::super::args::{ConnectionArgs, TlsArgs, Via};

@@ -7,7 +7,7 @@ use cachewright_deploy::drift::baseline::Baseline;
 use cachewright_deploy::drift::report::DriftReport;
 use cachewright_diagnostic::output::{PrintOptions, human};
 use cachewright_diagnostic::pluralize;
-use cachewright_scan::files::{read_cli_file, write_atomic};
+use cachewright_files::{read_cli_file, write_atomic};
 
 use super::super::exit::Exit;
 use super::super::output::Output;

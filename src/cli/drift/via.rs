@@ -5,9 +5,9 @@ use std::path::Path;
 
 use anyhow::anyhow;
 use cachewright_diagnostic::closest_match;
+use cachewright_files::read_cli_file;
 use cachewright_live::{Address, declared_address};
 use cachewright_model::{AnyNode, Model};
-use cachewright_scan::files::read_cli_file;
 
 use super::super::args::{Via, parse_address_pair};
 

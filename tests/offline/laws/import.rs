@@ -7,13 +7,13 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use cachewright_diagnostic::{Fact, Facts, Level, Rule, Tag};
+use cachewright_files::AccessPolicy;
 use cachewright_lint::Compiled;
 use cachewright_lint::example::{EXAMPLE_DAY, compile_example};
 use cachewright_model::AnyNode;
 use cachewright_model::runtime::Runtime;
 use cachewright_scan::Stack;
 use cachewright_scan::existing::check_stack;
-use cachewright_scan::files::AccessPolicy;
 use cachewright_scan::import::{ImportedSpec, Severity, import};
 use cachewright_scan::input::read_stack;
 use cachewright_test_fleets::generated::TOPOLOGIES;

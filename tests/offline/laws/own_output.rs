@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use cachewright::{Artifact, Model, RenderOptions, compile_file, render_all};
 use cachewright_diagnostic::{Enabled, Fact, Facts, Rule};
+use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
 use cachewright_lint::example::{EXAMPLE_DAY, Example};
 use cachewright_render::MANIFEST;
 use cachewright_scan::check::{CheckOptions, check_inputs};
-use cachewright_scan::files::{AccessPolicy, ConfinedReader, Excludes};
 use cachewright_test_servers::files::write;
 
 use super::inputs::{Input, sample, specs};

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use cachewright::{Checked, Model, RenderOptions, render_all};
 use cachewright_deploy::local::compile::compile;
 use cachewright_deploy::local::{Binaries, LocalFleet};
-use cachewright_scan::files::AccessPolicy;
+use cachewright_files::AccessPolicy;
 use cachewright_scan::input::Input;
 use cachewright_test_fleets::mutations::specs::TODAY;
 use cachewright_test_servers::files::repo_path;

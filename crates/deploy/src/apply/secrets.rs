@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use cachewright_files::parse_secrets;
 use cachewright_live::Credentials;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Secret, SecretSource};
 use cachewright_render::start_script::passwords_in_start_vars;
-use cachewright_scan::files::parse_secrets;
 use cachewright_servers::text::conf::ConfDoc;
 use cachewright_servers::text::env_file::EnvFile;
 

@@ -4,9 +4,9 @@ use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
+use cachewright_files::write_atomic;
 use cachewright_live::crypto_provider;
 use cachewright_render::sha256_hex;
-use cachewright_scan::files::write_atomic;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
 use super::{LocalError, LocalFleet};

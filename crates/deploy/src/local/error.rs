@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use cachewright_scan::files::WriteError;
+use cachewright_files::WriteError;
 
 use super::modules::MODULES_VARIABLE;
 use super::{DIR_VARIABLE, VersionNote};

@@ -13,10 +13,10 @@ use std::fs::{self, DirBuilder, File};
 use std::os::unix::fs::{DirBuilderExt, symlink};
 use std::path::{Path, PathBuf};
 
+use cachewright_files::write_atomic;
 use cachewright_live::{Address, KnownSecrets};
 use cachewright_model::{peers, spec};
 use cachewright_render::{Artifact, PYTHON_DIR, sha256_hex};
-use cachewright_scan::files::write_atomic;
 
 pub use self::binaries::Binaries;
 pub(crate) use self::binaries::VersionNote;

@@ -48,6 +48,11 @@ pub trait FileReader {
         Err(io::Error::new(io::ErrorKind::Unsupported, message))
     }
 
+    /// The same path for every name of a file, so that a shared layer is edited once.
+    fn canonical_path(&self, path: &Path) -> PathBuf {
+        path.to_owned()
+    }
+
     /// Help text for a path that the spec is not allowed to read; `None` if the read failed for another reason.
     fn access_help(&self, _: &Path) -> Option<String> {
         None

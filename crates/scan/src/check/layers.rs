@@ -3,7 +3,8 @@
 
 use std::path::{Path, PathBuf};
 
-use cachewright_lint::{Compiled, fix};
+use cachewright_lint::Compiled;
+use cachewright_model::spec::FileReader;
 
 #[derive(Default)]
 pub struct SplitInputs {
@@ -14,10 +15,7 @@ pub struct SplitInputs {
     pub layers: Vec<(PathBuf, Vec<PathBuf>)>,
 }
 
-pub(crate) fn split_layers(
-    inputs: Vec<(PathBuf, Compiled)>,
-    files: &dyn fix::CanonicalReader,
-) -> SplitInputs {
+pub(crate) fn split_layers(inputs: Vec<(PathBuf, Compiled)>, files: &dyn FileReader) -> SplitInputs {
     let (paths, compiled): (Vec<_>, Vec<_>) = inputs.into_iter().unzip();
     let dependents = extended_by(&paths, &compiled, files);
     let mut split = SplitInputs::default();
@@ -33,11 +31,7 @@ pub(crate) fn split_layers(
 }
 
 /// For each input that is only a layer, the indexes of the specs that extend it. Empty for all other inputs.
-fn extended_by(
-    inputs: &[PathBuf],
-    compiled: &[Compiled],
-    files: &dyn fix::CanonicalReader,
-) -> Vec<Vec<usize>> {
+fn extended_by(inputs: &[PathBuf], compiled: &[Compiled], files: &dyn FileReader) -> Vec<Vec<usize>> {
     let real_paths: Vec<PathBuf> = inputs.iter().map(|path| files.canonical_path(path)).collect();
     let source_paths: Vec<Vec<PathBuf>> = compiled
         .iter()

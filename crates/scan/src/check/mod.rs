@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Diagnostic, Level, Rule, Sources, Tag};
+use cachewright_files::{ConfinedReader, Excludes};
 use cachewright_lint::fix::{FixOutcome, apply_fixes, apply_fixes_with, diagnostic_key};
 use cachewright_lint::{Compiled, compile, silence};
 use cachewright_model::spec::Date;
@@ -19,7 +20,6 @@ use self::layers::{SplitInputs, split_layers};
 use self::report::UncheckedRow;
 use super::discover::{UnreadFile, discover};
 use super::existing::check_stack;
-use crate::files::{ConfinedReader, Excludes};
 use crate::format::mentions_server;
 use crate::input::InputError;
 use crate::{InputFormat, Stack, normalize};

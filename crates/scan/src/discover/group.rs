@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Span, Tag};
-use cachewright_lint::fix::CanonicalReader;
+use cachewright_files::ConfinedReader;
+use cachewright_model::spec::FileReader;
 
 use super::{InputText, parent};
-use crate::files::ConfinedReader;
+use crate::confined::ServerConfigReader;
 use crate::format::{file_name, mentions_server};
 use crate::readers::unit_label;
 use crate::{
@@ -63,7 +64,7 @@ impl Group {
 
     /// `None` if there is nothing to report. Mistakes in files that have nothing to do with caches are not ours.
     fn read(self, reader: &ConfinedReader) -> Option<(Group, Stack)> {
-        let files = reader.server_config_reader();
+        let files = ServerConfigReader::new(reader);
         let mut loader = Loader::new(&files);
         let servers = self.read_into(&mut loader);
         let mut stack = loader.finish(servers);

@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use cachewright_lint::fix::CanonicalReader;
+use cachewright_files::{ConfinedReader, Excludes, FileError};
+use cachewright_model::spec::FileReader;
 use cachewright_servers::text::code_lines;
 use strum::VariantArray;
 
@@ -17,7 +18,7 @@ use self::classify::{FileClass, classify, is_candidate};
 pub(crate) use self::group::{Group, remove_alternatives};
 pub(crate) use self::unread::UnreadFile;
 use self::unread::UnreadReason;
-use crate::files::{ConfinedReader, Excludes, FileError};
+use crate::confined::{ServerConfigReader, read_config_input};
 use crate::format::{extension, file_name};
 use crate::input::InputError;
 use crate::kind::has_server_name;
@@ -83,7 +84,7 @@ pub(crate) fn discover(reader: &ConfinedReader, paths: &[PathBuf], excludes: &Ex
 impl Discovery {
     fn add_named(&mut self, reader: &ConfinedReader, path: &Path) -> Option<InputText> {
         let has_spec_extension = matches!(extension(path), "toml" | "json");
-        let text = match reader.read_config_input(path) {
+        let text = match read_config_input(reader, path) {
             Ok(text) => text,
             // Compiling it either succeeds or reports the error as a diagnostic.
             Err(_) if has_spec_extension => String::new(),
@@ -138,7 +139,7 @@ impl Discovery {
                 Ok(FileClass::Companion(format))
                     if !input_dirs.contains(&(format, parent(&entry).to_owned())) => {}
                 Ok(FileClass::Input(format) | FileClass::Companion(format)) => {
-                    match reader.read_config_input(&path) {
+                    match read_config_input(reader, &path) {
                         Ok(text) => inputs.push(InputText::new(&path, &text, format, reader)),
                         Err(error) => unread(UnreadReason::Error(error)),
                     }
@@ -175,7 +176,7 @@ impl Discovery {
 
 /// Whether this is the `Chart.yaml` of a chart that is only named after a server, such as one with its Secrets.
 fn runs_nothing(path: &Path, reader: &ConfinedReader) -> bool {
-    let (files, templates) = (reader.server_config_reader(), parent(path).join("templates"));
+    let (files, templates) = (ServerConfigReader::new(reader), parent(path).join("templates"));
     let may_have = |path: &Path, keys: &[&str]| {
         files
             .read_as(path, FileKind::Confidential)

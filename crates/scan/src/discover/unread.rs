@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Diagnostic, Sources, Syntax, builtin};
+use cachewright_files::{ConfinedReader, FileError};
 
 use super::{Group, parent};
-use crate::files::{ConfinedReader, FileError};
 use crate::{Stack, UnsupportedFormat, normalize};
 
 /// How many more servers of one file are named.

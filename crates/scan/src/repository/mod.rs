@@ -8,16 +8,15 @@ mod revisions;
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::Sources;
+use cachewright_files::{ConfinedReader, Excludes};
 use cachewright_lint::compile;
-use cachewright_lint::fix::CanonicalReader;
-use cachewright_model::spec::Date;
+use cachewright_model::spec::{Date, FileReader};
 
 pub use self::outputs::{OutputError, RenderedOutput, find_outputs};
 pub use self::revisions::{Content, Environment, EnvironmentPair, Revisions};
 use crate::check::is_spec;
 use crate::check::layers::{SplitInputs, split_layers};
 use crate::discover::discover;
-use crate::files::{ConfinedReader, Excludes};
 use crate::input::Input;
 
 /// Compiles the candidates of a search. Those in `known` count as specs even if they no longer look like one.

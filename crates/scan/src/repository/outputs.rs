@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
 use cachewright_model::spec::Date;
 use cachewright_render::tree::spec_and_layout;
 use cachewright_render::{Layout, MANIFEST};
 
 use super::compile_specs;
 use crate::discover::discover;
-use crate::files::{AccessPolicy, ConfinedReader, Excludes};
 use crate::input::InputError;
 use crate::normalize;
 

@@ -4,13 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::Sources;
+use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
 use cachewright_lint::Compiled;
-use cachewright_lint::fix::CanonicalReader;
-use cachewright_model::spec::Date;
+use cachewright_model::spec::{Date, FileReader};
 
 use super::{compile_specs, reads};
 use crate::discover::{Discovery, Group, discover};
-use crate::files::{AccessPolicy, ConfinedReader, Excludes};
 use crate::format::file_name;
 use crate::input::InputError;
 use crate::{InputFormat, Stack, normalize};

@@ -9,9 +9,9 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use cachewright_diagnostic::io_error_message;
+use cachewright_files::write_atomic;
 use cachewright_live::{KnownSecrets, Masked};
 use cachewright_model::Service;
-use cachewright_scan::files::write_atomic;
 use cachewright_servers::text::conf::split_args;
 use cachewright_servers::text::shell;
 use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};

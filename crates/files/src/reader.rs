@@ -1,6 +1,5 @@
 //! The reader for inputs and for every file that they refer to, on disk or in a git revision.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
@@ -11,19 +10,14 @@ use std::sync::{Arc, OnceLock};
 use cachewright_model::spec::FileReader;
 use cap_std::fs::{Dir, OpenOptions, OpenOptionsExt};
 
-use super::content::{expect_manifest, expect_script, expect_server_config, expect_spec_file, expect_values};
+use super::content::expect_spec_file;
 use super::revision::{GitTree, split_revision};
 use super::{
-    FileError, MAX_FILE_BYTES, O_NONBLOCK, logged_read, paths, read_limited, read_regular,
-    reject_checkout_symlinks,
+    FileError, O_NONBLOCK, logged_read, paths, read_limited, read_regular, reject_checkout_symlinks,
 };
-use crate::{FileKind, InputFormat, ReadError, RepositoryFiles};
 
 /// What diagnostics call standard input.
 const STDIN_NAME: &str = "<stdin>";
-
-/// The total size of the files that one input may include. Repeating an `include` must not exhaust memory.
-const MAX_INCLUDED_BYTES: u64 = 4 * MAX_FILE_BYTES;
 
 pub fn is_stdin(path: &Path) -> bool {
     path == Path::new("-")
@@ -40,7 +34,7 @@ pub enum AccessPolicy<'a> {
 
 /// Reads regular files of limited size below its root directories, and nothing in `.git`.
 ///
-/// As a [`FileReader`] it accepts only the files of a spec; `server_config_reader` is its counterpart for redis.conf.
+/// As a [`FileReader`] it accepts only the files of a spec. For other files, call [`Self::read_text`].
 #[derive(Clone)]
 pub struct ConfinedReader {
     /// Where relative paths start.
@@ -56,7 +50,7 @@ pub struct ConfinedReader {
     /// Replaces the working tree, if the input is in a git revision.
     revision: Option<Arc<GitTree>>,
     /// If set, a search sees exactly these files. They are relative to `base_dir`.
-    pub(crate) listing: Option<Arc<[PathBuf]>>,
+    pub listing: Option<Arc<[PathBuf]>>,
     unsaved: BTreeMap<PathBuf, String>,
 }
 
@@ -100,7 +94,7 @@ impl ConfinedReader {
     }
 
     /// A reader for an input that is a path or `REVISION:PATH`, and the name to read it by.
-    pub(crate) fn for_revision_or_path(
+    pub fn for_revision_or_path(
         input: &Path,
         policy: AccessPolicy<'_>,
     ) -> Result<(Self, PathBuf), FileError> {
@@ -123,7 +117,7 @@ impl ConfinedReader {
 
     /// Readers for the current repository: in `revision`, and in the working tree. Paths start at its top. Git lists
     /// the files of both, so that submodules and ignored files do not look like changes.
-    pub(crate) fn for_repository(revision: &str, policy: AccessPolicy<'_>) -> Result<[Self; 2], FileError> {
+    pub fn for_repository(revision: &str, policy: AccessPolicy<'_>) -> Result<[Self; 2], FileError> {
         let current_dir = std::env::current_dir()?;
         let tree = GitTree::open(revision, &current_dir)?;
         let reader = match policy {
@@ -140,7 +134,7 @@ impl ConfinedReader {
     }
 
     /// The repositories of the inputs, or their directories.
-    pub(crate) fn roots(&self) -> &[PathBuf] {
+    pub fn roots(&self) -> &[PathBuf] {
         &self.roots
     }
 
@@ -155,28 +149,23 @@ impl ConfinedReader {
     }
 
     /// A reader that sees unsaved edits, given by canonical path.
-    pub(crate) fn with_unsaved(&self, unsaved: BTreeMap<PathBuf, String>) -> Self {
+    pub fn with_unsaved(&self, unsaved: BTreeMap<PathBuf, String>) -> Self {
         ConfinedReader { unsaved, ..self.clone() }
     }
 
-    /// Reads an input that is not a spec: server configuration, a manifest or a systemd unit.
-    pub(crate) fn read_config_input(&self, name: &Path) -> Result<String, FileError> {
-        self.read_text(name, |real_path, text| {
-            // Manifests hold passwords in too many forms to let an MCP client choose one.
-            let is_user_manifest = self.allowed_paths.is_some()
-                && is_manifest(real_path, text)
-                && (name.file_name() == real_path.file_name() || is_manifest(name, text));
-            if is_user_manifest { Ok(()) } else { expect_server_config(text) }
-        })
+    /// Whether the user chose the inputs, rather than an MCP client.
+    pub fn has_user_inputs(&self) -> bool {
+        self.allowed_paths.is_some()
     }
 
-    /// A reader for the files that server configuration, a manifest or a unit refers to.
-    pub(crate) fn server_config_reader(&self) -> ServerConfigReader<'_> {
-        ServerConfigReader { reader: self, bytes_read: Cell::new(0) }
+    /// The same reader for the working tree. `None` if this one already reads the working tree.
+    pub fn for_working_tree(&self) -> Option<Self> {
+        self.revision.as_ref()?;
+        Some(ConfinedReader { revision: None, ..self.clone() })
     }
 
     /// Reads a file without checking its content. It may hold secrets, so the caller must not print it.
-    pub(crate) fn read_bytes(&self, path: &Path) -> Result<Vec<u8>, FileError> {
+    pub fn read_bytes(&self, path: &Path) -> Result<Vec<u8>, FileError> {
         self.read_resolved(&self.resolve(path)?)
     }
 
@@ -196,7 +185,8 @@ impl ConfinedReader {
     }
 
     /// The relative paths of the files at most `depth` levels below a directory. Symlinks are listed but not followed.
-    fn list_files(&self, dir: &Path, depth: usize, enough: usize) -> Result<Vec<String>, FileError> {
+    /// It may stop once it has more than `enough`.
+    pub fn list_files(&self, dir: &Path, depth: usize, enough: usize) -> Result<Vec<String>, FileError> {
         let real_path = self.resolve(dir)?;
         if let Some(tree) = self.revision_containing(&real_path) {
             let mut files = tree.list(&real_path)?;
@@ -241,7 +231,7 @@ impl ConfinedReader {
     }
 
     /// Reads a file as text. Unless the user chose it, `check_content` must accept its real path and text.
-    fn read_text(
+    pub fn read_text(
         &self,
         path: &Path,
         check_content: impl FnOnce(&Path, &str) -> Result<(), FileError>,
@@ -304,69 +294,16 @@ impl FileReader for ConfinedReader {
         self.list_files(dir, usize::MAX, usize::MAX).map_err(io::Error::other)
     }
 
+    fn canonical_path(&self, path: &Path) -> PathBuf {
+        self.resolve(path).unwrap_or_else(|_| path.to_owned())
+    }
+
     fn access_help(&self, path: &Path) -> Option<String> {
         let can_allow =
             self.allowed_paths.is_some() && matches!(self.resolve(path), Err(FileError::OutsideRoots(_)));
         // The input chose the path, so a command that names it would not be safe to paste.
         can_allow.then(|| "if you trust this input, allow the directory with `--allow-path DIR`".to_owned())
     }
-}
-
-/// A [`ConfinedReader`] that accepts only server configuration.
-pub(crate) struct ServerConfigReader<'a> {
-    reader: &'a ConfinedReader,
-    bytes_read: Cell<u64>,
-}
-
-impl RepositoryFiles for ServerConfigReader<'_> {
-    fn dir_name(&self, dir: &Path) -> Option<String> {
-        Some(self.reader.resolve(dir).ok()?.file_name()?.to_string_lossy().into_owned())
-    }
-
-    fn read_as(&self, path: &Path, kind: FileKind) -> Result<String, ReadError> {
-        if self.bytes_read.get() > MAX_INCLUDED_BYTES {
-            let limit = MAX_INCLUDED_BYTES >> 20;
-            return Err(ReadError::Unavailable(format!(
-                "the included files are larger than {limit} MiB in total"
-            )));
-        }
-        let check_content = |real_path: &Path, text: &str| match kind {
-            FileKind::ServerConfig => expect_server_config(text),
-            FileKind::Script => expect_script(real_path, text),
-            FileKind::Manifest => expect_manifest(real_path, text),
-            FileKind::Values => expect_values(real_path),
-            FileKind::Confidential => Ok(()),
-        };
-        let mut text = self.reader.read_text(path, check_content);
-        // Env files are rarely committed, so an old revision runs with today's.
-        if kind == FileKind::Confidential && self.reader.revision.is_some() && text.is_err() {
-            text = ConfinedReader { revision: None, ..self.reader.clone() }.read_text(path, check_content);
-        }
-        let text = text.map_err(|error| match error {
-            _ if error.is_not_found() => ReadError::NotFound,
-            FileError::UnexpectedContent(_) => ReadError::WrongKind(format!(
-                "{error}; if this one is safe to print, pass `--allow-path FILE`"
-            )),
-            _ => {
-                let help = self.reader.access_help(path).map(|help| format!("; {help}")).unwrap_or_default();
-                ReadError::Unavailable(format!("{error}{help}"))
-            }
-        })?;
-        self.bytes_read.update(|total| total + text.len() as u64);
-        Ok(text)
-    }
-
-    fn list_dir(&self, dir: &Path) -> Option<Vec<String>> {
-        self.reader.list_files(dir, usize::MAX, usize::MAX).ok()
-    }
-
-    fn list_dir_within(&self, dir: &Path, depth: usize, enough: usize) -> Option<Vec<String>> {
-        self.reader.list_files(dir, depth, enough).ok()
-    }
-}
-
-fn is_manifest(path: &Path, text: &str) -> bool {
-    InputFormat::detect(path, text).is_some_and(|format| format != InputFormat::Conf)
 }
 
 /// Ignores case, as the file systems of macOS do.

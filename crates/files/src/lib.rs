@@ -21,15 +21,15 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+pub use self::content::is_majority;
 pub use self::paths::reject_checkout_symlinks;
 pub use self::reader::{AccessPolicy, ConfinedReader, is_stdin};
 pub use self::secrets::{LocalSecrets, SecretsFileError, parse_secrets, write_secrets};
 pub use self::walk::Excludes;
-pub(crate) use self::write::rewrite_files;
-pub use self::write::{WriteError, check_can_create, check_can_overwrite, write_atomic};
+pub use self::write::{WriteError, check_can_create, check_can_overwrite, rewrite_files, write_atomic};
 
 /// Several times the size of a spec with 10,000 nodes.
-const MAX_FILE_BYTES: u64 = 4 << 20;
+pub const MAX_FILE_BYTES: u64 = 4 << 20;
 
 /// Without this flag, opening a FIFO blocks until it has a writer.
 const O_NONBLOCK: i32 = rustix::fs::OFlags::NONBLOCK.bits().cast_signed();

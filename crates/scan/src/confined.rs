@@ -1,60 +1,109 @@
-//! Checks that a file is what an input claims it to be.
+//! Reads other people's files through a [`ConfinedReader`], and checks that each is what an input claims it to be.
 //!
 //! A checkout also holds files that its authors must not see, such as a `secrets.env` or credentials written by a CI
-//! step. Many of them parse as TOML, JSON or redis.conf, and diagnostics would then quote every line as unknown.
+//! step. Many of them parse as redis.conf, and diagnostics would then quote every line as unknown.
 
-use std::ffi::OsStr;
+use std::cell::Cell;
 use std::path::Path;
 
-use cachewright_diagnostic::{Sources, closest_match};
-use cachewright_model::spec::parse::parse;
-use cachewright_model::spec::{EXTENDS, FactsSpec, Spec, UNSET};
+use cachewright_files::{ConfinedReader, FileError, MAX_FILE_BYTES};
+use cachewright_model::spec::FileReader;
 use cachewright_servers::text::code_lines;
 
-use super::FileError;
-use crate::InputFormat;
 use crate::format::{extension, file_name, first_word, yaml_key};
-use crate::kind::{is_majority, is_server_config};
+use crate::kind::is_server_config;
+use crate::{FileKind, InputFormat, ReadError, RepositoryFiles};
 
 /// Commands that no start script does without.
 const SCRIPT_WORDS: [&str; 9] = ["exec", "set", "if", "for", "echo", "cat", "sed", "cp", "}"];
 
-/// Accepts layers, facts files and templates. `real_path` is `path` with its symlinks resolved.
-pub(super) fn expect_spec_file(path: &Path, real_path: &Path, text: &str) -> Result<(), FileError> {
-    let extension = |path: &Path| path.extension().and_then(OsStr::to_str).map(str::to_ascii_lowercase);
-    // Both names must have the extension, or a symlink `a.j2` could lead to any file.
-    let has_spec_keys = match (extension(path).as_deref(), extension(real_path).as_deref()) {
-        (Some("j2"), Some("j2")) => return Ok(()),
-        (Some("j2"), _) => return Err(FileError::UnexpectedContent("a template (.j2)")),
-        (Some("toml"), Some("toml")) => {
-            let (table, _) = toml::de::DeTable::parse_recoverable(text);
-            is_majority(table.get_ref().keys().map(|key| is_spec_key(key.get_ref())))
-        }
-        (Some("json"), Some("json")) => {
-            let text = text.trim_start_matches('\u{feff}');
-            let mut sources = Sources::default();
-            let id = sources.add("layer.json", text);
-            match parse(id, sources.get(id)) {
-                Ok(table) => is_majority(table.entries.keys().map(|key| is_spec_key(key))),
-                // Syntax errors are reported without an excerpt.
-                Err(_) => text.trim_start().starts_with('{'),
-            }
-        }
-        _ => return Err(FileError::UnexpectedContent("part of a spec (.toml or .json)")),
-    };
-    if !has_spec_keys {
-        return Err(FileError::UnexpectedContent("part of a spec (too many unknown top-level keys)"));
+/// The total size of the files that one input may include. Repeating an `include` must not exhaust memory.
+const MAX_INCLUDED_BYTES: u64 = 4 * MAX_FILE_BYTES;
+
+/// A [`ConfinedReader`] for the files that server configuration, a manifest or a unit refers to.
+pub(crate) struct ServerConfigReader<'a> {
+    reader: &'a ConfinedReader,
+    bytes_read: Cell<u64>,
+}
+
+impl<'a> ServerConfigReader<'a> {
+    pub(crate) fn new(reader: &'a ConfinedReader) -> Self {
+        ServerConfigReader { reader, bytes_read: Cell::new(0) }
     }
-    Ok(())
+}
+
+impl RepositoryFiles for ServerConfigReader<'_> {
+    fn dir_name(&self, dir: &Path) -> Option<String> {
+        Some(self.reader.resolve(dir).ok()?.file_name()?.to_string_lossy().into_owned())
+    }
+
+    fn read_as(&self, path: &Path, kind: FileKind) -> Result<String, ReadError> {
+        if self.bytes_read.get() > MAX_INCLUDED_BYTES {
+            let limit = MAX_INCLUDED_BYTES >> 20;
+            return Err(ReadError::Unavailable(format!(
+                "the included files are larger than {limit} MiB in total"
+            )));
+        }
+        let check_content = |real_path: &Path, text: &str| match kind {
+            FileKind::ServerConfig => expect_server_config(text),
+            FileKind::Script => expect_script(real_path, text),
+            FileKind::Manifest => expect_manifest(real_path, text),
+            FileKind::Values => expect_values(real_path),
+            FileKind::Confidential => Ok(()),
+        };
+        let mut text = self.reader.read_text(path, check_content);
+        // Env files are rarely committed, so an old revision runs with today's.
+        if kind == FileKind::Confidential
+            && text.is_err()
+            && let Some(working_tree) = self.reader.for_working_tree()
+        {
+            text = working_tree.read_text(path, check_content);
+        }
+        let text = text.map_err(|error| match error {
+            _ if error.is_not_found() => ReadError::NotFound,
+            FileError::UnexpectedContent(_) => ReadError::WrongKind(format!(
+                "{error}; if this one is safe to print, pass `--allow-path FILE`"
+            )),
+            _ => {
+                let help = self.reader.access_help(path).map(|help| format!("; {help}")).unwrap_or_default();
+                ReadError::Unavailable(format!("{error}{help}"))
+            }
+        })?;
+        self.bytes_read.update(|total| total + text.len() as u64);
+        Ok(text)
+    }
+
+    fn list_dir(&self, dir: &Path) -> Option<Vec<String>> {
+        self.reader.list_files(dir, usize::MAX, usize::MAX).ok()
+    }
+
+    fn list_dir_within(&self, dir: &Path, depth: usize, enough: usize) -> Option<Vec<String>> {
+        self.reader.list_files(dir, depth, enough).ok()
+    }
+}
+
+/// Reads an input that is not a spec: server configuration, a manifest or a systemd unit.
+pub(crate) fn read_config_input(reader: &ConfinedReader, name: &Path) -> Result<String, FileError> {
+    reader.read_text(name, |real_path, text| {
+        // Manifests hold passwords in too many forms to let an MCP client choose one.
+        let is_user_manifest = reader.has_user_inputs()
+            && is_manifest(real_path, text)
+            && (name.file_name() == real_path.file_name() || is_manifest(name, text));
+        if is_user_manifest { Ok(()) } else { expect_server_config(text) }
+    })
+}
+
+fn is_manifest(path: &Path, text: &str) -> bool {
+    InputFormat::detect(path, text).is_some_and(|format| format != InputFormat::Conf)
 }
 
 /// Accepts redis.conf, sentinel.conf, ACL files, and memcached's options or sysconfig file.
-pub(super) fn expect_server_config(text: &str) -> Result<(), FileError> {
+fn expect_server_config(text: &str) -> Result<(), FileError> {
     if is_server_config(text) { Ok(()) } else { Err(FileError::UnexpectedContent("server configuration")) }
 }
 
 /// Accepts shell scripts, but not files that only set variables, because that is how credentials are passed to one.
-pub(super) fn expect_script(real_path: &Path, text: &str) -> Result<(), FileError> {
+fn expect_script(real_path: &Path, text: &str) -> Result<(), FileError> {
     let is_assignment = |word: &str| word.contains('=') || ["export", "declare", "readonly"].contains(&word);
     let mut commands = code_lines(text).map(first_word).filter(|word| !is_assignment(word));
     let is_marked = text.starts_with("#!") || matches!(extension(real_path), "sh" | "bash");
@@ -70,7 +119,7 @@ pub(super) fn expect_script(real_path: &Path, text: &str) -> Result<(), FileErro
 }
 
 /// Accepts Compose files, Kubernetes objects, Dockerfiles and units, and YAML fragments that describe a container.
-pub(super) fn expect_manifest(real_path: &Path, text: &str) -> Result<(), FileError> {
+fn expect_manifest(real_path: &Path, text: &str) -> Result<(), FileError> {
     let has_key = |keys: &[&str]| code_lines(text).filter_map(yaml_key).any(|key| keys.contains(&key));
     let is_manifest = match InputFormat::detect(real_path, text) {
         // These are recognized by little more than their name.
@@ -94,15 +143,9 @@ pub(super) fn expect_manifest(real_path: &Path, text: &str) -> Result<(), FileEr
 }
 
 /// Accepts any YAML file. Diagnostics only point at the keys that a chart reads, and a syntax error is not quoted.
-pub(super) fn expect_values(real_path: &Path) -> Result<(), FileError> {
+fn expect_values(real_path: &Path) -> Result<(), FileError> {
     let is_yaml = matches!(extension(real_path), "yaml" | "yml" | "gotmpl");
     if is_yaml { Ok(()) } else { Err(FileError::UnexpectedContent("the values of a chart")) }
-}
-
-/// Whether `key` is a top-level key of a spec or facts file. Typos match too, so that they can be reported later.
-fn is_spec_key(key: &str) -> bool {
-    let fields = Spec::RECORD.fields.iter().chain(FactsSpec::RECORD.fields).map(|field| field.key);
-    closest_match(key, fields.chain([EXTENDS.key, UNSET.key, "$schema"])).is_some()
 }
 
 #[cfg(test)]
@@ -139,23 +182,6 @@ mod tests {
             assert!(expect_server_config(text).is_err(), "{text}");
             assert!(expect_script(Path::new("a"), text).is_err(), "{text}");
             assert!(expect_manifest(Path::new("a.yaml"), text).is_err(), "{text}");
-        }
-    }
-
-    #[test]
-    fn layers_are_recognized_by_their_top_level_keys() {
-        for (name, text, is_layer) in [
-            ("a.toml", "", true),
-            ("a.toml", "[redsi.main]\n", true),
-            ("a.json", r#"{"hosts": {}}"#, true),
-            ("a.toml", "TOKEN='hunter2'\n", false),
-            ("a.json", r#"{"name": "ci", "token": "hunter2"}"#, false),
-            ("a.json", r#""hunter2""#, false),
-            ("a.json", "{\"token\": \"hunter2\t\"}", false),
-            ("a.json", r#"{"token": "hunter2", "n": 1e999}"#, false),
-            ("a.env", "name='hunter2'\n", false),
-        ] {
-            assert_eq!(expect_spec_file(Path::new(name), Path::new(name), text).is_ok(), is_layer, "{text}");
         }
     }
 }

@@ -62,7 +62,7 @@ pub fn check_can_overwrite(path: &Path, is_generated: impl Fn(&[u8]) -> bool) ->
 
 /// Edits files that `reader` has read, given as (name, old text, new text). They keep their mode and owner. All new
 /// versions are staged before the first file is replaced.
-pub(crate) fn rewrite_files<'a>(
+pub fn rewrite_files<'a>(
     reader: &ConfinedReader,
     edits: impl Iterator<Item = (&'a str, &'a str, &'a str)>,
 ) -> Result<(), WriteError> {

@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::time::Instant;
 
+use cachewright_model::spec::normalize;
 use ignore::overrides::{Override, OverrideBuilder};
 use ignore::{DirEntry, WalkBuilder, WalkState};
 
 use super::gitignore::IgnoreFiles;
 use super::{ConfinedReader, FileError, MAX_FILE_BYTES, O_NONBLOCK};
-use crate::normalize;
 
 /// Other people's code, retired manifests, and the input of unit tests, which never runs and is often wrong on purpose.
 const SKIPPED_DIRS: [&str; 9] = [
@@ -58,7 +58,7 @@ pub(crate) type WalkEntry<T> = (PathBuf, Result<T, FileError>);
 impl ConfinedReader {
     /// Classifies the regular files below `dir` whose path passes `is_candidate`, unless git ignores them. Symlinks are
     /// not followed, and large files are cut off. The result is sorted by path.
-    pub(crate) fn walk<T: Send>(
+    pub fn walk<T: Send>(
         &self,
         dir: &Path,
         excludes: &Excludes,

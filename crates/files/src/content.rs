@@ -1,0 +1,78 @@
+//! Checks that a file which a spec names is a part of a spec.
+//!
+//! A checkout also holds files that its authors must not see, such as a `secrets.env` or credentials written by a CI
+//! step. Many of them parse as TOML or JSON, and diagnostics would then quote every line as unknown.
+
+use std::ffi::OsStr;
+use std::path::Path;
+
+use cachewright_diagnostic::{Sources, closest_match};
+use cachewright_model::spec::parse::parse;
+use cachewright_model::spec::{EXTENDS, FactsSpec, Spec, UNSET};
+
+use super::FileError;
+
+/// Accepts layers, facts files and templates. `real_path` is `path` with its symlinks resolved.
+pub(super) fn expect_spec_file(path: &Path, real_path: &Path, text: &str) -> Result<(), FileError> {
+    let extension = |path: &Path| path.extension().and_then(OsStr::to_str).map(str::to_ascii_lowercase);
+    // Both names must have the extension, or a symlink `a.j2` could lead to any file.
+    let has_spec_keys = match (extension(path).as_deref(), extension(real_path).as_deref()) {
+        (Some("j2"), Some("j2")) => return Ok(()),
+        (Some("j2"), _) => return Err(FileError::UnexpectedContent("a template (.j2)")),
+        (Some("toml"), Some("toml")) => {
+            let (table, _) = toml::de::DeTable::parse_recoverable(text);
+            is_majority(table.get_ref().keys().map(|key| is_spec_key(key.get_ref())))
+        }
+        (Some("json"), Some("json")) => {
+            let text = text.trim_start_matches('\u{feff}');
+            let mut sources = Sources::default();
+            let id = sources.add("layer.json", text);
+            match parse(id, sources.get(id)) {
+                Ok(table) => is_majority(table.entries.keys().map(|key| is_spec_key(key))),
+                // Syntax errors are reported without an excerpt.
+                Err(_) => text.trim_start().starts_with('{'),
+            }
+        }
+        _ => return Err(FileError::UnexpectedContent("part of a spec (.toml or .json)")),
+    };
+    if !has_spec_keys {
+        return Err(FileError::UnexpectedContent("part of a spec (too many unknown top-level keys)"));
+    }
+    Ok(())
+}
+
+/// Whether `key` is a top-level key of a spec or facts file. Typos match too, so that they can be reported later.
+fn is_spec_key(key: &str) -> bool {
+    let fields = Spec::RECORD.fields.iter().chain(FactsSpec::RECORD.fields).map(|field| field.key);
+    closest_match(key, fields.chain([EXTENDS.key, UNSET.key, "$schema"])).is_some()
+}
+
+/// Whether more than half are true. An empty file passes.
+pub fn is_majority(recognized: impl Iterator<Item = bool>) -> bool {
+    recognized
+        .map(|is_known| if is_known { 1 } else { -1 })
+        .reduce(|a, b| a + b)
+        .is_none_or(|balance: i64| balance > 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn layers_are_recognized_by_their_top_level_keys() {
+        for (name, text, is_layer) in [
+            ("a.toml", "", true),
+            ("a.toml", "[redsi.main]\n", true),
+            ("a.json", r#"{"hosts": {}}"#, true),
+            ("a.toml", "TOKEN='hunter2'\n", false),
+            ("a.json", r#"{"name": "ci", "token": "hunter2"}"#, false),
+            ("a.json", r#""hunter2""#, false),
+            ("a.json", "{\"token\": \"hunter2\t\"}", false),
+            ("a.json", r#"{"token": "hunter2", "n": 1e999}"#, false),
+            ("a.env", "name='hunter2'\n", false),
+        ] {
+            assert_eq!(expect_spec_file(Path::new(name), Path::new(name), text).is_ok(), is_layer, "{text}");
+        }
+    }
+}
