@@ -23,18 +23,16 @@ pub mod cli;
 
 use std::path::Path;
 
-use cachewright_files::AccessPolicy;
-use cachewright_scan::input::Input;
+pub use cachewright_compile::Compiled;
 #[doc(inline)]
-pub use {
-    cachewright_diagnostic::{
-        Diagnostic, Diagnostics, Help, Level, Location, Rule, Sources, Span, Suggestion,
-    },
-    cachewright_lint::Compiled,
-    cachewright_model::{Checked, Model},
-    cachewright_platforms::render_all,
-    cachewright_render::{Artifact, Layout, RenderError, RenderOptions},
+pub use cachewright_diagnostic::{
+    Diagnostic, Diagnostics, Help, Level, Location, Rule, Sources, Span, Suggestion,
 };
+use cachewright_files::AccessPolicy;
+pub use cachewright_model::{Checked, Model};
+pub use cachewright_platforms::render_all;
+pub use cachewright_render::{Artifact, Layout, RenderError, RenderOptions};
+use cachewright_scan::input::Input;
 
 /// Compiles the spec at `path` with its layers, facts and templates, as `cachewright check` does.
 ///

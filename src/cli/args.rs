@@ -4,10 +4,10 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cachewright_compile::Compiled;
 use cachewright_deploy::change::Risk;
 use cachewright_diagnostic::{Rule, closest_match};
 use cachewright_files::{AccessPolicy, FileError, is_stdin, reject_checkout_symlinks};
-use cachewright_lint::Compiled;
 use cachewright_live::Address;
 use cachewright_scan::input::Input;
 use cachewright_servers::value::parse_duration;

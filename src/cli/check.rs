@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
+use cachewright_compile::Compiled;
+use cachewright_compile::fix::{FixOutcome, FixedDiagnostics};
 use cachewright_diagnostic::output::ci::{CiFormat, Suite};
 use cachewright_diagnostic::output::json::CheckReport;
 use cachewright_diagnostic::output::{PrintOptions, ci, human, repeats};
 use cachewright_diagnostic::{Level, Rule, Tag, pluralize};
 use cachewright_files::{ConfinedReader, Excludes, is_stdin};
-use cachewright_lint::Compiled;
-use cachewright_lint::fix::{FixOutcome, FixedDiagnostics};
 use cachewright_model::sizing::{estimate, report};
 use cachewright_scan::check::report::Inventory;
 use cachewright_scan::check::{CheckOptions, CheckRun, check_inputs, fix_inputs};

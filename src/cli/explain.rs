@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use cachewright_compile::Compiled;
 use cachewright_explain::origin::{OriginReport, node_error, setting_error};
 use cachewright_explain::{Page, VersionFilter, explain, list, markdown};
-use cachewright_lint::Compiled;
 use cachewright_model::spec::is_name;
 use cachewright_model::{AnyNode, Explainer, Model};
 use cachewright_servers::catalog::{Engine, Release, VersionRange};

@@ -6,9 +6,9 @@
 use std::io::{self, IsTerminal, Write};
 use std::process::ExitCode;
 
+use cachewright_compile::Compiled;
 use cachewright_diagnostic::escape::{has_ci_command, sanitize_output};
 use cachewright_diagnostic::output::{HumanOptions, PrintOptions, human};
-use cachewright_lint::Compiled;
 use clap::ColorChoice;
 use rustix::fs::{FileType, fstat};
 use terminal_size::{Height, Width};

@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use cachewright_compile::silence::allow_lints;
 use cachewright_diagnostic::pluralize;
 use cachewright_files::{check_can_overwrite, write_atomic};
-use cachewright_lint::silence::allow_lints;
 use cachewright_model::Model;
 use cachewright_model::placement::report::{PINS_MARKER, json, pins_layer, table};
 use cachewright_scan::input::Input;

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use cachewright_compile::Compiled;
+use cachewright_compile::silence::allow_lints;
 use cachewright_deploy::local::{Binaries, Deviation, LocalFleet, compile};
 use cachewright_diagnostic::Rule;
 use cachewright_files::{LocalSecrets, SecretsFileError};
-use cachewright_lint::Compiled;
-use cachewright_lint::silence::allow_lints;
 use cachewright_model::{Checked, Model};
 use cachewright_platforms::{command_line, render_all};
 use cachewright_render::{Artifact, RenderOptions};

@@ -354,7 +354,8 @@ fn rendering_one_artifact_matches_a_full_render() {
          [artifacts.c]\ntemplate = \"a.j2\"\nper = \"architecture\"\npath = \"top\"\n",
         with_artifact("node", "etc/a")
     );
-    let compiled = cachewright_lint::example::compile_example(&spec, &[("templates/a.j2", "{{ spec }}\n")]);
+    let compiled =
+        cachewright_compile::example::compile_example(&spec, &[("templates/a.j2", "{{ spec }}\n")]);
     let model = compiled.checked_model().unwrap();
     let all = render_all(&model, &RenderOptions::default()).unwrap();
     let own: Vec<_> = all.iter().filter(|artifact| *artifact.bytes == *b"shop\n").collect();

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
-use cachewright_lint::example::compile_example;
+use cachewright_compile::example::compile_example;
 use cachewright_model::spec::{Date, SecretRef};
 use cachewright_model::{Secret, SecretSource};
 use cachewright_platforms::render_all;

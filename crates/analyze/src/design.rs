@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 
+use cachewright_compile::example::compile_example;
 use cachewright_diagnostic::escape::string_literal;
 use cachewright_diagnostic::output::table::TextTable;
-use cachewright_lint::example::compile_example;
 use cachewright_model::sizing::{Estimate, KeyspaceSizing, estimate};
 use cachewright_render::environment;
 use cachewright_servers::catalog::{Engine, Release};

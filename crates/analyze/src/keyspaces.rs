@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use cachewright_compile::example::compile_example;
 use cachewright_diagnostic::escape::escape_controls_inline;
-use cachewright_lint::example::compile_example;
 use cachewright_live::{Discovery, Error, KeyType, Timeouts};
 use cachewright_model::peers::{Address, Endpoint};
 use cachewright_model::spec::KeyTemplate;

@@ -50,7 +50,7 @@
 //! ```
 //! use cachewright_deploy::diff::{diff, sides::RenderedSpec};
 //! use cachewright_deploy::plan;
-//! use cachewright_lint::example::compile_example;
+//! use cachewright_compile::example::compile_example;
 //!
 //! let before = r#"
 //!     format = 1

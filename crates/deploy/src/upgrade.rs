@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use cachewright_compile::Compiled;
+use cachewright_compile::fix::{FixOutcome, diagnostic_key, is_template};
 use cachewright_diagnostic::edits::{is_json, resolve};
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Edit, Level, Source, SourceId, Sources, quoted_list};
-use cachewright_lint::Compiled;
-use cachewright_lint::fix::{FixOutcome, diagnostic_key, is_template};
 use cachewright_model::spec::UNSET;
 use cachewright_model::spec::parse::{parse, root_key_occurrences};
 use cachewright_model::spec::raw::RawValue;

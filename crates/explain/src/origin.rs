@@ -187,7 +187,7 @@ pub fn setting_error(name: &str, error: &NoSuchSetting) -> String {
 
 #[cfg(test)]
 mod tests {
-    use cachewright_lint::example::compile_example;
+    use cachewright_compile::example::compile_example;
     use cachewright_model::Explainer;
 
     use super::*;

@@ -2,12 +2,7 @@
 //! last `toml` block is a spec with the finding, its last `diff` block the fix. A rule for existing servers has a
 //! `yaml`, `ini` or `conf` block instead of the spec.
 
-use std::path::Path;
-
 use cachewright_diagnostic::Rule;
-use cachewright_model::spec::{Date, MemoryFiles};
-
-use crate::{Compiled, compile};
 
 /// The files on a rule's page.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -94,18 +89,4 @@ fn apply_diff(text: &str, diff: &str) -> String {
     }
     out.extend(rest.iter().copied());
     out
-}
-
-/// The file name of an example's spec.
-const SPEC_FILE_NAME: &str = "shop.toml";
-
-/// A fixed date, so that lint levels in examples never expire.
-pub const EXAMPLE_DAY: Date = Date { year: 2026, month: 1, day: 1 };
-
-/// Compiles `spec` as `shop.toml`, on a fixed date. `layers` holds the files that it refers to, as `(path, text)`.
-pub fn compile_example(spec: &str, layers: &[(&str, &str)]) -> Compiled {
-    let files = MemoryFiles::new(&[layers, &[(SPEC_FILE_NAME, spec)]].concat());
-    let mut compiled = compile(Path::new(SPEC_FILE_NAME), &files, EXAMPLE_DAY);
-    compiled.check_rendering();
-    compiled
 }

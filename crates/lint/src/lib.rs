@@ -9,7 +9,7 @@
 //! source, [`check`] only runs the rules.
 //!
 //! ```
-//! use cachewright_lint::example::compile_example;
+//! use cachewright_compile::example::compile_example;
 //!
 //! let spec = r#"
 //! format = 1
@@ -70,20 +70,15 @@
 //! - A rule that an earlier stage also reports is declared in `cachewright_diagnostic::builtin`.
 
 mod access;
-mod compile;
 pub mod conf;
 pub mod example;
 mod failover;
-pub mod fix;
 mod gaps;
-mod intact;
-mod layer_help;
 mod lints;
 mod memcached;
 mod nodes;
 mod rules;
 mod runtime;
-pub mod silence;
 #[cfg(test)]
 mod testing;
 mod threshold;
@@ -92,9 +87,6 @@ use cachewright_diagnostic::{Audience, Diagnostic, Diagnostics, Fact, Facts, Own
 use cachewright_model::Model;
 use cachewright_model::parallel::map_chunks;
 
-pub use self::compile::{
-    CheckedServer, Compiled, compile, compile_layers, compile_modified, template_diagnostics,
-};
 pub use self::gaps::{Gap, gaps};
 pub use self::lints::{apply_lints, lint_level};
 pub use self::rules::{check_running_release, refusing_peers};

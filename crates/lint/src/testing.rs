@@ -1,8 +1,7 @@
 //! Helpers for unit tests: small specs, and what the compiler reports for them.
 
+use cachewright_compile::example::compile_example;
 use cachewright_diagnostic::Diagnostic;
-
-use crate::example::compile_example;
 
 /// Compiles a spec, and returns its diagnostics in source order.
 pub(crate) fn diagnose(spec: &str) -> Vec<Diagnostic> {

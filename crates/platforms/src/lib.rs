@@ -30,7 +30,7 @@
 //! hosts = ["cache-a"]
 //! config = { hz = 20 }
 //! "#;
-//! // Commands get their model from `cachewright_lint::compile`, which also runs the rules.
+//! // Commands get their model from `cachewright_compile::compile`, which also runs the rules.
 //! let files = MemoryFiles::new(&[("shop.toml", text)]);
 //! let mut diagnostics = Diagnostics::default();
 //! let mut layers = spec::load(Path::new("shop.toml"), &files, &mut diagnostics);

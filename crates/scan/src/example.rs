@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use cachewright_lint::Compiled;
-use cachewright_lint::example::{EXAMPLE_DAY, Example, compile_example};
+use cachewright_compile::Compiled;
+use cachewright_compile::example::{EXAMPLE_DAY, compile_example};
+use cachewright_lint::example::Example;
 use cachewright_model::spec::MemoryFiles;
 
 use crate::existing::check_stack;

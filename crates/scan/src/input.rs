@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use cachewright_compile::fix::EditedFile;
+use cachewright_compile::{Compiled, compile, compile_modified, fix};
 use cachewright_diagnostic::Edit;
 use cachewright_files::{AccessPolicy, ConfinedReader, Excludes, FileError, WriteError};
-use cachewright_lint::fix::EditedFile;
-use cachewright_lint::{Compiled, compile, compile_modified, fix};
 use cachewright_model::placement::repin;
 use cachewright_model::spec::Date;
 use cachewright_render::MANIFEST;

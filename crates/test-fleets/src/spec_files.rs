@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use cachewright_compile::{Compiled, compile};
 use cachewright_diagnostic::output::{PrintOptions, human};
-use cachewright_lint::{Compiled, compile};
 use cachewright_model::spec::{Date, FileReader};
 use cachewright_platforms::render_all;
 use cachewright_render::{Artifact, RenderOptions, scripts};

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
+use cachewright_compile::Compiled;
 use cachewright_deploy::apply::host::ssh::Ssh;
 use cachewright_deploy::apply::host::{Connector, Host, HostError};
 use cachewright_deploy::apply::{Error, Fleet, Options, Run};
@@ -17,7 +18,6 @@ use cachewright_deploy::plan::report::Invocation;
 use cachewright_deploy::plan::{self, Goal, Operation, Step};
 use cachewright_diagnostic::output::{HumanOptions, PrintOptions, human};
 use cachewright_diagnostic::pluralize;
-use cachewright_lint::Compiled;
 use cachewright_live::{Address, KnownSecrets, TrustedServers, select};
 use cachewright_model::{AnyNode, Model};
 use cachewright_render::Artifact;

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
+use cachewright_compile::Compiled;
+use cachewright_compile::example::{EXAMPLE_DAY, compile_example};
 use cachewright_diagnostic::{Fact, Facts, Level, Rule, Tag};
 use cachewright_files::AccessPolicy;
-use cachewright_lint::Compiled;
-use cachewright_lint::example::{EXAMPLE_DAY, compile_example};
 use cachewright_model::AnyNode;
 use cachewright_model::runtime::Runtime;
 use cachewright_scan::Stack;

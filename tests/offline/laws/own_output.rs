@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use cachewright::{Artifact, Model, RenderOptions, compile_file, render_all};
+use cachewright_compile::example::EXAMPLE_DAY;
 use cachewright_diagnostic::{Enabled, Fact, Facts, Rule};
 use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
-use cachewright_lint::example::{EXAMPLE_DAY, Example};
+use cachewright_lint::example::Example;
 use cachewright_render::MANIFEST;
 use cachewright_scan::check::{CheckOptions, check_inputs};
 use cachewright_test_servers::files::write;

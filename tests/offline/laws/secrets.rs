@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use cachewright_compile::Compiled;
+use cachewright_compile::example::{EXAMPLE_DAY, compile_example};
 use cachewright_diagnostic::output::{PrintOptions, human, json};
-use cachewright_lint::Compiled;
-use cachewright_lint::example::{EXAMPLE_DAY, compile_example};
 use cachewright_scan::existing::check_stack;
 use cachewright_scan::import::import;
 use cachewright_scan::{ConfigKind, Stack};

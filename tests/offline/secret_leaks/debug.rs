@@ -31,7 +31,7 @@ fn assert_debug_is_redacted(description: &str, value: &dyn Debug) {
     }
 }
 
-fn compile_text(text: String) -> cachewright_lint::Compiled {
+fn compile_text(text: String) -> cachewright_compile::Compiled {
     let path = Path::new("spec.toml");
     SpecFiles::default().with_file(path, text).compile(path)
 }

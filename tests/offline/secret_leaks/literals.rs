@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use cachewright_compile::Compiled;
 use cachewright_diagnostic::output::{PrintOptions, human, json};
 use cachewright_diagnostic::{Rule, builtin};
-use cachewright_lint::Compiled;
 use cachewright_model::spec::Date;
 use cachewright_test_fleets::spec_files::SpecFiles;
 
@@ -177,7 +177,7 @@ fn redacted_in_files_that_do_not_parse() {
         assert_no_leak(&compile(&text), form);
         for (key, file) in [("extends", "a.toml"), ("extends", "a.json"), ("facts", "a.toml")] {
             let spec = format!("format = 1\nname = 'x'\n{key} = ['{file}']\n");
-            assert_no_leak(&cachewright_lint::example::compile_example(&spec, &[(file, &text)]), form);
+            assert_no_leak(&cachewright_compile::example::compile_example(&spec, &[(file, &text)]), form);
         }
     }
 }
@@ -335,7 +335,7 @@ fn redacted_in_removed_tables() {
     let text = canary_spec.text.replacen("format = 1\n", "format = 1\nextends = [\"base.toml\"]\n", 1);
     let text = text.replacen(".plain.config]\n", ".plain.config]\nunset = [\"user\"]\n", 1);
     std::fs::write(canary_spec.spec_path(), text + "\n[redis.plain.users]\nunset = [\"gone\"]\n").unwrap();
-    let compiled = cachewright_lint::compile(
+    let compiled = cachewright_compile::compile(
         &canary_spec.spec_path(),
         &SpecFiles::default(),
         Date { year: 2026, month: 1, day: 1 },
@@ -472,7 +472,7 @@ fn compile_with_template(canary_spec: &CanarySpec, line: &str) -> Compiled {
     let spec = canary_spec.text.replacen("name =", "templates = \"templates\"\nname =", 1);
     let spec = format!("{spec}\n[artifacts.own]\ntemplate = \"own.j2\"\nper = \"node\"\npath = \"own\"\n");
     std::fs::write(canary_spec.spec_path(), spec).unwrap();
-    let mut compiled = cachewright_lint::compile(
+    let mut compiled = cachewright_compile::compile(
         &canary_spec.spec_path(),
         &SpecFiles::default(),
         Date { year: 2026, month: 1, day: 1 },

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
-use cachewright_lint::example::compile_example;
+use cachewright_compile::example::compile_example;
 use cachewright_platforms::render_file;
 use cachewright_render::RenderOptions;
 use cachewright_test_fleets::local_fleet::{ADMIN, LocalFleet, link_replicas, start_all};

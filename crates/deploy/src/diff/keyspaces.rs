@@ -202,7 +202,7 @@ fn restarts_empty(old: &Keyspace, new: &Keyspace) -> bool {
 mod tests {
     use std::fmt::Write as _;
 
-    use cachewright_lint::example::compile_example;
+    use cachewright_compile::example::compile_example;
 
     use super::*;
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use cachewright_compile::Compiled;
+use cachewright_compile::fix::diagnostic_key;
 use cachewright_diagnostic::{Diagnostics, Level, Tag};
-use cachewright_lint::Compiled;
-use cachewright_lint::fix::diagnostic_key;
 use cachewright_model::spec::Date;
 use cachewright_scan::Stack;
 use cachewright_scan::repository::{Content, EnvironmentPair, Revisions};

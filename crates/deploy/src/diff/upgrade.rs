@@ -127,7 +127,7 @@ fn old_default(name: &str, old: &Target, new: &Target) -> Option<Suggestion> {
 mod tests {
     use std::fmt::Write as _;
 
-    use cachewright_lint::example::compile_example;
+    use cachewright_compile::example::compile_example;
 
     use super::*;
     use crate::diff::{DiffSide, diff};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use cachewright_compile::{Compiled, compile_layers};
 use cachewright_diagnostic::{Diagnostics, Level};
-use cachewright_lint::{Compiled, compile_layers};
 use cachewright_model::spec::{Date, Layers};
 use cachewright_model::{Model, spec};
 use cachewright_scan::input::Input;

@@ -156,8 +156,8 @@ fn impossible_size(keyspace: &Keyspace) -> Option<Diagnostic> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::example::compile_example;
     use crate::testing::{diagnose, keyspace_spec};
+    use cachewright_compile::example::compile_example;
 
     #[test]
     fn features_of_the_client_must_fit_the_key_and_the_strategy() {

@@ -1,7 +1,7 @@
 //! Every example and every starter spec is valid.
 
+use cachewright_compile::{Compiled, compile};
 use cachewright_diagnostic::output::PrintOptions;
-use cachewright_lint::{Compiled, compile};
 use cachewright_model::spec::Date;
 use cachewright_test_fleets::spec_files::SpecFiles;
 use cachewright_test_servers::files::repo_path;

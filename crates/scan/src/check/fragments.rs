@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use cachewright_compile::Compiled;
 use cachewright_diagnostic::{Diagnostic, Tag};
-use cachewright_lint::Compiled;
 use cachewright_model::{Unknown, UnknownScope};
 
 use crate::format::{extension, file_name, mentions_server};

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use cachewright_compile::{CheckedServer, Compiled};
 use cachewright_diagnostic::{Diagnostic, Sources, Span};
-use cachewright_lint::{CheckedServer, Compiled, Gap, gaps};
+use cachewright_lint::{Gap, gaps};
 use cachewright_model::{Deployment, Model, UnknownScope};
 use cachewright_servers::catalog::Release;
 

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use cachewright_lint::Compiled;
+use cachewright_compile::Compiled;
 use cachewright_model::spec::FileReader;
 
 #[derive(Default)]

@@ -8,10 +8,10 @@ pub mod report;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use cachewright_compile::fix::{FixOutcome, apply_fixes, apply_fixes_with, diagnostic_key};
+use cachewright_compile::{Compiled, compile, silence};
 use cachewright_diagnostic::{Diagnostic, Level, Rule, Sources, Tag};
 use cachewright_files::{ConfinedReader, Excludes};
-use cachewright_lint::fix::{FixOutcome, apply_fixes, apply_fixes_with, diagnostic_key};
-use cachewright_lint::{Compiled, compile, silence};
 use cachewright_model::spec::Date;
 use cachewright_servers::catalog::Release;
 

@@ -1,7 +1,8 @@
 //! Checks the caches of managed services, each alone.
 
+use cachewright_compile::{CheckedServer, Compiled};
 use cachewright_diagnostic::{ArgLayout, Diagnostics, Fact, Notation};
-use cachewright_lint::{CheckedServer, Compiled, Gap, apply_lints, gaps};
+use cachewright_lint::{Gap, apply_lints, gaps};
 use cachewright_model::spec::Date;
 use cachewright_model::{ExistingCache, Knowledge, Property, Unknown, UnknownScope, lower_cache};
 use cachewright_platforms::backend;

@@ -16,8 +16,9 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use cachewright_compile::{CheckedServer, Compiled};
 use cachewright_diagnostic::{Diagnostic, Tag};
-use cachewright_lint::{CheckedServer, Compiled, Gap};
+use cachewright_lint::Gap;
 use cachewright_model::spec::Date;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::Release;

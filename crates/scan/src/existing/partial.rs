@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use cachewright_compile::CheckedServer;
 use cachewright_diagnostic::{Diagnostic, Help, Level, Provenance, Span, Tag, builtin};
-use cachewright_lint::CheckedServer;
 use cachewright_model::{Model, Settings, Topology, Unknown, UnknownScope};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::{Target, memcached, sentinel};

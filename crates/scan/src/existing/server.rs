@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use cachewright_compile::CheckedServer;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Location, Owner, Sources, Span, Tag};
-
-use cachewright_lint::{CheckedServer, Gap, apply_lints, check, gaps};
+use cachewright_lint::{Gap, apply_lints, check, gaps};
 use cachewright_model::spec::Date;
 use cachewright_model::{Deployment, Knowledge, Model, ServerConfig, Unknown, UnknownScope};
 use cachewright_servers::catalog::Target;

@@ -1,6 +1,7 @@
+use cachewright_compile::example::{EXAMPLE_DAY, compile_example};
 use cachewright_diagnostic::{Diagnostic, Level, Rule};
 use cachewright_lint::Gap;
-use cachewright_lint::example::{EXAMPLE_DAY, Example, compile_example};
+use cachewright_lint::example::Example;
 
 use crate::example::{check_example, read_example};
 use crate::import::import;

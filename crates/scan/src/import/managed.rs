@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use cachewright_compile::compile;
 use cachewright_diagnostic::{Diagnostics, Sources, Span, Spanned};
-use cachewright_lint::compile;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_model::spec::{Date, ManagedSpec, MemoryFiles, SecretRef, UserSpec, is_name};
 use cachewright_model::{

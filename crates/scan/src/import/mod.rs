@@ -20,8 +20,8 @@ mod verify;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use cachewright_compile::{Compiled, compile, compile_layers};
 use cachewright_diagnostic::{Diagnostics, Sources, Span};
-use cachewright_lint::{Compiled, compile, compile_layers};
 use cachewright_model::peers::Resolver;
 use cachewright_model::spec::raw::RawTable;
 use cachewright_model::spec::{Date, Layers, MemoryFiles};

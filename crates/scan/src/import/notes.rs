@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use cachewright_compile::Compiled;
 use cachewright_diagnostic::{Level, Sources, Span, Tag, quoted_list};
-use cachewright_lint::Compiled;
 use cachewright_model::peers::Resolver;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{Setting, UnknownScope};

@@ -1,4 +1,4 @@
-use cachewright_lint::example::{EXAMPLE_DAY as TODAY, compile_example};
+use cachewright_compile::example::{EXAMPLE_DAY as TODAY, compile_example};
 use proptest::prelude::*;
 
 use super::*;

@@ -3,11 +3,11 @@
 mod fixes;
 mod notation;
 
+use cachewright_compile::silence::{has_ignore_comment, silence};
+use cachewright_compile::{CheckedServer, Compiled};
 use cachewright_diagnostic::{
     Diagnostic, Location, Sources, Span, merge_duplicates, merge_duplicates_unless,
 };
-use cachewright_lint::silence::{has_ignore_comment, silence};
-use cachewright_lint::{CheckedServer, Compiled};
 
 use crate::Stack;
 use crate::conceal::has_stand_in;

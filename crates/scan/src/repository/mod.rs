@@ -7,9 +7,9 @@ mod revisions;
 
 use std::path::{Path, PathBuf};
 
+use cachewright_compile::compile;
 use cachewright_diagnostic::Sources;
 use cachewright_files::{ConfinedReader, Excludes};
-use cachewright_lint::compile;
 use cachewright_model::spec::{Date, FileReader};
 
 pub use self::outputs::{OutputError, RenderedOutput, find_outputs};

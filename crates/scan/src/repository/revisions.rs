@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use cachewright_compile::Compiled;
 use cachewright_diagnostic::Sources;
 use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
-use cachewright_lint::Compiled;
 use cachewright_model::spec::{Date, FileReader};
 
 use super::{compile_specs, reads};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-use cachewright_lint::{Compiled, compile};
+use cachewright_compile::{Compiled, compile};
 use cachewright_model::spec::{Date, FileReader};
 use cachewright_test_servers::files::repo_path;
 

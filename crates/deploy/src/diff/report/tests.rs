@@ -1,7 +1,7 @@
 //! One diff with every kind of change, in every format.
 
+use cachewright_compile::example::compile_example;
 use cachewright_diagnostic::output::HumanOptions;
-use cachewright_lint::example::compile_example;
 use cachewright_platforms::render_all as render;
 use cachewright_render::RenderOptions;
 

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use cachewright_compile::Compiled;
+use cachewright_compile::fix::{EditedFile, diagnostic_key};
 use cachewright_diagnostic::{Diagnostic, Spanned, Tag};
-use cachewright_lint::Compiled;
-use cachewright_lint::fix::{EditedFile, diagnostic_key};
 use cachewright_model::spec::Date;
 use cachewright_scan::existing::{Fleet, check_stack, stated_release};
 use cachewright_scan::{ExistingServer, Stack};

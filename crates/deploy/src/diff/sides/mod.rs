@@ -5,9 +5,10 @@ mod existing;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use cachewright_compile::Compiled;
+use cachewright_compile::fix::EditedFile;
 use cachewright_diagnostic::{Diagnostics, Sources};
-use cachewright_lint::fix::EditedFile;
-use cachewright_lint::{Compiled, is_model_rule};
+use cachewright_lint::is_model_rule;
 use cachewright_model::spec::Date;
 use cachewright_model::{Checked, Model};
 use cachewright_platforms::render_all;

@@ -1,4 +1,4 @@
-use cachewright_lint::example::compile_example;
+use cachewright_compile::example::compile_example;
 use cachewright_live::Error;
 use cachewright_model::peers::Address;
 use cachewright_servers::text::acl::read_rules;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_lint::Compiled;
-use cachewright_lint::example::compile_example;
+use cachewright_compile::Compiled;
+use cachewright_compile::example::compile_example;
 use cachewright_live::{Error, LoginSource, PasswordSource, declared_address};
 use cachewright_model::AnyNode;
 use cachewright_model::spec::{Date, SecretRef};

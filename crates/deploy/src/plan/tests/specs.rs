@@ -1,6 +1,6 @@
 //! What an edit of the spec, or the state of a unit, means for one node.
 
-use cachewright_lint::example::compile_example;
+use cachewright_compile::example::compile_example;
 use cachewright_live::{Error, NodeState};
 use cachewright_model::{AnyNode, Checked, Model};
 use cachewright_platforms::render_all;

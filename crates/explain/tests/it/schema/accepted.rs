@@ -1,6 +1,6 @@
 //! Random specs, like those for tests on real servers: if `check` accepts a spec, the schema does too.
 
-use cachewright_lint::example::compile_example;
+use cachewright_compile::example::compile_example;
 use cachewright_servers::catalog::{Build, Engine, Modules, Target, supported_minors};
 use cachewright_test_fleets::random_spec;
 use cachewright_test_servers::tls::Certificates;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_compile::Compiled;
 use cachewright_diagnostic::Level;
-use cachewright_lint::Compiled;
 use cachewright_test_fleets::mutations::mutate::mutations;
 use cachewright_test_fleets::mutations::specs;
 use cachewright_test_servers::random::Random;

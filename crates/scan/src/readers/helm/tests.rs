@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use cachewright_lint::example::EXAMPLE_DAY;
+use cachewright_compile::example::EXAMPLE_DAY;
 
 use crate::Stack;
 use crate::existing::check_stack;

@@ -9,7 +9,7 @@ use cachewright_test_servers::random::Random;
 /// Much more time than any of these texts needs, but much less than anything exponential.
 const TIME_LIMIT: Duration = Duration::from_mins(5);
 
-fn compile_within_time_limit(text: String) -> cachewright_lint::Compiled {
+fn compile_within_time_limit(text: String) -> cachewright_compile::Compiled {
     let (length, start) = (text.len(), Instant::now());
     let compiled = compile_text(text);
     assert!(start.elapsed() < TIME_LIMIT, "{length} bytes took {:?}", start.elapsed());

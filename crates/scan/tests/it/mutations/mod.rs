@@ -6,8 +6,8 @@ mod hostile;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use cachewright_compile::Compiled;
 use cachewright_diagnostic::{Diagnostic, Span};
-use cachewright_lint::Compiled;
 use cachewright_test_fleets::mutations::mutate::{Mutation, mutations};
 use cachewright_test_fleets::mutations::specs::{self, Spec};
 use cachewright_test_servers::random::Random;

@@ -364,7 +364,8 @@ mod tests {
     use cachewright_model::spec::MemoryFiles;
 
     use super::*;
-    use crate::example::{EXAMPLE_DAY, Example, compile_example};
+    use crate::example::{EXAMPLE_DAY, compile_example};
+    use cachewright_lint::example::Example;
 
     /// Applies fixes to specs and writes them. Checks that a second run changes nothing.
     fn run(specs: &[&str], files: &mut MemoryFiles) -> FixOutcome {

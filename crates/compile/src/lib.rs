@@ -1,16 +1,21 @@
 //! Compiles a spec: load, decode, lower, check, apply lint levels. Nothing here parses arguments or prints.
 
+pub mod example;
+pub mod fix;
+mod intact;
+mod layer_help;
+pub mod silence;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Spanned, Tag, merge_duplicates};
+use cachewright_lint::{Gap, apply_lints};
 use cachewright_model::spec::{Date, FileReader, Layers, Spec};
 use cachewright_model::{Checked, Model, Unknown, lower_layers, spec};
 use cachewright_platforms::{built_in_templates, render_errors};
 use cachewright_render::{RenderError, check_templates};
 use cachewright_servers::catalog::Release;
-
-use crate::{Gap, apply_lints, intact, layer_help, silence};
 
 /// The result of compiling a spec.
 #[derive(Debug, Default)]
@@ -118,7 +123,7 @@ pub fn compile_layers(
 ) -> Compiled {
     let model = lower_layers(&mut layers, reader, change, &mut diagnostics);
     if let Some(model) = &model {
-        diagnostics.append(crate::check(model));
+        diagnostics.append(cachewright_lint::check(model));
         let template_errors = check_templates(model, &built_in_templates());
         mark_unparsed_templates(&template_errors, &mut layers.sources);
         diagnostics.append(template_errors);
@@ -157,9 +162,8 @@ mod tests {
     use cachewright_platforms::render_all;
     use cachewright_render::RenderOptions;
 
-    use super::*;
     use crate::example::compile_example;
-    use crate::testing::{check_memcached, check_standalone};
+    use crate::*;
 
     #[test]
     fn every_missing_key_is_reported() {
@@ -193,23 +197,6 @@ mod tests {
             rule_names("host = \"a\"\n"),
             ["unknown-key", "wrong-type", "unavailable-directive", "invalid-value"]
         );
-    }
-
-    #[test]
-    fn other_errors_do_not_hide_what_cannot_be_rendered() {
-        let quote = "config.logfile = \"/var/log/o'clock/redis.log\"";
-        assert_eq!(check_standalone("redis", "7.2", quote), ["unrepresentable"]);
-        for (mistake, rule) in [
-            ("config.hz = \"many\"", "invalid-value"),
-            ("colour = 1", "unknown-key"),
-            (
-                "[redis.t]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"nowhere\"]",
-                "undefined-host",
-            ),
-        ] {
-            let found = check_standalone("redis", "7.2", &format!("{quote}\n{mistake}"));
-            assert_eq!(found, ["unrepresentable", rule]);
-        }
     }
 
     #[test]
@@ -291,27 +278,6 @@ mod tests {
             "\n--extended=frob_on,frob_size=5\n",
         ] {
             assert!(text.contains(line), "{line}");
-        }
-    }
-
-    #[test]
-    fn a_password_is_not_taken_for_a_user_name() {
-        assert_eq!(
-            check_standalone("redis", "7.2", r#"config.user = ["app on", ">hunter2"]"#),
-            ["literal-secret"]
-        );
-    }
-
-    /// Findings that follow from a misread value are only reported if the finding about the value itself is silenced.
-    #[test]
-    fn misread_values_are_reported_once() {
-        let lints = "[memcached.m.lints]\nreinterpreted-value =";
-        for options in ["memory-limit = \"1gb\"", "memory-limit = \"1gb\"\nmax-item-size = \"2m\""] {
-            assert_eq!(check_memcached("1.6.18", options), ["reinterpreted-value"]);
-            for level in ["{ level = \"allow\", reason = \"x\" }", "\"warn\""] {
-                let rules = check_memcached("1.6.18", &format!("{options}\n{lints} {level}"));
-                assert!(rules.contains(&"contradictory-settings"), "{level}: {rules:?}");
-            }
         }
     }
 }

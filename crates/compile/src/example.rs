@@ -1,0 +1,21 @@
+//! Compiles specs that are in memory, such as the examples on the pages of rules.
+
+use std::path::Path;
+
+use cachewright_model::spec::{Date, MemoryFiles};
+
+use crate::{Compiled, compile};
+
+/// The file name of an example's spec.
+const SPEC_FILE_NAME: &str = "shop.toml";
+
+/// A fixed date, so that lint levels in examples never expire.
+pub const EXAMPLE_DAY: Date = Date { year: 2026, month: 1, day: 1 };
+
+/// Compiles `spec` as `shop.toml`, on a fixed date. `layers` holds the files that it refers to, as `(path, text)`.
+pub fn compile_example(spec: &str, layers: &[(&str, &str)]) -> Compiled {
+    let files = MemoryFiles::new(&[layers, &[(SPEC_FILE_NAME, spec)]].concat());
+    let mut compiled = compile(Path::new(SPEC_FILE_NAME), &files, EXAMPLE_DAY);
+    compiled.check_rendering();
+    compiled
+}
