@@ -9,7 +9,7 @@ use cachewright_diagnostic::output::{PrintOptions, human};
 use cachewright_model::spec::Date;
 use cachewright_scan::Stack;
 use cachewright_scan::existing::check_stack;
-use cachewright_scan::import::import;
+use cachewright_import::import;
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
     let files: Vec<_> = text.split("==> ").filter_map(|file| file.split_once(" <==\n")).collect();

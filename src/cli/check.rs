@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use cachewright_check::report::Inventory;
+use cachewright_check::{CheckOptions, CheckRun, check_inputs, fix_inputs};
 use cachewright_compile::Compiled;
 use cachewright_compile::fix::{FixOutcome, FixedDiagnostics};
 use cachewright_diagnostic::output::ci::{CiFormat, Suite};
@@ -10,8 +12,6 @@ use cachewright_diagnostic::output::{PrintOptions, ci, human, repeats};
 use cachewright_diagnostic::{Level, Rule, Tag, pluralize};
 use cachewright_files::{ConfinedReader, Excludes, is_stdin};
 use cachewright_model::sizing::{estimate, report};
-use cachewright_scan::check::report::Inventory;
-use cachewright_scan::check::{CheckOptions, CheckRun, check_inputs, fix_inputs};
 use cachewright_scan::input::{check_command, save_edits};
 use cachewright_servers::catalog::Release;
 

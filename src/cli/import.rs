@@ -6,11 +6,11 @@ use cachewright_analyze::keyspaces;
 use cachewright_diagnostic::output::table::TextTable;
 use cachewright_diagnostic::pluralize;
 use cachewright_files::{check_can_create, write_atomic, write_secrets};
+use cachewright_import::{Note, Severity, import, import_caches};
 use cachewright_live::api::ApiClient;
 use cachewright_live::{DiscoverOptions, Discovery, FoundServer, PeerSearch, Protocol, Timeouts, discover};
-use cachewright_scan::import::live::add_servers_for_import;
-use cachewright_scan::import::{Note, Severity, import, import_caches};
 use cachewright_scan::input::read_stack;
+use cachewright_scan::running::add_servers_for_import;
 use cachewright_scan::stack_from_api;
 use cachewright_servers::catalog::Release;
 

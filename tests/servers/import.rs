@@ -6,11 +6,11 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
 use cachewright_compile::example::compile_example;
+use cachewright_import::import;
 use cachewright_model::spec::{Date, SecretRef};
 use cachewright_model::{Secret, SecretSource};
 use cachewright_platforms::render_all;
 use cachewright_render::{RenderOptions, sha256_hex};
-use cachewright_scan::import::import;
 use cachewright_scan::{ConfigKind, Stack};
 use cachewright_servers::text::conf::{ConfDoc, write_directive};
 use cachewright_test_servers::corpus::Corpus;

@@ -6,7 +6,7 @@ use cachewright_live::{Discovery, NodeState};
 use cachewright_model::spec::Date;
 use cachewright_scan::Stack;
 use cachewright_scan::existing::check_stack;
-use cachewright_scan::import::live::add_servers;
+use cachewright_scan::running::add_servers;
 
 use crate::measure::MeasureTarget;
 use crate::{MeasuredNode, Place};

@@ -11,7 +11,7 @@ use crate::existing::check_stack;
 use crate::{InputFormat, Loader, Stack};
 
 /// The first file is the input; if it is a server's own file, all files are.
-pub(crate) fn read_example(files: &[(&str, &str)]) -> Stack {
+pub fn read_example(files: &[(&str, &str)]) -> Stack {
     let format = files.first().and_then(|(path, text)| InputFormat::detect(Path::new(path), text));
     let inputs = files.iter().take(if format == Some(InputFormat::Conf) { files.len() } else { 1 });
     let memory = MemoryFiles::new(files);
@@ -21,7 +21,7 @@ pub(crate) fn read_example(files: &[(&str, &str)]) -> Stack {
 }
 
 /// Checks the existing servers of [`read_example`].
-pub(crate) fn check_example(files: &[(&str, &str)]) -> Compiled {
+pub fn check_example(files: &[(&str, &str)]) -> Compiled {
     check_stack(&read_example(files), None, EXAMPLE_DAY)
 }
 

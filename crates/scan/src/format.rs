@@ -10,7 +10,7 @@ use super::{ConfigKind, UnsupportedFormat};
 
 /// In reading order: a file can use those of later formats, as a Compose file builds a Dockerfile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
-pub(crate) enum InputFormat {
+pub enum InputFormat {
     Compose,
     Kubernetes,
     /// Also a `Chart.yaml` that depends on a chart that we know, and a Helmfile.
@@ -115,7 +115,7 @@ fn is_unit(text: &str) -> bool {
 }
 
 /// Whether text names Redis, Valkey or memcached. This runs on every candidate of a walk, so it must be fast.
-pub(crate) fn mentions_server(text: impl AsRef<[u8]>) -> bool {
+pub fn mentions_server(text: impl AsRef<[u8]>) -> bool {
     let text = text.as_ref().to_ascii_lowercase();
     let is_license_text = |start: usize| text[start..].starts_with(b"redistrib");
     ["redis", "valkey", "memcache", "keydb", "redict", "dragonflydb"]
@@ -138,12 +138,12 @@ pub(crate) fn yaml_key(line: &str) -> Option<&str> {
     (!key.contains(' ') && value.chars().next().is_none_or(char::is_whitespace)).then_some(key)
 }
 
-pub(crate) fn extension(path: &Path) -> &str {
+pub fn extension(path: &Path) -> &str {
     path.extension().and_then(OsStr::to_str).unwrap_or_default()
 }
 
 /// In lower case.
-pub(crate) fn file_name(path: &Path) -> String {
+pub fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase()
 }
 

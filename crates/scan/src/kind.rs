@@ -109,7 +109,7 @@ pub(crate) fn is_directive(name: &str) -> bool {
 }
 
 /// Whether any server, Sentinel or memcached has a setting of this name.
-pub(crate) fn is_setting_name(name: &str) -> bool {
+pub fn is_setting_name(name: &str) -> bool {
     is_directive(name)
         || name.len() > 1 && catalog::memcached::option(name).is_some()
         || ENGINES.into_iter().any(|engine| catalog::sentinel::directive(engine, name).is_some())

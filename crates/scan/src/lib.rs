@@ -76,41 +76,34 @@
 //! | a Helm chart | `schemas/charts.toml`, its template in `templates/charts/`, and that name in `readers/helm/template.rs` |
 //! | the files or the API of a managed service | nothing here: its directory in `cachewright_platforms` |
 
-pub mod check;
 mod conceal;
 mod confined;
-mod discover;
+pub mod discover;
 pub mod example;
 pub mod existing;
-mod format;
-pub mod import;
+pub mod format;
 pub mod input;
-mod kind;
+pub mod kind;
 mod loader;
 mod locate;
 mod managed;
 mod process;
 mod readers;
 pub mod repository;
-mod server;
-mod to_spec;
+pub mod running;
+pub mod server;
 mod unknown_values;
 mod unsupported;
 
 use cachewright_platforms::yaml;
 
 pub use self::conceal::{read_edited, read_rendered};
-pub(crate) use self::format::InputFormat;
+pub use self::format::InputFormat;
 pub use self::kind::ConfigKind;
-pub use self::loader::Stack;
-pub(crate) use self::loader::{FileKind, Loader, ReadError, RepositoryFiles, normalize};
+pub(crate) use self::loader::{FileKind, ReadError, RepositoryFiles, normalize};
+pub use self::loader::{Loader, Stack};
 pub use self::managed::stack_from_api;
 pub(crate) use self::readers::compose::{compose_projects, is_compose_override, is_default_compose_file};
 pub use self::readers::live::server_from_state;
 pub use self::server::ExistingServer;
-pub use self::to_spec::ImportedSecrets;
-pub(crate) use self::to_spec::{
-    ImportedInstance, SpecDraft, build_skeleton, cluster_name, same_value, set_path, set_path_with_span,
-    source_span, user_record,
-};
 pub use self::unsupported::UnsupportedFormat;

@@ -41,7 +41,7 @@ impl Stack {
 }
 
 /// The files that inputs may refer to.
-pub(crate) trait RepositoryFiles {
+pub trait RepositoryFiles {
     /// Fails unless the file looks like `kind`, because diagnostics may quote it.
     fn read_as(&self, path: &Path, kind: FileKind) -> Result<String, ReadError>;
 
@@ -61,7 +61,7 @@ pub(crate) trait RepositoryFiles {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum FileKind {
+pub enum FileKind {
     ServerConfig,
     Script,
     /// Compose, Kubernetes or Kustomize YAML, a Dockerfile or a unit.
@@ -74,7 +74,7 @@ pub(crate) enum FileKind {
 
 /// No message quotes the file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum ReadError {
+pub enum ReadError {
     #[error("it is not in the repository")]
     NotFound,
     /// It exists, but does not look like the requested [`FileKind`].
@@ -85,7 +85,7 @@ pub(crate) enum ReadError {
 }
 
 /// Loads the files of one [`Stack`], each of them once.
-pub(crate) struct Loader<'a> {
+pub struct Loader<'a> {
     pub files: &'a dyn RepositoryFiles,
     pub sources: Sources,
     pub diagnostics: Diagnostics,
@@ -100,7 +100,7 @@ pub(crate) struct Loader<'a> {
 }
 
 impl<'a> Loader<'a> {
-    pub(crate) fn new(files: &'a dyn RepositoryFiles) -> Self {
+    pub fn new(files: &'a dyn RepositoryFiles) -> Self {
         Loader {
             files,
             sources: Sources::default(),
@@ -114,7 +114,7 @@ impl<'a> Loader<'a> {
     }
 
     /// The servers in a file of any format.
-    pub(crate) fn read_input(&mut self, path: &Path, text: &str) -> Vec<ExistingServer> {
+    pub fn read_input(&mut self, path: &Path, text: &str) -> Vec<ExistingServer> {
         let Some(format) = InputFormat::detect(path, text) else { return Vec::new() };
         let input = self.add(path, text);
         self.read_group(format, &[input])
@@ -162,7 +162,7 @@ impl<'a> Loader<'a> {
         !self.caches.is_empty()
     }
 
-    pub(crate) fn finish(mut self, mut servers: Vec<ExistingServer>) -> Stack {
+    pub fn finish(mut self, mut servers: Vec<ExistingServer>) -> Stack {
         release_public_text(&mut servers, &mut self.sources, self.has_confidential_input);
         Stack {
             sources: self.sources,

@@ -7,8 +7,8 @@ use cachewright_deploy::drift::without_spec::{Comparison, compare_with_files, co
 use cachewright_live::PeerSearch;
 use cachewright_scan::Stack;
 use cachewright_scan::existing::Fleet;
-use cachewright_scan::import::live::add_servers;
 use cachewright_scan::input::Input;
+use cachewright_scan::running::add_servers;
 
 use super::{DriftArgs, print_report, unix_time};
 use crate::cli::clock::today;

@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use cachewright_check::{CheckOptions, CheckRun, check_inputs};
 use cachewright_compile::example::EXAMPLE_DAY;
 use cachewright_diagnostic::Rule;
 use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
 use cachewright_lint::example::Example;
 use cachewright_scan::ConfigKind;
-use cachewright_scan::check::{CheckOptions, CheckRun, check_inputs};
 use cachewright_scan::input::check_command;
 use cachewright_servers::catalog::{Engine, Release, directive, memcached};
 use cachewright_test_servers::corpus::Corpus;

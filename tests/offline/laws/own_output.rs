@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use cachewright::{Artifact, Model, RenderOptions, compile_file, render_all};
+use cachewright_check::{CheckOptions, check_inputs};
 use cachewright_compile::example::EXAMPLE_DAY;
 use cachewright_diagnostic::{Enabled, Fact, Facts, Rule};
 use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
 use cachewright_lint::example::Example;
 use cachewright_render::MANIFEST;
-use cachewright_scan::check::{CheckOptions, check_inputs};
 use cachewright_test_servers::files::write;
 
 use super::inputs::{Input, sample, specs};

@@ -4,8 +4,9 @@ use std::fmt::Write as _;
 use std::fs;
 
 use anyhow::{Context, Result, bail, ensure};
+use cachewright_check::example_output;
 use cachewright_diagnostic::{Enabled, Level, Rule, RuleGroup};
-use cachewright_explain::rules::{example_output, level_label};
+use cachewright_explain::rules::level_label;
 use cachewright_lint::example::Example;
 
 use super::GeneratedFile;

@@ -1,4 +1,4 @@
-//! The JSON Schema against an independent validator, and the message of every rule.
+//! The JSON Schema against an independent validator.
 
 // Clippy's exceptions for tests do not cover their helpers.
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
@@ -7,5 +7,4 @@
 // The schema lists the lints of every linked crate.
 use cachewright_analyze as _;
 
-mod messages;
 mod schema;

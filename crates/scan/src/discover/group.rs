@@ -21,7 +21,7 @@ use crate::{
 const NODE_WORDS: [&str; 6] = ["node", "master", "primary", "slave", "replica", "sentinel"];
 
 /// Files of one format that are read together. Never empty.
-pub(crate) struct Group {
+pub struct Group {
     inputs: Vec<InputText>,
     /// Configuration files that a unit may mean by a path on its host.
     nearby_configs: Vec<InputText>,
@@ -32,7 +32,7 @@ impl Group {
         Group { inputs: inputs.into_iter().cloned().collect(), nearby_configs: Vec::new() }
     }
 
-    pub(crate) fn name(&self) -> &Path {
+    pub fn name(&self) -> &Path {
         &self.inputs[0].path
     }
 
@@ -45,12 +45,12 @@ impl Group {
         }
     }
 
-    pub(crate) fn format(&self) -> InputFormat {
+    pub fn format(&self) -> InputFormat {
         self.inputs[0].format
     }
 
     /// Whether it is on the command line.
-    pub(crate) fn is_named(&self) -> bool {
+    pub fn is_named(&self) -> bool {
         self.inputs[0].is_named
     }
 

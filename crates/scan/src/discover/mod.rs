@@ -3,6 +3,7 @@
 
 mod classify;
 mod group;
+pub mod layers;
 mod unread;
 
 use std::collections::BTreeSet;
@@ -16,7 +17,7 @@ use strum::VariantArray;
 
 use self::classify::{FileClass, classify, is_candidate};
 pub(crate) use self::group::{Group, remove_alternatives};
-pub(crate) use self::unread::UnreadFile;
+pub use self::unread::UnreadFile;
 use self::unread::UnreadReason;
 use crate::confined::{ServerConfigReader, read_config_input};
 use crate::format::{extension, file_name};
@@ -25,7 +26,7 @@ use crate::kind::has_server_name;
 use crate::{FileKind, InputFormat, RepositoryFiles, Stack, UnsupportedFormat, normalize};
 
 #[derive(Default)]
-pub(crate) struct Discovery {
+pub struct Discovery {
     pub named_specs: Vec<PathBuf>,
     /// Files in a directory that look like a spec or a layer.
     pub found_specs: Vec<PathBuf>,
@@ -62,7 +63,7 @@ impl InputText {
     }
 }
 
-pub(crate) fn discover(reader: &ConfinedReader, paths: &[PathBuf], excludes: &Excludes) -> Discovery {
+pub fn discover(reader: &ConfinedReader, paths: &[PathBuf], excludes: &Excludes) -> Discovery {
     let mut found = Discovery::default();
     let (dirs, files): (Vec<_>, Vec<_>) =
         paths.iter().map(|path| ConfinedReader::input_name(path)).partition(|path| reader.is_dir(path));

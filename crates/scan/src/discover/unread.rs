@@ -12,12 +12,12 @@ use crate::{Stack, UnsupportedFormat, normalize};
 const MAX_SERVERS: usize = 20;
 
 /// A file in a directory that probably defines a server.
-pub(crate) struct UnreadFile {
+pub struct UnreadFile {
     pub path: PathBuf,
     pub reason: UnreadReason,
 }
 
-pub(crate) enum UnreadReason {
+pub enum UnreadReason {
     Unsupported(UnsupportedFormat),
     Error(FileError),
 }
@@ -32,11 +32,11 @@ impl UnreadFile {
     }
 
     /// Like [`Self::unit`], but never a mere `.`.
-    pub(crate) fn name(&self) -> &Path {
+    pub fn name(&self) -> &Path {
         if self.unit().file_name().is_some() { self.unit() } else { &self.path }
     }
 
-    pub(crate) fn is_chart_of(&self, values_file: &Path) -> bool {
+    pub fn is_chart_of(&self, values_file: &Path) -> bool {
         matches!(self.reason, UnreadReason::Unsupported(UnsupportedFormat::Chart))
             && values_file.starts_with(normalize(self.unit()))
     }
@@ -50,7 +50,7 @@ impl UnreadFile {
         mounts.any(|mount| stack.sources.slice(mount.span).contains(&source))
     }
 
-    pub(crate) fn diagnose(&self, reader: &ConfinedReader, sources: &mut Sources) -> Diagnostic {
+    pub fn diagnose(&self, reader: &ConfinedReader, sources: &mut Sources) -> Diagnostic {
         let bytes = reader.read_bytes(&self.path).unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
         let id = sources.add_with_syntax(self.path.to_string_lossy(), &*text, Syntax::RedisConf);

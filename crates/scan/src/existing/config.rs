@@ -13,11 +13,12 @@ use cachewright_servers::catalog::{Modules, Target};
 use cachewright_servers::value::Value;
 
 use super::lower::{Lowered, read_server};
-use crate::{ExistingServer, ImportedSecrets};
+use crate::ExistingServer;
+use crate::existing::ImportedSecrets;
 
 /// Why the lines of a setting or user must not be shown or copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Restriction {
+pub enum Restriction {
     /// A part of them is only known at run time.
     Unreadable,
     /// A part of them is from an env file or a Secret.
@@ -61,7 +62,7 @@ pub(super) fn server_config(sources: &Sources, server: &ExistingServer, target: 
 
 /// The data directory, if it is relative to a known working directory, or to the `dir` of an earlier line: a server
 /// changes its directory at each of them.
-pub(crate) fn absolute_dir(server: &ExistingServer, config: &ServerConfig) -> Option<String> {
+pub fn absolute_dir(server: &ExistingServer, config: &ServerConfig) -> Option<String> {
     let dir = match config.entry(&SettingKey::setting(&config.target, "dir")) {
         Some(entry) => entry.value.known()?.to_string(),
         None => String::new(),
@@ -77,7 +78,7 @@ pub(crate) fn absolute_dir(server: &ExistingServer, config: &ServerConfig) -> Op
 }
 
 /// Marks the settings of `config` by where the text of their lines comes from.
-pub(crate) fn restrict(
+pub fn restrict(
     config: &mut ServerConfig,
     lines: &ReadLines,
     sources: &Sources,

@@ -12,10 +12,11 @@ use cachewright_servers::catalog::{Build, Engine, Modules, Release, Target, Vers
 use cachewright_servers::text::SyntaxErrorKind;
 
 use super::server::ServerCheck;
-use crate::server::written_options;
-use crate::{ConfigKind, ExistingServer, ImportedSecrets, source_span};
+use crate::existing::ImportedSecrets;
+use crate::server::{source_span, written_options};
+use crate::{ConfigKind, ExistingServer};
 
-pub(crate) struct Lowered {
+pub struct Lowered {
     pub model: Model,
     /// Nothing in it is marked as confidential yet.
     pub config: ServerConfig,
@@ -50,7 +51,7 @@ impl ServerCheck<'_> {
 }
 
 /// Reads the server as one of this kind. A sentinel's users are only in its model as a [`ConfigKind::Server`].
-pub(crate) fn read_server(
+pub fn read_server(
     server: &ExistingServer,
     kind: ConfigKind,
     target: &Target,

@@ -10,6 +10,7 @@ mod managed;
 mod partial;
 mod peers;
 mod release;
+mod secrets;
 mod server;
 #[cfg(test)]
 mod tests;
@@ -23,13 +24,12 @@ use cachewright_model::spec::Date;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::Release;
 
-pub use self::config::is_tuning;
-pub(crate) use self::config::{Restriction, absolute_dir, restrict};
+pub use self::config::{Restriction, absolute_dir, is_tuning, restrict};
 pub use self::fleet::{Fleet, FleetError, FleetMember};
-pub(crate) use self::lower::{Lowered, read_server};
-pub use self::release::stated_release;
-pub(crate) use self::release::target_for_import;
-pub(crate) use self::server::STOCK_LINES;
+pub use self::lower::{Lowered, read_server};
+pub use self::release::{stated_release, target_for_import};
+pub use self::secrets::ImportedSecrets;
+pub use self::server::STOCK_LINES;
 use self::server::{ServerCheck, ServerResult};
 use crate::{ExistingServer, Stack};
 

@@ -9,7 +9,6 @@ use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::{Engine, MinorVersion, Release, Target, VersionRange, supported_minors};
 
 use super::server::{ServerCheck, ServerResult};
-use crate::import::ImportError;
 use crate::{ConfigKind, ExistingServer};
 
 #[derive(Clone, Copy)]
@@ -49,13 +48,14 @@ pub fn stated_release(server: &ExistingServer, requested: Option<Release>) -> Op
     }
 }
 
-/// The target for the stated release, or else for the most likely minor version with the fewest errors.
-pub(crate) fn target_for_import(
+/// The target for the stated release, or else for the most likely minor version with the fewest errors. Fails with the
+/// release if it is not supported.
+pub fn target_for_import(
     sources: &Sources,
     server: &ExistingServer,
     requested: Option<Release>,
     today: Date,
-) -> Result<Target, ImportError> {
+) -> Result<Target, Release> {
     let check = ServerCheck::new(sources, server, today);
     let release = stated_release(server, requested).unwrap_or_else(|| {
         // An image without a version runs a current release, whatever its files were written for.
@@ -67,7 +67,7 @@ pub(crate) fn target_for_import(
         minor(best).map_or(best, |minor| Release { versions: minor.range, ..best })
     });
     if unsupported_error(release, server).is_some() {
-        return Err(ImportError::UnsupportedRelease { path: server.path().to_owned(), release });
+        return Err(release);
     }
     Ok(check.target(release))
 }

@@ -14,7 +14,7 @@ use super::release::{Certainty, ReleaseChoice, unsupported_error};
 use crate::{ConfigKind, ExistingServer};
 
 /// Lines of the redis.conf that older versions came with. They are not worth a warning.
-pub(crate) const STOCK_LINES: [&str; 3] =
+pub const STOCK_LINES: [&str; 3] =
     ["dynamic-hz yes", "list-max-ziplist-entries 512", "list-max-ziplist-value 64"];
 
 pub(super) struct ServerCheck<'s> {

@@ -1,10 +1,8 @@
-use cachewright_compile::example::{EXAMPLE_DAY, compile_example};
 use cachewright_diagnostic::{Diagnostic, Level, Rule};
 use cachewright_lint::Gap;
 use cachewright_lint::example::Example;
 
-use crate::example::{check_example, read_example};
-use crate::import::import;
+use crate::example::check_example;
 
 /// Each finding as `RULE FILE:LINE`, separated by commas.
 fn findings(files: &[(&str, &str)]) -> String {
@@ -360,36 +358,6 @@ fn a_name_can_reach_another_network_through_a_proxy_or_a_second_key() {
         );
         assert_eq!(mistakes(&compose), expected, "{compose}");
     }
-}
-
-/// The findings of files and those of their import, each as `LEVEL RULE`.
-fn verdicts(files: &[(&str, &str)]) -> [String; 2] {
-    let imported = import("x", &read_example(files), None, EXAMPLE_DAY).unwrap();
-    [check_example(files), compile_example(&imported.text, &[])].map(|checked| {
-        let describe = |found: &Diagnostic| format!("{} {}", found.level.name(), found.rule.name);
-        checked.diagnostics.iter().map(describe).collect::<Vec<_>>().join(", ")
-    })
-}
-
-#[test]
-fn what_import_has_to_guess_does_not_change_the_verdict() {
-    let nodes: Vec<_> = (1..=6)
-        .map(|n| (format!("n{n}.conf"), format!("bind 10.0.0.{n}\nrequirepass a\ncluster-enabled yes\n")))
-        .collect();
-    let cluster: Vec<_> = nodes.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();
-    assert_eq!(verdicts(&cluster), ["warning peers-locked-out"; 2]);
-    assert_eq!(verdicts(&cluster[..3]), [""; 2]);
-
-    let replica = ("b.conf", "requirepass a\nreplicaof 10.0.0.1 6379\n");
-    assert_eq!(verdicts(&[("a.conf", "requirepass a\n"), replica]), ["warning peers-locked-out"; 2]);
-    let primary = ("a.conf", "requirepass a\nbind 10.0.0.1\n");
-    assert_eq!(verdicts(&[primary, replica]), ["error peers-locked-out"; 2]);
-    // Without sentinels, nothing connects to a replica.
-    let local = ("b.conf", "bind 127.0.0.1\nmasterauth a\nreplicaof 10.0.0.1 6379\n");
-    assert_eq!(verdicts(&[primary, local]), [""; 2]);
-
-    assert_eq!(verdicts(&[("a.conf", "bind 127.0.0.1\nmin-replicas-to-write 1\n")]), [""; 2]);
-    assert_eq!(verdicts(&[("a.conf", "port 0\nunixsocket /run/a.sock\nprotected-mode no\n")]), [""; 2]);
 }
 
 #[test]

@@ -35,7 +35,7 @@ pub(super) struct Process {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Environment {
+pub struct Environment {
     variables: BTreeMap<String, Variable>,
     /// An `env_file` or `envFrom` that could not be read. Any variable that looks unset may be set there.
     pub unread_source: Option<Span>,
@@ -65,7 +65,7 @@ impl Environment {
         self.variables.contains_key(name)
     }
 
-    pub(super) fn names_with_value(&self, value: &str) -> impl Iterator<Item = &str> {
+    pub fn names_with_value(&self, value: &str) -> impl Iterator<Item = &str> {
         let matching = self.variables.iter().filter(move |(_, variable)| variable.value.as_str() == value);
         matching.map(|(name, _)| name.as_str())
     }

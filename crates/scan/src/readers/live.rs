@@ -15,7 +15,7 @@ use cachewright_servers::catalog::{
 };
 use cachewright_servers::value::{PrimaryAddress, Value};
 
-use crate::import::live::LiveImportError;
+use crate::running::LiveImportError;
 use crate::{ConfigKind, ExistingServer, Stack};
 
 /// Fails if the server could not be reached. A command that it refuses becomes an [`Unknown`].

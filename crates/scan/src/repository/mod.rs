@@ -14,9 +14,8 @@ use cachewright_model::spec::{Date, FileReader};
 
 pub use self::outputs::{OutputError, RenderedOutput, find_outputs};
 pub use self::revisions::{Content, Environment, EnvironmentPair, Revisions};
-use crate::check::is_spec;
-use crate::check::layers::{SplitInputs, split_layers};
 use crate::discover::discover;
+use crate::discover::layers::{SplitInputs, is_spec, split_layers};
 use crate::input::Input;
 
 /// Compiles the candidates of a search. Those in `known` count as specs even if they no longer look like one.

@@ -5,11 +5,11 @@ use cachewright_model::peers::{Address, ClusterKey, Endpoint};
 use cachewright_model::{ConfigEntry, NodeKind, ServerConfig, SettingKey, UnknownScope};
 
 use super::ExistingServer;
-use crate::cluster_name;
+use crate::server::names::cluster_name;
 
 impl ExistingServer {
     /// `config` is its own. Its lines are taken as written, even if a file that could not be read may override them.
-    pub(crate) fn endpoint(&self, config: &ServerConfig) -> Endpoint {
+    pub fn endpoint(&self, config: &ServerConfig) -> Endpoint {
         let mut endpoint = Endpoint::new(self.declaration.clone(), config.kind, self.runtime.as_ref());
         endpoint.project = self.project;
         endpoint.addresses.clone_from(&self.addresses);
@@ -52,7 +52,7 @@ impl ExistingServer {
     }
 
     /// Whether something that could not be read may set this directive or option.
-    pub(crate) fn may_set_unseen(&self, name: &str) -> bool {
+    pub fn may_set_unseen(&self, name: &str) -> bool {
         self.unknowns.iter().any(|unknown| match &unknown.scope {
             UnknownScope::AnySetting | UnknownScope::AnyLine => true,
             UnknownScope::Setting(other) => other == name,

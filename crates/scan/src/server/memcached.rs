@@ -11,7 +11,7 @@ use cachewright_servers::text::env_file::EnvFile;
 use cachewright_servers::text::memcached_conf::MemcachedConfFile;
 use cachewright_servers::text::{ByteRange, SyntaxErrorKind, Word};
 
-use crate::source_span;
+use crate::server::source_span;
 
 /// Sysconfig variables, and the options that the systemd unit passes them to.
 const VARIABLES: [(&str, &str); 4] =

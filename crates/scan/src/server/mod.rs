@@ -4,6 +4,7 @@ mod argv;
 mod config;
 mod endpoint;
 mod memcached;
+pub mod names;
 mod start_vars;
 mod template;
 #[cfg(test)]
@@ -18,6 +19,7 @@ pub(super) use cachewright_model::spec::sanitize_name;
 use cachewright_model::{Module, Unknown, UnknownScope};
 use cachewright_servers::catalog::image::Image;
 use cachewright_servers::catalog::{Engine, Release, Target};
+use cachewright_servers::text::ByteRange;
 use cachewright_servers::text::acl::AclFile;
 use cachewright_servers::text::conf::{ConfDirective, ConfDoc};
 
@@ -65,7 +67,7 @@ pub struct ExistingServer {
     /// Set for a running server, which has no `docs`.
     pub live: Option<LiveServerInfo>,
     /// The variables that it starts with.
-    pub(super) env: Environment,
+    pub env: Environment,
     /// Empty if the server is fully known.
     pub unknowns: Vec<Unknown>,
     /// Set once its whole stack is read.
@@ -271,7 +273,7 @@ impl ExistingServer {
     }
 
     /// Whether it is a service or a pod. An image alone has no name, and no peers.
-    pub(crate) fn is_named_container(&self) -> bool {
+    pub fn is_named_container(&self) -> bool {
         self.runtime.as_ref().is_some_and(|runtime| runtime.is_container() && !runtime.is_image_only)
     }
 
@@ -292,7 +294,7 @@ impl ExistingServer {
         })
     }
 
-    pub(crate) fn last_line(&self, names: &[&str]) -> Option<(SourceId, &ConfDirective)> {
+    pub fn last_line(&self, names: &[&str]) -> Option<(SourceId, &ConfDirective)> {
         self.lines().filter(|(_, line)| names.iter().any(|name| line.has_name(name))).last()
     }
 
@@ -342,4 +344,8 @@ impl ExistingServer {
     pub fn name(&self) -> String {
         sanitize_name(&self.path().file_name().unwrap_or_default().to_string_lossy())
     }
+}
+
+pub fn source_span(source: SourceId, span: ByteRange) -> Span {
+    Span { source, start: span.start, end: span.end }
 }

@@ -1,0 +1,60 @@
+//! Recognizes files that hold only a part of a server's configuration, although no input includes them.
+
+use std::collections::BTreeSet;
+
+use cachewright_compile::Compiled;
+use cachewright_diagnostic::{Diagnostic, Tag};
+use cachewright_model::{Unknown, UnknownScope};
+use cachewright_scan::format::{extension, file_name, mentions_server};
+use cachewright_scan::{ConfigKind, ExistingServer, Stack};
+
+/// Two short files of different servers can have no setting in common by chance.
+const MIN_SPLIT_FILES: usize = 3;
+
+/// Checks the files of one directory. A fragment only has its lines checked, and is not listed as a server.
+pub(super) fn check_loose_files(mut stack: Stack, check: impl Fn(&Stack) -> Compiled) -> Compiled {
+    let is_split = is_split_by_topic(&stack.servers) || has_only_variants(&stack.servers);
+    let mut fragments = BTreeSet::new();
+    for server in &mut stack.servers {
+        let span = server.declaration.span;
+        let is_drop_in = server.declaration.value.parent().is_some_and(|dir| extension(dir) == "d");
+        if server.kind == ConfigKind::Acl {
+            fragments.insert(span);
+        } else if may_be_fragment(server) && (is_split || is_drop_in) {
+            fragments.insert(span);
+            server.unknowns.insert(0, Unknown::new(UnknownScope::AnySetting, span, "it is a fragment"));
+        }
+    }
+    let mut checked = check(&stack);
+    // The unknown above only keeps rules from reporting what another file may set. It is not a finding itself.
+    let is_at_fragment = |diagnostic: &Diagnostic| {
+        diagnostic.span().is_some_and(|span| {
+            fragments.iter().any(|fragment| (fragment.source, fragment.start) == (span.source, span.start))
+        })
+    };
+    checked
+        .diagnostics
+        .retain_mut(|diagnostic| !diagnostic.rule.has_tag(Tag::Unchecked) || !is_at_fragment(diagnostic));
+    checked.servers.retain(|server| !fragments.contains(&server.name.span));
+    checked
+}
+
+fn may_be_fragment(server: &ExistingServer) -> bool {
+    server.kind == ConfigKind::Server && !mentions_server(file_name(&server.declaration.value))
+}
+
+/// Whether several files say nothing about where to listen, as with `ephemeral.conf` and `persistent.conf`.
+fn has_only_variants(servers: &[ExistingServer]) -> bool {
+    let mut files = servers.iter().filter(|server| may_be_fragment(server));
+    files.clone().count() > 1
+        && files.all(|file| file.last_line(&["port", "bind", "unixsocket", "replicaof", "slaveof"]).is_none())
+}
+
+/// Whether each setting is in only one file, as with `network.conf`, `memory.conf` and `security.conf`.
+fn is_split_by_topic(servers: &[ExistingServer]) -> bool {
+    let names = |server: &ExistingServer| -> BTreeSet<String> {
+        server.lines().map(|(_, line)| line.setting_name()).collect()
+    };
+    let (files, mut seen) = (servers.iter().filter(|server| may_be_fragment(server)), BTreeSet::new());
+    files.clone().count() >= MIN_SPLIT_FILES && files.flat_map(names).all(|name| seen.insert(name))
+}

@@ -1,0 +1,136 @@
+//! The list of servers that `check` ends with.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use cachewright_compile::{CheckedServer, Compiled};
+use cachewright_diagnostic::{Diagnostic, Sources, Span};
+use cachewright_lint::{Gap, gaps};
+use cachewright_model::{Deployment, Model, UnknownScope};
+use cachewright_scan::kind::is_setting_name;
+use cachewright_servers::catalog::Release;
+
+use super::CheckRun;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Coverage {
+    Full,
+    Partial,
+    None,
+}
+
+/// One declaration of servers: a service, a workload, a file, or a deployment in a spec.
+#[derive(Debug, Clone)]
+pub struct ServerRow {
+    pub name: String,
+    pub copies: usize,
+    pub release: Option<Release>,
+    pub is_release_assumed: bool,
+    pub file: String,
+    pub line: usize,
+    pub coverage: Coverage,
+    /// What could not be read, such as `version` or a setting's name.
+    pub unknown: BTreeSet<String>,
+}
+
+impl CheckRun {
+    /// Sorted by file. A server that several stacks share is listed once, with its lowest coverage.
+    pub fn servers(&self) -> Vec<ServerRow> {
+        let mut rows = Vec::new();
+        for spec in &self.specs.compiled {
+            let Some(model) = &spec.model else { continue };
+            rows.extend(model.deployments.iter().map(|set| ServerRow::declared(model, set, &spec.sources)));
+        }
+        for (_, stack) in &self.stacks {
+            rows.extend(stack.servers.iter().map(|server| ServerRow::existing(server, &stack.sources)));
+        }
+        rows.extend(self.unread.iter().flat_map(|(unit, result)| ServerRow::unread(unit, result)));
+        let key = |row: &ServerRow| {
+            (
+                row.file.clone(),
+                row.line,
+                row.name.clone(),
+                row.copies,
+                row.release.map(|release| release.to_string()),
+            )
+        };
+        // `dedup` keeps the first row, so the lowest coverage must come first.
+        rows.sort_by_cached_key(|row| (key(row), std::cmp::Reverse(row.coverage)));
+        rows.dedup_by_key(|row| key(row));
+        rows
+    }
+}
+
+impl ServerRow {
+    fn new(name: &str, span: Span, sources: &Sources) -> Self {
+        let position = sources.locate(span);
+        // A file is named after its path, which has a column of its own.
+        let short_name = match name.rsplit_once('/') {
+            Some((_, file_name)) if position.file.starts_with(name) => file_name,
+            _ => name,
+        };
+        ServerRow {
+            name: short_name.to_owned(),
+            copies: 1,
+            release: None,
+            is_release_assumed: false,
+            file: position.file.to_owned(),
+            line: position.start.line,
+            coverage: Coverage::Full,
+            unknown: BTreeSet::new(),
+        }
+    }
+
+    fn declared(model: &Model, set: &Deployment, sources: &Sources) -> Self {
+        let versions = set.managed.as_ref().map_or(set.target.versions, |managed| managed.version.version);
+        let gaps = gaps(model.knowledge, set);
+        // Each environment has its own servers, also if only a shared layer declares them.
+        let span = if set.name.span.source == model.span.source { set.name.span } else { model.span };
+        ServerRow {
+            copies: set.nodes.len(),
+            release: Some(Release { versions, ..set.target.release() }),
+            coverage: if gaps.is_empty() { Coverage::Full } else { Coverage::Partial },
+            unknown: gaps.iter().map(|gap| gap.name().to_owned()).collect(),
+            ..Self::new(&set.name, span, sources)
+        }
+    }
+
+    fn existing(server: &CheckedServer, sources: &Sources) -> Self {
+        if server.is_fork {
+            return ServerRow {
+                coverage: Coverage::None,
+                ..Self::new(&server.name, server.name.span, sources)
+            };
+        }
+        let unknown = server.unknowns.iter().map(|unknown| match &unknown.scope {
+            // Any other name may be a secret.
+            UnknownScope::Setting(name) if name.split(' ').all(is_setting_name) => name.as_str(),
+            UnknownScope::Property(property) => property.name(),
+            UnknownScope::AnySetting | UnknownScope::AnyLine | UnknownScope::Setting(_) => "settings",
+            UnknownScope::Version => "version",
+            UnknownScope::Runtime => "runtime",
+        });
+        // An unknown names the cause of missing facts, and does so more precisely.
+        let gaps =
+            server.gaps.iter().filter(|gap| server.unknowns.is_empty() || matches!(gap, Gap::Setting(_)));
+        let unknown: BTreeSet<String> = unknown.chain(gaps.map(Gap::name)).map(str::to_owned).collect();
+        ServerRow {
+            copies: server.copies,
+            release: Some(server.release),
+            is_release_assumed: server.is_release_assumed,
+            coverage: if unknown.is_empty() { Coverage::Full } else { Coverage::Partial },
+            unknown,
+            ..Self::new(&server.name, server.name.span, sources)
+        }
+    }
+
+    fn unread(unit: &Path, result: &Compiled) -> impl Iterator<Item = Self> {
+        let spans =
+            result.diagnostics.iter().chain(result.silenced.iter()).take(1).flat_map(Diagnostic::spans);
+        spans.map(|span| ServerRow {
+            coverage: Coverage::None,
+            ..Self::new(&unit.to_string_lossy(), span, &result.sources)
+        })
+    }
+}

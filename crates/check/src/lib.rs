@@ -1,0 +1,232 @@
+//! The steps of `check`: find the inputs, check each, and drop repeated and allowed findings.
+
+mod example;
+mod fragments;
+mod inventory;
+pub mod report;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use cachewright_compile::fix::{FixOutcome, apply_fixes, apply_fixes_with, diagnostic_key};
+use cachewright_compile::{Compiled, compile, silence};
+use cachewright_diagnostic::{Diagnostic, Level, Rule, Sources, Tag};
+use cachewright_files::{ConfinedReader, Excludes};
+use cachewright_model::spec::{Date, normalize};
+use cachewright_scan::discover::layers::{SplitInputs, is_spec, split_layers};
+use cachewright_scan::discover::{UnreadFile, discover};
+use cachewright_scan::existing::check_stack;
+use cachewright_scan::input::InputError;
+use cachewright_scan::{InputFormat, Stack};
+use cachewright_servers::catalog::Release;
+
+pub use self::example::example_output;
+pub(crate) use self::inventory::{Coverage, ServerRow};
+use self::report::UncheckedRow;
+
+/// Not `local`, which is also in /usr/local/etc.
+const DEVELOPMENT_WORDS: [&str; 9] =
+    ["ci", "dev", "devcontainer", "devel", "development", "e2e", "test", "testing", "tests"];
+
+pub struct CheckOptions<'a> {
+    pub release: Option<Release>,
+    pub excludes: Excludes,
+    pub allowed_rules: &'a [&'static Rule],
+    pub today: Date,
+}
+
+/// The results for all inputs.
+pub struct CheckRun {
+    pub specs: SplitInputs,
+    /// Each with the path of its first file.
+    pub stacks: Vec<(PathBuf, Compiled)>,
+    /// The indexes of the stacks that are on the command line.
+    named_stacks: Vec<usize>,
+    /// One finding for each chart, template or other file whose servers could not be read.
+    pub unread: Vec<(PathBuf, Compiled)>,
+    /// Named files that configure no server.
+    pub skipped: Vec<PathBuf>,
+    /// Why named files could not be read.
+    pub errors: Vec<InputError>,
+}
+
+/// Checks files and directories. Call [`CheckRun::filter_findings`] before reporting the result.
+pub fn check_inputs(reader: &ConfinedReader, paths: &[PathBuf], options: &CheckOptions<'_>) -> CheckRun {
+    let found = discover(reader, paths, &options.excludes);
+    let check_spec = |path: PathBuf| {
+        let mut compiled = compile(&path, reader, options.today);
+        compiled.check_rendering();
+        (path, compiled)
+    };
+    let found_specs = found.found_specs.into_iter().map(check_spec).filter(|(_, spec)| is_spec(spec));
+    let specs = found.named_specs.into_iter().map(check_spec).chain(found_specs).collect();
+    let named_stacks = (0..found.stacks.len()).filter(|index| found.stacks[*index].0.is_named()).collect();
+    let stacks = found.stacks.into_iter().map(|(group, stack)| {
+        let check = |stack: &Stack| check_stack(stack, options.release, options.today);
+        let mut checked = match group.format() {
+            InputFormat::Conf if !group.is_named() => fragments::check_loose_files(stack, check),
+            _ => check(&stack),
+        };
+        // The chart has a finding and a row of its own. Its values only add their mistakes.
+        if group.format() == InputFormat::HelmValues
+            && found.unread.iter().any(|file| file.is_chart_of(group.name()))
+        {
+            checked.diagnostics.retain_mut(|diagnostic| !diagnostic.rule.has_tag(Tag::Unchecked));
+            checked.servers.retain(|server| server.unknowns.is_empty());
+        }
+        // Advice for production does not apply to files for development, unless the user asked for that very file.
+        silence::silence(&mut checked, |diagnostic, sources| {
+            let file = diagnostic.span().map(|span| Path::new(&sources.get(span.source).name));
+            let mut files = file.into_iter().chain([group.name()]);
+            !group.is_named()
+                && is_production_advice(diagnostic)
+                && files.any(|file| is_for_development(file, paths))
+        });
+        (group.name().to_owned(), checked)
+    });
+    CheckRun {
+        specs: split_layers(specs, reader),
+        stacks: stacks.collect(),
+        named_stacks,
+        unread: found
+            .unread
+            .iter()
+            .map(|file| (file.name().to_owned(), report_unread(file, reader)))
+            .collect(),
+        skipped: found.skipped,
+        errors: found.errors,
+    }
+}
+
+/// Whether the part of a path below the searched directory says that it never runs in production.
+fn is_for_development(file: &Path, searched: &[PathBuf]) -> bool {
+    let below = searched.iter().filter_map(|dir| file.strip_prefix(normalize(dir)).ok());
+    below.min_by_key(|path| path.as_os_str().len()).is_some_and(|path| {
+        let text = path.to_string_lossy().to_ascii_lowercase();
+        text.split(['/', '.', '-', '_']).any(|word| DEVELOPMENT_WORDS.contains(&word))
+    })
+}
+
+/// An open port is also a risk on a laptop. An old version is one if the port is open.
+fn is_production_advice(diagnostic: &Diagnostic) -> bool {
+    diagnostic.level != Level::Error && diagnostic.rule.has_tag(Tag::Production)
+}
+
+/// Applies the safe fixes of all findings that are not silenced, in memory.
+pub fn fix_inputs(reader: &ConfinedReader, paths: &[PathBuf], options: &CheckOptions<'_>) -> FixOutcome {
+    let check = |reader: &ConfinedReader| {
+        let mut run = check_inputs(reader, paths, options);
+        run.filter_findings(options);
+        (run.specs, run.stacks.into_iter().map(|(_, compiled)| compiled).collect::<Vec<_>>())
+    };
+    let (specs, stacks) = check(reader);
+    let mut outcome = apply_fixes(&specs.specs, specs.compiled, reader, options.today);
+    let in_stacks = apply_fixes_with(&[], stacks, reader, &|edited| {
+        check(
+            &reader
+                .with_unsaved(edited.iter().map(|(path, file)| (path.clone(), file.new.clone())).collect()),
+        )
+        .1
+    });
+    outcome.fixed.extend(in_stacks.fixed);
+    outcome.files.extend(in_stacks.files);
+    outcome
+}
+
+fn report_unread(file: &UnreadFile, reader: &ConfinedReader) -> Compiled {
+    let mut result = Compiled::default();
+    result.diagnostics.push(file.diagnose(reader, &mut result.sources));
+    silence::silence(&mut result, |diagnostic, sources| {
+        silence::has_ignore_comment(diagnostic.rule, diagnostic.span(), sources)
+    });
+    result
+}
+
+impl CheckRun {
+    pub fn results(&self) -> impl Iterator<Item = (&PathBuf, &Compiled)> {
+        let others = self.stacks.iter().chain(&self.unread).map(|(path, compiled)| (path, compiled));
+        self.specs.specs.iter().zip(&self.specs.compiled).chain(others)
+    }
+
+    /// Whether a file on the command line defines servers, none of which could be checked.
+    pub fn has_unchecked_named_file(&self) -> bool {
+        self.named_stacks.iter().map(|index| &self.stacks[*index].1).any(|stack| {
+            stack.servers.iter().all(|server| server.is_fork)
+                && stack.diagnostics.iter().any(|diagnostic| diagnostic.rule.has_tag(Tag::Unchecked))
+        })
+    }
+
+    /// Removes the findings that only say what could not be checked, and returns them in order.
+    pub fn take_unchecked(&mut self) -> Vec<UncheckedRow> {
+        let mut rows = Vec::new();
+        for (_, stack) in self.stacks.iter_mut().chain(&mut self.unread) {
+            stack.diagnostics.retain_mut(|diagnostic| match diagnostic.span() {
+                Some(span) if diagnostic.rule.has_tag(Tag::Unchecked) => {
+                    let position = stack.sources.locate(span);
+                    let (file, line) = (position.file.to_owned(), position.start.line);
+                    rows.push(UncheckedRow { file, line, reason: diagnostic.title.clone() });
+                    false
+                }
+                _ => true,
+            });
+        }
+        rows.sort();
+        rows.dedup();
+        rows
+    }
+
+    /// Keeps one of each finding that only points into layers, with a note that names the specs that have it.
+    pub fn merge_layer_findings(&mut self) {
+        let key = |diagnostic: &Diagnostic, sources: &Sources| {
+            let (main, _) = sources.with_ids().next()?;
+            if diagnostic.spans().any(|span| span.source == main) {
+                return None;
+            }
+            let help: Vec<String> = diagnostic.help.iter().map(|help| help.text.clone()).collect();
+            Some((
+                diagnostic_key(diagnostic),
+                diagnostic.level,
+                sources.locate(diagnostic.span()?).to_string(),
+                help,
+            ))
+        };
+        let mut affected: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (path, spec) in self.specs.specs.iter().zip(&self.specs.compiled) {
+            for key in spec.diagnostics.iter().filter_map(|diagnostic| key(diagnostic, &spec.sources)) {
+                affected.entry(key).or_default().push(path.to_string_lossy());
+            }
+        }
+        for Compiled { diagnostics, sources, .. } in &mut self.specs.compiled {
+            diagnostics.retain_mut(|diagnostic| {
+                let Some(key) = key(diagnostic, sources) else { return true };
+                let Some(specs) = affected.remove(&key) else { return false };
+                diagnostic.notes.push(format!("this affects {}", specs.join(", ")));
+                true
+            });
+        }
+    }
+
+    /// Validates ignore comments, and silences the allowed rules. A finding in a file that several stacks share is kept
+    /// only in the first.
+    pub fn filter_findings(&mut self, options: &CheckOptions<'_>) {
+        let is_allowed = |diagnostic: &Diagnostic| options.allowed_rules.contains(&diagnostic.rule);
+        for spec in &mut self.specs.compiled {
+            silence::report_unknown_rules(spec);
+            silence::allow_lints(spec, options.allowed_rules);
+        }
+        let (mut reported, mut silenced) = (BTreeSet::new(), BTreeSet::new());
+        for (_, stack) in self.stacks.iter_mut().chain(&mut self.unread) {
+            silence::report_unknown_rules(stack);
+            silence::silence(stack, |diagnostic, _| is_allowed(diagnostic));
+            for (diagnostics, seen) in
+                [(&mut stack.diagnostics, &mut reported), (&mut stack.silenced, &mut silenced)]
+            {
+                let key = |diagnostic: &Diagnostic| {
+                    Some((diagnostic.rule, stack.sources.locate(diagnostic.span()?).to_string()))
+                };
+                diagnostics.retain_mut(|diagnostic| key(diagnostic).is_none_or(|key| !seen.contains(&key)));
+                seen.extend(diagnostics.iter().filter_map(key));
+            }
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! The table of servers and the summary line that `check` ends with.
+
+use cachewright_diagnostic::output::json::CheckReport;
+use cachewright_diagnostic::output::table::TextTable;
+use cachewright_diagnostic::output::{LevelCounts, json};
+use cachewright_diagnostic::pluralize;
+use serde::Serialize;
+
+use crate::{Coverage, ServerRow};
+
+/// More rows than this would bury the findings above them.
+const MAX_UNCHECKED_ROWS: usize = 10;
+
+const NO_SERVERS: &str = "\
+no Redis, Valkey or memcached servers found
+not searched: Ansible roles from Galaxy, Terraform modules, CDK, Pulumi, Bicep, Nix,
+Nomad's `.job` files, Puppet, Chef, the services of CI jobs, and the output of `render`
+";
+
+/// Something that could not be read.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct UncheckedRow {
+    pub file: String,
+    pub line: usize,
+    pub reason: String,
+}
+
+/// What `check` reports besides its findings.
+#[derive(Debug, Default)]
+pub struct Inventory {
+    pub servers: Vec<ServerRow>,
+    /// Empty if these are reported as findings.
+    pub unchecked: Vec<UncheckedRow>,
+    /// The number of findings that comments and `--allow` have silenced.
+    pub silenced: usize,
+}
+
+impl Inventory {
+    /// The JSON document of `check`. `fixed` is what `--fix` has fixed.
+    pub fn json(&self, reports: &[CheckReport<'_>], fixed: &[CheckReport<'_>]) -> String {
+        let servers: Vec<ServerJson> = self.servers.iter().map(ServerJson::from).collect();
+        json::render_all(reports, fixed, &servers, self.silenced)
+    }
+
+    pub fn table(&self) -> String {
+        if self.servers.is_empty() {
+            return String::new();
+        }
+        let mut table = TextTable::with_header(["SERVER", "VERSION", "WHERE", "CHECKED"]);
+        for server in &self.servers {
+            let copies = if server.copies == 1 { String::new() } else { format!(" ×{}", server.copies) };
+            let version = match server.release {
+                Some(release) if server.is_release_assumed => format!("{release} (assumed)"),
+                Some(release) => release.to_string(),
+                None => "unknown".to_owned(),
+            };
+            let unknown: Vec<&str> = server.unknown.iter().map(String::as_str).collect();
+            let checked = match server.coverage {
+                Coverage::Full => "fully".to_owned(),
+                Coverage::Partial => format!("partly (unknown: {})", unknown.join(", ")),
+                Coverage::None => "no".to_owned(),
+            };
+            table.row([
+                server.name.clone() + &copies,
+                version,
+                format!("{}:{}", server.file, server.line),
+                checked,
+            ]);
+        }
+        table.render(None) + "\n"
+    }
+
+    pub fn unchecked_table(&self) -> String {
+        if self.unchecked.is_empty() {
+            return String::new();
+        }
+        let mut table = TextTable::with_header(["COULD NOT READ", "WHY"]);
+        for row in self.unchecked.iter().take(MAX_UNCHECKED_ROWS) {
+            table.row([&format!("{}:{}", row.file, row.line), &row.reason]);
+        }
+        let what = match self.unchecked.len().saturating_sub(MAX_UNCHECKED_ROWS) {
+            0 => "how to check them".to_owned(),
+            more => format!("{more} more, and how to check them"),
+        };
+        format!(
+            "{}These do not fail the run. `--deny partly-checked` does, and shows {what}.\n\n",
+            table.render(None)
+        )
+    }
+
+    /// Such as `3 servers, 1 partly checked: 2 warnings, 1 silenced`.
+    pub fn summary_line(&self, reports: &[CheckReport<'_>]) -> String {
+        let diagnostics = reports.iter().flat_map(|report| report.diagnostics.iter());
+        let counts = LevelCounts::from_levels(diagnostics.map(|diagnostic| diagnostic.level));
+        let is_clean = counts == LevelCounts::default();
+        if is_clean && self.servers.is_empty() && self.unchecked.is_empty() && self.silenced == 0 {
+            return NO_SERVERS.to_owned();
+        }
+        let with_coverage = |coverage| {
+            self.servers.iter().filter(|server| server.coverage == coverage).map(|server| server.copies).sum()
+        };
+        let clause =
+            |count: usize, what: &str| if count == 0 { String::new() } else { format!(", {count} {what}") };
+        format!(
+            "{}{}{}: {}{}{}\n",
+            pluralize(self.servers.iter().map(|server| server.copies).sum(), "server"),
+            clause(with_coverage(Coverage::Partial), "partly checked"),
+            clause(with_coverage(Coverage::None), "not checked"),
+            counts.text(),
+            clause(self.silenced, "silenced"),
+            if is_clean { "" } else { "; run `cachewright explain RULE` for more" },
+        )
+    }
+}
+
+#[derive(Serialize)]
+struct ServerJson {
+    name: String,
+    copies: usize,
+    engine: Option<&'static str>,
+    version: Option<String>,
+    version_assumed: bool,
+    file: String,
+    line: usize,
+    coverage: &'static str,
+    unknown: Vec<String>,
+}
+
+impl From<&ServerRow> for ServerJson {
+    fn from(row: &ServerRow) -> Self {
+        ServerJson {
+            name: row.name.clone(),
+            copies: row.copies,
+            engine: row.release.map(|release| release.engine.name()),
+            version: row.release.map(|release| release.versions.to_string()),
+            version_assumed: row.is_release_assumed,
+            file: row.file.clone(),
+            line: row.line,
+            coverage: row.coverage.into(),
+            unknown: row.unknown.iter().cloned().collect(),
+        }
+    }
+}

@@ -1,0 +1,246 @@
+//! Generates a spec from existing servers, and proves it.
+//!
+//! Each server is compared twice with a compiled spec. What differs from the skeleton (hosts and topology, but no
+//! `config`) is written into the spec. What still differs from the finished text is reported.
+
+mod addresses;
+mod format;
+mod implied;
+mod lines;
+mod managed;
+mod notes;
+mod platform;
+mod rendered;
+mod repair;
+mod scale;
+mod settings;
+mod to_spec;
+mod verify;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use cachewright_compile::{Compiled, compile, compile_layers};
+use cachewright_diagnostic::{Diagnostics, Sources, Span};
+use cachewright_model::peers::Resolver;
+use cachewright_model::spec::raw::RawTable;
+use cachewright_model::spec::{Date, Layers, MemoryFiles};
+use cachewright_scan::existing::{
+    ImportedSecrets, STOCK_LINES, check_stack, stated_release, target_for_import,
+};
+use cachewright_scan::{ConfigKind, ExistingServer, Stack};
+use cachewright_servers::catalog::{Modules, Release, Target};
+
+pub(crate) use self::lines::{LineOutcome, LineReport};
+pub use self::managed::import_caches;
+pub use self::notes::{Note, Severity};
+use self::platform::Obstacles;
+use self::rendered::rendered_nodes;
+use crate::to_spec::{ImportedInstance, build_skeleton};
+
+/// Why no spec can be generated for the server in a file.
+#[derive(Debug, thiserror::Error)]
+pub enum ImportError {
+    #[error("cannot import {0}: it is not Redis, Valkey or memcached")]
+    UnsupportedEngine(PathBuf),
+    #[error("cannot import {path}: {release} is not supported")]
+    UnsupportedRelease { path: PathBuf, release: Release },
+}
+
+/// A spec for existing servers.
+#[derive(Debug)]
+pub struct ImportedSpec {
+    pub text: String,
+    pub secrets: ImportedSecrets,
+    /// How each input line was handled.
+    pub lines: Vec<LineReport>,
+    /// What was guessed, changed, lost or unreadable, the most severe last. The spec begins with the same notes.
+    pub notes: Vec<Note>,
+    pub compiled: Compiled,
+    /// The index of each server in the stack, by the name of its node.
+    pub nodes: BTreeMap<String, usize>,
+}
+
+impl ImportedSpec {
+    /// The severity of the worst note.
+    pub fn severity(&self) -> Severity {
+        self.notes.last().map_or(Severity::Warning, |note| note.severity)
+    }
+
+    fn with_notes_on_top(mut self) -> Self {
+        let mut seen = BTreeSet::new();
+        self.notes.retain(|note| seen.insert(note.clone()));
+        self.notes.sort_by_key(|note| note.severity);
+        self.text = self.notes.iter().map(|note| format!("# {note}\n")).chain([self.text]).collect();
+        self
+    }
+}
+
+/// Generates the spec, even if it cannot match the input: see [`ImportedSpec::notes`]. Containers keep their platform,
+/// unless a spec cannot describe them there.
+///
+/// # Errors
+/// A version that is not supported, or only servers of other engines.
+pub fn import(
+    name: &str,
+    stack: &Stack,
+    release: Option<Release>,
+    today: Date,
+) -> Result<ImportedSpec, ImportError> {
+    // Only a finished spec shows what its platforms cannot do. Each round moves more servers to hosts.
+    let mut obstacles = Obstacles::new();
+    let input = check_stack(stack, release, today);
+    loop {
+        let mut imported = generate(name, stack, &input.diagnostics, &obstacles, release, today)?;
+        if !platform::add_unsupported(&imported, &mut obstacles) {
+            let repaired = notes::only_in_input(&input, &imported);
+            imported.notes.extend(repaired);
+            return Ok(imported.with_notes_on_top());
+        }
+    }
+}
+
+/// `obstacles` has indexes in the stack. The text has no notes yet.
+fn generate(
+    name: &str,
+    stack: &Stack,
+    findings: &Diagnostics,
+    obstacles: &Obstacles,
+    release: Option<Release>,
+    today: Date,
+) -> Result<ImportedSpec, ImportError> {
+    let (sources, mut notes) = (&stack.sources, Vec::new());
+    let (servers, stack_indexes) = scale::expand(stack, &mut notes);
+    let (forks, supported): (Vec<_>, Vec<_>) =
+        servers.into_iter().zip(stack_indexes).partition(|(server, _)| server.is_fork());
+    for (fork, _) in forks {
+        let error = ImportError::UnsupportedEngine(fork.path().to_owned());
+        if supported.is_empty() {
+            return Err(error);
+        }
+        notes.push(Note::at(Severity::Unknown, sources, fork.declaration.span, &error.to_string()));
+    }
+    let (servers, stack_indexes): (Vec<_>, Vec<_>) = supported.into_iter().unzip();
+    let mut secrets = ImportedSecrets::default().for_sources(sources);
+    let mut instances = Vec::new();
+    for server in &servers {
+        instances.push(ImportedInstance::read(
+            server,
+            target(sources, server, release, today)?,
+            sources,
+            &mut secrets,
+        ));
+    }
+    let resolver = link(&mut instances, sources, &mut notes);
+    let known = stack_indexes.iter().enumerate();
+    let known = known.filter_map(|(index, in_stack)| Some((index, obstacles.get(in_stack)?.clone())));
+    for (index, message) in platform::choose(&mut instances, &resolver, known.collect()) {
+        notes.push(Note::at(Severity::Warning, sources, servers[index].declaration.span, &message));
+    }
+    for instance in &mut instances {
+        platform::withhold_provided(instance);
+        withhold_stock_lines(instance, sources);
+        implied::make_explicit(instance);
+    }
+    notes.extend(notes::from_readers(stack));
+    for cache in stack.caches.iter().filter(|cache| cache.is_server) {
+        let message = format!("`{}` is on a managed service: import its files separately", cache.name.value);
+        notes.push(Note::at(Severity::Unknown, sources, cache.name.span, &message));
+    }
+    if servers.iter().any(|server| server.live.is_none() && stated_release(server, release).is_none()) {
+        notes.push(Note::warning("`version` is a guess: correct it, or import again with `--version`"));
+    }
+    for service in &stack.inactive_services {
+        let message = "this service is left out, because its profile is not active: to import it, set `COMPOSE_PROFILES` in .env";
+        notes.push(Note::at(Severity::Warning, sources, *service, message));
+    }
+    for path in &stack.alternatives {
+        let message = format!(
+            "{} is an alternative to the Compose project that was read: import it separately",
+            path.display()
+        );
+        notes.push(Note::warning(message));
+    }
+
+    // The compiled skeleton shows what a spec derives by itself. Only the rest has to be written.
+    let mut draft = build_skeleton(name, &instances, &stack.unreachable, &resolver);
+    if let Some(model) = compile_table(&draft.root, sources, today).model {
+        let skeleton = rendered_nodes(&model, &draft, &secrets);
+        settings::add_settings(&mut draft, &instances, &skeleton);
+    }
+    notes.extend(platform::notes(&instances, &draft, sources));
+    notes.extend(draft.assumptions.iter().map(Note::warning));
+    notes.extend(draft.deviations.iter().map(Note::error));
+    let allowed: Vec<&str> = repair::repair(&mut draft, findings, sources, today).into_iter().collect();
+    if !allowed.is_empty() {
+        notes.push(Note::warning(format!("the spec allows these warnings: {}", allowed.join(", "))));
+    }
+    // The comparison starts from the text, so that it also covers the formatting.
+    let body = format::to_toml(&draft.root);
+
+    let compiled = compile(Path::new("spec.toml"), &MemoryFiles::new(&[("spec.toml", &body)]), today);
+    let nodes =
+        compiled.model.as_ref().map(|model| rendered_nodes(model, &draft, &secrets)).unwrap_or_default();
+    let lines = verify::compare(&mut instances, &resolver, &nodes, sources);
+    for (index, instance) in instances.iter().enumerate() {
+        notes.extend(notes::about_server(instance, &instances, &resolver, nodes.get(&index), sources));
+    }
+    notes.extend(notes::shared_variables(&instances, &nodes, &secrets));
+    notes.extend(notes::differences(&lines).chain(notes::from_check(&compiled)));
+
+    let nodes =
+        nodes.into_iter().map(|(index, rendered)| (rendered.node.name(), stack_indexes[index])).collect();
+    Ok(ImportedSpec { text: body, secrets, lines, notes, compiled, nodes })
+}
+
+/// Resolves the links between servers, and gives each primary the address that it is assumed to have.
+fn link(instances: &mut [ImportedInstance<'_>], sources: &Sources, notes: &mut Vec<Note>) -> Resolver {
+    let endpoints = instances.iter().map(|instance| instance.endpoint.clone()).collect();
+    let resolver = Resolver::new(endpoints).with_assumptions();
+    for (index, address) in resolver.assumed_addresses() {
+        instances[index].address = Some(address.host.clone());
+        let message = "the spec assumes that this is the primary that the others refer to";
+        notes.push(Note::at(Severity::Warning, sources, instances[index].server.declaration.span, message));
+    }
+    addresses::add_from_sentinels(instances);
+    resolver
+}
+
+/// They change nothing, and `check` only overlooks them in a server's own file.
+fn withhold_stock_lines(instance: &mut ImportedInstance<'_>, sources: &Sources) {
+    for (key, lines) in &instance.lines.deciding {
+        if lines.spans.iter().all(|span| STOCK_LINES.contains(&sources.line(*span))) {
+            instance.withheld.insert(key.clone(), LineOutcome::Redundant);
+        }
+    }
+}
+
+fn target(
+    sources: &Sources,
+    server: &ExistingServer,
+    release: Option<Release>,
+    today: Date,
+) -> Result<Target, ImportError> {
+    if let Some(running) = &server.live {
+        return Ok(running.target());
+    }
+    let mut target = target_for_import(sources, server, release, today)
+        .map_err(|release| ImportError::UnsupportedRelease { path: server.path().to_owned(), release })?;
+    // `check` also allows for modules that a server may have, but does not use.
+    let loads_module = server.has_modules() || server.lines().any(|(_, line)| line.has_name("loadmodule"));
+    if server.kind != ConfigKind::Memcached && !loads_module {
+        target.build.modules = Modules::NONE;
+    }
+    Ok(target)
+}
+
+/// Compiles a spec that has no text yet.
+fn compile_table(root: &RawTable, sources: &Sources, today: Date) -> Compiled {
+    let main = Some(Span::default());
+    let layers =
+        Layers { sources: sources.clone(), root: root.clone(), main_file_span: main, ..Layers::default() };
+    compile_layers(layers, Diagnostics::default(), None, today, |_| ())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,131 @@
+//! What became of each input line.
+
+use std::fmt;
+
+use cachewright_diagnostic::{Sources, Span};
+use cachewright_model::{Derivation, LineKey};
+use cachewright_scan::ExistingServer;
+
+use super::Severity;
+
+/// Besides users and secrets, the settings that decide who can log in, and as which user.
+const LOGIN_SETTINGS: [&str; 8] = [
+    "aclfile",
+    "masteruser",
+    "auth-user",
+    "sentinel-user",
+    "tls-auth-clients",
+    "enable-sasl",
+    "auth-file",
+    "ssl_verify_mode",
+];
+
+/// Whether the setting or user decides who can log in.
+pub(super) fn is_login(key: &LineKey) -> bool {
+    matches!(key, LineKey::User(_)) || key.is_secret() || LOGIN_SETTINGS.contains(&key.name())
+}
+
+/// A line of a file, or a running server.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    name: String,
+    line: Option<usize>,
+}
+
+impl Place {
+    pub(super) fn new(sources: &Sources, span: Span) -> Self {
+        let position = sources.locate(span);
+        Place { name: position.file.to_owned(), line: Some(position.start.line) }
+    }
+
+    /// A place in the configuration of this server. A running one has no lines that the user could look at.
+    pub(super) fn on_server(server: &ExistingServer, sources: &Sources, span: Span) -> Self {
+        let place = Place::new(sources, span);
+        if server.live.is_some() { Place { line: None, ..place } } else { place }
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.line {
+            Some(line) => write!(f, "{}:{line}", self.name),
+            None => f.write_str(&self.name),
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LineReport {
+    /// For a setting that only the spec has, the line that declares the server.
+    pub place: Place,
+    /// The setting, without its value.
+    pub name: String,
+    pub outcome: LineOutcome,
+    /// At least that of its outcome. `None` if the spec and the input agree.
+    pub severity: Option<Severity>,
+    /// Whether the setting decides who can log in.
+    pub is_login: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
+pub enum LineOutcome {
+    #[strum(to_string = "in the spec")]
+    Used,
+    #[strum(to_string = "a secret: the spec refers to it")]
+    Secret,
+    #[strum(to_string = "follows from {0}")]
+    Derived(Derivation),
+    #[strum(to_string = "left out: the spec gives the same value")]
+    Redundant,
+    #[strum(to_string = "left out: a later line replaces it")]
+    Replaced,
+    #[strum(to_string = "left out: Sentinel writes it itself")]
+    Generated,
+    #[strum(to_string = "added by the spec")]
+    Added,
+    #[strum(to_string = "new on this server: all servers of a deployment have the same users")]
+    Widened,
+    #[strum(to_string = "changed: the spec derives another value from {0}")]
+    Rederived(Derivation),
+    #[strum(to_string = "left out: only Debian's start script reads it")]
+    WrapperOnly,
+    #[strum(to_string = "left out: the spec sets up the container")]
+    Provided,
+    #[strum(to_string = "different in the spec")]
+    Different,
+    #[strum(to_string = "left out: the spec cannot express it")]
+    Unsupported,
+    #[strum(to_string = "left out: this version does not know it")]
+    Unknown,
+    #[strum(to_string = "left out: the server refuses it")]
+    Rejected,
+    #[strum(to_string = "left out: text from env files and Secrets is not copied")]
+    Confidential,
+    #[strum(to_string = "left out: it may contain a password")]
+    MayBeSecret,
+    #[strum(to_string = "left out: the value is only known at run time")]
+    Unreadable,
+}
+
+impl LineOutcome {
+    /// `None` if the spec and the input agree.
+    pub const fn severity(self) -> Option<Severity> {
+        match self {
+            Self::Used
+            | Self::Secret
+            | Self::Derived(_)
+            | Self::Redundant
+            | Self::Replaced
+            | Self::Generated => None,
+            Self::Added | Self::Rederived(_) | Self::WrapperOnly | Self::Provided => Some(Severity::Warning),
+            Self::Different
+            | Self::Widened
+            | Self::Unsupported
+            | Self::Unknown
+            | Self::Rejected
+            | Self::Confidential
+            | Self::MayBeSecret => Some(Severity::Error),
+            Self::Unreadable => Some(Severity::Unknown),
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! Adds the settings and users in which the servers differ from the skeleton spec.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::Span;
+use cachewright_model::peers::Network;
+use cachewright_model::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
+use cachewright_model::{Derivation, LineKey, UnknownScope};
+use cachewright_scan::ConfigKind;
+
+use super::rendered::Rendered;
+use crate::to_spec::{ImportedInstance, SpecDraft, same_value, set_path, set_path_with_span, user_record};
+
+const REPLICA_PASSWORD: [&str; 2] = ["masterauth", "primaryauth"];
+const REPLICA_USER: [&str; 2] = ["masteruser", "primaryuser"];
+
+/// The name of a node, and its settings.
+type NodeSettings = (String, RawTable);
+
+/// The nodes of one deployment or sentinel set.
+#[derive(Default)]
+struct RecordNodes {
+    has_replicas: bool,
+    nodes: Vec<NodeSettings>,
+    /// The names of those that start as primaries.
+    primaries: BTreeSet<String>,
+    /// The indexes of the primaries and of the replicas that declare users.
+    primaries_with_users: Vec<usize>,
+    replicas_with_users: Vec<usize>,
+}
+
+pub(super) fn add_settings(
+    draft: &mut SpecDraft,
+    instances: &[ImportedInstance<'_>],
+    skeleton: &BTreeMap<usize, Rendered<'_>>,
+) {
+    let mut records: BTreeMap<[&str; 2], RecordNodes> = BTreeMap::new();
+    for ((section, name, id), index) in &draft.nodes {
+        let Some(node) = skeleton.get(index) else { continue };
+        let record = records.entry([section, name]).or_default();
+        record.nodes.push((id.clone(), differing_settings(&instances[*index], node)));
+        if node.node.deployment.is_server() {
+            record.has_replicas = node.node.deployment.has_replicas();
+            if node.is_primary() {
+                record.primaries.insert(id.clone());
+            }
+            match (instances[*index].users().next().is_none(), node.is_primary()) {
+                (true, _) => {}
+                (false, true) => record.primaries_with_users.push(*index),
+                (false, false) => record.replicas_with_users.push(*index),
+            }
+        }
+    }
+    for ([section, name], record) in records {
+        let RecordNodes { has_replicas, mut nodes, primaries, primaries_with_users, replicas_with_users } =
+            record;
+        // A deployment has the same users on all nodes, so a user of a replica would be able to write.
+        let with_users =
+            if primaries_with_users.is_empty() { replicas_with_users } else { primaries_with_users };
+        let has_users = !with_users.is_empty();
+        for user in with_users.into_iter().flat_map(|index| instances[index].users()) {
+            let (path, record) =
+                ([section, name, "users", user.name.as_str()], RawValue::Table(user_record(user)));
+            set_path_with_span(&mut draft.root, &path, record, user.name.span);
+        }
+        if has_replicas {
+            share_replica_login(&mut nodes, &primaries, has_users);
+            if let Some(password) = take_replication_password(&mut nodes) {
+                set_path(&mut draft.root, &[section, name, "replication", "password"], password);
+            }
+        }
+        write_settings(&mut draft.root, [section, name], &nodes);
+    }
+}
+
+fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> RawTable {
+    let (server, mut settings) = (instance.server, RawTable::default());
+    // The settings for a monitored primary are in the table of its deployment.
+    for (key, _) in instance.config.entries().filter(|(key, _)| key.primary().is_none()) {
+        let line = LineKey::Setting(key.clone());
+        // Options of memcached change each other's defaults, so one that repeats a default is kept.
+        let may_be_left_out = server.kind != ConfigKind::Memcached || node.has(&line);
+        if may_be_left_out && instance.agrees_with(&node.config, &line) {
+            continue;
+        }
+        let Some(RawNode { mut value, span }) = instance.spec_value(key) else { continue };
+        match key.name() {
+            "replicaof" => continue,
+            // References to files stay only if we could not read them.
+            "aclfile" if instance.config.users.incomplete_reason().is_none() => {
+                if let Some(path) = acl_file_to_keep(instance) {
+                    settings.set("aclfile", overriding(RawValue::Text(path), span), span);
+                }
+                continue;
+            }
+            "include" if server.unknowns.iter().all(|unknown| unknown.scope != UnknownScope::AnySetting) => {
+                continue;
+            }
+            "dir" => {
+                // A sentinel has no data, and its usual `dir /tmp` is no place for its working file.
+                // Containers on the host's network become neighbors on one host, but each had a file system of its own.
+                if server.kind != ConfigKind::Sentinel
+                    && instance.endpoint.network != Network::DockerHost
+                    && instance.data_dir().is_some()
+                {
+                    settings.set("data-dir", value, span);
+                }
+                continue;
+            }
+            _ => {}
+        }
+        // A spec can only change a derived setting with `{ override = … }`. A platform only has defaults.
+        let is_derived = node.derivation(key).is_some_and(|from| from != Derivation::Platform);
+        if is_derived || key.name() == "cluster-enabled" {
+            value = overriding(value, span);
+        }
+        settings.set(key.name_in(&node.config.target), value, span);
+    }
+    settings
+}
+
+fn overriding(value: RawValue, span: Span) -> RawValue {
+    let mut table = RawTable::default();
+    table.set("override", value, span);
+    RawValue::Table(table)
+}
+
+/// The path of an ACL file that can stay where it is. `start.sh` writes that file as the server's user, so it must be
+/// in the data directory: elsewhere, it may be read-only, or shared with other servers.
+fn acl_file_to_keep(instance: &ImportedInstance<'_>) -> Option<String> {
+    let server = instance.server;
+    if server.kind != ConfigKind::Server || server.is_named_container() || instance.users().next().is_none() {
+        return None;
+    }
+    let path: PathBuf = instance.config.acl_path()?.components().collect();
+    let is_in_data_dir = path.parent() == Some(Path::new(&instance.data_dir()?));
+    if !is_in_data_dir {
+        return None;
+    }
+    path.to_str().map(str::to_owned)
+}
+
+/// Writes shared settings to the deployment, and the others to their nodes.
+fn write_settings(root: &mut RawTable, record: [&str; 2], nodes: &[NodeSettings]) {
+    // No file shows who else uses an existing directory: another server, or a backup job.
+    if nodes.iter().all(|(_, settings)| settings.get("data-dir").is_some()) {
+        set_path(root, &[record[0], record[1], "data-dir-shared"], RawValue::Bool(true));
+    }
+    let mut shared = shared_settings(nodes);
+    // With a shared `data-dir`, nodes that are not named after their host would move into subdirectories of it.
+    let hosts = root.get("hosts").map(|node| &node.value);
+    let is_host = |id: &String| matches!(hosts, Some(RawValue::Table(hosts)) if hosts.get(id).is_some());
+    if !nodes.iter().all(|(id, _)| is_host(id)) {
+        shared.entries.remove("data-dir");
+    }
+    let mut write = |node: &[&str], key: &str, entry: &RawEntry| {
+        let table: &[&str] = if key == "data-dir" { &[] } else { &["config"] };
+        set_path_with_span(
+            root,
+            &[&record[..], node, table, &[key]].concat(),
+            entry.value.value.clone(),
+            entry.value.span,
+        );
+    };
+    for (key, entry) in &shared.entries {
+        write(&[], key, entry);
+    }
+    for (id, settings) in nodes {
+        for (key, entry) in &settings.entries {
+            if !shared.get(key).is_some_and(|common| same_value(&common.value, &entry.value.value)) {
+                write(&["nodes", id], key, entry);
+            }
+        }
+    }
+}
+
+/// The settings that every node has, with the value that most of them have.
+fn shared_settings(nodes: &[NodeSettings]) -> RawTable {
+    let mut shared = RawTable::default();
+    for key in nodes.iter().take(1).flat_map(|(_, first)| first.entries.keys()) {
+        let values: Option<Vec<_>> = nodes.iter().map(|(_, settings)| settings.get(key)).collect();
+        let Some(values) = values else { continue };
+        let count = |value: &RawValue| values.iter().filter(|other| same_value(value, &other.value)).count();
+        if let Some(common) = values.iter().find(|node| count(&node.value) * 2 > nodes.len()) {
+            shared.set(key, common.value.clone(), common.span);
+        }
+    }
+    shared
+}
+
+/// `apply` and `failover` make the primary a replica, so it needs the replicas' login too. Nothing is copied from
+/// replicas that disagree, or that send a password which no server asks for: that would spread their mistake.
+fn share_replica_login(nodes: &mut [NodeSettings], primaries: &BTreeSet<String>, has_users: bool) {
+    let login = |settings: &RawTable| {
+        let mut login = settings.clone();
+        login
+            .entries
+            .retain(|name, _| REPLICA_PASSWORD.iter().chain(&REPLICA_USER).any(|known| known == name));
+        RawValue::Table(login)
+    };
+    let mut logins =
+        nodes.iter().filter(|(id, _)| !primaries.contains(id)).map(|(_, settings)| login(settings));
+    let Some(shared) = logins.next() else { return };
+    let needs_login = has_users || nodes.iter().all(|(_, settings)| settings.get("requirepass").is_some());
+    if !needs_login || !logins.all(|other| same_value(&other, &shared)) {
+        return;
+    }
+    let RawValue::Table(shared) = shared else { return };
+    for (_, settings) in nodes {
+        if REPLICA_PASSWORD.iter().all(|name| settings.get(name).is_none()) {
+            settings.entries.extend(shared.entries.clone());
+        }
+    }
+}
+
+/// Removes `requirepass` and `masterauth` if they are equal on all nodes, and returns the password.
+fn take_replication_password(nodes: &mut [NodeSettings]) -> Option<RawValue> {
+    let password = nodes.first()?.1.get("requirepass")?.value.clone();
+    let is_shared = nodes.iter().all(|(_, settings)| {
+        let is_same = |name: &str| settings.get(name).is_some_and(|node| same_value(&node.value, &password));
+        is_same("requirepass")
+            && REPLICA_PASSWORD.into_iter().any(is_same)
+            && REPLICA_USER.iter().all(|name| settings.get(name).is_none())
+    });
+    if !is_shared {
+        return None;
+    }
+    for (_, settings) in nodes {
+        settings.entries.retain(|key, _| key != "requirepass" && !REPLICA_PASSWORD.contains(&key.as_str()));
+    }
+    Some(password)
+}

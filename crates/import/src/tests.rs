@@ -1,0 +1,102 @@
+use cachewright_compile::example::{EXAMPLE_DAY, EXAMPLE_DAY as TODAY, compile_example};
+use cachewright_diagnostic::Diagnostic;
+use cachewright_scan::Loader;
+use cachewright_scan::example::{check_example, read_example};
+use proptest::prelude::*;
+
+use super::*;
+
+/// Each file begins with `# PATH`. Those that end in `.conf` or `.yaml` are inputs.
+fn stack(files: &str) -> Stack {
+    let files: Vec<_> = files[2..].split("\n# ").filter_map(|file| file.split_once('\n')).collect();
+    let memory = MemoryFiles::new(&files);
+    let mut loader = Loader::new(&memory);
+    let inputs = files.iter().filter(|(path, _)| matches!(path.rsplit('.').next(), Some("conf" | "yaml")));
+    let servers = inputs.flat_map(|(path, text)| loader.read_input(Path::new(path), text)).collect();
+    loader.finish(servers)
+}
+
+#[derive(serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Case {
+    files: String,
+    severity: String,
+    has: Vec<String>,
+    #[serde(default)]
+    lacks: Vec<String>,
+}
+
+#[test]
+fn specs_match_their_input_or_say_how_they_differ() {
+    let cases: std::collections::BTreeMap<String, Case> = toml::from_str(include_str!("cases.toml")).unwrap();
+    let failure = |(name, case): (&String, &Case)| {
+        let imported = import("x", &stack(&case.files), "7.0".parse().ok(), TODAY).unwrap();
+        let (text, severity) = (&imported.text, imported.severity());
+        let is_right = severity.to_string() == case.severity
+            && case.has.iter().all(|part| text.contains(part))
+            && !case.lacks.iter().any(|part| text.contains(part))
+            && !format!("{imported:?}").contains("hunter2")
+            && compile_example(text, &[]).diagnostics.has_errors() == text.contains("error: `check`");
+        (!is_right).then(|| format!("{name}:\n{text}\n"))
+    };
+    let failures: String = cases.iter().filter_map(failure).collect();
+    assert!(failures.is_empty(), "{failures}");
+}
+
+#[test]
+fn an_unsupported_version_is_an_error() {
+    let error = import("x", &stack("# a.conf\nport 1\n"), "5.0".parse().ok(), TODAY).unwrap_err();
+    assert_eq!(error.to_string(), "cannot import a.conf: Redis 5.0 is not supported");
+}
+
+#[test]
+fn placeholders_are_not_treated_as_passwords() {
+    for (password, is_known) in [("$ecret!9", true), ("$ecret", true), ("$2a$10", true), ("${PW}", false)] {
+        let imported =
+            import("x", &stack(&format!("# a.conf\nrequirepass {password}\n")), None, TODAY).unwrap();
+        let found = imported.secrets.variables().next();
+        assert_eq!(found, is_known.then_some(("REDIS_PASSWORD", password.as_bytes())), "{password}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+    #[test]
+    fn arbitrary_lines_do_not_panic(lines in proptest::collection::vec(
+        "(port|bind|save|dir|user|include|aclfile|replicaof|requirepass|cluster-enabled|rename-command|tls-port|\
+         sentinel monitor|sentinel known-replica|sentinel auth-pass|-m|-o|-l|PORT=|x) ?[a-z0-9\"'#~*>@+. -]{0,12}",
+        0..6,
+    )) {
+        let _ = import("x", &stack(&format!("# a.conf\n{}", lines.join("\n"))), None, TODAY);
+    }
+}
+
+/// The findings of files and those of their import, each as `LEVEL RULE`.
+fn verdicts(files: &[(&str, &str)]) -> [String; 2] {
+    let imported = import("x", &read_example(files), None, EXAMPLE_DAY).unwrap();
+    [check_example(files), compile_example(&imported.text, &[])].map(|checked| {
+        let describe = |found: &Diagnostic| format!("{} {}", found.level.name(), found.rule.name);
+        checked.diagnostics.iter().map(describe).collect::<Vec<_>>().join(", ")
+    })
+}
+
+#[test]
+fn what_import_has_to_guess_does_not_change_the_verdict() {
+    let nodes: Vec<_> = (1..=6)
+        .map(|n| (format!("n{n}.conf"), format!("bind 10.0.0.{n}\nrequirepass a\ncluster-enabled yes\n")))
+        .collect();
+    let cluster: Vec<_> = nodes.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();
+    assert_eq!(verdicts(&cluster), ["warning peers-locked-out"; 2]);
+    assert_eq!(verdicts(&cluster[..3]), [""; 2]);
+
+    let replica = ("b.conf", "requirepass a\nreplicaof 10.0.0.1 6379\n");
+    assert_eq!(verdicts(&[("a.conf", "requirepass a\n"), replica]), ["warning peers-locked-out"; 2]);
+    let primary = ("a.conf", "requirepass a\nbind 10.0.0.1\n");
+    assert_eq!(verdicts(&[primary, replica]), ["error peers-locked-out"; 2]);
+    // Without sentinels, nothing connects to a replica.
+    let local = ("b.conf", "bind 127.0.0.1\nmasterauth a\nreplicaof 10.0.0.1 6379\n");
+    assert_eq!(verdicts(&[primary, local]), [""; 2]);
+
+    assert_eq!(verdicts(&[("a.conf", "bind 127.0.0.1\nmin-replicas-to-write 1\n")]), [""; 2]);
+    assert_eq!(verdicts(&[("a.conf", "port 0\nunixsocket /run/a.sock\nprotected-mode no\n")]), [""; 2]);
+}

@@ -1,0 +1,197 @@
+//! Turns the sets that the resolver finds into deployments and sentinel sets.
+
+use std::collections::BTreeSet;
+
+use cachewright_live::{ClusterNode, ClusterNodes};
+use cachewright_model::peers::{Address, Primary, ReplicaSet, Resolver};
+use cachewright_model::spec::{Platform, TopologyKind, sanitize_name};
+use cachewright_scan::ConfigKind;
+use cachewright_scan::server::names::{UNNAMED_CLUSTER, deployment_name};
+
+use super::instance::ImportedInstance;
+use super::names::{name_on, unique_name};
+
+/// Servers that become one deployment.
+#[derive(Debug)]
+pub(super) struct ServerGroup {
+    pub(super) name: String,
+    /// Indexes of instances, the initial primary first.
+    pub(super) members: Vec<usize>,
+    pub(super) topology: TopologyKind,
+    /// The address of the primary, if its file was not imported.
+    pub(super) unimported_primary: Option<Address>,
+    /// Its master name in Sentinel.
+    pub(super) master_name: Option<String>,
+    /// Indexes of the sentinels that monitor it.
+    pub(super) sentinels: Vec<usize>,
+    /// Whether the roles are decided at run time, so that the first pod was taken as the primary.
+    pub(super) is_primary_assumed: bool,
+}
+
+impl ServerGroup {
+    fn new(name: String, members: Vec<usize>, topology: TopologyKind) -> Self {
+        ServerGroup {
+            name,
+            members,
+            topology,
+            unimported_primary: None,
+            master_name: None,
+            sentinels: Vec::new(),
+            is_primary_assumed: false,
+        }
+    }
+
+    /// What the other members list in `CLUSTER NODES` for a running node: under its ID, or else at its address. After a
+    /// hard reset, it has a new ID.
+    pub(super) fn line_for<'i>(
+        &self,
+        index: usize,
+        instances: &'i [ImportedInstance<'_>],
+        resolver: &Resolver,
+    ) -> Option<&'i ClusterNode> {
+        let own_id = &cluster_view(&instances[index])?.myself().id;
+        let mut at_address = None;
+        for reporter in self.members.iter().filter(|member| **member != index) {
+            let reporter = &instances[*reporter];
+            for node in cluster_view(reporter).into_iter().flat_map(ClusterNodes::others) {
+                if node.id == *own_id {
+                    return Some(node);
+                }
+                if node.has_address() && resolver.resolve(&reporter.endpoint, &node.address()) == Some(index)
+                {
+                    at_address = Some(node);
+                }
+            }
+        }
+        at_address
+    }
+
+    /// Servers that are not in the input are on hosts.
+    pub(super) fn platform(&self, instances: &[ImportedInstance<'_>]) -> Platform {
+        self.members.first().map_or_else(Platform::default, |first| instances[*first].platform)
+    }
+}
+
+/// `None` unless it runs, and in cluster mode.
+pub(super) fn cluster_view<'i>(instance: &'i ImportedInstance<'_>) -> Option<&'i ClusterNodes> {
+    instance.server.live.as_ref()?.observed.cluster_nodes()
+}
+
+/// One group for each cluster, for each primary with its replicas, and for the copies of each standalone server.
+pub(super) fn group_servers(instances: &[ImportedInstance<'_>], resolver: &Resolver) -> Vec<ServerGroup> {
+    let mut groups = Vec::new();
+    for cluster in resolver.clusters() {
+        let name = cluster.name.unwrap_or_else(|| UNNAMED_CLUSTER.to_owned());
+        groups.push(ServerGroup::new(name, cluster.nodes, TopologyKind::Cluster));
+    }
+    add_listed_nodes(instances, resolver, &mut groups);
+    let clustered: BTreeSet<usize> = groups.iter().flat_map(|group| group.members.clone()).collect();
+    for set in resolver.sets() {
+        let members: Vec<usize> = set.servers().filter(|index| !clustered.contains(index)).collect();
+        let is_only_monitored = set.known_primary().is_none() && !set.sentinels.is_empty();
+        if !members.is_empty() || is_only_monitored {
+            groups.push(replication_group(instances, resolver, set, members));
+        }
+    }
+    groups.dedup_by(|next, first| {
+        let is_copy = [first.topology, next.topology] == [TopologyKind::Standalone; 2]
+            && instances[next.members[0]].endpoint.is_copy_of(&instances[first.members[0]].endpoint);
+        if is_copy {
+            first.members.append(&mut next.members);
+        }
+        is_copy
+    });
+    let mut taken = BTreeSet::new();
+    for group in &mut groups {
+        if group.topology != TopologyKind::Cluster && group.unimported_primary.is_none() {
+            sort_by_port(instances, &mut group.members);
+        }
+        group.name =
+            unique_name(&name_on(group.platform(instances), &group.name), |name| taken.contains(name));
+        taken.insert(group.name.clone());
+    }
+    groups
+}
+
+/// After `CLUSTER RESET`, a node knows no others, but its cluster still lists it. It must not be in the spec twice.
+fn add_listed_nodes(instances: &[ImportedInstance<'_>], resolver: &Resolver, clusters: &mut [ServerGroup]) {
+    for index in 0..instances.len() {
+        if clusters.iter().any(|cluster| cluster.members.contains(&index)) {
+            continue;
+        }
+        let listing =
+            clusters.iter_mut().find(|cluster| cluster.line_for(index, instances, resolver).is_some());
+        if let Some(cluster) = listing {
+            cluster.members.push(index);
+        }
+    }
+}
+
+/// The indexes of the sentinels of each set. Sentinels that monitor the same group are in the same set.
+pub(super) fn group_sentinels(instances: &[ImportedInstance<'_>], groups: &[ServerGroup]) -> Vec<Vec<usize>> {
+    let mut sets: Vec<BTreeSet<usize>> = Vec::new();
+    for group in groups.iter().filter(|group| !group.sentinels.is_empty()) {
+        let overlapping = sets.extract_if(.., |set| group.sentinels.iter().any(|index| set.contains(index)));
+        let merged = overlapping.flatten().chain(group.sentinels.iter().copied()).collect();
+        sets.push(merged);
+    }
+    let is_idle = |index: &usize| {
+        instances[*index].server.kind == ConfigKind::Sentinel && !sets.iter().any(|set| set.contains(index))
+    };
+    let idle = (0..instances.len()).filter(is_idle).collect();
+    sets.push(idle);
+    let mut sets: Vec<Vec<usize>> =
+        sets.into_iter().filter(|set| !set.is_empty()).map(Vec::from_iter).collect();
+    for set in &mut sets {
+        sort_by_port(instances, set);
+    }
+    sets
+}
+
+/// Running servers are found in any order, and the names of their nodes must not depend on that.
+fn sort_by_port(instances: &[ImportedInstance<'_>], members: &mut [usize]) {
+    if let Some(first) = members.first().map(|index| &instances[*index])
+        && first.server.live.is_some()
+    {
+        members.sort_by_key(|index| instances[*index].port.wrapping_sub(first.port));
+    }
+}
+
+/// `members` are the servers of `set` that are not in a cluster.
+fn replication_group(
+    instances: &[ImportedInstance<'_>],
+    resolver: &Resolver,
+    set: ReplicaSet,
+    members: Vec<usize>,
+) -> ServerGroup {
+    const UNNAMED: &str = "main";
+    let name = match members.first() {
+        Some(first) => deployment_name(instances[*first].server, UNNAMED),
+        None => UNNAMED.to_owned(),
+    };
+    let mut group = ServerGroup::new(name, members, TopologyKind::Replicated);
+    match set.primary {
+        Primary::Unseen(address) => group.unimported_primary = Some(address),
+        Primary::Known(_) if group.members.len() == 1 => group.topology = TopologyKind::Standalone,
+        Primary::Known(_) => {
+            let names_its_primary = |index: &usize| {
+                let replica = &instances[*index].endpoint;
+                let named = replica.replicaof.as_ref().and_then(|address| resolver.resolve(replica, address));
+                named.is_some_and(|primary| primary != *index)
+            };
+            group.is_primary_assumed = !group.members[1..].iter().all(names_its_primary);
+        }
+    }
+    for (index, name) in set.sentinels {
+        // A deployment has one name in Sentinel.
+        if *group.master_name.get_or_insert_with(|| name.clone()) != name {
+            continue;
+        }
+        if !instances[index].withheld_words.contains(&name) {
+            group.name = sanitize_name(&name);
+        }
+        group.topology = TopologyKind::Sentinel;
+        group.sentinels.push(index);
+    }
+    group
+}

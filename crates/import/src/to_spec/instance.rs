@@ -1,0 +1,305 @@
+//! One server of an import: its configuration, its place among the others, and what must stay out of the spec.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_diagnostic::{Provenance, Sources, Span};
+use cachewright_live::Monitored;
+use cachewright_model::peers::{Endpoint, Resolver};
+use cachewright_model::runtime::{PortScope, PublishedPort};
+use cachewright_model::spec::Platform;
+use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
+use cachewright_model::users::compare_users;
+use cachewright_model::{
+    ConfigValue, Deployment, LineKey, ReadLines, Refusal, ServerConfig, SettingKey, User,
+};
+use cachewright_scan::existing::{ImportedSecrets, Lowered, Restriction, read_server, restrict};
+use cachewright_scan::{ConfigKind, ExistingServer};
+use cachewright_servers::catalog::Target;
+use cachewright_servers::value::Value;
+
+use super::modules::module_image;
+use super::values::{lines_value, setting_value};
+use crate::LineOutcome;
+
+#[derive(Debug)]
+pub(crate) struct ImportedInstance<'s> {
+    pub server: &'s ExistingServer,
+    pub target: Target,
+    pub endpoint: Endpoint,
+    /// Where the spec runs it.
+    pub platform: Platform,
+    /// The address of its host. `None` if the input neither states nor suggests one.
+    pub address: Option<String>,
+    pub(super) port: u16,
+    /// What the spec is written from, and what it must reproduce.
+    pub config: ServerConfig,
+    pub lines: ReadLines,
+    /// The server as `check` sees it. Its users have references in place of their passwords.
+    pub deployment: Deployment,
+    /// The image that loads modules for it.
+    pub(super) module_image: Option<String>,
+    /// What must not be copied into the spec, and why.
+    pub withheld: BTreeMap<LineKey, LineOutcome>,
+    /// Host and master names that identify servers, but must not be written into the spec.
+    pub(super) withheld_words: BTreeSet<String>,
+}
+
+/// What a sentinel has about one primary.
+#[derive(Debug)]
+pub(super) struct MonitoredPrimary {
+    /// How many sentinels must agree that it is down.
+    pub quorum: Option<i64>,
+    /// The replicas that Sentinel found.
+    pub replicas: Vec<(String, u16)>,
+    /// Per-primary settings, such as `down-after-milliseconds`.
+    pub settings: RawTable,
+}
+
+const USUAL_MASTER_NAME: &str = "mymaster";
+
+impl<'s> ImportedInstance<'s> {
+    pub(crate) fn read(
+        server: &'s ExistingServer,
+        target: Target,
+        sources: &Sources,
+        secrets: &mut ImportedSecrets,
+    ) -> Self {
+        secrets.begin_server(server);
+        let Lowered { mut model, mut config, lines, .. } =
+            read_server(server, server.kind, &target, sources, secrets);
+        let mut endpoint = server.endpoint(&config);
+        if server.kind == ConfigKind::Sentinel && endpoint.monitored.is_empty() {
+            // It may still be matched with the server in its pod.
+            let named = config.entries().find_map(|(key, _)| key.primary());
+            let usual = (!server.unknowns.is_empty()).then_some(USUAL_MASTER_NAME);
+            endpoint.unlocated_primary = named.or(usual).map(str::to_owned);
+        }
+        let withheld = withheld(&lines, &restrict(&mut config, &lines, sources));
+        let mut deployment = model.deployments.pop().expect("the last deployment is the server itself");
+        for password in deployment.users.iter_mut().flat_map(|user| &mut user.passwords) {
+            if secrets.is_unhashed(&password.value.secret) {
+                password.value.hashed = false;
+            }
+        }
+        ImportedInstance {
+            address: endpoint.own_host().map(str::to_owned),
+            endpoint,
+            platform: Platform::default(),
+            port: port(&config),
+            deployment,
+            module_image: module_image(server, sources),
+            withheld_words: withheld_words(server, sources),
+            server,
+            target,
+            config,
+            lines,
+            withheld,
+        }
+    }
+
+    pub(crate) fn is_withheld(&self, key: &SettingKey) -> bool {
+        self.withheld.contains_key(&LineKey::Setting(key.clone()))
+    }
+
+    /// The last value of a directive or option, if a line sets it and the spec may have it.
+    pub(crate) fn value(&self, name: &str) -> Option<&Value> {
+        let key = SettingKey::setting(&self.target, name);
+        if self.is_withheld(&key) { None } else { self.config.entry(&key)?.value.lines().last() }
+    }
+
+    /// A setting as the spec would have it, with the span of its line. `None` if no line sets it, or if it is withheld.
+    pub(crate) fn spec_value(&self, key: &SettingKey) -> Option<RawNode> {
+        if self.is_withheld(key) {
+            return None;
+        }
+        let entry = self.config.entry(key)?;
+        let lines = self.lines.deciding.get(&LineKey::Setting(key.clone()));
+        let value = match lines.and_then(|lines| lines.suspect_words.as_ref()) {
+            // So that `check` finds the same mistake in the spec.
+            Some(words) => lines_value(&self.target, key, words),
+            None => setting_value(&self.target, key, &entry.value)?,
+        };
+        Some(RawNode { value, span: entry.origin.span().unwrap_or_default() })
+    }
+
+    /// The users that the spec may have. Empty if it declares none.
+    pub(crate) fn users(&self) -> impl Iterator<Item = &User> {
+        let users = self.deployment.users.iter();
+        users.filter(|user| !self.withheld.contains_key(&LineKey::User(user.name.value.clone())))
+    }
+
+    /// Whether a line that we understand sets the setting or user.
+    pub(crate) fn has(&self, key: &LineKey) -> bool {
+        match key {
+            LineKey::Setting(key) => {
+                self.config.entry(key).is_some_and(|entry| !matches!(entry.value, ConfigValue::Unknown(_)))
+            }
+            LineKey::User(_) => self.lines.deciding.contains_key(key),
+        }
+    }
+
+    /// Whether the setting or user has the same effect on another server.
+    pub(crate) fn agrees_with(&self, other: &ServerConfig, key: &LineKey) -> bool {
+        match key {
+            // The spec also has lines for the modules that the image loads, and its own order.
+            LineKey::Setting(key) if key.name() == "loadmodule" => {
+                let differences = cachewright_model::compare(&self.config, other).modules;
+                differences.iter().all(|module| module.old.as_ref().is_none_or(|old| old.is_bundled))
+            }
+            LineKey::Setting(key) => other.difference(&self.config, key).is_none(),
+            LineKey::User(name) => compare_users(&self.config.users, &other.users)
+                .iter()
+                .all(|difference| difference.name() != Some(name.as_str())),
+        }
+    }
+
+    /// What this sentinel has about the primary of this name.
+    pub(super) fn monitor(&self, name: &str) -> MonitoredPrimary {
+        let (mut settings, mut quorum) = (RawTable::default(), None);
+        for (key, entry) in self.config.entries().filter(|(key, _)| key.primary() == Some(name)) {
+            if key.name() == "monitor" {
+                quorum = entry.value.words().get(2).and_then(|quorum| quorum.parse().ok());
+            } else if let Some(RawNode { value, span }) = self.spec_value(key) {
+                settings.set(key.name_in(&self.target), value, span);
+            }
+        }
+        MonitoredPrimary { quorum, replicas: self.known_replicas(name), settings }
+    }
+
+    /// They are Sentinel's state, and not its configuration.
+    fn known_replicas(&self, primary: &str) -> Vec<(String, u16)> {
+        if let Some(live) = &self.server.live {
+            let replicas = live.observed.monitor(primary).into_iter().flat_map(Monitored::replicas);
+            return replicas.map(|replica| (replica.host.clone(), replica.port)).collect();
+        }
+        let lines =
+            ["known-replica", "known-slave"].into_iter().flat_map(|name| self.server.sentinel_lines(name));
+        let replicas = lines.filter_map(|(_, args)| match args {
+            [name, host, port] if name.to_string_lossy() == primary => {
+                Some((host.to_string_lossy().into_owned(), port.to_string_lossy().parse().ok()?))
+            }
+            _ => None,
+        });
+        replicas.collect()
+    }
+
+    /// The spec's `tls` table. `None` if TLS is off, or the certificate or key is missing.
+    pub(super) fn tls(&self, has_peers: bool) -> Option<RawTable> {
+        const KEYS: [(&str, &str); 6] = [
+            ("tls-cert-file", "cert-file"),
+            ("tls-key-file", "key-file"),
+            ("tls-key-file-pass", "key-file-password"),
+            ("tls-ca-cert-file", "ca-cert-file"),
+            ("tls-ca-cert-dir", "ca-cert-dir"),
+            ("tls-auth-clients", "auth-clients"),
+        ];
+        let number = |name| i64::try_from(self.value(name)?.as_number()?).ok();
+        let tls_port = number("tls-port").filter(|port| *port != 0)?;
+        let mut tls = RawTable::default();
+        for (name, key) in KEYS {
+            let Some(node) = self.spec_value(&SettingKey::setting(&self.target, name)) else { continue };
+            let value = match (name, self.value(name)) {
+                ("tls-auth-clients", Some(Value::Enum("yes"))) => RawValue::Text("required".to_owned()),
+                _ => node.value,
+            };
+            if value != RawValue::Text(String::new()) {
+                tls.set(key, value, Span::default());
+            }
+        }
+        if number("port") != Some(0) {
+            tls.set("port", RawValue::Integer(tls_port), Span::default());
+        }
+        let is_on = |name| self.value(name) == Some(&Value::Bool(true));
+        if has_peers {
+            tls.set("replication", RawValue::Bool(is_on("tls-replication")), Span::default());
+        }
+        if self.endpoint.cluster.is_some() {
+            tls.set("cluster-bus", RawValue::Bool(is_on("tls-cluster")), Span::default());
+        }
+        let complete = tls.get("cert-file").is_some() && tls.get("key-file").is_some();
+        complete.then_some(tls)
+    }
+
+    /// Its data directory, if a line has it as an absolute path.
+    pub(crate) fn data_dir(&self) -> Option<String> {
+        self.value("dir").map(Value::to_string).filter(|dir| dir.starts_with('/'))
+    }
+
+    /// The port under which its machine publishes it on all addresses, which is the only way that a spec has.
+    pub(super) fn published_port(&self) -> Option<u16> {
+        let runtime = self.server.runtime.as_ref()?;
+        if !self.platform.is_one_machine() || self.server.kind == ConfigKind::Sentinel {
+            return None;
+        }
+        let is_public = |port: &&PublishedPort| !port.is_udp && port.scope == PortScope::AllInterfaces;
+        let port = runtime.ports.iter().filter(is_public).find(|port| port.target == self.port)?;
+        // Docker may choose the number, but a spec has to name one.
+        Some(port.published.unwrap_or(port.target))
+    }
+
+    /// The password that a running sentinel must be sending: it reaches a primary that accepts no other login.
+    pub(super) fn proven_password(&self, name: &str, primary: &ImportedInstance<'_>) -> Option<RawNode> {
+        let monitored = self.server.live.as_ref()?.observed.monitor(name)?;
+        // A primary that answers `PING` with `NOAUTH` counts as down (`sentinelPingReplyCallback` in sentinel.c).
+        if !monitored.primary.is_reachable() || !primary.deployment.users.is_empty() {
+            return None;
+        }
+        let key = SettingKey::setting(&primary.target, "requirepass");
+        primary.spec_value(&key).filter(|password| matches!(password.value, RawValue::Table(_)))
+    }
+
+    /// False only if all of its primaries were read, and have no login or a [proven one](Self::proven_password).
+    pub(crate) fn may_need_login(&self, instances: &[ImportedInstance<'_>], resolver: &Resolver) -> bool {
+        self.endpoint.monitored.iter().any(|(name, address)| {
+            let Some(index) = resolver.resolve(&self.endpoint, address) else { return true };
+            let primary = &instances[index];
+            let has_login = primary.config.setting("requirepass").value != ConfigValue::Unset
+                || !primary.deployment.users.is_empty();
+            has_login && self.proven_password(name, primary).is_none()
+        })
+    }
+
+    /// Whether the placeholder `name` may come from a file or a whole Secret, so that its name does not identify it.
+    pub(crate) fn has_unidentified_source(&self, name: &str) -> bool {
+        let (env, placeholder) = (&self.server.env, format!("${{{name}}}"));
+        let is_pod = self.server.runtime.iter().any(|runtime| runtime.workload.is_some());
+        env.unread_source.is_some() || (is_pod && env.names_with_value(&placeholder).count() == 0)
+    }
+}
+
+/// `port 0` disables plain TCP, and the TLS port is then the server's.
+fn port(config: &ServerConfig) -> u16 {
+    let open = |config: &ServerConfig, name| config.number::<u16>(name).filter(|port| *port != 0);
+    let own =
+        if config.number::<u16>("port") == Some(0) { open(config, "tls-port") } else { open(config, "port") };
+    own.or_else(|| open(&ServerConfig::new(config.kind, config.target), "port")).unwrap_or(6379)
+}
+
+fn withheld(
+    lines: &ReadLines,
+    restrictions: &BTreeMap<LineKey, Restriction>,
+) -> BTreeMap<LineKey, LineOutcome> {
+    let mut withheld = BTreeMap::new();
+    for (key, lines) in &lines.deciding {
+        let outcome = match (restrictions.get(key), lines.refusal) {
+            // The real value may be valid.
+            (Some(Restriction::Unreadable), _) => LineOutcome::Unreadable,
+            (Some(Restriction::MayBeSecret), _) => LineOutcome::MayBeSecret,
+            (_, Some(Refusal::Name)) => LineOutcome::Unknown,
+            (_, Some(Refusal::Value)) => LineOutcome::Rejected,
+            (Some(Restriction::Confidential), None) => LineOutcome::Confidential,
+            (None, None) => continue,
+        };
+        withheld.insert(key.clone(), outcome);
+    }
+    withheld
+}
+
+/// The words of its lines that are confidential or unknown.
+fn withheld_words(server: &ExistingServer, sources: &Sources) -> BTreeSet<String> {
+    let args = server.lines().flat_map(|(source, line)| line.args.iter().map(move |arg| (source, arg)));
+    let restricted = args.filter(|(source, arg)| {
+        sources.mapped(Sources::span(*source, arg.span.range())).provenance() >= Provenance::Confidential
+    });
+    restricted.map(|(_, arg)| arg.to_string_lossy().into_owned()).collect()
+}

@@ -1,0 +1,64 @@
+//! Names for imported deployments and their nodes.
+
+use cachewright_model::spec::Platform;
+
+/// `base`, or else the first of `base-2`, `base-3`, … that is free.
+pub(super) fn unique_name(base: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let numbered = (2..usize::MAX).map(|number| format!("{base}-{number}"));
+    std::iter::once(base.to_owned()).chain(numbered).find(|name| !is_taken(name)).unwrap_or_default()
+}
+
+/// The name of each server in `ports`, and the port that the spec derives for it. They are on `hosts`, from the position
+/// `first` on.
+///
+/// A spec assigns consecutive ports on each host, and names the nodes after them. A server whose port is among those gets
+/// that name, so that no name has the port of another node.
+pub(super) fn node_names(
+    hosts: &[String],
+    first: usize,
+    ports: &[u16],
+    base_port: u16,
+) -> Vec<(String, u16)> {
+    let count = |hosts: &[String], host: &String| hosts.iter().filter(|other| *other == host).count();
+    let mut free: Vec<(&String, u16)> = Vec::new();
+    for (position, host) in hosts.iter().enumerate().skip(first) {
+        let offset = count(&hosts[..position], host).try_into().unwrap_or(u16::MAX);
+        free.push((host, base_port.saturating_add(offset)));
+    }
+    let mut take = |host: &String, port: Option<u16>| {
+        let position =
+            free.iter().position(|free| free.0 == host && port.is_none_or(|port| port == free.1))?;
+        Some(free.remove(position).1)
+    };
+    let servers = hosts[first..].iter().zip(ports);
+    let own: Vec<_> = servers.map(|(host, port)| (host, take(host, Some(*port)))).collect();
+    let name = |(host, own): (&String, Option<u16>)| {
+        let port = own.or_else(|| take(host, None)).expect("a host is listed once for each of its servers");
+        (if count(hosts, host) == 1 { host.clone() } else { format!("{host}-{port}") }, port)
+    };
+    own.into_iter().map(name).collect()
+}
+
+/// Kubernetes only takes DNS labels as names.
+pub(super) fn name_on(platform: Platform, name: &str) -> String {
+    if platform.has_pods() { name.to_ascii_lowercase().replace(['_', '.'], "-") } else { name.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::node_names;
+
+    #[test]
+    fn no_node_is_named_after_the_port_of_another() {
+        let names = |hosts: &str, first, ports: &[u16]| {
+            let hosts: Vec<String> = hosts.split(' ').map(str::to_owned).collect();
+            let names = node_names(&hosts, first, ports, 7001).into_iter().map(|(name, _)| name);
+            names.collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!(names("a a a", 0, &[7001, 7003, 7002]), "a-7001 a-7003 a-7002");
+        assert_eq!(names("a a a", 0, &[7001, 7003, 7004]), "a-7001 a-7003 a-7002");
+        assert_eq!(names("a a a", 0, &[7001, 7000, 7002]), "a-7001 a-7003 a-7002");
+        assert_eq!(names("a b b c", 0, &[7001, 7002, 7001, 7005]), "a b-7002 b-7001 c");
+        assert_eq!(names("a a a", 1, &[7003, 7009]), "a-7003 a-7002");
+    }
+}

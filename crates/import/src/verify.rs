@@ -1,0 +1,218 @@
+//! Compares each server of the input with its node in the compiled spec.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_diagnostic::{Provenance, Sources, Span};
+use cachewright_model::peers::{Address, Resolver};
+use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{
+    Derivation, LineKey, ServerConfig, SettingKey, SkipReason, SkippedLine, UnknownScope,
+    compare as compare_configs, is_reported,
+};
+use cachewright_scan::ConfigKind;
+use cachewright_scan::server::source_span;
+use cachewright_servers::value::Value;
+
+use super::lines::{LineOutcome, LineReport, Place, is_login};
+use super::notes::Severity;
+use super::platform;
+use super::rendered::Rendered;
+use crate::to_spec::ImportedInstance;
+
+/// Stands for a name that must not be printed.
+const HIDDEN_NAME: &str = "…";
+
+/// One report for each line, and for each setting that only the spec has. Copies of a server share their reports.
+pub(super) fn compare(
+    instances: &mut [ImportedInstance<'_>],
+    resolver: &Resolver,
+    nodes: &BTreeMap<usize, Rendered<'_>>,
+    sources: &Sources,
+) -> Vec<LineReport> {
+    let mut reports = BTreeSet::new();
+    for (index, instance) in instances.iter_mut().enumerate() {
+        translate_primaries(&mut instance.config, |host, port| {
+            let address = Address { host: host.to_owned(), port };
+            let Some(primary) = resolver.resolve(&instance.endpoint, &address) else {
+                return Some([address.canonical().host, port.to_string()]);
+            };
+            nodes.get(&primary)?.own_address()
+        });
+        let may_be_edited =
+            instance.server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnyLine);
+        let mut report = |span: Span, key: Option<&LineKey>, outcome| {
+            // An invalid line may be a placeholder for a script to replace.
+            let outcome = match outcome {
+                LineOutcome::Rejected if may_be_edited => LineOutcome::Unreadable,
+                other => other,
+            };
+            let is_public = sources.mapped(span).provenance() < Provenance::Confidential;
+            let name = match key {
+                Some(key) if is_public || key.is_known(&instance.target) => printable_name(key),
+                Some(LineKey::User(_)) => format!("user {HIDDEN_NAME}"),
+                _ => HIDDEN_NAME.to_owned(),
+            };
+            reports.insert(LineReport {
+                place: Place::on_server(instance.server, sources, span),
+                name,
+                outcome,
+                severity: severity(instance, key, outcome),
+                is_login: key.is_some_and(is_login),
+            });
+        };
+        for line in &instance.lines.skipped {
+            report(
+                line.span,
+                line.key.clone().map(LineKey::Setting).as_ref(),
+                skipped_outcome(line, sources),
+            );
+        }
+        if instance.server.kind == ConfigKind::Memcached {
+            let key = LineKey::Setting(SettingKey::Setting("logfile".to_owned()));
+            for (source, line) in instance.server.lines().filter(|(_, line)| line.has_name("logfile")) {
+                report(source_span(source, line.span()), Some(&key), LineOutcome::WrapperOnly);
+            }
+        }
+        let node = nodes.get(&index);
+        for (key, lines) in &instance.lines.deciding {
+            let outcome = node.map_or(LineOutcome::Unsupported, |node| line_outcome(key, instance, node));
+            for span in &lines.spans {
+                report(*span, Some(key), outcome);
+            }
+        }
+        for (key, outcome) in node.iter().flat_map(|node| other_differences(instance, node)) {
+            if !platform::provides(instance, &key) {
+                report(instance.server.declaration.span, Some(&key), outcome);
+            }
+        }
+    }
+    reports.into_iter().collect()
+}
+
+/// A server has many names. Replaces the one in `replicaof` and `sentinel monitor` with the one that the spec uses.
+fn translate_primaries(
+    config: &mut ServerConfig,
+    address_in_spec: impl Fn(&str, u16) -> Option<[String; 2]>,
+) {
+    let entries = config.entries().filter(|(key, _)| matches!(key.name(), "replicaof" | "monitor"));
+    let entries: Vec<_> = entries.map(|(key, entry)| (key.clone(), entry.clone())).collect();
+    for (key, entry) in entries {
+        if entry.value.known().is_none_or(|value| *value == Value::ReplicaOf(None)) {
+            continue;
+        }
+        let mut args = entry.value.words();
+        if let [host, port, ..] = args.as_slice()
+            && let Some(address) = port.parse().ok().and_then(|port| address_in_spec(host, port))
+        {
+            args.splice(..2, address);
+        }
+        config.set(key, vec![Value::Args(args.into_iter().map(String::into_bytes).collect())], entry.origin);
+    }
+}
+
+/// What a spec adds or derives is usually only worth a warning. It is an error where we know that the server has
+/// something else, so that a clean import has no drift.
+fn severity(
+    instance: &ImportedInstance<'_>,
+    key: Option<&LineKey>,
+    outcome: LineOutcome,
+) -> Option<Severity> {
+    let server = instance.server;
+    let is_drift = match (key, outcome) {
+        (Some(LineKey::Setting(key)), LineOutcome::Added | LineOutcome::Rederived(_))
+            if server.live.is_some() =>
+        {
+            is_reported(instance.config.kind, &instance.target, key)
+        }
+        // The containers of a spec are new ones anyway.
+        (Some(key), LineOutcome::Rederived(_)) if !server.is_named_container() => match key.name() {
+            // A relative directory may be the derived one, and a sentinel has no data.
+            "dir" => server.kind == ConfigKind::Server && instance.data_dir().is_some(),
+            // Its users are compared instead.
+            "aclfile" => false,
+            _ => true,
+        },
+        _ => false,
+    };
+    if is_drift { Some(Severity::Error) } else { outcome.severity() }
+}
+
+fn skipped_outcome(line: &SkippedLine, sources: &Sources) -> LineOutcome {
+    match line.reason {
+        SkipReason::Replaced => LineOutcome::Replaced,
+        SkipReason::State => LineOutcome::Generated,
+        SkipReason::Unparsable if sources.mapped(line.span).has(Provenance::Unknown) => {
+            LineOutcome::Unreadable
+        }
+        SkipReason::Unparsable => LineOutcome::Rejected,
+    }
+}
+
+fn line_outcome(key: &LineKey, instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> LineOutcome {
+    let derivation = if let LineKey::Setting(key) = key { node.derivation(key) } else { None };
+    let is_equal = match key.name() {
+        "aclfile" if instance.server.live.is_some() && !instance.agrees_with(&node.config, key) => {
+            return LineOutcome::Rederived(Derivation::Users);
+        }
+        // The lines of the files that they name are compared instead.
+        "include" | "aclfile" if !node.has(key) => return LineOutcome::Redundant,
+        // Declared users carry the password.
+        "requirepass" if node.node.deployment.is_server() && !node.node.deployment.users.is_empty() => {
+            let has_password = instance.agrees_with(&node.config, &LineKey::User(DEFAULT_USER.to_owned()));
+            if has_password && instance.server.live.is_some() && !instance.agrees_with(&node.config, key) {
+                return LineOutcome::Rederived(Derivation::Users);
+            }
+            has_password
+        }
+        _ => instance.agrees_with(&node.config, key),
+    };
+    match (instance.has(key) && is_equal, instance.withheld.get(key), derivation) {
+        (_, Some(reason @ (LineOutcome::Unreadable | LineOutcome::Rejected)), _)
+        | (false, Some(reason), _) => *reason,
+        (true, ..) if key.is_secret() => LineOutcome::Secret,
+        (true, _, Some(derivation)) => LineOutcome::Derived(derivation),
+        (true, ..) if node.has(key) => LineOutcome::Used,
+        (true, ..) => LineOutcome::Redundant,
+        (false, _, Some(derivation)) if !key.is_secret() => LineOutcome::Rederived(derivation),
+        (false, ..) if node.has(key) => LineOutcome::Different,
+        (false, ..) => LineOutcome::Unsupported,
+    }
+}
+
+/// The differences in settings and users for which the input has no line.
+fn other_differences(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> Vec<(LineKey, LineOutcome)> {
+    let differences = compare_configs(&instance.config, &node.config);
+    // A default that differs comes from another version, which has a note of its own.
+    let settings = differences.settings.into_iter().map(|difference| difference.key);
+    let settings = settings.filter(|key| instance.config.entry(key).or(node.config.entry(key)).is_some());
+    let mut keys: BTreeSet<LineKey> = settings.map(LineKey::Setting).collect();
+    keys.extend(differences.users.iter().filter_map(|user| Some(LineKey::User(user.name()?.to_owned()))));
+    if instance.platform.has_containers() {
+        // It only holds the users.
+        keys.remove(&LineKey::Setting(SettingKey::Setting("aclfile".to_owned())));
+    }
+    keys.retain(|key| !instance.lines.deciding.contains_key(key));
+    // A deployment has the modules of its primary on all nodes.
+    let gains_module = differences.modules.iter().any(|module| module.old.is_none());
+    let loadmodule = LineKey::Setting(SettingKey::Setting("loadmodule".to_owned()));
+    let default_user = LineKey::User(DEFAULT_USER.to_owned());
+    let outcome = |key: &LineKey| match key {
+        _ if *key == default_user || !node.has(key) => LineOutcome::Different,
+        LineKey::User(_) => LineOutcome::Widened,
+        LineKey::Setting(_) => LineOutcome::Added,
+    };
+    let mut outcomes: Vec<_> = keys.iter().map(|key| (key.clone(), outcome(key))).collect();
+    if gains_module {
+        outcomes.push((loadmodule, LineOutcome::Different));
+    }
+    outcomes
+}
+
+/// Cuts off anything that is attached to a name, such as `=password`.
+fn printable_name(key: &LineKey) -> String {
+    let text = key.to_string();
+    let words = if matches!(key, LineKey::Setting(SettingKey::Setting(_))) { 1 } else { 2 };
+    let name = text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c)).take(words);
+    let name = name.collect::<Vec<_>>().join(" ");
+    if name.is_empty() { HIDDEN_NAME.to_owned() } else { name }
+}
