@@ -4,8 +4,8 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cachewright_change::Risk;
 use cachewright_compile::Compiled;
-use cachewright_deploy::change::Risk;
 use cachewright_diagnostic::{Rule, closest_match};
 use cachewright_files::{AccessPolicy, FileError, is_stdin, reject_checkout_symlinks};
 use cachewright_live::Address;

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use cachewright_deploy::diff::report::{DiffFormat, DiffReport, EnvironmentReport};
-use cachewright_deploy::diff::repository::{EnvironmentDiff, Obstacle};
-use cachewright_deploy::diff::sides::{CompareError, RenderedSpec, StackComparison};
-use cachewright_deploy::diff::{Diff, diff, report, repository};
 use cachewright_diagnostic::Level;
+use cachewright_diff::report::{DiffFormat, DiffReport, EnvironmentReport};
+use cachewright_diff::repository::{EnvironmentDiff, Obstacle};
+use cachewright_diff::sides::{CompareError, RenderedSpec, StackComparison};
+use cachewright_diff::{Diff, diff, report, repository};
 use cachewright_scan::input::Input;
 use cachewright_scan::repository::Revisions;
 use cachewright_servers::catalog::Release;

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use cachewright_compile::silence::allow_lints;
 use cachewright_compile::{Compiled, template_diagnostics};
-use cachewright_deploy::output::{file_changes, report};
 use cachewright_diagnostic::output::{PrintOptions, human};
+use cachewright_diff::output_dir::{file_changes, report};
 use cachewright_files::LocalSecrets;
 use cachewright_model::{Model, SecretSource};
 use cachewright_platforms::{command_line, render_all, render_file};

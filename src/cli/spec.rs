@@ -4,13 +4,13 @@ use std::path::Path;
 
 use cachewright_compile::Compiled;
 use cachewright_compile::silence::allow_lints;
-use cachewright_deploy::local::{Binaries, Deviation, LocalFleet, compile};
 use cachewright_diagnostic::Rule;
 use cachewright_files::{LocalSecrets, SecretsFileError};
 use cachewright_model::{Checked, Model};
 use cachewright_platforms::{command_line, render_all};
 use cachewright_render::{Artifact, RenderOptions};
 use cachewright_scan::input::Input;
+use cachewright_up::{Binaries, Deviation, LocalFleet, compile};
 
 use super::args::FileAccessArgs;
 use super::exit::Exit;
@@ -96,7 +96,8 @@ impl LoadedSpec {
         let fleet =
             LocalFleet::new(&self.model.name, self.path()).map_err(|error| output.usage_error(&error))?;
         let spec = compile::compile(
-            &self.input,
+            self.input.name(),
+            &self.input.reader,
             &self.model,
             &self.compiled.diagnostics,
             &fleet,

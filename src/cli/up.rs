@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use cachewright_deploy::change::Risk;
-use cachewright_deploy::local::{LocalFleet, report};
-use cachewright_deploy::plan::Goal;
-use cachewright_deploy::plan::report::Invocation;
+use cachewright_apply::report::Invocation;
+use cachewright_change::Risk;
 use cachewright_diagnostic::pluralize;
+use cachewright_plan::Goal;
 use cachewright_render::local_clients;
+use cachewright_up::{LocalFleet, report};
 use clap::ValueEnum;
 
 use super::apply::{self, ExecuteArgs, HostArgs, Job, Mode};

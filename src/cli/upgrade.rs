@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use cachewright_deploy::diff::Diff;
-use cachewright_deploy::diff::sides::{CompareError, UpgradeRequest};
+use cachewright_diff::Diff;
+use cachewright_diff::sides::{CompareError, UpgradeRequest};
 use cachewright_files::is_stdin;
 use cachewright_scan::input::{Input, save_edits};
 use cachewright_servers::catalog::{Engine, Release, VersionRange};

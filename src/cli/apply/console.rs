@@ -3,10 +3,10 @@
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
-use cachewright_deploy::apply::Console;
-use cachewright_deploy::plan::{Step, Unmet, report};
+use cachewright_apply::Console;
 use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_diagnostic::pluralize;
+use cachewright_plan::{Step, Unmet, report};
 
 use crate::cli::logging;
 use crate::cli::output::Output;

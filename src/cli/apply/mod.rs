@@ -8,20 +8,20 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
+use cachewright_apply::host::ssh::Ssh;
+use cachewright_apply::host::{Connector, Host, HostError};
+use cachewright_apply::report::Invocation;
+use cachewright_apply::{Error, Fleet, Options, Run};
+use cachewright_change::Risk;
 use cachewright_compile::Compiled;
-use cachewright_deploy::apply::host::ssh::Ssh;
-use cachewright_deploy::apply::host::{Connector, Host, HostError};
-use cachewright_deploy::apply::{Error, Fleet, Options, Run};
-use cachewright_deploy::change::Risk;
-use cachewright_deploy::local::LocalFleet;
-use cachewright_deploy::plan::report::Invocation;
-use cachewright_deploy::plan::{self, Goal, Operation, Step};
 use cachewright_diagnostic::output::{HumanOptions, PrintOptions, human};
 use cachewright_diagnostic::pluralize;
 use cachewright_live::{Address, KnownSecrets, TrustedServers, select};
 use cachewright_model::{AnyNode, Model};
+use cachewright_plan::{Goal, Operation, Step};
 use cachewright_render::Artifact;
 use cachewright_servers::value::parse_duration;
+use cachewright_up::LocalFleet;
 
 use self::console::Terminal;
 use self::given::GivenOptions;
@@ -347,7 +347,7 @@ fn run_on_hosts(
     {
         return Ok(fail(&error, &invocation, output));
     }
-    output.eprint(plan::report::unknown_servers(&fleet.groups, &trusted));
+    output.eprint(cachewright_plan::report::unknown_servers(&fleet.groups, &trusted));
     let goal = (job.goal)(&fleet);
     // Only this goal installs files.
     if matches!(goal, Ok(Goal::Everything)) {
@@ -389,9 +389,10 @@ fn report(
     output: &mut Output,
 ) -> Exit {
     if args.format == PlainFormat::Human {
-        output.print(format!("{}\n", plan::report::state(&fleet.groups, output.human_options())));
+        output
+            .print(format!("{}\n", cachewright_apply::report::state(&fleet.groups, output.human_options())));
     }
-    let steps = plan::plan(&fleet.groups, goal);
+    let steps = cachewright_plan::plan(&fleet.groups, goal);
     // With the wrong program on a host, the plan is wrong too.
     if let Err(error) = fleet.preflight(&steps) {
         return fail(&error, invocation, output);
@@ -403,10 +404,10 @@ fn report(
         output.eprint(format!("warning: `{group}` is not healthy: {reason}\n"));
     }
     output.print(match args.format {
-        PlainFormat::Json => plan::report::document(&steps),
+        PlainFormat::Json => cachewright_plan::report::document(&steps),
         PlainFormat::Human if steps.is_empty() => "nothing to do\n".to_owned(),
         PlainFormat::Human => {
-            let plan = plan::report::human("Plan", &steps, output.human_options());
+            let plan = cachewright_plan::report::human("Plan", &steps, output.human_options());
             format!("{plan}{}; nothing was changed\n", pluralize(steps.len(), "step"))
         }
     });
@@ -434,7 +435,7 @@ fn carry_out(
     let (losses, attempted) = (run.losses(), run.attempted);
     let summary = terminal.finish(!losses.is_empty());
     let style = HumanOptions { color: output.stderr_uses_color(), ..output.human_options() };
-    output.eprint(plan::report::losses(&losses, style));
+    output.eprint(cachewright_apply::report::losses(&losses, style));
     let Err(error) = result else {
         show_ways_back(fleet, &attempted, output);
         output.print(summary);
@@ -444,9 +445,13 @@ fn carry_out(
     if attempted.is_empty() {
         output.eprint("nothing was changed\n");
     } else if is_current {
-        let (remaining, style) = (plan::plan(&fleet.groups, &options.goal), output.human_options());
-        output.print(format!("\n{}\n", plan::report::unfinished(&fleet.groups, &remaining, style)));
-        output.print(plan::report::human("The next run continues with", &remaining, style));
+        let (remaining, style) =
+            (cachewright_plan::plan(&fleet.groups, &options.goal), output.human_options());
+        output.print(format!(
+            "\n{}\n",
+            cachewright_apply::report::unfinished(&fleet.groups, &remaining, style)
+        ));
+        output.print(cachewright_plan::report::human("The next run continues with", &remaining, style));
         show_ways_back(fleet, &attempted, output);
     } else {
         output.eprint("the plan is only partly done: the next run continues it\n");
@@ -456,16 +461,16 @@ fn carry_out(
 
 fn show_ways_back(fleet: &Fleet<'_>, attempted: &[Step], output: &mut Output) {
     for way_back in fleet.ways_back(attempted) {
-        output.print(format!("\n{}", plan::report::way_back(&way_back, output.human_options())));
+        output.print(format!("\n{}", cachewright_apply::report::way_back(&way_back, output.human_options())));
     }
 }
 
 pub(super) fn fail(error: &Error, invocation: &Invocation<'_>, output: &mut Output) -> Exit {
     if let Error::NotAccepted(steps) = error {
-        output.print(plan::report::human("Plan", steps, output.human_options()));
+        output.print(cachewright_plan::report::human("Plan", steps, output.human_options()));
     }
     let style = HumanOptions { color: output.stderr_uses_color(), ..output.human_options() };
-    output.eprint(plan::report::error(error, invocation, style));
+    output.eprint(cachewright_apply::report::error(error, invocation, style));
     if matches!(error, Error::Unreachable(_) | Error::HostsDown(_)) {
         Exit::Unchecked
     } else {

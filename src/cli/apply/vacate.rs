@@ -1,8 +1,8 @@
 //! `cachewright failover @HOST`.
 
-use cachewright_deploy::plan::Goal;
 use cachewright_live::select;
 use cachewright_model::AnyNode;
+use cachewright_plan::Goal;
 
 use super::{HostArgs, Job, Mode, run};
 use crate::cli::exit::Exit;

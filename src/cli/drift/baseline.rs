@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use cachewright_deploy::drift::baseline::Baseline;
-use cachewright_deploy::drift::report::DriftReport;
 use cachewright_diagnostic::output::{PrintOptions, human};
 use cachewright_diagnostic::pluralize;
+use cachewright_drift::baseline::Baseline;
+use cachewright_drift::report::DriftReport;
 use cachewright_files::{read_cli_file, write_atomic};
 
 use super::super::exit::Exit;

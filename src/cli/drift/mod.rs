@@ -10,10 +10,9 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use cachewright_deploy::change::DriftTotals;
-use cachewright_deploy::drift::report::{AppliedBaseline, DriftReport};
-use cachewright_deploy::drift::{DriftOptions, ServiceReport, detect, report};
 use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
+use cachewright_drift::report::{AppliedBaseline, DriftReport};
+use cachewright_drift::{DriftOptions, DriftTotals, ServiceReport, detect, report};
 use cachewright_live::api::ApiClient;
 use cachewright_live::select;
 use cachewright_model::AnyNode;

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use cachewright_deploy::drift::report::DriftReport;
-use cachewright_deploy::drift::without_spec::{Comparison, compare_with_files, compare_with_peers};
+use cachewright_drift::report::DriftReport;
+use cachewright_drift::without_spec::{Comparison, compare_with_files, compare_with_peers};
 use cachewright_live::PeerSearch;
 use cachewright_scan::Stack;
 use cachewright_scan::existing::Fleet;

@@ -7,13 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use cachewright::{Checked, Model, RenderOptions, render_all};
-use cachewright_deploy::local::compile::compile;
-use cachewright_deploy::local::{Binaries, LocalFleet};
 use cachewright_files::AccessPolicy;
 use cachewright_scan::input::Input;
 use cachewright_test_fleets::mutations::specs::TODAY;
 use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::sampling::is_exhaustive;
+use cachewright_up::compile::compile;
+use cachewright_up::{Binaries, LocalFleet};
 
 use super::assert_partial_law;
 use super::inputs::specs;
@@ -37,7 +37,9 @@ fn rehearse(path: &Path) -> Option<Rehearsal> {
     let releases = declared.deployments.iter().map(|deployment| deployment.target.release());
     let binaries = Binaries(releases.map(|release| (release, PathBuf::from("/usr/bin/server"))).collect());
     let fleet = LocalFleet { dir: dir.path().to_owned(), spec: "spec.toml".into() };
-    let mut spec = compile(&input, &declared, &compiled.diagnostics, &fleet, &binaries, TODAY).ok()?;
+    let mut spec =
+        compile(input.name(), &input.reader, &declared, &compiled.diagnostics, &fleet, &binaries, TODAY)
+            .ok()?;
     let local = spec.compiled.take_checked_model()?;
     Some(Rehearsal { declared, local, deviations: spec.deviations.iter().map(ToString::to_string).collect() })
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cachewright_deploy::change::Action;
+use cachewright_change::Action;
 use cachewright_test_fleets::local_fleet::{LocalFleet, start_all};
 use cachewright_test_servers::fleet::wait_for_cluster;
 use cachewright_test_servers::port::Port;

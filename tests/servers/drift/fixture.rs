@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use cachewright_deploy::change;
-use cachewright_deploy::change::{Change, DriftContext};
+use cachewright_change::Change;
+use cachewright_change::running::DriftContext;
 use cachewright_live::{Address, FleetAccess, LoginOverride, Timeouts, TlsSettings};
 use cachewright_model::AnyNode;
 use cachewright_servers::secret::Secret;
@@ -82,7 +82,7 @@ pub(crate) fn drift(
         certificate_file: options.certificate_file.as_deref(),
         now: options.now.unwrap_or_else(OffsetDateTime::now_utc),
     };
-    let reports = change::compare(&fleet.model, &observed, &context);
+    let reports = cachewright_change::running::compare(&fleet.model, &observed, &context);
     reports
         .into_iter()
         .map(|report| (report.node.name(), report.outcome.map_err(|error| error.to_string())))

@@ -4,10 +4,9 @@
 
 use std::sync::Arc;
 
-use cachewright_deploy::change::{Action, Change, Subject};
-use cachewright_deploy::diff;
-use cachewright_deploy::diff::DiffSide;
+use cachewright_change::{Action, Change, Subject};
 use cachewright_diagnostic::Diagnostics;
+use cachewright_diff::DiffSide;
 use cachewright_model::{Checked, Model, Origin, Setting, SettingValue};
 use cachewright_platforms::render_all;
 use cachewright_render::{Artifact, RenderOptions};
@@ -54,7 +53,7 @@ impl Spec {
     /// The changes from this spec to `new`, except those to rendered files and stored data.
     fn changes_to(&self, new: &Spec) -> Vec<Change> {
         let [old, new] = [self, new].map(|spec| DiffSide { model: &spec.model, files: &spec.files });
-        let nodes = diff::diff(old, new).nodes.into_iter();
+        let nodes = cachewright_diff::diff(old, new).nodes.into_iter();
         let changes = nodes.flat_map(|node| node.changes);
         changes
             .filter(|change| !matches!(change.subject, Subject::File(_) | Subject::Files | Subject::Data))

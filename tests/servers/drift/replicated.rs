@@ -1,6 +1,6 @@
 //! A primary and its replicas: `drift` checks the current roles, which may differ from the spec's initial ones.
 
-use cachewright_deploy::change::{Action, ChangeClass};
+use cachewright_change::{Action, ChangeClass};
 use cachewright_test_fleets::local_fleet::{LocalFleet, link_replicas, start_all};
 use cachewright_test_servers::fleet::wait_for_replica;
 use cachewright_test_servers::port::Port;

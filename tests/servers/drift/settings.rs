@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_deploy::change::Subject;
+use cachewright_change::Subject;
 use cachewright_servers::catalog::{ConfigGetVisibility, Directive, SettingOwner, directives};
 use cachewright_test_fleets::local_fleet::LocalFleet;
 use cachewright_test_servers::port::Port;

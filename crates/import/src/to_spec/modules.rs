@@ -2,9 +2,9 @@
 
 use cachewright_diagnostic::{Sources, Span};
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
+use cachewright_model::spec::secrets::is_tuning;
 use cachewright_model::{Module, SettingKey};
 use cachewright_scan::ExistingServer;
-use cachewright_scan::existing::is_tuning;
 use cachewright_servers::catalog::image::{ImageReference, official_image};
 use cachewright_servers::catalog::{Feature, module};
 

@@ -413,6 +413,24 @@ impl KeyIndex {
     }
 }
 
+/// Whether the arguments of a module are only names with numbers or switches, and so have no password and no path.
+pub fn is_tuning(args: &[Vec<u8>]) -> bool {
+    args.chunks(2).all(|pair| match pair {
+        [name, value] => {
+            name.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(byte))
+                && !may_hold_secret(&String::from_utf8_lossy(name))
+                && is_number_or_boolean(value)
+        }
+        _ => false,
+    })
+}
+
+pub fn is_number_or_boolean(word: &[u8]) -> bool {
+    let word = String::from_utf8_lossy(word).to_ascii_lowercase();
+    matches!(word.as_str(), "yes" | "no" | "true" | "false")
+        || word.trim_end_matches(['k', 'm', 'g', 'b']).parse::<f64>().is_ok()
+}
+
 #[cfg(test)]
 mod tests {
     use std::path::Path;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Provenance, Sources};
-use cachewright_model::spec::secrets::may_hold_secret;
+use cachewright_model::spec::secrets::{is_number_or_boolean, is_tuning, may_hold_secret};
 use cachewright_model::{
     ConfigEntry, ConfigValue, DecidingLines, LineKey, NodeKind, ReadLines, ServerConfig, SettingKey,
     UnknownScope, UnknownValue, ValueOrigin,
@@ -155,22 +155,4 @@ fn may_have_password(config: &ServerConfig, key: &SettingKey) -> bool {
         Value::Args(args) if key.name() == "loadmodule" => !is_tuning(args.get(1..).unwrap_or_default()),
         _ => value.to_string().split_once(':').is_some_and(|(_, rest)| rest.contains('@')),
     })
-}
-
-/// Whether the arguments of a module are only names with numbers or switches, and so have no password and no path.
-pub fn is_tuning(args: &[Vec<u8>]) -> bool {
-    args.chunks(2).all(|pair| match pair {
-        [name, value] => {
-            name.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(byte))
-                && !may_hold_secret(&String::from_utf8_lossy(name))
-                && is_number_or_boolean(value)
-        }
-        _ => false,
-    })
-}
-
-fn is_number_or_boolean(word: &[u8]) -> bool {
-    let word = String::from_utf8_lossy(word).to_ascii_lowercase();
-    matches!(word.as_str(), "yes" | "no" | "true" | "false")
-        || word.trim_end_matches(['k', 'm', 'g', 'b']).parse::<f64>().is_ok()
 }

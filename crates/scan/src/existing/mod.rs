@@ -24,7 +24,7 @@ use cachewright_model::spec::Date;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::Release;
 
-pub use self::config::{Restriction, absolute_dir, is_tuning, restrict};
+pub use self::config::{Restriction, absolute_dir, restrict};
 pub use self::fleet::{Fleet, FleetError, FleetMember};
 pub use self::lower::{Lowered, read_server};
 pub use self::release::{stated_release, target_for_import};

@@ -1,0 +1,176 @@
+//! Finds out which files in a data directory belong to a node. Other servers may use it too, or have directories in it.
+
+use cachewright_model::AnyNode;
+use cachewright_plan::DataFiles;
+use cachewright_servers::text::conf::ConfDoc;
+
+use super::host::{Host, HostError};
+use super::node::DeclaredNode;
+use super::secrets::SECRETS_FILE;
+
+/// Prints the files in a directory and in its subdirectories. `ls` fails if it cannot be read.
+const LIST_FILES: &str = r#"ls "$1" >/dev/null &&
+cd "$1" && for path in * */*; do [ ! -f "$path" ] || printf '%s\n' "$path"; done"#;
+/// More than the header of any snapshot.
+const HEADER_BYTES: &str = "512";
+
+impl DeclaredNode<'_> {
+    /// Empty for memcached.
+    pub(super) fn data_files(&self, host: &dyn Host) -> Result<DataFiles, HostError> {
+        let (Some(dir), Some(working_file)) = (self.layout.data_dir.clone(), self.layout.working_file())
+        else {
+            return Ok(DataFiles::default());
+        };
+        let working_file = working_file[dir.len()..].trim_start_matches('/').to_owned();
+        let listing = match host.run(self.service(), &["sh", "-c", LIST_FILES, "sh", &dir]) {
+            // Programs run without a locale. `test -e` would not tell this from a parent that cannot be searched.
+            Err(HostError::Failed(error)) if error.ends_with("No such file or directory") => String::new(),
+            listing => listing?,
+        };
+        let names = listing.lines().filter(|name| owns(&self.node, name)).map(str::to_owned).collect();
+        let user = host.switches_user().then(|| self.service().user.clone());
+        Ok(DataFiles { user, dir, names, working_file })
+    }
+
+    /// Whether it would write the same files as another node on its host, of which we have rendered this unit.
+    pub(super) fn would_overwrite(&self, unit_text: &str) -> bool {
+        let Some(dir) = &self.layout.data_dir else { return false };
+        let command = unit_text.lines().find_map(|line| line.strip_prefix("ExecStart="));
+        let Some((_, rest)) = command.and_then(|command| command.split_once(&format!("{dir}/"))) else {
+            return false;
+        };
+        let working_file = rest.split([' ', '"']).next().unwrap_or(rest);
+        match working_file.split_once('/') {
+            None => true,
+            Some((work_dir, _)) if work_dir.starts_with("cachewright-") => {
+                let Some(text) = self.read(&format!("{dir}/{working_file}")) else { return true };
+                let settings = ConfDoc::parse(text);
+                let line = settings.directives().filter(|(_, line)| line.has_name("dbfilename")).last();
+                let snapshot = line.and_then(|(_, line)| line.args.first());
+                owns(&self.node, &snapshot.map_or("dump.rdb".into(), |name| name.to_string_lossy()))
+            }
+            // Its data directory is only inside of ours.
+            Some(_) => false,
+        }
+    }
+
+    /// Its data directory, if the group may enter that now, and no longer once `start.sh` has run.
+    pub(super) fn dir_that_group_loses(&self, host: &dyn Host) -> Option<String> {
+        if self.node.deployment.spec.shares_data_dir() {
+            return None;
+        }
+        let dir = self.layout.data_dir.as_ref()?;
+        let found = host.run(self.service(), &["find", "-H", dir, "-prune", "-perm", "-010"]).ok()?;
+        (!found.is_empty()).then_some(found)
+    }
+
+    /// Whether its only file is a snapshot without keys, such as the server of a package writes when it stops.
+    pub(super) fn has_only_empty_snapshot(&self, host: &dyn Host, files: &DataFiles) -> bool {
+        let [name] = &files.names[..] else { return false };
+        self.header(host, files, name).is_some_and(|bytes| is_empty_snapshot(&bytes))
+    }
+
+    /// The replication offset of the snapshot that it will load. `None` with an AOF, which has none.
+    pub(super) fn snapshot_offset(&self, host: &dyn Host, files: &DataFiles) -> Option<u64> {
+        let config = self.node.config()?;
+        if config.bool_equals("appendonly", true) {
+            return None;
+        }
+        replication_offset(&self.header(host, files, config.text("dbfilename")?)?)
+    }
+
+    fn header(&self, host: &dyn Host, files: &DataFiles, name: &str) -> Option<Vec<u8>> {
+        let path = format!("{}/{name}", files.dir);
+        let dump = host.run(self.service(), &["od", "-An", "-v", "-tu1", "-N", HEADER_BYTES, &path]).ok()?;
+        dump.split_whitespace().map(|byte| byte.parse().ok()).collect()
+    }
+}
+
+/// Whether a file shows that the node has run. `name` is relative to its data directory.
+fn owns(node: &AnyNode<'_>, name: &str) -> bool {
+    let setting = |name| node.config().and_then(|config| config.text(name));
+    let spec = &node.deployment.spec;
+    match name.split_once('/') {
+        Some((dir, file)) if Some(dir) == setting("appenddirname") => {
+            let is_own = setting("appendfilename").and_then(|own| file.strip_prefix(own));
+            !spec.shares_data_dir() || is_own.is_some_and(|rest| rest.starts_with('.'))
+        }
+        Some((dir, file)) => spec.work_dir("", node.node.port) == format!("/{dir}") && is_working_file(file),
+        None if spec.shares_data_dir() => {
+            let is_cluster_file =
+                node.deployment.in_cluster() && setting("cluster-config-file") == Some(name);
+            is_cluster_file || [setting("dbfilename"), setting("appendfilename")].contains(&Some(name))
+        }
+        // The server that wrote the data may have had other names for its files.
+        None => name != SECRETS_FILE && !name.starts_with("users.acl"),
+    }
+}
+
+/// Also that of another engine, from which `start.sh` takes the role.
+pub(super) fn is_working_file(path: &str) -> bool {
+    matches!(path.rsplit('/').next(), Some("redis.conf" | "valkey.conf" | "sentinel.conf"))
+}
+
+/// Whether an RDB file has nothing but auxiliary fields (`rdbSaveRio` in rdb.c). False for anything unexpected.
+fn is_empty_snapshot(bytes: &[u8]) -> bool {
+    const AUXILIARY_FIELD: u8 = 0xFA;
+    const END: u8 = 0xFF;
+    // Nine bytes have the name of the format and its version.
+    let mut rest =
+        if bytes.starts_with(b"REDIS") || bytes.starts_with(b"VALKEY") { bytes.get(9..) } else { None };
+    while let Some([AUXILIARY_FIELD, field @ ..]) = rest {
+        rest = skip_string(field).and_then(skip_string);
+    }
+    matches!(rest, Some([END, ..]))
+}
+
+/// The auxiliary field `repl-offset` of an RDB file.
+fn replication_offset(header: &[u8]) -> Option<u64> {
+    const NAME: &[u8] = b"\xFA\x0Brepl-offset";
+    let start = header.windows(NAME.len()).position(|window| window == NAME)? + NAME.len();
+    let field = &header[start..];
+    let value = &field[1..field.len() - skip_string(field)?.len()];
+    match field[0] {
+        0..64 => str::from_utf8(value).ok()?.parse().ok(),
+        _ => Some(value.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte))),
+    }
+}
+
+/// Knows strings of under 64 bytes, and integers.
+fn skip_string(bytes: &[u8]) -> Option<&[u8]> {
+    let (first, rest) = bytes.split_first()?;
+    match first {
+        0..64 => rest.get(usize::from(*first)..),
+        0xC0 => rest.get(1..),
+        0xC1 => rest.get(2..),
+        0xC2 => rest.get(4..),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_snapshot_without_keys_and_functions_is_empty() {
+        // As Redis 7.0.15 writes it.
+        let header =
+            b"REDIS0010\xfa\x09redis-ver\x067.0.15\xfa\x0aredis-bits\xc0@\xfa\x05ctime\xc2\xff\xf50k";
+        let is_empty = |rest: &[u8]| is_empty_snapshot(&[&header[..], rest].concat());
+        assert!(is_empty(b"\xffchecksum"));
+        assert!(!is_empty(b"\xfe\x00\xfb\x01\x00\x00\x01k\x01v\xffchecksum"));
+        assert!(!is_empty(b"\xf5\x01f\xffchecksum"));
+        assert!(!is_empty(b""));
+        assert!(!is_empty_snapshot(b"REDIS"));
+    }
+
+    #[test]
+    fn an_offset_is_an_integer_or_text() {
+        let offset =
+            |value: &[u8]| replication_offset(&[&b"REDIS0010\xfa\x0brepl-offset"[..], value].concat());
+        assert_eq!(offset(b"\xc1\x01\x02\xff"), Some(513));
+        assert_eq!(offset(b"\x0a5000000000\xff"), Some(5_000_000_000));
+        assert_eq!([offset(b""), offset(b"\xc2\x01"), replication_offset(b"REDIS0010")], [None; 3]);
+    }
+}

@@ -1,0 +1,92 @@
+//! Keeps a switchover in a cluster away from the previous election of its shard.
+//!
+//! A replica runs for primary at most once in four times `cluster-node-timeout`, and the primaries vote on replacing the
+//! same node at most once in twice that timeout (`clusterHandleSlaveFailover` and `clusterSendFailoverAuthIfNeeded` in
+//! Redis). An earlier `CLUSTER FAILOVER` pauses writes for five seconds, and fails. Valkey 8.1 has dropped both limits.
+//!
+//! No command shows when an election was. But every replica has connected to the winner since, so its link is younger.
+
+use std::time::Duration;
+
+use cachewright_plan::{Group, Member, Operation, Step};
+use cachewright_servers::catalog::{Engine, Version};
+
+use super::fleet::Fleet;
+
+/// Both in multiples of `cluster-node-timeout`.
+const BETWEEN_CANDIDACIES: u32 = 4;
+const BETWEEN_VOTES: u32 = 2;
+const FIRST_VALKEY_WITHOUT_LIMITS: Version = Version::new(8, 1, 0);
+
+impl Fleet<'_> {
+    /// How long a step must wait until its shard is ready for an election. It cannot see one that was lost. `earlier` are the
+    /// steps of this run so far.
+    pub(super) fn time_until_election(&self, step: &Step, earlier: &[Step]) -> Duration {
+        let Some(group) = self.group(&step.group).filter(|group| self.limits_elections(group)) else {
+            return Duration::ZERO;
+        };
+        let (primary, is_rolling_restart) = match &step.operation {
+            Operation::SwitchOver { from, is_temporary } => (Some(from.as_str()), *is_temporary),
+            Operation::Restart(_) => (group.member(&step.nodes[0]).and_then(Member::primary), true),
+            _ => (None, false),
+        };
+        let Some(primary) = primary.and_then(|name| group.member(name)) else { return Duration::ZERO };
+
+        // A restart erases what a node knows about its elections, so a rolling restart waits before its first step.
+        let is_in_shard = |name: &String| {
+            *name == primary.name || group.replicas_of(&primary.name).any(|replica| replica.name == *name)
+        };
+        let has_begun = earlier.iter().any(|other| {
+            other.group == step.group && other.is_disruptive() && other.nodes.iter().any(is_in_shard)
+        });
+        let may_have_voted = is_rolling_restart && !has_begun && self.has_been_candidate(group, primary);
+
+        let is_switchover = matches!(step.operation, Operation::SwitchOver { .. });
+        let time_left = |replica: &Member| {
+            let was_candidate = is_switchover && self.has_been_candidate(group, replica);
+            let timeouts = if was_candidate && step.nodes.contains(&replica.name) {
+                BETWEEN_CANDIDACIES
+            } else if was_candidate || may_have_voted {
+                BETWEEN_VOTES
+            } else {
+                return None;
+            };
+            (timeouts * self.failure_timeout(group)).checked_sub(self.link_age(group, replica)?)
+        };
+        group.replicas_of(&primary.name).filter_map(time_left).max().unwrap_or(Duration::ZERO)
+    }
+
+    /// How long a replica that has just lost an election cannot start another.
+    pub(super) fn time_after_lost_election(&self, group: &Group) -> Duration {
+        if self.limits_elections(group) {
+            BETWEEN_CANDIDACIES * self.failure_timeout(group)
+        } else {
+            Duration::ZERO
+        }
+    }
+
+    fn limits_elections(&self, group: &Group) -> bool {
+        let mut servers = group.running().filter_map(|node| self.observed(&group.name, &node.name)?.server());
+        group.is_cluster()
+            && servers.any(|server| {
+                server.identity.engine != Engine::Valkey
+                    || server.identity.version < FIRST_VALKEY_WITHOUT_LIMITS
+            })
+    }
+
+    /// Whether it has asked for votes since its start.
+    fn has_been_candidate(&self, group: &Group, member: &Member) -> bool {
+        let observed = self.observed(&group.name, &member.name).and_then(|server| server.state.observed());
+        let health = observed.and_then(|observed| observed.cluster.as_ref()?.health.as_ref().ok());
+        health.is_some_and(|health| health.has_asked_for_votes)
+    }
+
+    /// For how long a replica has been connected to its primary. `None` if it does not say.
+    fn link_age(&self, group: &Group, replica: &Member) -> Option<Duration> {
+        let mut client = self.connect(&group.name, &replica.name).ok()?;
+        let link = client.query_strings(&["CLIENT", "LIST", "TYPE", "master"]).ok()?.concat();
+        let seconds = link.split(' ').find_map(|field| field.strip_prefix("age="))?.parse::<u64>().ok()?;
+        // The server subtracts whole seconds, so this can be one too many.
+        Some(Duration::from_secs(seconds.saturating_sub(1)))
+    }
+}

@@ -1,0 +1,564 @@
+//! Carries out one step.
+
+use std::net::IpAddr;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use cachewright_change::running::monitor_commands;
+use cachewright_change::{Risk, ServerCommand};
+use cachewright_live::ClientError;
+use cachewright_live::memcached::MemcachedClient;
+use cachewright_live::redis::RedisClient;
+use cachewright_model::peers::Address;
+use cachewright_model::users::password_hash;
+use cachewright_model::{AnyNode, Deployment, NodeKind, Topology};
+use cachewright_plan::{
+    Group, GroupKind, Member, ObservedNode, Operation, RestartReason, Status, Step, UnitState,
+};
+use cachewright_render::meet_address;
+use cachewright_servers::text::conf::write_directive;
+
+use super::fleet::{Fleet, in_parallel};
+use super::host::{Host, HostError};
+use super::node::DeclaredNode;
+
+/// How many nodes introduce themselves to a new one. The others learn of it by gossip, which takes seconds.
+const MAX_INTRODUCTIONS: usize = 16;
+/// The settings from which `start.sh` learns where the data of a server is.
+const DATA_SETTINGS: [&str; 7] = [
+    "appenddirname",
+    "appendfilename",
+    "appendonly",
+    "cluster-config-file",
+    "databases",
+    "dbfilename",
+    "save",
+];
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum StepError {
+    #[error(transparent)]
+    Host(HostError),
+    #[error(transparent)]
+    Server(#[from] ClientError),
+    #[error("{0} is not connected")]
+    NotConnected(String),
+    #[error("the other primaries did not elect {name}")]
+    NotElected {
+        name: String,
+        /// How long it takes until it can try again.
+        delay: Duration,
+    },
+    #[error("the secret {0} is missing")]
+    MissingSecret(String),
+    #[error("{0} does not report where its data files are")]
+    UnknownDataFiles(String),
+    #[error("{0} could not write a snapshot: check its log and its free disk space")]
+    NotSaved(String),
+    #[error("{0} did not catch up in time, so the roles are unchanged")]
+    SwitchoverAborted(String),
+    #[error(
+        "the target does not take the keys in time ({0}). If one of them is very large, raise `cluster-node-timeout`"
+    )]
+    NotMigrated(String),
+    #[error("no replica of {0} keeps up with the keys that it gets")]
+    ReplicasLag(String),
+    /// A replica on another engine does not have the data of its primary. Has what was found.
+    #[error("{0}")]
+    FailedTrial(String),
+    /// The step was planned for a state that no longer holds. Has the reason.
+    #[error("{0}")]
+    Outdated(String),
+}
+
+impl StepError {
+    /// For a server that was expected to answer. Whether it is gone, and what follows from that, is up to the next plan.
+    pub(super) fn or_outdated(self, name: &str) -> Self {
+        match self {
+            StepError::Server(error @ ClientError::ConnectionLost(_)) => {
+                StepError::Outdated(format!("{name}: {error}"))
+            }
+            other => other,
+        }
+    }
+}
+
+impl From<HostError> for StepError {
+    fn from(error: HostError) -> Self {
+        match error {
+            HostError::TooLate => StepError::Outdated(error.to_string()),
+            other => StepError::Host(other),
+        }
+    }
+}
+
+pub(super) type Words = Vec<Vec<u8>>;
+
+pub(super) fn words(words: &[&str]) -> Words {
+    words.iter().map(|word| word.as_bytes().to_vec()).collect()
+}
+
+impl<'a> Fleet<'a> {
+    /// `warn` gets what the operator should know about a step that has succeeded.
+    pub(super) fn execute(&self, step: &Step, warn: impl FnOnce(String)) -> Result<(), StepError> {
+        let Some(group) = self.group(&step.group) else { return Ok(()) };
+        match &step.operation {
+            Operation::Verify { primary, ends_trial } => {
+                if let Some(warning) = self.verify(group, &step.nodes[0], primary, *ends_trial)? {
+                    warn(warning);
+                }
+                Ok(())
+            }
+            Operation::Install => self.install(&group.name, &step.nodes),
+            Operation::Monitor { primary } => {
+                self.confirm(group, [primary.as_str()])?;
+                self.monitor(group, &step.nodes, primary)
+            }
+            Operation::Start if step.risks.iter().any(|warning| warning.risk == Risk::DataLoss) => {
+                step.nodes.iter().try_for_each(|name| {
+                    let (node, host) = self.on_host(&group.name, name)?;
+                    node.accept_loss_at_next_start(host)?;
+                    self.execute_on(group, name, &step.operation)
+                })
+            }
+            operation => step.nodes.iter().try_for_each(|name| self.execute_on(group, name, operation)),
+        }
+    }
+
+    pub(super) fn on_host(
+        &self,
+        group: &str,
+        name: &str,
+    ) -> Result<(&DeclaredNode<'a>, &dyn Host), StepError> {
+        let found = self.declared(group, name).and_then(|node| Some((node, node.host.as_deref()?)));
+        found.ok_or_else(|| StepError::NotConnected(name.to_owned()))
+    }
+
+    fn install(&self, group: &str, names: &[String]) -> Result<(), StepError> {
+        let job = |name: &String| Ok((self.on_host(group, name)?, self.is_own_process(group, name)));
+        let jobs = names.iter().map(job).collect::<Result<Vec<_>, StepError>>()?;
+        jobs.iter().try_for_each(|((node, host), _)| self.back_up(node, *host))?;
+        let results = in_parallel(&jobs, self.access.concurrency, |((node, host), enable)| {
+            node.install(*host, *enable)
+        });
+        Ok(results.into_iter().collect::<Result<(), _>>()?)
+    }
+
+    fn execute_on(&self, group: &Group, name: &str, operation: &Operation) -> Result<(), StepError> {
+        let send = |command: &[&str]| Ok(self.client(&group.name, name)?.command(command).map(drop)?);
+        // A replica drops its keys, so it must not be about to take over.
+        let leave_shard = |command: &[&str]| {
+            self.confirm(group, group.member(name).and_then(Member::primary))?;
+            send(command)
+        };
+        let on_host = || self.on_host(&group.name, name);
+        match operation {
+            Operation::Manual(_)
+            | Operation::Wait
+            | Operation::Install
+            | Operation::Monitor { .. }
+            | Operation::Verify { .. } => Ok(()),
+            Operation::EndMigration => {
+                on_host().and_then(|(node, host)| self.end_migration(group, node, host))
+            }
+            Operation::Configure(updates) => {
+                let (node, host) = on_host()?;
+                self.configure(node, host, updates.iter().flat_map(|update| &update.commands))
+            }
+            Operation::SetPriority { priority, .. } => self.set_priority(group, name, *priority),
+            Operation::Start => on_host().and_then(|(node, host)| self.start(group, node, host, None)),
+            Operation::Snapshot => on_host().and_then(|(node, host)| self.keep_snapshot(group, node, host)),
+            Operation::Retire(unit) => {
+                let (node, host) = on_host()?;
+                Ok(host.retire(unit, &node.layout.unit)?)
+            }
+            Operation::Restart(reasons) => {
+                let (node, host) = on_host()?;
+                // Check first, so that the server keeps running if the new files are refused.
+                if !node.is_restart_postponed.swap(false, Ordering::Relaxed) {
+                    node.check_start(host, self.seed(node).as_deref())?;
+                }
+                node.renew_at_next_start(host)?;
+                if let Some(member) = group.member(name).filter(|member| member.work.migrates) {
+                    self.hand_over_files(group, member, node, host)?;
+                }
+                let result = self.start(group, node, host, replaced_unit(reasons));
+                node.is_restart_postponed
+                    .store(matches!(result, Err(StepError::Outdated(_))), Ordering::Relaxed);
+                result
+            }
+            Operation::Remove => match self.leftovers.get(&(group.name.clone(), name.to_owned())) {
+                Some((host, unit)) => Ok(host.remove(unit, self.stop_deadline(group, name, &**host)?)?),
+                None => Err(StepError::NotConnected(name.to_owned())),
+            },
+            Operation::SwitchOver { from, is_temporary } => {
+                self.switch_over(group, from, name, *is_temporary)
+            }
+            Operation::Announce => self.announce(group, name),
+            Operation::Promote if group.is_cluster() => self.elect(group, name),
+            Operation::PromoteWithoutVote => {
+                Ok(self.orphan(group, name)?.command(&["CLUSTER", "FAILOVER", "TAKEOVER"]).map(drop)?)
+            }
+            Operation::Promote => {
+                let commands = vec![words(&["REPLICAOF", "NO", "ONE"])];
+                self.send_and_save_on(&mut self.orphan(group, name)?, &group.name, name, commands)
+            }
+            Operation::Replicate { primary } if group.is_cluster() => {
+                leave_shard(&["CLUSTER", "REPLICATE", node_id(group, primary)?])
+            }
+            Operation::Replicate { primary } => self.replicate(group, name, primary),
+            Operation::SaveRole => self.send_and_save(&group.name, name, Vec::new()),
+            Operation::ResetSentinel => {
+                let (mut sentinel, master_name) = self.sentinel(group, name)?;
+                Ok(sentinel.command(&["SENTINEL", "RESET", master_name]).map(drop)?)
+            }
+            Operation::Meet => self.meet(group, name),
+            Operation::AssignSlots(slots) => {
+                let slots: Vec<String> = slots.iter().map(|slot| slot.to_string()).collect();
+                send(
+                    &["CLUSTER", "ADDSLOTS"]
+                        .into_iter()
+                        .chain(slots.iter().map(String::as_str))
+                        .collect::<Vec<_>>(),
+                )
+            }
+            Operation::MoveSlots { from, slots } => self
+                .move_slots(group, from, name, slots)
+                .map_err(|error| error.or_outdated(&format!("{from} or {name}"))),
+            Operation::Detach => leave_shard(&["CLUSTER", "RESET", "SOFT"]),
+            Operation::Forget => self.forget(group, name),
+        }
+    }
+
+    /// A connection to a watcher of a deployment, and its name for that deployment.
+    pub(super) fn sentinel(&self, group: &Group, name: &str) -> Result<(RedisClient, &'a str), StepError> {
+        let (set, master_name) = Group::monitor(self.model, &group.name)
+            .ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
+        Ok((self.client(&set, name)?, master_name))
+    }
+
+    fn is_own_process(&self, group: &str, name: &str) -> bool {
+        let server = self.observed(group, name).filter(|server| server.node.is_some());
+        server.and_then(|server| server.on_host.as_ref()).is_some_and(|host| host.unit == UnitState::Active)
+    }
+
+    /// Sends commands and `CONFIG REWRITE` at once, so that the server runs all of them even if we are killed.
+    pub(super) fn send_and_save(
+        &self,
+        group: &str,
+        name: &str,
+        commands: Vec<Words>,
+    ) -> Result<(), StepError> {
+        self.send_and_save_on(&mut self.client(group, name)?, group, name, commands)
+    }
+
+    pub(super) fn send_and_save_on(
+        &self,
+        client: &mut RedisClient,
+        group: &str,
+        name: &str,
+        mut commands: Vec<Words>,
+    ) -> Result<(), StepError> {
+        let rewrite = words(&["CONFIG", "REWRITE"]);
+        if self.is_own_process(group, name) {
+            commands.push(rewrite);
+            return Ok(client.pipeline(commands).map(drop)?);
+        }
+        client.pipeline(commands)?;
+        // Somebody else's file may be read-only, or not exist.
+        let _ = client.command(&rewrite);
+        Ok(())
+    }
+
+    fn configure<'c>(
+        &self,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+        commands: impl Iterator<Item = &'c ServerCommand>,
+    ) -> Result<(), StepError> {
+        let (group, name) = (node.node.group_dir(), &node.node.id().0);
+        if node.node.deployment.is_memcached() {
+            let options = self
+                .connections
+                .get(&(group, name.clone()))
+                .ok_or_else(|| StepError::NotConnected(name.clone()))?;
+            let mut client = MemcachedClient::open(options)?;
+            return commands
+                .into_iter()
+                .try_for_each(|command| Ok(client.command(&command.args.join(" ")).map(drop)?));
+        }
+        let commands = commands.map(|command| with_password(node, command)).collect::<Result<_, _>>()?;
+        // `CONFIG REWRITE` changes the working file. The next start must build it from the rendered files
+        // again.
+        node.renew_at_next_start(host)?;
+        self.send_and_save(&group, name, commands)
+    }
+
+    pub(super) fn set_priority(&self, group: &Group, name: &str, priority: u32) -> Result<(), StepError> {
+        self.send_and_save(
+            &group.name,
+            name,
+            vec![words(&["CONFIG", "SET", "replica-priority", &priority.to_string()])],
+        )
+    }
+
+    pub(super) fn deployment(&self, group: &str) -> Option<&'a Deployment> {
+        self.model.servers().find(|deployment| deployment.name.value == group)
+    }
+
+    /// Where replicas and sentinels reach a server.
+    pub(super) fn replication_address(
+        &self,
+        group: &Group,
+        name: &str,
+    ) -> Result<(String, String), StepError> {
+        let address = self.observed(&group.name, name).zip(self.deployment(&group.name)).and_then(
+            |(server, deployment)| {
+                let port = match server.node {
+                    Some(node) => deployment.replication_port(node.node),
+                    None => server.port_for(deployment.tls.is_some_and(|tls| tls.replication))?,
+                };
+                Some((server.host.clone(), port.to_string()))
+            },
+        );
+        address.ok_or_else(|| StepError::NotConnected(name.to_owned()))
+    }
+
+    pub(super) fn replicate(&self, group: &Group, name: &str, primary: &str) -> Result<(), StepError> {
+        let (host, port) = self.replication_address(group, primary)?;
+        // In this order: a failover after the check makes Sentinel close the connection.
+        let mut client = self.client(&group.name, name)?;
+        if !self.connect(&group.name, primary)?.replication()?.is_primary() {
+            return Err(StepError::Outdated(format!("{primary} is no longer the primary")));
+        }
+        self.send_and_save_on(&mut client, &group.name, name, vec![words(&["REPLICAOF", &host, &port])])
+    }
+
+    /// The working file for a node's first start under its unit. It has what only the running servers know.
+    pub(super) fn seed(&self, node: &DeclaredNode<'_>) -> Option<String> {
+        let server = self.observed(&node.node.group_dir(), &node.node.id().0)?;
+        let (on_host, group) = (server.on_host.as_ref()?, self.group(&server.group)?);
+        let primary_of = |group: &Group| self.replication_address(group, &group.primary()?.name).ok();
+
+        // `data-dir-shared` was turned on or off.
+        let moves_working_file = server.config().and_then(|config| config.text("dir"))
+            == node.layout.data_dir
+            && server.config_file().and_then(|path| Some(path.rsplit_once('/')?.0))
+                != node.layout.work_dir.as_deref();
+        // As in a takeover, the server must keep its role, and find the data files that it has now.
+        if (on_host.foreign_unit.is_some() || moves_working_file) && group.member(&server.name)?.is_running()
+        {
+            if node.node.deployment.is_sentinel() {
+                return String::from_utf8(node.read(server.config_file()?)?).ok();
+            }
+            let mut text = String::new();
+            for name in DATA_SETTINGS {
+                let Some(value) = server.config().and_then(|config| config.value(name)) else { continue };
+                for args in value.to_lines() {
+                    text.extend(write_directive(name, &args).map(|line| line + "\n"));
+                }
+            }
+            // A cluster node has its role in `nodes.conf`, and refuses to start with `replicaof`.
+            if !group.is_cluster()
+                && let Some(Address { host, port }) = server.upstream()
+            {
+                let role = format!("replicaof {host} {port}\n");
+                text.push_str(&role);
+            }
+            return Some(text);
+        }
+
+        // The rendered files name the initial primary. A new node must start with the current one.
+        match node.node.kind() {
+            _ if !on_host.is_new => None,
+            NodeKind::Sentinel => {
+                let lines = self.model.monitored_deployments(node.node.deployment).filter_map(
+                    |(deployment, _, monitor)| {
+                        let (host, port) = primary_of(self.group(&deployment.name)?)?;
+                        Some(format!(
+                            "sentinel monitor {} {host} {port} {}\n",
+                            monitor.master_name, monitor.quorum.value
+                        ))
+                    },
+                );
+                Some(lines.collect::<String>()).filter(|text| !text.is_empty())
+            }
+            _ => match (primary_of(group), &group.kind) {
+                (Some((host, port)), _) => Some(format!("replicaof {host} {port}\n")),
+                // `start.sh` takes any snapshot for data, and would ask for the role.
+                (None, GroupKind::Replicated { initial_primary }) if on_host.has_empty_snapshot => {
+                    let (host, port) = self.replication_address(group, initial_primary).ok()?;
+                    let role = if *initial_primary == server.name {
+                        "no one".to_owned()
+                    } else {
+                        format!("{host} {port}")
+                    };
+                    Some(format!("replicaof {role}\n"))
+                }
+                _ => None,
+            },
+        }
+    }
+
+    fn start(
+        &self,
+        group: &Group,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+        replaces: Option<&str>,
+    ) -> Result<(), StepError> {
+        let name = &node.node.id().0;
+        let own_file = self.observed(&group.name, name).and_then(ObservedNode::config_file);
+        if replaces.is_some() && node.node.deployment.is_server() {
+            self.send_and_save(&group.name, name, Vec::new())?;
+        }
+        // A server that already runs on our working file has more in it than a seed would.
+        let runs_on_working_file = own_file == node.layout.working_file().as_deref();
+        if !runs_on_working_file && let Some(seed) = self.seed(node) {
+            node.seed(host, &seed)?;
+        }
+        let deadline = self.stop_deadline(group, name, host)?;
+        // systemd may have started it, and by now it may have any role.
+        let was_stopped = group.member(name).is_some_and(|member| member.status == Status::Stopped);
+        if was_stopped && host.unit(&node.layout.unit)?.state != UnitState::Stopped {
+            return Err(StepError::Outdated(format!("{name} has started by itself")));
+        }
+        Ok(host.start(&node.layout.unit, replaces, Some(deadline))?)
+    }
+
+    /// All sentinels forget the old address first. Otherwise one with a higher epoch would spread it again.
+    pub(super) fn monitor(&self, group: &Group, watchers: &[String], primary: &str) -> Result<(), StepError> {
+        let (host, port) = self.replication_address(group, primary)?;
+        for watcher in
+            group.watchers.iter().filter(|watcher| watchers.contains(&watcher.name) && watcher.view.is_some())
+        {
+            let (mut sentinel, master_name) = self.sentinel(group, &watcher.name)?;
+            sentinel.command(&["SENTINEL", "REMOVE", master_name])?;
+        }
+        let set = Group::monitor(self.model, &group.name).map(|(set, _)| set).unwrap_or_default();
+        for node in watchers.iter().filter_map(|name| self.declared(&set, name)) {
+            let AnyNode { deployment: sentinels, node: sentinel } = node.node;
+            if let Some(Topology::Sentinel { monitor, .. }) =
+                self.deployment(&group.name).map(|deployment| &deployment.topology)
+            {
+                let commands = monitor_commands(sentinels, sentinel, monitor, &host, &port);
+                let commands: Vec<Words> =
+                    commands.iter().map(|command| with_password(node, command)).collect::<Result<_, _>>()?;
+                self.client(&set, &sentinel.id.0)?.pipeline(commands)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The IP address, port and bus port of a cluster node. `CLUSTER MEET` accepts no host name.
+    pub(super) fn cluster_address(&self, group: &Group, name: &str) -> Result<Vec<String>, StepError> {
+        let server =
+            self.observed(&group.name, name).ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
+        let declared = server
+            .node
+            .zip(self.deployment(&group.name))
+            .map(|(node, deployment)| meet_address(deployment, node.node));
+        let announced = declared.as_ref().and_then(|declared| declared.address.as_ref());
+        let ip = announced
+            .into_iter()
+            .chain(&server.endpoint.addresses)
+            .chain(&server.endpoint.announced_hosts)
+            .find(|host| host.parse::<IpAddr>().is_ok())
+            .unwrap_or(&server.host);
+        let ports = declared
+            .as_ref()
+            .map_or([server.port_for(true), None], |declared| [Some(declared.port), declared.bus_port]);
+        Ok([ip.clone()].into_iter().chain(ports.iter().flatten().map(u16::to_string)).collect())
+    }
+
+    fn meet(&self, group: &Group, name: &str) -> Result<(), StepError> {
+        let Some((seed, GroupKind::Cluster(_))) = group.seed().map(|seed| (seed, &group.kind)) else {
+            return Ok(());
+        };
+        let position = group.members.iter().position(|member| member.name == name).unwrap_or_default();
+        let views = group
+            .members
+            .iter()
+            .filter_map(|member| member.cluster.as_ref())
+            .flat_map(|cluster| cluster.view.values());
+        // Adding the position gives each of the nodes that join in one step a different epoch.
+        let epoch = views.map(|peer| peer.epoch).max().unwrap_or_default() + position as u64 + 1;
+        // Equal epochs take seconds to resolve. A node that has one refuses this, and keeps it.
+        let _ = self.client(&group.name, name)?.command(&["CLUSTER", "SET-CONFIG-EPOCH", &epoch.to_string()]);
+        let command = self.meet_command(group, name)?;
+        // A node that has just got its epoch must not meet others that still need theirs.
+        let is_ready = |(index, member): &(usize, &Member)| {
+            member.name != name && (*index < position || seed.knows(member))
+        };
+        let others = group.members.iter().enumerate().filter(is_ready).map(|(_, member)| member);
+        for member in others
+            .filter(|member| member.is_running() && member.is_declared || member.name == seed.name)
+            .take(MAX_INTRODUCTIONS)
+        {
+            self.connect(&group.name, &member.name)?.command(&command)?;
+        }
+        Ok(())
+    }
+
+    /// A node may take half of `cluster-node-timeout` to tell another about its role and slots. A `MEET` does so at once.
+    pub(super) fn hasten_gossip(&self, group: &str, name: &str) -> Result<(), StepError> {
+        let Some((group, member)) = self.group(group).and_then(|group| Some((group, group.member(name)?)))
+        else {
+            return Ok(());
+        };
+        let peers =
+            group.running().filter(|peer| peer.name != name && peer.knows(member) && member.knows(peer));
+        let commands =
+            peers.map(|peer| self.meet_command(group, &peer.name)).collect::<Result<Vec<_>, _>>()?;
+        Ok(self.connect(&group.name, name)?.pipeline(commands).map(drop)?)
+    }
+
+    fn meet_command(&self, group: &Group, name: &str) -> Result<Vec<String>, StepError> {
+        Ok([vec!["CLUSTER".to_owned(), "MEET".to_owned()], self.cluster_address(group, name)?].concat())
+    }
+
+    /// The reset comes first: afterwards the others would never notice it again, and we would not find it.
+    fn forget(&self, group: &Group, name: &str) -> Result<(), StepError> {
+        let (id, Some(member)) = (node_id(group, name)?, group.member(name)) else { return Ok(()) };
+        if member.is_running() && member.knows(member) {
+            self.confirm(group, member.primary())?;
+            self.client(&group.name, name)?.command(&["CLUSTER", "RESET", "HARD"])?;
+        }
+        for other in group.running().filter(|other| other.name != name && other.knows(member)) {
+            match self.client(&group.name, &other.name)?.command(&["CLUSTER", "FORGET", id]) {
+                // Since 7.2, nodes tell each other what to forget.
+                Err(ClientError::Rejected(reply)) if reply.starts_with("Unknown node") => {}
+                result => _ = result?,
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn node_id<'g>(group: &'g Group, name: &str) -> Result<&'g str, StepError> {
+    let state = group.member(name).and_then(|member| member.cluster.as_ref());
+    state.map(|state| state.id.as_str()).ok_or_else(|| StepError::NotConnected(name.to_owned()))
+}
+
+pub(super) fn replaced_unit(reasons: &[RestartReason]) -> Option<&str> {
+    reasons.iter().find_map(|reason| {
+        if let RestartReason::Takeover(unit) = reason { Some(unit.as_str()) } else { None }
+    })
+}
+
+/// Users get the hash of a password, so that it never reaches the server's slow log.
+fn with_password(node: &DeclaredNode<'_>, command: &ServerCommand) -> Result<Words, StepError> {
+    let mut words: Words = command.args.iter().map(|arg| arg.as_bytes().to_vec()).collect();
+    if let Some(password) = &command.password {
+        let secret = node
+            .secrets
+            .wanted
+            .get(&password.reference)
+            .ok_or_else(|| StepError::MissingSecret(password.reference.to_string()))?;
+        words.push(match password.prefix {
+            ">" => format!("#{}", password_hash(&secret.0)).into_bytes(),
+            prefix => [prefix.as_bytes(), &secret.0].concat(),
+        });
+    }
+    Ok(words)
+}

@@ -1,0 +1,244 @@
+//! Keeps a command from doing harm when it arrives late.
+//!
+//! Any time can pass between an observation and a command: this process may be suspended, and a frozen server reads its
+//! socket when it thaws. No check on our side can cover that, so the receiver must refuse. It has three ways:
+//!
+//! - **The connection.** [`Fleet::client`] connects first, and then checks that the server is as it was observed. Whatever
+//!   makes that untrue closes the connection: a restart, Sentinel changing its role, or a later run (`Fleet::claim`).
+//! - **A lease.** A frozen primary does not know that it was replaced. So it gets an order in advance to close the connection
+//!   after the time that a failover takes at least. See [`Leased`].
+//! - **A deadline.** A host refuses to stop a unit after that time. See [`Fleet::stop_deadline`].
+//!
+//! docs/apply.md lists which of them covers which command.
+
+use std::time::{Duration, SystemTime};
+
+use ::redis::Value;
+use cachewright_live::redis::RedisClient;
+use cachewright_live::{ClientError, ConnectOptions, Timeouts};
+use cachewright_plan::{Group, Member, Operation, Step};
+
+use super::execute::StepError;
+use super::fleet::Fleet;
+use super::host::{Deadline, Host};
+use super::observe::has_same_process_and_role;
+
+/// Well below `CLAIM_TIMEOUT`, so no other run can have begun since such an observation.
+const MAX_OBSERVATION_AGE: Duration = Duration::from_secs(20);
+/// For commands that move keys, drop them or write files.
+const SLOW_REPLY_TIMEOUT: Duration = Duration::from_secs(30);
+/// Without an automatic failover, only a person changes roles.
+const DEFAULT_FAILURE_TIMEOUT: Duration = Duration::from_secs(5);
+/// A few round trips must fit in.
+const MIN_FAILURE_TIMEOUT: Duration = Duration::from_secs(1);
+/// More than any primary has, so that `WAIT` takes its whole timeout.
+const TOO_MANY_REPLICAS: &str = "1000000";
+
+/// By the wall clock: `Instant` stands still while a laptop sleeps.
+fn is_older(time: SystemTime, limit: Duration) -> bool {
+    !time.elapsed().is_ok_and(|age| age <= limit)
+}
+
+/// The ID of a connection. Also fails if the server refuses `WAIT`, whose reply a lease never reads.
+fn id_for_lease(client: &mut RedisClient) -> Result<String, ClientError> {
+    match client.pipeline([&["CLIENT", "ID"][..], &["WAIT", "0", "1"][..]])?.first() {
+        Some(Value::Int(id)) => Ok(id.to_string()),
+        _ => Err(ClientError::Malformed("CLIENT ID")),
+    }
+}
+
+/// Connections to a primary, which it closes by itself unless the lease is renewed in time.
+///
+/// One more connection has sent `WAIT` and `CLIENT KILL`. A server ends blocked commands before it reads from its sockets
+/// (`beforeSleep` in server.c), so after a freeze it drops what has arrived meanwhile. Checked on Redis 6.0 to 8.8 and
+/// Valkey 8.0 to 9.1.
+pub(super) struct Leased {
+    pub(super) clients: Vec<RedisClient>,
+    /// Empty if the server refuses what a lease needs. Stopping there would leave no way to change that.
+    ids: Vec<String>,
+    options: ConnectOptions,
+    timeouts: Timeouts,
+    term: Duration,
+    /// The connection that waits, and since when. Closing it cancels its `CLIENT KILL`.
+    timer: Option<(RedisClient, SystemTime)>,
+}
+
+impl Leased {
+    pub(super) fn client(&mut self) -> &mut RedisClient {
+        &mut self.clients[0]
+    }
+
+    /// Also for the connection that renews the lease.
+    pub(super) fn set_reply_timeout(&mut self, limit: Duration) {
+        self.timeouts.reply = limit;
+        self.clients.iter_mut().for_each(|client| client.set_reply_timeout(limit));
+    }
+
+    /// Afterwards, seven eighths of the term are left, or the connections are closed.
+    pub(super) fn renew(&mut self) -> Result<(), ClientError> {
+        if self.ids.is_empty()
+            || self.timer.as_ref().is_some_and(|(_, since)| !is_older(*since, self.term / 8))
+        {
+            return Ok(());
+        }
+        let (since, term) = (SystemTime::now(), self.term.as_millis().to_string());
+        let mut timer = RedisClient::open(self.options.clone(), self.timeouts)?;
+        let mut commands = vec![vec!["PING"], vec!["WAIT", TOO_MANY_REPLICAS, &term]];
+        commands.extend(self.ids.iter().map(|id| vec!["CLIENT", "KILL", "ID", id]));
+        // The reply to `PING` shows that the server has read them.
+        timer.send(commands, 1)?;
+        self.timer = Some((timer, since));
+        Ok(())
+    }
+}
+
+impl Fleet<'_> {
+    /// A connection without any check, for commands that are harmless at any time.
+    pub(super) fn connect(&self, group: &str, name: &str) -> Result<RedisClient, StepError> {
+        let mut client = RedisClient::open(self.options(group, name)?.clone(), self.access.timeouts)?;
+        // The name only matters to `claim`, which reports a server without `CLIENT`.
+        if let Err(error @ ClientError::ConnectionLost(_)) =
+            client.command(&["CLIENT", "SETNAME", &Self::client_name()])
+        {
+            return Err(error.into());
+        }
+        Ok(client)
+    }
+
+    pub(super) fn options(&self, group: &str, name: &str) -> Result<&ConnectOptions, StepError> {
+        let options = self.connections.get(&(group.to_owned(), name.to_owned()));
+        options.ok_or_else(|| StepError::NotConnected(name.to_owned()))
+    }
+
+    /// A connection to a server that is as it was observed. Fails with [`StepError::Outdated`] otherwise.
+    pub(super) fn client(&self, group: &str, name: &str) -> Result<RedisClient, StepError> {
+        let mut client = self.connect(group, name)?;
+        self.check_unchanged(group, name, &mut client)?;
+        client.set_reply_timeout(SLOW_REPLY_TIMEOUT.max(self.access.timeouts.reply));
+        Ok(client)
+    }
+
+    /// Like [`Self::client`], for a replica that is to be promoted. A primary that was down must not be back.
+    pub(super) fn orphan(&self, group: &Group, name: &str) -> Result<RedisClient, StepError> {
+        let mut client = self.client(&group.name, name)?;
+        let primary = group.member(name).and_then(Member::primary).and_then(|primary| group.member(primary));
+        let was_down = !primary.is_some_and(Member::is_running);
+        if was_down && client.replication()?.upstream.is_some_and(|upstream| upstream.is_up) {
+            return Err(StepError::Outdated(format!("the primary of {name} is back")));
+        }
+        Ok(client)
+    }
+
+    /// Like [`Self::client`], for `count` connections to each of these primaries.
+    pub(super) fn lease<const N: usize>(
+        &self,
+        group: &Group,
+        names: [&str; N],
+        count: usize,
+    ) -> Result<[Leased; N], StepError> {
+        // Connecting takes many round trips, which must not use up a lease.
+        let mut all = names
+            .iter()
+            .map(|name| self.connect_for_lease(group, name, count))
+            .collect::<Result<Vec<_>, _>>()?;
+        for (leased, name) in all.iter_mut().zip(names) {
+            leased.renew()?;
+            self.check_unchanged(&group.name, name, leased.client())?;
+        }
+        Ok(all.try_into().unwrap_or_else(|_| unreachable!("there is one for each name")))
+    }
+
+    /// Why a step has to do without a lease. `None` if it gets one, or needs none.
+    pub(super) fn lease_refusal(&self, step: &Step) -> Option<String> {
+        let group = self.group(&step.group)?;
+        let from = match &step.operation {
+            Operation::MoveSlots { from, .. } => from,
+            Operation::SwitchOver { from, .. } if !group.watchers.is_empty() => from,
+            _ => return None,
+        };
+        match id_for_lease(&mut self.connect(&group.name, from).ok()?) {
+            Err(ClientError::Rejected(reply)) => Some(format!("{}/{from} refuses: {reply}", group.name)),
+            _ => None,
+        }
+    }
+
+    fn connect_for_lease(&self, group: &Group, name: &str, count: usize) -> Result<Leased, StepError> {
+        let mut leased = Leased {
+            clients: Vec::new(),
+            ids: Vec::new(),
+            options: self.options(&group.name, name)?.clone(),
+            timeouts: self.access.timeouts,
+            term: self.failure_timeout(group),
+            timer: None,
+        };
+        for _ in 0..count {
+            let mut client = self.connect(&group.name, name)?;
+            match id_for_lease(&mut client) {
+                Ok(id) => leased.ids.push(id),
+                Err(ClientError::Rejected(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
+            client.set_reply_timeout(leased.term.max(self.access.timeouts.reply));
+            leased.clients.push(client);
+        }
+        Ok(leased)
+    }
+
+    pub(super) fn check_unchanged(
+        &self,
+        group: &str,
+        name: &str,
+        client: &mut RedisClient,
+    ) -> Result<(), StepError> {
+        let (before, now) =
+            (self.observed(group, name).and_then(|server| server.state.observed()), client.info()?);
+        if !before.is_some_and(|before| has_same_process_and_role(before, &now)) {
+            return Err(StepError::Outdated(format!("{name} has restarted or changed its role")));
+        }
+        self.check_age(group)
+    }
+
+    pub(super) fn check_age(&self, group: &str) -> Result<(), StepError> {
+        if self.observed_at.get(group).is_none_or(|time| is_older(*time, MAX_OBSERVATION_AGE)) {
+            let limit = MAX_OBSERVATION_AGE.as_secs();
+            return Err(StepError::Outdated(format!("the servers were read more than {limit} seconds ago")));
+        }
+        Ok(())
+    }
+
+    /// Checks that those of these members that were running still are, with the same role.
+    pub(super) fn confirm<'n>(
+        &self,
+        group: &Group,
+        names: impl IntoIterator<Item = &'n str>,
+    ) -> Result<(), StepError> {
+        for name in names {
+            if self.observed(&group.name, name).is_some_and(|server| server.server().is_some()) {
+                self.client(&group.name, name).map_err(|error| error.or_outdated(name))?;
+            }
+        }
+        self.check_age(&group.name)
+    }
+
+    /// The time until which a host may stop a member. Its primary answers after this time has begun to run, so nothing can
+    /// promote the member before it is up.
+    pub(super) fn stop_deadline(
+        &self,
+        group: &Group,
+        name: &str,
+        host: &dyn Host,
+    ) -> Result<Deadline, StepError> {
+        let deadline = host.deadline(self.failure_timeout(group))?;
+        self.confirm(group, [name].into_iter().chain(group.member(name).and_then(Member::primary)))?;
+        Ok(deadline)
+    }
+
+    /// How long a primary must be silent before it is replaced: `cluster-node-timeout` or `down-after-milliseconds`.
+    pub(super) fn failure_timeout(&self, group: &Group) -> Duration {
+        let servers = self.observed.iter().filter(|server| group.is_cluster() && server.group == group.name);
+        let of_cluster = servers.filter_map(|server| server.config()?.number("cluster-node-timeout"));
+        let of_sentinels = self.views(group).into_iter().filter_map(|(_, view)| view.down_after_milliseconds);
+        let shortest = of_cluster.chain(of_sentinels).min();
+        shortest.map_or(DEFAULT_FAILURE_TIMEOUT, Duration::from_millis).max(MIN_FAILURE_TIMEOUT)
+    }
+}

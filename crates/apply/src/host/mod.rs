@@ -1,0 +1,166 @@
+//! The machines that servers run on: real hosts over ssh, or this one.
+
+pub mod process;
+pub mod ssh;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use cachewright_live::{Address, KnownSecrets, Masked};
+use cachewright_model::Service;
+use cachewright_plan::UnitState;
+
+/// Opens the host with a name and an address in the spec. The flag is whether it may ask for a password or a host key.
+pub type Connector<'a> = dyn Fn(&str, &str, bool, &KnownSecrets) -> Result<Box<dyn Host>, HostError> + 'a;
+
+/// The stamp of a unit after [`Host::request_restart`].
+pub(super) const RESTART_REQUESTED: &str = "restart-requested";
+
+/// An open host holds the spec's lock on its machine.
+///
+/// Whatever is in a data directory is read and written as the service's user, so that a compromised server cannot use a
+/// symbolic link to reach the files of root.
+///
+/// A host masks the run's [`KnownSecrets`] in logs and in the output of failed commands, as it reads them.
+pub trait Host: Send + Sync {
+    /// Runs a program as the service's user, and returns its output. The arguments must not hold secrets.
+    fn run(&self, service: &Service, args: &[&str]) -> Result<String, HostError>;
+    /// `None` for each file that the service's user cannot read.
+    fn read(&self, service: &Service, paths: &[&str]) -> Result<Vec<Option<Vec<u8>>>, HostError>;
+    /// Writes files as the service's user, and creates their directory for it if necessary.
+    fn write_private(&self, service: &Service, files: &[HostFile]) -> Result<(), HostError>;
+    /// Writes files that the service's group may read. Each is replaced atomically.
+    fn install(&self, service: &Service, files: &[HostFile]) -> Result<(), HostError>;
+    /// Copies those of the named files that exist from one install directory to another, each atomically. They keep their
+    /// group and mode, because the service that could read them may have had another user.
+    fn copy(&self, names: &[&str], from: &str, to: &str) -> Result<(), HostError>;
+
+    fn unit_path(&self, unit: &str) -> String;
+    /// Where the kernel settings go, if the host takes them.
+    fn sysctl_path(&self) -> Option<String>;
+    /// The names and texts of all units with `X-Cachewright=`.
+    fn rendered_units(&self) -> Result<Vec<(String, String)>, HostError>;
+    fn unit(&self, unit: &str) -> Result<Unit, HostError>;
+    /// Loads an installed unit and the kernel settings.
+    fn reload(&self, unit: &str, enable: bool) -> Result<(), HostError>;
+    /// Stops and disables a unit, and keeps it from starting while its successor is installed.
+    fn retire(&self, unit: &str, successor: &str) -> Result<(), HostError>;
+    /// The moment `term` from now, on the host's clock. After it, [`Self::start`] and [`Self::remove`] do nothing but fail
+    /// with [`HostError::TooLate`].
+    fn deadline(&self, term: Duration) -> Result<Deadline, HostError>;
+    /// Enables and starts or restarts a unit, after retiring `replaces`. Does not wait for the start.
+    fn start(&self, unit: &str, replaces: Option<&str>, deadline: Option<Deadline>) -> Result<(), HostError>;
+    /// Stops, disables and deletes a unit.
+    fn remove(&self, unit: &str, deadline: Deadline) -> Result<(), HostError>;
+    /// Replaces the stamp of a running unit until its next start, so that every run finds its restart due.
+    fn request_restart(&self, unit: &str) -> Result<(), HostError>;
+    /// The last lines of a unit's log.
+    fn log(&self, unit: &str) -> Masked;
+    /// A shell command for the operator, which stops a unit and then runs a script as the service's user. It does neither
+    /// if the script fails with `--check`. `None` if a path cannot be quoted.
+    fn command_to_stop_and_run(&self, service: &Service, unit: &str, script: &str) -> Option<String>;
+
+    /// Writes a line to the system's log, with who runs cachewright. A failure must not hold up a step, so it is ignored.
+    fn write_journal(&self, _line: &str) {}
+
+    /// The unit whose main process this is.
+    fn unit_of(&self, pid: &str) -> Result<Option<String>, HostError>;
+
+    /// Whether the service's user is root, or in its group. On this machine it does not matter: `up` chooses the program.
+    fn is_root(&self, _service: &Service) -> Result<bool, HostError> {
+        Ok(false)
+    }
+
+    /// The unit whose main process listens on this port of 127.0.0.1.
+    fn unit_on_loopback(&self, _port: u16) -> Result<Option<String>, HostError> {
+        Ok(None)
+    }
+
+    /// Another unit that is stopped, but enabled, and whose configuration file has this port.
+    fn stopped_unit_on_port(&self, _port: u16) -> Result<Option<String>, HostError> {
+        Ok(None)
+    }
+
+    /// Whether servers run as the user of their service, and not as the operator.
+    fn switches_user(&self) -> bool;
+
+    /// The secrets that a unit gets from its drop-ins.
+    fn provided_secrets(&self, _unit: &str) -> Result<ProvidedSecrets, HostError> {
+        Ok(ProvidedSecrets::default())
+    }
+
+    /// The IP addresses of a host name.
+    fn resolve(&self, _name: &str) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// A Unix socket that leads through the host to an address. `None` to connect directly.
+    fn tunnel(&self, _address: &Address) -> Result<Option<PathBuf>, HostError> {
+        Ok(None)
+    }
+}
+
+/// A reading of a host's clock, which only that host can compare with.
+#[derive(Debug, Clone, Copy)]
+pub struct Deadline(Duration);
+
+#[derive(Clone)]
+pub struct HostFile {
+    pub path: String,
+    pub mode: u32,
+    pub bytes: Vec<u8>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct Unit {
+    pub state: UnitState,
+    pub is_enabled: bool,
+    pub needs_reload: bool,
+    /// The units that were retired for this one, and are enabled again.
+    pub enabled_predecessors: Vec<String>,
+    pub stamp: Option<String>,
+    pub open_files_limit: Option<u64>,
+    /// What `/proc/PID/exe` shows for its process. `None` if it is stopped, or without `/proc`.
+    pub program: Option<String>,
+}
+
+/// The line `X-Cachewright=` of a rendered unit.
+pub struct UnitLabel {
+    pub spec: String,
+    pub group: String,
+    pub node: String,
+    pub ports: Vec<u16>,
+}
+
+impl UnitLabel {
+    pub fn parse(unit_text: &str) -> Option<Self> {
+        let mut words = unit_text.lines().find_map(|line| line.strip_prefix("X-Cachewright="))?.split(' ');
+        Some(UnitLabel {
+            spec: words.next()?.to_owned(),
+            group: words.next()?.to_owned(),
+            node: words.next()?.to_owned(),
+            ports: words.filter_map(|port| port.parse().ok()).collect(),
+        })
+    }
+}
+
+#[derive(Default)]
+pub struct ProvidedSecrets {
+    /// A file that `start.sh` reads instead of the one in the data directory.
+    pub secrets_file: Option<Vec<u8>>,
+    /// The concatenated `EnvironmentFile=`s.
+    pub environment: Vec<u8>,
+}
+
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum HostError {
+    #[error("{0}")]
+    Unreachable(String),
+    #[error("another run of cachewright is changing this spec's servers: {0}")]
+    Locked(String),
+    #[error("the request reached the host too late")]
+    TooLate,
+    /// Has the output of the command, which is already masked.
+    #[error("{0}")]
+    Failed(String),
+}

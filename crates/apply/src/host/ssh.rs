@@ -1,0 +1,491 @@
+//! A host with systemd, reached with the system's `ssh`. One connection carries the lock, all commands and all tunnels.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Write};
+use std::net::IpAddr;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use cachewright_live::{Address, KnownSecrets, Masked};
+use cachewright_model::peers::same_host;
+use cachewright_model::{Service, is_loopback};
+use cachewright_plan::UnitState;
+use cachewright_servers::text::shell;
+use tempfile::TempDir;
+
+use super::{Deadline, Host, HostError, HostFile, ProvidedSecrets, RESTART_REQUESTED, Unit};
+
+const SCRIPT: &str = include_str!("ssh.sh");
+/// Reads [`SCRIPT`] from standard input. The login shell need not be a POSIX shell.
+const REMOTE_COMMAND: &str = r#"sh -c 'test "$(id -u)" = 0 || set -- sudo -n; exec "$@" bash -c "IFS= read -r -d \"\" script && eval \"\$script\""'"#;
+/// The script gives up after 45 seconds of silence.
+const HEARTBEAT: Duration = Duration::from_secs(10);
+/// The exit status with which functions of the script say "no".
+const NEGATIVE: i32 = 3;
+/// The exit status of `before` once its time is up.
+const TOO_LATE: i32 = 75;
+/// The options in the output of `ssh -G` that show that a name has its own entry.
+const HOST_OPTIONS: [&str; 5] = ["user", "port", "identityfile", "proxyjump", "proxycommand"];
+
+pub struct SshHost {
+    spec: String,
+    /// The name or address that ssh was given.
+    target: String,
+    /// The file that ssh was given instead of `~/.ssh/config`.
+    config: Option<PathBuf>,
+    child: Child,
+    requests: Arc<Mutex<Option<ChildStdin>>>,
+    replies: Mutex<BufReader<ChildStdout>>,
+    /// Has the control socket, the tunnels, and the messages of ssh.
+    dir: TempDir,
+    known_secrets: KnownSecrets,
+}
+
+/// A function of the script that returned a status other than 0.
+struct Failure {
+    status: i32,
+    output: Masked,
+}
+
+/// How to run ssh.
+pub struct Ssh<'a> {
+    pub spec: &'a str,
+    /// A file to use instead of `~/.ssh/config`.
+    pub config: Option<&'a Path>,
+    pub takes_lock: bool,
+}
+
+impl Ssh<'_> {
+    /// Connects to `name` if the ssh configuration knows it, and otherwise to `address`.
+    pub fn connect(
+        &self,
+        name: &str,
+        address: &str,
+        may_prompt: bool,
+        known_secrets: &KnownSecrets,
+    ) -> Result<SshHost, HostError> {
+        // Servers report some addresses, and a `ProxyCommand` passes them to a shell.
+        if !address.chars().all(|c| c.is_ascii_alphanumeric() || ".:-_".contains(c)) {
+            return Err(HostError::Unreachable("this is not a host name".to_owned()));
+        }
+        let is_alias = name != address && self.is_configured(name);
+        let target = if is_alias { name } else { address };
+        let start = Instant::now();
+        let host = self.open(target, may_prompt, known_secrets);
+        let error = host.as_ref().err().map(ToString::to_string);
+        tracing::debug!(error, elapsed = ?start.elapsed(), "ssh {target}: connect");
+        let host = host?;
+        // Staging and production may use the same names.
+        if is_alias
+            && address.parse::<IpAddr>().is_ok()
+            && !is_loopback(address)
+            && let Ok(own) = host.text(&["hostname", "-I"])
+            && !own.split_whitespace().any(|own| same_host(own, address))
+        {
+            return Err(HostError::Unreachable(format!(
+                "`ssh {name}` leads to a machine that does not have the address {address}. If it is the right one, rename its \
+                 entry in your ssh configuration to `Host {address}`"
+            )));
+        }
+        if !self.takes_lock {
+            return Ok(host);
+        }
+        match host.exchange(&["lock", &operator()])? {
+            Ok(_) => Ok(host),
+            Err(failure) => Err(HostError::Locked(failure.output.to_string())),
+        }
+    }
+
+    fn config_args(&self) -> impl Iterator<Item = &std::ffi::OsStr> {
+        self.config.into_iter().flat_map(|path| ["-F".as_ref(), path.as_os_str()])
+    }
+
+    fn is_configured(&self, name: &str) -> bool {
+        let options = |name: &str| -> Vec<String> {
+            let start = Instant::now();
+            let output = Command::new("ssh").args(self.config_args()).args(["-G", "--", name]).output();
+            tracing::debug!(elapsed = ?start.elapsed(), "ssh -G {name}");
+            let text = output.map(|output| lossy(&output.stdout)).unwrap_or_default();
+            let is_specific = |line: &&str| match line.split_once(' ') {
+                Some(("hostname", target)) => !target.eq_ignore_ascii_case(name),
+                Some((option, _)) => HOST_OPTIONS.contains(&option),
+                None => false,
+            };
+            text.lines().filter(is_specific).map(str::to_owned).collect()
+        };
+        // `ssh -G` prints options for any name, so compare with a name that only `Host *` matches.
+        options(name) != options("unconfigured.invalid")
+    }
+
+    fn open(
+        &self,
+        target: &str,
+        may_prompt: bool,
+        known_secrets: &KnownSecrets,
+    ) -> Result<SshHost, HostError> {
+        let local = |error: std::io::Error| HostError::Unreachable(format!("cannot run ssh: {error}"));
+        // The path of a socket has at most about 100 bytes, which `TMPDIR` may use up.
+        let dir = tempfile::Builder::new()
+            .prefix("cachewright-")
+            .permissions(fs::Permissions::from_mode(0o700))
+            .tempdir_in("/tmp")
+            .map_err(local)?;
+        let mut options = vec![
+            "ControlPersist=no",
+            "ConnectTimeout=10",
+            "ServerAliveInterval=5",
+            "ServerAliveCountMax=3",
+            "ClearAllForwardings=yes",
+            "RemoteCommand=none",
+            "LogLevel=INFO",
+        ];
+        if !may_prompt {
+            options.push("BatchMode=yes");
+        }
+        // Ctrl-C must not cut the connection in the middle of a switchover. ssh ends when its input does.
+        let mut child = Command::new("sh")
+            .args(["-c", r#"trap '' INT; exec ssh "$@""#, "sh"])
+            .args(self.config_args())
+            .args(["-T", "-a", "-x", "-M", "-S"])
+            .arg(dir.path().join("control"))
+            .args(options.into_iter().flat_map(|option| ["-o", option]))
+            .args(["--", target, REMOTE_COMMAND])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(File::create(dir.path().join("log")).map_err(local)?)
+            .spawn()
+            .map_err(local)?;
+        let (Some(stdin), Some(stdout)) = (child.stdin.take(), child.stdout.take()) else {
+            unreachable!("both are pipes")
+        };
+        let requests = Arc::new(Mutex::new(Some(stdin)));
+        let host = SshHost {
+            spec: self.spec.to_owned(),
+            target: target.to_owned(),
+            config: self.config.map(Path::to_owned),
+            child,
+            requests,
+            replies: Mutex::new(BufReader::new(stdout)),
+            dir,
+            known_secrets: known_secrets.clone(),
+        };
+        // Names of specs need no quotes.
+        host.send(format!("{SCRIPT}\nserve {}\0", self.spec).as_bytes())?;
+        // A login script may print something first.
+        let is_ready = (&mut *lock(&host.replies))
+            .lines()
+            .map_while(Result::ok)
+            .any(|line| line.ends_with("cachewright-ready"));
+        if !is_ready {
+            return Err(host.disconnected());
+        }
+        let requests = Arc::clone(&host.requests);
+        std::thread::spawn(move || {
+            while lock(&requests).as_mut().is_some_and(|stdin| stdin.write_all(b"0\0").is_ok()) {
+                std::thread::sleep(HEARTBEAT);
+            }
+        });
+        Ok(host)
+    }
+}
+
+/// Who runs cachewright, and where.
+fn operator() -> String {
+    // Containers and CI jobs often have neither variable.
+    let user = std::env::var("USER").or_else(|_| std::env::var("LOGNAME"));
+    let user = user.unwrap_or_else(|_| format!("user {}", rustix::process::getuid().as_raw()));
+    let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    format!("process {} of {user} on {machine}", std::process::id())
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn lossy(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).trim().to_owned()
+}
+
+/// A call for the log. Only `write_files` carries secrets, in the contents of its files.
+fn describe_call(words: &[impl AsRef<[u8]>]) -> String {
+    let words: Vec<&[u8]> = words.iter().map(AsRef::as_ref).collect();
+    let shown = match words.as_slice() {
+        // Each file is three words: path, mode and contents.
+        [name @ b"write_files", _kind, _user, _group, files @ ..] => {
+            std::iter::once(*name).chain(files.iter().step_by(3).copied()).collect()
+        }
+        _ => words,
+    };
+    lossy(&shown.join(&b' '))
+}
+
+fn account(service: &Service) -> [&str; 2] {
+    [&service.user, service.group.as_deref().unwrap_or_default()]
+}
+
+impl SshHost {
+    fn messages(&self) -> String {
+        lossy(&fs::read(self.dir.path().join("log")).unwrap_or_default())
+    }
+
+    fn disconnected(&self) -> HostError {
+        let messages = self.known_secrets.mask(self.messages());
+        let last = messages.lines().rfind(|line| !line.starts_with("channel "));
+        HostError::Unreachable(last.unwrap_or("the ssh connection was closed").to_owned())
+    }
+
+    fn send(&self, bytes: &[u8]) -> Result<(), HostError> {
+        let is_sent = lock(&self.requests).as_mut().is_some_and(|stdin| stdin.write_all(bytes).is_ok());
+        if is_sent { Ok(()) } else { Err(self.disconnected()) }
+    }
+
+    /// Calls a function of the script, and returns its output. The outer error is one of the connection.
+    fn exchange(&self, words: &[impl AsRef<[u8]>]) -> Result<Result<Vec<u8>, Failure>, HostError> {
+        let mut request = format!("{}\0", words.len()).into_bytes();
+        for word in words.iter().map(AsRef::as_ref) {
+            if word.contains(&0) {
+                return Err(HostError::Failed("a file or secret contains a NUL byte".to_owned()));
+            }
+            request.extend(word.iter().chain(&[0]));
+        }
+        // Lock before sending, so that each thread reads the reply to its own request.
+        let (mut replies, mut line) = (lock(&self.replies), String::new());
+        let start = Instant::now();
+        let reply = self.send(&request).ok().and_then(|()| {
+            replies.read_line(&mut line).ok()?;
+            let (output, status) = line.strip_suffix('\n')?.split_once(' ')?;
+            Some((status.parse().ok()?, BASE64_STANDARD.decode(output).ok()?))
+        });
+        let status: Option<i32> = reply.as_ref().map(|(status, _)| *status);
+        tracing::debug!(status, elapsed = ?start.elapsed(), "ssh {}: {}", self.target, describe_call(words));
+        match reply.ok_or_else(|| self.disconnected())? {
+            (0, output) => Ok(Ok(output)),
+            (status, output) => Ok(Err(Failure { status, output: self.known_secrets.mask(output) })),
+        }
+    }
+
+    fn call(&self, words: &[impl AsRef<[u8]>]) -> Result<Vec<u8>, HostError> {
+        self.exchange(words)?.map_err(|failure| HostError::Failed(failure.output.to_string()))
+    }
+
+    fn call_before(&self, deadline: Option<Deadline>, words: &[&str]) -> Result<(), HostError> {
+        let Some(Deadline(time)) = deadline else { return self.call(words).map(drop) };
+        match self.exchange(&[&["before", &time.as_millis().to_string()], words].concat())? {
+            Ok(_) => Ok(()),
+            Err(Failure { status: TOO_LATE, .. }) => Err(HostError::TooLate),
+            Err(Failure { output, .. }) => Err(HostError::Failed(output.to_string())),
+        }
+    }
+
+    fn text(&self, words: &[&str]) -> Result<String, HostError> {
+        self.call(words).map(|output| lossy(&output))
+    }
+
+    fn write(&self, kind: &str, service: &Service, files: &[HostFile]) -> Result<(), HostError> {
+        let head = ["write_files", kind].into_iter().chain(account(service)).map(Vec::from);
+        let words = |file: &HostFile| {
+            [file.path.clone().into_bytes(), format!("{:o}", file.mode).into_bytes(), file.bytes.clone()]
+        };
+        self.call(&head.chain(files.iter().flat_map(words)).collect::<Vec<_>>()).map(drop)
+    }
+}
+
+impl Host for SshHost {
+    fn run(&self, service: &Service, args: &[&str]) -> Result<String, HostError> {
+        self.text(&[&["as_user"][..], &account(service), args].concat())
+    }
+
+    fn read(&self, service: &Service, paths: &[&str]) -> Result<Vec<Option<Vec<u8>>>, HostError> {
+        let output = self.call(&[&["read_files"][..], &account(service), paths].concat())?;
+        let mut files = output
+            .split_inclusive(|byte| *byte == b'\n')
+            .map(|line| BASE64_STANDARD.decode(line.trim_ascii_end()).ok());
+        Ok(paths.iter().map(|_| files.next().flatten()).collect())
+    }
+
+    fn write_private(&self, service: &Service, files: &[HostFile]) -> Result<(), HostError> {
+        self.write("private", service, files)
+    }
+
+    fn install(&self, service: &Service, files: &[HostFile]) -> Result<(), HostError> {
+        self.write("shared", service, files)
+    }
+
+    fn copy(&self, names: &[&str], from: &str, to: &str) -> Result<(), HostError> {
+        self.text(&[&["copy_files", from, to], names].concat()).map(drop)
+    }
+
+    fn unit_path(&self, unit: &str) -> String {
+        format!("/etc/systemd/system/{unit}")
+    }
+
+    fn sysctl_path(&self) -> Option<String> {
+        Some(format!("/etc/sysctl.d/60-cachewright-{}.conf", self.spec))
+    }
+
+    fn rendered_units(&self) -> Result<Vec<(String, String)>, HostError> {
+        let unit = |line: &str| {
+            let (name, text) = line.split_once(' ')?;
+            Some((name.to_owned(), lossy(&BASE64_STANDARD.decode(text).ok()?)))
+        };
+        Ok(self.text(&["rendered_units"])?.lines().filter_map(unit).collect())
+    }
+
+    fn unit(&self, unit: &str) -> Result<Unit, HostError> {
+        let text = self.text(&["unit", unit])?;
+        let facts: BTreeMap<&str, &str> = text.lines().filter_map(|line| line.split_once('=')).collect();
+        let fact = |name| facts.get(name).copied().unwrap_or_default();
+        let state = match (fact("ActiveState"), fact("SubState"), fact("Job")) {
+            (_, "auto-restart" | "auto-restart-queued", _) | ("inactive" | "failed", _, "" | "0") => {
+                UnitState::Stopped
+            }
+            ("active", _, "" | "0") => UnitState::Active,
+            _ => UnitState::Changing,
+        };
+        Ok(Unit {
+            state,
+            is_enabled: fact("UnitFileState") == "enabled",
+            needs_reload: fact("NeedDaemonReload") == "yes",
+            enabled_predecessors: fact("EnabledPredecessors").split_whitespace().map(str::to_owned).collect(),
+            stamp: Some(fact("Stamp").to_owned()).filter(|stamp| !stamp.is_empty()),
+            open_files_limit: fact("OpenFiles").parse().ok(),
+            program: Some(fact("Program").to_owned()).filter(|program| !program.is_empty()),
+        })
+    }
+
+    fn reload(&self, unit: &str, enable: bool) -> Result<(), HostError> {
+        self.call(&["reload", unit, &self.sysctl_path().unwrap_or_default(), if enable { "yes" } else { "" }])
+            .map(drop)
+    }
+
+    fn retire(&self, unit: &str, successor: &str) -> Result<(), HostError> {
+        self.call(&["retire", unit, successor]).map(drop)
+    }
+
+    fn deadline(&self, term: Duration) -> Result<Deadline, HostError> {
+        let now = self.text(&["clock"])?.parse();
+        let now = now.map_err(|_| HostError::Failed("cannot read /proc/uptime".to_owned()))?;
+        Ok(Deadline(Duration::from_millis(now) + term))
+    }
+
+    fn start(&self, unit: &str, replaces: Option<&str>, deadline: Option<Deadline>) -> Result<(), HostError> {
+        self.call_before(deadline, &["start", unit, replaces.unwrap_or_default()])
+    }
+
+    fn remove(&self, unit: &str, deadline: Deadline) -> Result<(), HostError> {
+        self.call_before(Some(deadline), &["remove", unit])
+    }
+
+    fn request_restart(&self, unit: &str) -> Result<(), HostError> {
+        self.call(&["ln", "-sfn", RESTART_REQUESTED, &format!("/run/{unit}.started")]).map(drop)
+    }
+
+    fn command_to_stop_and_run(&self, service: &Service, unit: &str, script: &str) -> Option<String> {
+        let quote = |word: &str| shell::quote(word).ok().map(String::from);
+        let (unit, user, script) = (quote(unit)?, quote(&service.user)?, quote(script)?);
+        let run = format!("sudo -u {user} sh {script}");
+        let remote = quote(&format!("{run} --check && sudo systemctl stop {unit} && {run}"))?;
+        let config = match &self.config {
+            Some(path) => format!(" -F {}", quote(path.to_str()?)?),
+            None => String::new(),
+        };
+        // Without `-n`, ssh would read the next of several pasted lines as its input.
+        Some(format!("ssh -n{config} {} {remote}", quote(&self.target)?))
+    }
+
+    fn write_journal(&self, line: &str) {
+        let _ = self.call(&["write_journal", line, &operator()]);
+    }
+
+    fn log(&self, unit: &str) -> Masked {
+        self.known_secrets.mask(self.call(&["log", unit]).unwrap_or_default())
+    }
+
+    fn unit_of(&self, pid: &str) -> Result<Option<String>, HostError> {
+        Ok(Some(self.text(&["unit_of", pid])?).filter(|unit| !unit.is_empty()))
+    }
+
+    fn is_root(&self, service: &Service) -> Result<bool, HostError> {
+        // By number, because root can have other names.
+        let ids = self.run(service, &["sh", "-c", "id -u && id -G"])?;
+        Ok(ids.split_whitespace().any(|id| id == "0"))
+    }
+
+    fn unit_on_loopback(&self, port: u16) -> Result<Option<String>, HostError> {
+        Ok(Some(self.text(&["unit_on_loopback", &port.to_string()])?).filter(|unit| !unit.is_empty()))
+    }
+
+    fn stopped_unit_on_port(&self, port: u16) -> Result<Option<String>, HostError> {
+        Ok(Some(self.text(&["stopped_unit_on_port", &port.to_string()])?).filter(|unit| !unit.is_empty()))
+    }
+
+    fn switches_user(&self) -> bool {
+        true
+    }
+
+    fn provided_secrets(&self, unit: &str) -> Result<ProvidedSecrets, HostError> {
+        let secrets_file = match self.exchange(&["secrets_file", unit])? {
+            Ok(text) => Some(text),
+            Err(Failure { status: NEGATIVE, .. }) => None,
+            Err(Failure { output, .. }) => {
+                return Err(HostError::Failed(format!("cannot read the secrets of {unit}: {output}")));
+            }
+        };
+        Ok(ProvidedSecrets { secrets_file, environment: self.call(&["environment_files", unit])? })
+    }
+
+    fn resolve(&self, name: &str) -> Vec<String> {
+        self.text(&["resolve", name]).unwrap_or_default().lines().map(str::to_owned).collect()
+    }
+
+    fn tunnel(&self, address: &Address) -> Result<Option<PathBuf>, HostError> {
+        // With `AllowTcpForwarding no`, this shows after the first attempt.
+        if self.messages().contains("administratively prohibited") {
+            return Ok(None);
+        }
+        let socket = self.dir.path().join(address.port.to_string());
+        if !socket.exists() {
+            let mut ssh = Command::new("ssh");
+            ssh.args([
+                "-F",
+                "/dev/null",
+                "-O",
+                "forward",
+                "-L",
+                &format!("{}:{address}", socket.display()),
+                "-S",
+            ]);
+            let start = Instant::now();
+            let output = ssh.arg(self.dir.path().join("control")).arg("host").output();
+            tracing::debug!(elapsed = ?start.elapsed(), "ssh {}: forward {address}", self.target);
+            output.ok().filter(|output| output.status.success()).ok_or_else(|| self.disconnected())?;
+        }
+        Ok(Some(socket))
+    }
+}
+
+impl Drop for SshHost {
+    fn drop(&mut self) {
+        lock(&self.requests).take();
+        // It would wait for open tunnels, or for a host that is gone.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_log_has_the_paths_of_files_but_not_their_contents() {
+        let call = ["write_files", "private", "redis", "", "/a", "600", "hunter2", "/b", "600", "hunter2"];
+        assert_eq!(describe_call(&call), "write_files /a /b");
+    }
+}

@@ -1,0 +1,380 @@
+//! Carries out the move to another engine that `plan/migration.rs` plans, and takes it back if a replica fails its trial.
+//!
+//! Each node that moves has a note beside its rendered files, which `start.sh` appends to the configuration. It names the
+//! old unit, and has the settings of the migration. A note without text means that there is no migration.
+
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use cachewright_change::compatibility::{Compatibility, DataFormat, describe_keys};
+use cachewright_diagnostic::pluralize;
+use cachewright_live::Link;
+use cachewright_live::contents::Contents;
+use cachewright_live::redis::RedisClient;
+use cachewright_model::{NoSecrets, ServerConfig};
+use cachewright_plan::{Group, Member, ObservedNode, Operation, RestartReason, Status};
+
+use super::execute::{StepError, replaced_unit, words};
+use super::fleet::Fleet;
+use super::host::{Host, HostError, HostFile};
+use super::node::DeclaredNode;
+use super::snapshot::{RESTORE_FILE, SaveKind};
+use super::verify::compare_keys;
+use super::{DATA_WAIT_FACTOR, Error, POLL_INTERVAL, Run};
+
+/// In a node's install directory, the files with which its old unit starts.
+const OLD_FILES_DIR: &str = ".before-migration";
+const OLD_UNIT_PREFIX: &str = "# Added by `cachewright apply`, until all nodes have moved. Replaces: ";
+const RELAXED: &str = "rdb-version-check relaxed\n";
+const ON_TRIAL: &str = "replica-priority 0\ncluster-replica-no-failover yes\n";
+/// How long a replica is watched at least. The plan looks at it again before every later step.
+const MIN_WATCH: Duration = Duration::from_secs(3);
+
+impl DeclaredNode<'_> {
+    pub(super) fn migration_note_path(&self) -> String {
+        format!("{}/{}.migration", self.layout.install_dir, self.layout.conf_file)
+    }
+
+    fn migration_note(&self) -> String {
+        String::from_utf8_lossy(&self.read(&self.migration_note_path()).unwrap_or_default()).into_owned()
+    }
+
+    fn write_migration_note(&self, host: &dyn Host, text: &str) -> Result<(), HostError> {
+        host.install(
+            self.service(),
+            &[HostFile { path: self.migration_note_path(), mode: 0o644, bytes: text.into() }],
+        )
+    }
+
+    fn old_files_dir(&self) -> String {
+        format!("{}/{OLD_FILES_DIR}", self.layout.install_dir)
+    }
+
+    /// The value that the spec gives a setting, as a command.
+    fn reset_command(&self, name: &str) -> Option<Vec<Vec<u8>>> {
+        let value = self.node.config()?.value(name)?.to_string();
+        Some(words(&["CONFIG", "SET", name, &value]))
+    }
+
+    /// Stops the new engine, puts its data aside, and starts the old unit.
+    fn return_to_old_engine(&self, host: &dyn Host) -> Result<(), HostError> {
+        let note = self.migration_note();
+        let old_unit = note.lines().find_map(|line| line.strip_prefix(OLD_UNIT_PREFIX));
+        let old_unit = old_unit.ok_or_else(|| HostError::Failed("its old unit is not known".to_owned()))?;
+        host.retire(&self.layout.unit, old_unit)?;
+        // With that data, the next attempt would continue where this one has dropped writes.
+        let script = self.snapshot_dir().map(|dir| format!("{dir}/{RESTORE_FILE}"));
+        if let Some(script) = script.filter(|script| self.read(script).is_some()) {
+            host.run(self.service(), &["sh", &script])?;
+        } else {
+            // With its working file and its cluster file, it is still the same node if this is interrupted.
+            let mut files = self.data_files(host)?;
+            files.names.retain(|name| !name.contains(".conf"));
+            if let Some(script) = files.set_aside_script() {
+                host.run(self.service(), &["sh", "-c", &script])?;
+            }
+        }
+        self.copy_files(host, &self.old_files_dir(), &self.layout.install_dir)?;
+        host.start(old_unit, Some(&self.layout.unit), None)?;
+        self.write_migration_note(host, "")
+    }
+}
+
+impl Fleet<'_> {
+    /// Finds what keeps each selected server from becoming the one in the spec. It may scan all keys, so a run does it once.
+    pub(super) fn find_obstacles(&mut self) -> Result<(), Error> {
+        let mut has_read = false;
+        for index in 0..self.nodes.len() {
+            let node = &self.nodes[index];
+            let (group, name) = (node.node.group_dir(), &node.node.id().0);
+            let Some(running) = self.observed(&group, name).and_then(ObservedNode::server) else { continue };
+            let wanted = ServerConfig::from_node(self.model, &node.node, *node.node.target(), &NoSecrets);
+            let compatibility = Compatibility::new(&running.config, &wanted);
+            // A server that comes back empty has nothing to load.
+            let keeps_data = node.node.deployment.has_replicas() || running.config.persists() != Some(false);
+            if !node.is_selected || node.host.is_none() || !keeps_data || !compatibility.depends_on_contents()
+            {
+                continue;
+            }
+            // A primary has the data and gets the writes. If it is selected too, it is read for itself.
+            let members = self.group(&group);
+            let primary = members.and_then(|members| members.member(members.member(name)?.primary()?));
+            let (source, is_primary) = match primary {
+                Some(primary) if !primary.is_selected && primary.is_running() => (&primary.name, true),
+                _ => (name, running.observed.is_primary()),
+            };
+            let contents = self
+                .connect(&group, source)
+                .and_then(|mut client| Ok(Contents::read(&mut client, is_primary)?));
+            self.nodes[index].obstacles = contents
+                .map(|contents| compatibility.obstacles(&contents))
+                .map_err(|error| error.to_string());
+            has_read = true;
+        }
+        if has_read { self.observe(None) } else { Ok(()) }
+    }
+
+    /// Keeps the installed files of a node, before those for the new engine replace them.
+    pub(super) fn begin_migration(
+        &self,
+        member: &Member,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+    ) -> Result<(), HostError> {
+        // After an interrupted run, the installed files may already be the new ones.
+        if !node.migration_note().is_empty() {
+            return Ok(());
+        }
+        node.copy_files(host, &node.layout.install_dir, &node.old_files_dir())?;
+        self.write_note(member, node, host)
+    }
+
+    fn write_note(&self, member: &Member, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
+        let mut note =
+            format!("{OLD_UNIT_PREFIX}{}\n", replaced_unit(&member.work.restart).unwrap_or_default());
+        let is_foreign = |reason: &RestartReason| match reason {
+            RestartReason::Version { from, to } => {
+                DataFormat::between(*from, *to) == Some(DataFormat::Foreign)
+            }
+            _ => false,
+        };
+        if member.work.restart.iter().any(is_foreign) {
+            note += RELAXED;
+        }
+        let group = self.group(&node.node.group_dir());
+        if group
+            .and_then(|group| group.member(member.primary()?))
+            .is_some_and(|primary| primary.work.migrates)
+        {
+            note += ON_TRIAL;
+        }
+        node.write_migration_note(host, &note)
+    }
+
+    /// What the new engine needs from the old one, right before that stops.
+    pub(super) fn hand_over_files(
+        &self,
+        group: &Group,
+        member: &Member,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+    ) -> Result<(), StepError> {
+        // Its primary may have changed since its files were installed.
+        self.write_note(member, node, host)?;
+        let unknown = || StepError::UnknownDataFiles(member.name.clone());
+        let config =
+            self.observed(&group.name, &member.name).and_then(ObservedNode::config).ok_or_else(unknown)?;
+        if member.keeps_data_dir || !group.is_cluster() {
+            return Ok(());
+        }
+        // In its new directory, it must be the same member of the cluster. That file has the form of this reply, and the
+        // old one may belong to another user.
+        let nodes = self.client(&group.name, &member.name)?.query_strings(&["CLUSTER", "NODES"])?.concat();
+        let name = config.text("cluster-config-file").unwrap_or_else(|| "nodes.conf".to_owned());
+        let path = format!("{}/{name}", node.layout.data_dir.as_ref().ok_or_else(unknown)?);
+        Ok(host.write_private(node.service(), &[HostFile { path, mode: 0o600, bytes: nodes.into_bytes() }])?)
+    }
+
+    /// Returns a warning if some keys could not be compared.
+    pub(super) fn verify(
+        &self,
+        group: &Group,
+        name: &str,
+        primary: &str,
+        ends_trial: bool,
+    ) -> Result<Option<String>, StepError> {
+        let start = Instant::now();
+        let (mut source, mut replica) = (self.client(&group.name, primary)?, self.client(&group.name, name)?);
+        let comparison = compare_keys(&mut source, &mut replica)?;
+        let mut findings = Vec::new();
+        if comparison.different.count > 0 {
+            findings.push(format!(
+                "it differs from its primary in at least {}",
+                describe_keys(&comparison.different)
+            ));
+        }
+        loop {
+            findings.extend(dropped_writes(&mut replica)?);
+            if !findings.is_empty() {
+                return Err(StepError::FailedTrial(findings.join("; ")));
+            }
+            if start.elapsed() >= MIN_WATCH {
+                break;
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+
+        let node =
+            self.declared(&group.name, name).ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
+        if ends_trial {
+            if let Some(host) = node.host.as_deref() {
+                node.write_migration_note(host, &node.migration_note().replace(ON_TRIAL, ""))?;
+            }
+            let commands =
+                ["replica-priority", "cluster-replica-no-failover"].map(|name| node.reset_command(name));
+            self.send_and_save_on(&mut replica, &group.name, name, commands.into_iter().flatten().collect())?;
+        }
+        node.is_verified.store(true, Ordering::Relaxed);
+        let unsettled = &comparison.unsettled;
+        Ok((unsettled.count > 0)
+            .then(|| format!("{name}: could not compare {}: they kept changing", describe_keys(unsettled))))
+    }
+
+    /// Puts a replica on trial again, also for its next start.
+    fn hold_back(&self, group: &str, name: &str) -> Result<(), StepError> {
+        let (node, host) = self.on_host(group, name)?;
+        node.write_migration_note(host, &(node.migration_note().replace(ON_TRIAL, "") + ON_TRIAL))?;
+        if self.group(group).and_then(|group| group.member(name)).is_some_and(Member::is_running) {
+            let settings = ON_TRIAL.lines().filter_map(|line| line.split_once(' '));
+            self.send_and_save(
+                group,
+                name,
+                settings.map(|(name, value)| words(&["CONFIG", "SET", name, value])).collect(),
+            )?;
+        }
+        Ok(())
+    }
+
+    /// The server still has files in the old engine's format, and could not start with them once the note is gone.
+    pub(super) fn end_migration(
+        &self,
+        group: &Group,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+    ) -> Result<(), StepError> {
+        let name = &node.node.id().0;
+        let unknown = || StepError::UnknownDataFiles(name.clone());
+        let config = self.observed(&group.name, name).and_then(ObservedNode::config).ok_or_else(unknown)?;
+        if config.boolean("appendonly") == Some(true) {
+            self.save(group, name, SaveKind::AppendOnlyFile)?;
+        }
+        // The old working file has passwords, and an old role that a later start must not take.
+        let is_old = |file: &&str| *file != node.layout.conf_file;
+        let mut old_files: Vec<String> = ["redis.conf", "valkey.conf"]
+            .into_iter()
+            .filter(is_old)
+            .filter_map(|file| node.data_file(file))
+            .collect();
+        if config.saves_snapshots() == Some(false) {
+            let (dir, file) = config.text("dir").zip(config.text("dbfilename")).ok_or_else(unknown)?;
+            old_files.push(format!("{dir}/{file}"));
+        } else {
+            self.save(group, name, SaveKind::Snapshot)?;
+        }
+        let remove: Vec<&str> =
+            ["rm", "-f", "--"].into_iter().chain(old_files.iter().map(String::as_str)).collect();
+        host.run(node.service(), &remove)?;
+        let commands =
+            ["rdb-version-check", "cluster-replica-no-failover"].map(|name| node.reset_command(name));
+        node.renew_at_next_start(host)?;
+        self.send_and_save(&group.name, name, commands.into_iter().flatten().collect())?;
+        Ok(node.write_migration_note(host, "")?)
+    }
+}
+
+/// A replica counts the commands of its primary that it could not run. It has no statistics for those that it does not know.
+fn dropped_writes(replica: &mut RedisClient) -> Result<Option<String>, StepError> {
+    let count = replica.info()?.counters.integer("unexpected_error_replies").unwrap_or(0);
+    if count == 0 {
+        return Ok(None);
+    }
+    let stats = replica.command_stats()?.into_iter();
+    // The comparison itself may have got errors from the commands that set up a connection.
+    let is_own = |name: &str| name == "readonly" || name == "select" || name.contains('|');
+    let failed = stats.filter(|(name, stats)| stats.failed_calls > Some(0) && !is_own(name));
+    let names: Vec<String> = failed.map(|(name, _)| name.to_uppercase()).collect();
+    let count = pluralize(usize::try_from(count).unwrap_or(usize::MAX), "write");
+    let which = if names.is_empty() { String::new() } else { format!(", among them {}", names.join(", ")) };
+    Ok(Some(format!("it has dropped {count}{which}. Its log has each after `== CRITICAL ==`")))
+}
+
+impl Run<'_, '_> {
+    /// If the error is about a replica on trial, returns all of those in its group to the old engine. One that has passed may
+    /// still drop writes later, when nothing watches it any more.
+    pub(super) fn return_replicas(&mut self, cause: Error) -> Error {
+        let (group, name) = match &cause {
+            Error::Failed { step, .. } if matches!(step.operation, Operation::Verify { .. }) => {
+                (step.group.clone(), step.nodes[0].clone())
+            }
+            Error::TimedOut { group, reason } => (group.clone(), reason.node.clone()),
+            Error::DidNotStart { node, .. } => {
+                let (group, name) = node.split_once('/').unwrap_or_default();
+                (group.to_owned(), name.to_owned())
+            }
+            _ => return cause,
+        };
+        // Only the operator decides about a run without an approved plan.
+        if self.approved.is_none() || !self.refresh() {
+            return cause;
+        }
+        let on_trial = |group: &Group| -> Vec<String> {
+            // Without its primary, a replica may have the newest data.
+            let has_primary = |member: &Member| {
+                member.primary().and_then(|name| group.member(name)).is_some_and(Member::is_running)
+            };
+            let members = group
+                .declared()
+                .filter(|member| member.is_migrating && group.is_on_trial(member) && has_primary(member));
+            members.map(|member| member.name.clone()).collect()
+        };
+        let mut names = self.fleet.group(&group).map(on_trial).unwrap_or_default();
+        if !names.contains(&name) {
+            return cause;
+        }
+        names.sort_by_key(|other| *other != name);
+
+        // All of them first, because they may have dropped the same writes. The return itself reports a failure.
+        for name in &names {
+            let _ = self.fleet.hold_back(&group, name);
+        }
+        let (mut nodes, mut problems) = (Vec::new(), Vec::new());
+        for name in names {
+            match self.return_replica(&group, &name) {
+                Ok(()) => nodes.push(format!("{group}/{name}")),
+                Err(reason) => problems.push((name, format!("has not returned to its old engine: {reason}"))),
+            }
+        }
+        let members = self.fleet.group(&group).into_iter().flat_map(Group::running);
+        for moved in
+            members.filter(|member| member.is_primary() && member.is_migrating && !member.work.migrates)
+        {
+            let text =
+                "is already a primary on the new engine: the cluster stays mixed until `apply` has finished";
+            problems.push((moved.name.clone(), text.to_owned()));
+        }
+        let problem = |(name, text): (String, String)| {
+            Some(self.fleet.problem(self.fleet.declared(&group, &name)?, format!("{group}/{name} {text}")))
+        };
+        let problems = problems.into_iter().filter_map(problem).collect();
+        Error::Returned { cause: Box::new(cause), nodes, problems }
+    }
+
+    /// Waits until it has its primary's data again, because the next one may be the only other replica.
+    fn return_replica(&mut self, group: &str, name: &str) -> Result<(), StepError> {
+        let fleet = &*self.fleet;
+        let members = fleet.group(group).ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
+        let (node, host) = fleet.on_host(group, name)?;
+        fleet.hold_back(group, name)?;
+        fleet.confirm(members, members.member(name).and_then(Member::primary))?;
+        node.return_to_old_engine(host)?;
+        node.is_verified.store(false, Ordering::Relaxed);
+
+        let start = Instant::now();
+        loop {
+            self.refresh();
+            let member = self.fleet.group(group).and_then(|group| group.member(name));
+            let limit = match member
+                .filter(|member| member.status != Status::Stopped)
+                .map(|member| member.role.link())
+            {
+                Some(Some(Link::Up)) => return Ok(()),
+                Some(_) => self.options.wait * DATA_WAIT_FACTOR,
+                None => self.options.wait,
+            };
+            if start.elapsed() > limit {
+                return Err(StepError::NotConnected(name.to_owned()));
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+}

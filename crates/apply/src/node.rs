@@ -1,0 +1,421 @@
+//! A declared node on its host: its files, its unit, and what the host must provide.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use cachewright_change::compatibility::Obstacle;
+use cachewright_model::peers::Address;
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{AnyNode, Model, Service};
+use cachewright_plan::{DataFiles, OnHost, UnitState};
+use cachewright_render::{Artifact, NodeLayout, scripts, start_stamp};
+use cachewright_servers::catalog::{Engine, Release, Version, VersionRange};
+use cachewright_servers::text::conf::ConfDoc;
+
+use super::data_dir::is_working_file;
+use super::host::{Host, HostError, HostFile, RESTART_REQUESTED};
+use super::secrets::{NodeSecrets, SECRETS_FILE};
+
+const PRIVATE_MODE: u32 = 0o600;
+
+/// Prints what the service's user lacks. Arguments: directories to write to, `--`, and files to read.
+const CHECK_PATHS: &str = r#"for path; do
+    case $path in
+        --) is_file=yes ;;
+        *) if [ -n "${is_file-}" ]; then { true <"$path"; } 2>/dev/null || echo "$(id -un) cannot read $path"
+           elif [ ! -e "$path" ]; then
+               echo "$(id -un) cannot write to the directory $path: create it with \`sudo install -d -m 750 -o $(id -un) -g $(id -gn) '$(echo "$path" | sed "s/'/'\\\\''/g")'\`"
+           else [ -d "$path" ] && [ -w "$path" ] || echo "$(id -un) cannot write to the directory $path"; fi ;;
+    esac
+done"#;
+
+/// Prints the file behind the links to a program. For a script it prints nothing, because the process runs another file.
+const RESOLVE_PROGRAM: &str = r#"[ "$(head -c 2 "$1")" = '#!' ] || readlink -f "$1""#;
+
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
+pub(super) struct DeclaredNode<'m> {
+    pub(super) node: AnyNode<'m>,
+    pub(super) is_selected: bool,
+    /// See [`Fleet::leave_out`](super::Fleet::leave_out).
+    pub(super) is_absent: bool,
+    /// Whether `--restart` names it, and its host does not know that yet.
+    pub(super) has_unsaved_restart_request: bool,
+    /// Whether this run has kept a snapshot of its data.
+    pub(super) has_snapshot: AtomicBool,
+    /// Whether this run has found its keys equal to its primary's.
+    pub(super) is_verified: AtomicBool,
+    /// See [`ObservedNode::obstacles`](cachewright_plan::ObservedNode::obstacles).
+    pub(super) obstacles: Result<Vec<Obstacle>, String>,
+    /// A line for each warning of `check` about it.
+    pub(super) warnings: String,
+    pub(super) layout: NodeLayout,
+    /// Its rendered files and its scripts, by name.
+    pub(super) files: BTreeMap<String, Artifact>,
+    /// `None` without ssh, or if the node is not selected and its host is unreachable.
+    pub(super) host: Option<Arc<dyn Host>>,
+    pub(super) secrets: NodeSecrets,
+    /// The version of its program, or why that is unknown.
+    pub(super) binary: Option<Result<Release, String>>,
+    /// The file that its program leads to. Empty if that is unknown.
+    program_file: String,
+    pub(super) certificate: Option<Vec<u8>>,
+    /// Whether its unit was not running when the run began, so that a server on its port is not ours.
+    pub(super) may_be_foreign: bool,
+    /// Whether its files have passed the check for a restart that was then put off. On a slow host, another check would
+    /// outdate the next observation too.
+    pub(super) is_restart_postponed: AtomicBool,
+    stamp: String,
+}
+
+impl<'m> DeclaredNode<'m> {
+    pub(super) fn new(model: &Model, node: AnyNode<'m>, is_selected: bool, rendered: &[Artifact]) -> Self {
+        let dir = format!("{}/", node.name());
+        let own =
+            rendered.iter().filter_map(|file| Some((file.path.strip_prefix(&dir)?.to_owned(), file.clone())));
+        let scripts =
+            scripts::of_node(model, &node).into_iter().map(|script| (script.file_name(), script.artifact()));
+        let layout = NodeLayout::new(model, &node);
+        DeclaredNode {
+            node,
+            is_selected,
+            is_absent: false,
+            has_unsaved_restart_request: false,
+            has_snapshot: AtomicBool::new(false),
+            is_verified: AtomicBool::new(false),
+            obstacles: Ok(Vec::new()),
+            warnings: String::new(),
+            layout,
+            files: own.chain(scripts).collect(),
+            host: None,
+            secrets: NodeSecrets::default(),
+            binary: None,
+            program_file: String::new(),
+            certificate: None,
+            may_be_foreign: false,
+            is_restart_postponed: AtomicBool::new(false),
+            stamp: start_stamp(model, &node),
+        }
+    }
+
+    pub(super) fn service(&self) -> &'m Service {
+        self.node.service()
+    }
+
+    pub(super) fn secret_references(&self) -> BTreeSet<&SecretRef> {
+        self.files.values().flat_map(|file| &file.secrets).map(|slot| &slot.reference).collect()
+    }
+
+    /// The path of one of our own files, such as the working file.
+    pub(super) fn data_file(&self, name: &str) -> Option<String> {
+        self.layout.work_dir.as_ref().map(|dir| format!("{dir}/{name}"))
+    }
+
+    pub(super) fn read(&self, path: &str) -> Option<Vec<u8>> {
+        self.host.as_ref()?.read(self.service(), &[path]).ok()?.pop()?
+    }
+
+    /// Reads what no step changes.
+    pub(super) fn read_constants(&mut self, host: &dyn Host) {
+        self.certificate = self.node.tls().and_then(|tls| self.read(tls.cert_file.as_ref()?));
+        self.may_be_foreign = host.unit(&self.layout.unit).is_ok_and(|unit| unit.state != UnitState::Active);
+        let binary = &self.service().binary;
+        // The spec chooses both the program and the user, and nobody has approved a plan yet.
+        let nobody = Service { user: "nobody".to_owned(), group: None, ..self.service().clone() };
+        let version = host
+            .is_root(self.service())
+            .and_then(|is_root| {
+                host.run(if is_root { &nobody } else { self.service() }, &[binary, "--version"])
+            })
+            .map_err(|error| format!("cannot run {binary}: {error}"));
+        self.binary =
+            Some(version.and_then(|text| {
+                parse_version(&text).ok_or_else(|| format!("{binary} is not a known server"))
+            }));
+        // If the program is missing, `binary` says so.
+        self.program_file =
+            host.run(self.service(), &["sh", "-c", RESOLVE_PROGRAM, "sh", binary]).unwrap_or_default();
+    }
+
+    /// Its rendered files in a directory.
+    pub(super) fn files_in(&self, dir: &str) -> impl Iterator<Item = HostFile> {
+        self.files.iter().map(move |(name, file)| HostFile {
+            path: format!("{dir}/{name}"),
+            mode: file.mode,
+            bytes: file.bytes.to_vec(),
+        })
+    }
+
+    /// Its files in the install directory, followed by the copies that the system reads.
+    fn installed_files(&self, host: &dyn Host) -> Vec<HostFile> {
+        let mut files: Vec<HostFile> = self.files_in(&self.layout.install_dir).collect();
+        // If this is interrupted, start.sh must not be newer than its variables, or than the scripts that they name.
+        files.sort_by_key(|file| (file.path.ends_with("/start.sh"), file.path.ends_with("/start.vars")));
+        for (name, path) in [
+            ("sysctl.conf", host.sysctl_path()),
+            (&self.layout.unit, Some(host.unit_path(&self.layout.unit))),
+        ] {
+            files.extend(path.zip(self.files.get(name)).map(|(path, file)| HostFile {
+                path,
+                mode: file.mode,
+                bytes: file.bytes.to_vec(),
+            }));
+        }
+        files
+    }
+
+    pub(super) fn inspect(&self, host: &dyn Host) -> Result<OnHost, HostError> {
+        let (unit, files) = (host.unit(&self.layout.unit)?, self.installed_files(host));
+        let own = [self.layout.conf_file, SECRETS_FILE].map(|name| self.data_file(name).unwrap_or_default());
+        let note = self.migration_note_path();
+        let paths: Vec<&str> =
+            files.iter().map(|file| &file.path).chain(&own).chain([&note]).map(String::as_str).collect();
+        let mut found = host.read(self.service(), &paths)?;
+        let is_migrating = found.pop().flatten().is_some_and(|note| !note.is_empty());
+        let (secrets_file, working_file) = (found.pop().flatten(), found.pop().flatten());
+
+        let listing = if working_file.is_none() || unit.state == UnitState::Stopped {
+            self.data_files(host)
+        } else {
+            Ok(DataFiles::default())
+        };
+        let (data_files, data_dir_error) = match listing {
+            Ok(files) => (files, None),
+            Err(HostError::Failed(error)) => (DataFiles::default(), Some(error)),
+            Err(error) => return Err(error),
+        };
+        let has_empty_snapshot = working_file.is_none() && self.has_only_empty_snapshot(host, &data_files);
+        let is_new = self.layout.data_dir.is_some()
+            && working_file.is_none()
+            && (data_files.names.is_empty() || has_empty_snapshot);
+        let has_data = !is_new && data_files.names.iter().any(|name| !name.contains(".conf"));
+        // A power failure can leave a working file empty, or full of NUL bytes.
+        let has_role = match &working_file {
+            Some(bytes) => bytes.iter().any(u8::is_ascii_graphic),
+            None => data_files.names.iter().any(|name| is_working_file(name)),
+        };
+        // The unit is the last of the files.
+        let has_moved = self
+            .layout
+            .working_file()
+            .zip(found.last().cloned().flatten())
+            .is_some_and(|(path, unit)| !String::from_utf8_lossy(&unit).contains(&path));
+        let has_saved_data =
+            unit.state == UnitState::Stopped && self.node.deployment.is_server() && (has_moved || has_data);
+
+        let working = ConfDoc::parse(working_file.unwrap_or_default());
+        let role = working
+            .directives()
+            .filter(|(_, line)| line.has_name("replicaof") || line.has_name("slaveof"))
+            .last();
+        let has_value = |reference: &SecretRef| {
+            let value = self.secrets.wanted.get(reference);
+            value.is_none_or(|value| {
+                working.directives().any(|(_, line)| line.args.iter().any(|arg| arg.value == value.0))
+            })
+        };
+        // A sentinel does not report the passwords that it logs in with, so look for them in its working file.
+        let has_old_secrets = self.node.deployment.is_sentinel()
+            && self
+                .files
+                .get(self.layout.conf_file)
+                .is_some_and(|conf| !conf.secrets.iter().all(|slot| has_value(&slot.reference)));
+
+        Ok(OnHost {
+            unit: unit.state,
+            needs_install: files.iter().zip(&found).any(|(file, found)| found.as_ref() != Some(&file.bytes))
+                || self.secrets.updated_file(secrets_file.as_deref()).is_some()
+                || unit.needs_reload
+                || (unit.state == UnitState::Active && !unit.is_enabled),
+            is_new: is_new && data_dir_error.is_none(),
+            has_saved_data: has_saved_data || data_dir_error.is_some(),
+            data_dir_error,
+            has_unsaved_writes: has_saved_data && self.has_unsaved_note(),
+            snapshot_offset: if has_saved_data { self.snapshot_offset(host, &data_files) } else { None },
+            files: data_files,
+            lacks_role: has_data && !has_role,
+            has_empty_snapshot,
+            dir_that_group_loses: if has_data && !has_role { self.dir_that_group_loses(host) } else { None },
+            enabled_predecessors: unit.enabled_predecessors,
+            saved_primary: role.and_then(|(_, line)| match &line.args[..] {
+                [host, port] => {
+                    Some(Address::new(&host.to_string_lossy(), port.to_string_lossy().parse().ok()?))
+                }
+                _ => None,
+            }),
+            has_old_stamp: unit.stamp.as_ref() != Some(&self.stamp),
+            has_old_program: unit.program.is_some_and(|running| is_replaced(&running, &self.program_file)),
+            is_restart_requested: self.has_unsaved_restart_request
+                || unit.stamp.as_deref() == Some(RESTART_REQUESTED),
+            has_snapshot: self.has_snapshot.load(Ordering::Relaxed),
+            is_migrating,
+            open_files_limit: unit.open_files_limit,
+            binary: self.binary.clone().and_then(Result::ok),
+            has_old_secrets,
+            ..OnHost::default()
+        })
+    }
+
+    /// What the host lacks: a user, the right binary, a directory, a file.
+    pub(super) fn check_host(&self, host: &dyn Host) -> Result<Vec<String>, HostError> {
+        let (layout, wanted) = (&self.layout, self.node.target().release());
+        let dirs = layout.required_dirs().iter().map(String::as_str);
+        let paths = dirs.chain(["--"]).chain(layout.required_files.iter().map(String::as_str));
+        let args: Vec<&str> = ["sh", "-c", CHECK_PATHS, "sh"].into_iter().chain(paths).collect();
+        let mut problems: Vec<String> = match host.run(self.service(), &args) {
+            Ok(text) => text.lines().map(str::to_owned).collect(),
+            Err(HostError::Failed(error)) => {
+                return Ok(vec![format!(
+                    "{error}: install the {} package, or set `service.user`",
+                    wanted.engine
+                )]);
+            }
+            Err(error) => return Err(error),
+        };
+        match &self.binary {
+            Some(Err(error)) => problems.push(format!("{error}: install {wanted}, or set `service.program`")),
+            Some(Ok(found))
+                if found.engine != wanted.engine || !wanted.versions.contains(found.versions.first) =>
+            {
+                problems.push(format!("{} is {found}, but the spec has {wanted}: install that version, or set `service.program`", self.service().binary));
+            }
+            _ => {}
+        }
+        Ok(problems)
+    }
+
+    /// Runs `start.sh --check` with the new files and secrets, without installing them. `seed` is as for [`Self::seed`].
+    pub(super) fn check_start(&self, host: &dyn Host, seed: Option<&str>) -> Result<(), HostError> {
+        self.run_check(host, seed, self.secrets.complete_file(), &["sh"], &[])
+    }
+
+    /// Like [`Self::check_start`], for a plan that is not approved yet. The host gets no secret, and no program that the
+    /// spec names runs as root.
+    pub(super) fn preview_start(&self, host: &dyn Host, seed: Option<&str>) -> Result<(), HostError> {
+        // Without a client, the script does not log in to other nodes. In a check, their answers only make notes.
+        let shell = ["CACHE_CLI=/nonexistent", "sh"];
+        // Given a program, it does not try that of the unit.
+        let program: &[&str] = if host.is_root(self.service())? { &["true"] } else { &[] };
+        self.run_check(host, seed, self.secrets.placeholder_file(), &shell, program)
+    }
+
+    /// Runs `env SHELL start.sh --check PROGRAM` in a temporary directory.
+    fn run_check(
+        &self,
+        host: &dyn Host,
+        seed: Option<&str>,
+        secrets_file: Vec<u8>,
+        shell: &[&str],
+        program: &[&str],
+    ) -> Result<(), HostError> {
+        if self.layout.data_dir.is_none() {
+            return Ok(());
+        }
+        let dir = host.run(self.service(), &["mktemp", "-d"])?;
+        let private = |name: &str, bytes: Vec<u8>| HostFile {
+            path: format!("{dir}/{name}"),
+            mode: PRIVATE_MODE,
+            bytes,
+        };
+        let extra =
+            [private(SECRETS_FILE, secrets_file), private("adopted.conf", seed.unwrap_or_default().into())];
+        let secrets = format!("CACHEWRIGHT_SECRETS={}", extra[0].path);
+        let adopt = format!("CACHEWRIGHT_ADOPT={}", seed.map_or("", |_| &extra[1].path));
+        let script = format!("{dir}/start.sh");
+        let command = [&["env", &secrets, &adopt], shell, &[&script, "--check"], program].concat();
+        let checked = host
+            .write_private(self.service(), &self.files_in(&dir).chain(extra).collect::<Vec<_>>())
+            .and_then(|()| host.run(self.service(), &command));
+        // Also after a failed check, because the directory holds secrets.
+        host.run(self.service(), &["rm", "-rf", &dir])?;
+        checked.map(drop).map_err(|error| match error {
+            HostError::Failed(text) => {
+                let last = text.lines().last().unwrap_or_default().trim_start_matches(&format!("{script}: "));
+                HostError::Failed(last.replace(&dir, &self.layout.install_dir))
+            }
+            other => other,
+        })
+    }
+
+    /// `enable` is false while another unit has the port, because both would start at boot.
+    pub(super) fn install(&self, host: &dyn Host, enable: bool) -> Result<(), HostError> {
+        let files = self.installed_files(host);
+        let secrets_file = self.data_file(SECRETS_FILE).and_then(|path| self.read(&path));
+        if let Some(bytes) = self.secrets.updated_file(secrets_file.as_deref()) {
+            self.write_data_file(host, SECRETS_FILE, bytes)?;
+        }
+        let found =
+            host.read(self.service(), &files.iter().map(|file| file.path.as_str()).collect::<Vec<_>>())?;
+        let changed = files.iter().zip(&found).filter(|(file, found)| found.as_ref() != Some(&file.bytes));
+        let changed = changed.map(|(file, _)| file.clone()).chain([self.warnings_file()]);
+        host.install(self.service(), &changed.collect::<Vec<_>>())?;
+        // An older unit has started it without this note, so a power failure would pass for a clean stop.
+        if enable && self.node.deployment.has_replicas() && !self.has_unsaved_note() {
+            let script = format!("{}/start.sh", self.layout.install_dir);
+            host.run(self.service(), &["sh", &script, "--starting"])?;
+        }
+        host.reload(&self.layout.unit, enable)
+    }
+
+    /// Whether `start.sh` has recorded a start, and no clean stop since.
+    fn has_unsaved_note(&self) -> bool {
+        self.data_file(".unsaved").and_then(|path| self.read(&path)).is_some()
+    }
+
+    /// Writes a working file from which the first start takes the role and the names of the data files.
+    pub(super) fn seed(&self, host: &dyn Host, text: &str) -> Result<(), HostError> {
+        self.write_data_file(host, self.layout.conf_file, text.into())
+    }
+
+    /// Makes the next start drop whatever the server has saved in its working files, except for its role.
+    pub(super) fn renew_at_next_start(&self, host: &dyn Host) -> Result<(), HostError> {
+        self.write_data_file(host, ".next-start", b"--renew\n".to_vec())
+    }
+
+    /// Does what `start.sh --accept-data-loss` does.
+    pub(super) fn accept_loss_at_next_start(&self, host: &dyn Host) -> Result<(), HostError> {
+        self.write_data_file(host, ".accept-data-loss", Vec::new())
+    }
+
+    fn write_data_file(&self, host: &dyn Host, name: &str, bytes: Vec<u8>) -> Result<(), HostError> {
+        let file = self.data_file(name).map(|path| HostFile { path, mode: PRIVATE_MODE, bytes });
+        host.write_private(self.service(), file.as_slice())
+    }
+}
+
+/// Whether a process, for which `/proc/PID/exe` shows `running`, would get other code from `program_file`.
+fn is_replaced(running: &str, program_file: &str) -> bool {
+    // A link such as /opt/redis/current now leads to another installation. A file with another name is a launcher, as
+    // with snap, and would differ after every restart.
+    let is_relinked =
+        running != program_file && Path::new(running).file_name() == Path::new(program_file).file_name();
+    // A package manager replaces a file by renaming the new one over it. See proc_pid_exe(5).
+    running.ends_with(" (deleted)") || is_relinked
+}
+
+/// Reads `Redis server v=7.2.11 sha=…`, `Valkey server v=8.1.1 …` or `memcached 1.6.38`. Valkey 7.2 starts with `Server`.
+pub fn parse_version(text: &str) -> Option<Release> {
+    let (engine, rest) = match text.split_once(' ')? {
+        ("memcached", rest) => (Engine::Memcached, rest),
+        ("Redis", rest) => (Engine::Redis, rest.split_once("v=")?.1),
+        ("Valkey" | "Server", rest) => (Engine::Valkey, rest.split_once("v=")?.1),
+        _ => return None,
+    };
+    let version: Version = rest.split_whitespace().next()?.parse().ok()?;
+    Some(Release { engine, versions: VersionRange::exactly(version) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_replaced;
+
+    #[test]
+    fn a_program_is_replaced_if_its_file_is_gone_or_its_link_has_moved() {
+        assert!(is_replaced("/usr/bin/redis-check-rdb (deleted)", "/usr/bin/redis-check-rdb"));
+        assert!(is_replaced("/opt/build-1/redis-server", "/opt/build-2/redis-server"));
+        for program_file in ["/opt/build-1/redis-server", "/usr/bin/snap", ""] {
+            assert!(!is_replaced("/opt/build-1/redis-server", program_file), "{program_file}");
+        }
+    }
+}

@@ -1,0 +1,468 @@
+//! Reads the state of hosts and servers, including those that are no longer in the spec.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::SystemTime;
+
+use cachewright_change::running::DriftContext;
+use cachewright_live::{
+    ClusterNode, ClusterNodes, ConnectOptions, ErrorKind, NodeState, Observed, Timeouts, Tunnel, Upstream,
+    declared_address, observe_node, run_concurrently,
+};
+use cachewright_model::peers::{self, Endpoint};
+use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{AnyNode, Model, SecretSource, is_loopback};
+use cachewright_plan::{ObservedNode, OnHost, UnitState};
+use cachewright_render::NodeLayout;
+
+use super::Error;
+use super::fleet::{Fleet, in_parallel, related_groups};
+use super::host::{Host, HostError, UnitLabel};
+use super::node::DeclaredNode;
+
+/// A state, and the options with which it was read.
+type Reading = (NodeState, Option<ConnectOptions>);
+
+/// An address, as the server with this index in `Fleet::observed` reports it.
+type Mention = (usize, peers::Address);
+
+/// A unit that an earlier version of the spec has installed.
+#[derive(Clone)]
+pub(super) struct Leftover {
+    host: Arc<dyn Host>,
+    address: String,
+    unit: String,
+    text: String,
+    group: String,
+    node: String,
+    ports: Vec<u16>,
+}
+
+/// What is needed to query a server from any thread.
+#[derive(Clone, Copy)]
+struct Probe<'a> {
+    model: &'a Model,
+    timeouts: Timeouts,
+    without_napi_ids: bool,
+}
+
+impl Probe<'_> {
+    /// Tries each way to connect. `node` only says what kind of server it is.
+    fn read(
+        self,
+        node: &AnyNode<'_>,
+        ways: &[ConnectOptions],
+        host: Option<&dyn Host>,
+    ) -> Result<Reading, HostError> {
+        let (mut first_error, mut closed_ports) = (None, Vec::new());
+        for way in ways {
+            let tunnel = || match host {
+                Some(host) => Ok(host.tunnel(&way.address)?.map(Tunnel::Socket)),
+                None => Ok::<_, HostError>(way.tunnel.clone()),
+            };
+            let mut options = ConnectOptions { tunnel: tunnel()?, ..way.clone() };
+            // Without TLS, only a tunnel keeps the password off the network.
+            let is_exposed = way.tls.is_none()
+                && ways[0].tls.is_some()
+                && options.tunnel.is_none()
+                && !is_loopback(&way.address.host);
+            if is_exposed || closed_ports.contains(&way.address.port) {
+                continue;
+            }
+            let mut state = self.query(node, &options);
+            // That a host forbids forwarding only shows after the first attempt.
+            if state.is_err() && options.tunnel.is_some() && tunnel()?.is_none() {
+                options.tunnel = None;
+                state = self.query(node, &options);
+            }
+            match state {
+                Ok(state) => return Ok((state, Some(options))),
+                Err(error) if matches!(error.kind(), ErrorKind::WrongPassword | ErrorKind::Forbidden) => {
+                    // A refused login says more than a closed port, because it shows that the server runs.
+                    first_error = first_error
+                        .filter(|first: &cachewright_live::Error| first.kind() != ErrorKind::Unreachable)
+                        .or(Some(error));
+                }
+                Err(error) if error.kind() == ErrorKind::Unreachable => {
+                    closed_ports.push(way.address.port);
+                    first_error = first_error.or(Some(error));
+                }
+                Err(error) => return Ok((NodeState::Unknown(error), None)),
+            }
+        }
+        Ok((NodeState::Unknown(first_error.unwrap_or(cachewright_live::Error::NoAuth)), None))
+    }
+
+    fn query(
+        self,
+        node: &AnyNode<'_>,
+        options: &ConnectOptions,
+    ) -> Result<NodeState, cachewright_live::Error> {
+        let read =
+            async |()| observe_node(self.model, node, options, self.timeouts, self.without_napi_ids).await;
+        run_concurrently([()].into_iter(), 1, read).pop().unwrap_or(Err(cachewright_live::Error::Timeout))
+    }
+
+    fn declared(
+        self,
+        node: &DeclaredNode<'_>,
+        ways: &Result<Vec<ConnectOptions>, cachewright_live::Error>,
+        is_direct: bool,
+        previous: Option<&ObservedNode<'_>>,
+    ) -> Result<(Reading, Option<OnHost>), HostError> {
+        let host = node.host.as_deref();
+        // An address from `--via` is meant for this machine, so it is not reached through the host.
+        let tunnel_host = if is_direct { None } else { host };
+        let read = |on_host: Option<&OnHost>| {
+            // The stamp covers `napi-ids`.
+            let runs_as_declared =
+                on_host.is_some_and(|host| host.unit == UnitState::Active && !host.has_old_stamp);
+            let without_napi_ids = self.without_napi_ids
+                || runs_as_declared && node.node.node.overrides.get("napi-ids").is_none();
+            match ways {
+                Ok(ways) => Probe { without_napi_ids, ..self }.read(&node.node, ways, tunnel_host),
+                Err(error) => Ok((NodeState::Unknown(error.clone()), None)),
+            }
+        };
+        // Inspecting a host takes dozens of processes. Nothing changes there while the same process has the same role.
+        if let Some((previous, on_host)) =
+            previous.and_then(|server| Some((server, server.on_host.as_ref()?)))
+            && on_host.unit == UnitState::Active
+            && let Some(before) = previous.state.observed()
+        {
+            let reading = read(Some(on_host))?;
+            if reading.0.observed().is_some_and(|now| has_same_process_and_role(before, now)) {
+                return Ok((reading, Some(on_host.clone())));
+            }
+        }
+        // The host first: if the unit changes in between, the result is "busy" and not "stopped".
+        let mut on_host = host.map(|host| node.inspect(host)).transpose()?;
+        let reading = read(on_host.as_ref())?;
+        let pid = reading.0.observed().and_then(|observed| observed.process_id);
+        if let (Some(host), Some(on_host)) = (host, &mut on_host)
+            && on_host.unit == UnitState::Stopped
+        {
+            on_host.foreign_unit = match pid {
+                Some(pid) => host.unit_of(&pid.to_string())?,
+                // A server that only listens on loopback does not answer us, but would keep ours from starting.
+                None if Endpoint::from_node(self.model, &node.node).accepts_on_loopback("127.0.0.1") => {
+                    host.unit_on_loopback(node.node.node.port)?
+                }
+                None => None,
+            };
+            on_host.stopped_rival = host.stopped_unit_on_port(node.node.node.port)?;
+            // The process may be our own, if the unit has started since the inspection.
+            let has_process = pid.is_some() || on_host.foreign_unit.is_some();
+            if has_process && host.unit(&node.layout.unit)?.state != UnitState::Stopped {
+                (on_host.unit, on_host.foreign_unit) = (UnitState::Changing, None);
+            }
+        }
+        Ok((reading, on_host))
+    }
+}
+
+impl<'a> Fleet<'a> {
+    fn probe(&self) -> Probe<'a> {
+        // A closed port is a normal state here, and `Run` observes again anyway.
+        let timeouts = Timeouts { retries: 0, ..self.access.timeouts };
+        Probe { model: self.model, timeouts, without_napi_ids: self.access.without_napi_ids }
+    }
+
+    /// Makes the next observation inspect these nodes' hosts again.
+    pub(super) fn forget_inspections(&mut self, is_outdated: impl Fn(&ObservedNode<'_>) -> bool) {
+        self.observed
+            .iter_mut()
+            .filter(|server| is_outdated(server))
+            .for_each(|server| server.on_host = None);
+    }
+
+    /// Reads one group and those related to it again, or all.
+    pub(super) fn observe(&mut self, group: Option<&str>) -> Result<(), Error> {
+        let related = group.map(|group| related_groups(self.model, group));
+        let is_due = |group: &String| related.as_ref().is_none_or(|related| related.contains(group));
+        let start = SystemTime::now();
+        let previous: Vec<_> = self.observed.extract_if(.., |server| is_due(&server.group)).collect();
+        self.connections.retain(|(group, _), _| !is_due(group));
+        self.leftovers.retain(|(group, _), _| !is_due(group));
+        self.observe_declared(&is_due, &previous)?;
+        self.observe_undeclared(&is_due)?;
+        let position = |server: &ObservedNode<'_>| {
+            self.nodes
+                .iter()
+                .position(|node| node.node.group_dir() == server.group && node.node.id().0 == server.name)
+        };
+        self.observed
+            .sort_by_cached_key(|server| (position(server).unwrap_or(usize::MAX), server.name.clone()));
+        self.groups = cachewright_plan::groups(self.model, &self.observed);
+        let observed = self.groups.iter().map(|group| group.name.clone()).filter(is_due);
+        self.observed_at.extend(observed.map(|group| (group, start)));
+        Ok(())
+    }
+
+    fn observe_declared(
+        &mut self,
+        is_due: &dyn Fn(&String) -> bool,
+        previous: &[ObservedNode<'_>],
+    ) -> Result<(), Error> {
+        let (probe, model, overrides) = (self.probe(), self.model, &self.access.address_overrides);
+        let due: Vec<_> =
+            self.nodes.iter().zip(&self.logins).filter(|(node, _)| is_due(&node.node.group_dir())).collect();
+        let results = in_parallel(&due, self.access.concurrency, |(node, ways)| {
+            let is_direct = overrides.contains_key(&declared_address(model, &node.node).to_string());
+            let is_same = |server: &&ObservedNode<'_>| {
+                server.node.is_some_and(|other| std::ptr::eq(other.node, node.node.node))
+            };
+            probe.declared(node, ways, is_direct, previous.iter().find(is_same))
+        });
+        for ((node, _), result) in due.into_iter().zip(results) {
+            let ((state, options), on_host) = result.map_err(|error| self.host_error(node, &error))?;
+            let context = DriftContext {
+                secrets: &node.secrets,
+                certificate_file: node.certificate.as_deref(),
+                now: time::OffsetDateTime::now_utc(),
+            };
+            let mut server =
+                match cachewright_change::running::compare_alone(model, &node.node, &state, &context) {
+                    Ok(changes) => ObservedNode::new(model, node.node, state, changes),
+                    Err(error) => ObservedNode::new(model, node.node, NodeState::Unknown(error), Vec::new()),
+                };
+            let password =
+                node.node.setting("requirepass").and_then(|setting| node.secrets.get(setting.secret()?));
+            server.accepts_requirepass = password.is_some_and(|password| accepts(&server.state, &password.0));
+            server.is_verified = node.is_verified.load(Ordering::Relaxed);
+            server.obstacles.clone_from(&node.obstacles);
+            let resolved = self.addresses.get(&server.host);
+            server.endpoint.addresses.extend(resolved.into_iter().flatten().cloned());
+            self.connections
+                .extend(options.map(|options| ((server.group.clone(), server.name.clone()), options)));
+            let (is_selected, is_absent) = (node.is_selected, node.is_absent);
+            self.observed.push(ObservedNode { is_selected, is_absent, on_host, ..server });
+        }
+        Ok(())
+    }
+
+    /// Reads the servers that have a unit of this spec, and those that the user has confirmed. Any other server that
+    /// ours report gets no connection, and neither does its host.
+    fn observe_undeclared(&mut self, is_due: &dyn Fn(&String) -> bool) -> Result<(), Error> {
+        // Cluster nodes and primaries have a part in the plan. Replicas and sentinels only have one with a unit.
+        let (mut members, mut listed) = (BTreeMap::new(), BTreeMap::new());
+        for (index, server) in self.observed.iter().enumerate().filter(|(_, server)| is_due(&server.group)) {
+            let peers = server
+                .cluster_nodes()
+                .into_iter()
+                .flat_map(ClusterNodes::all)
+                .filter(|node| !node.host.is_empty())
+                .map(ClusterNode::address);
+            let in_cluster = server.server().is_some_and(|state| state.observed.cluster.is_some());
+            let is_replicated = server.node.is_some_and(|node| !node.deployment.is_standalone());
+            let upstream = if is_replicated && !in_cluster { server.upstream() } else { None };
+            // The loopback address of a server is on its host, not on ours.
+            let entry = |address: peers::Address| {
+                ((server.group.clone(), server.endpoint.seen_from_outside(address.clone())), (index, address))
+            };
+            members.extend(peers.chain(upstream).map(entry));
+            listed.extend(server.listed_addresses().into_iter().map(entry));
+        }
+
+        // A host that has left the spec may still run our units.
+        for ((_, address), mention) in members.iter().chain(&listed) {
+            let host = &address.host;
+            if !self.trusted.contains(host, address.port) {
+                continue;
+            }
+            let is_open = self.hosts.contains_key(host)
+                || self.addresses.values().any(|addresses| addresses.contains(host));
+            if is_open || self.mentioned(mention, address).next().is_some() {
+                continue;
+            }
+            if let Some(connect) = self.connector {
+                self.hosts.insert(
+                    host.clone(),
+                    connect(host, host, false, &self.known_secrets).ok().map(Arc::from),
+                );
+            }
+        }
+        self.find_leftovers()?;
+        for leftover in self.old_units.values().flatten().cloned().collect::<Vec<_>>() {
+            let address = leftover.address.clone();
+            self.observe_leftover(leftover, is_due).map_err(|error| Error::unreachable(&address, &error))?;
+        }
+
+        for ((group, address), mention) in members {
+            if self.mentioned(&mention, &address).any(|server| server.group == group) {
+                continue;
+            }
+            let reporter = &self.observed[mention.0].endpoint;
+            let was_removed = self.former_leftovers.values().any(|former| former.is_at(reporter, &address));
+            let peers::Address { host, port } = address;
+            let server =
+                ObservedNode::undeclared(self.model, group, format!("{host}:{port}"), &host, vec![port]);
+            if was_removed {
+                // The others may not have noticed yet that it has stopped. They must still forget it.
+                self.observed.push(server);
+            } else if self.trusted.contains(&host, port) || self.pod_tunnel(&server).is_some() {
+                self.observe_trusted(server).map_err(|error| Error::unreachable(&host, &error))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The way to a server outside the spec, if it is a pod that has the labels of its deployment, as in a removed shard.
+    /// Kubernetes vouches for it: whoever can create such a pod can also read the Secret.
+    fn pod_tunnel(&self, server: &ObservedNode<'_>) -> Option<Tunnel> {
+        let peer = self.nodes.iter().find(|node| node.node.group_dir() == server.group)?;
+        let kubectl = self.access.kubectl_for(&peer.node)?;
+        let pod = kubectl.pods().iter().find(|pod| {
+            let has_name = server.host.split('.').next() == Some(&pod.name);
+            pod.group == server.group && (has_name || pod.ip.as_ref() == Some(&server.host))
+        })?;
+        Some(Tunnel::Pod(Arc::clone(kubectl), pod.name.clone()))
+    }
+
+    fn observe_trusted(&mut self, server: ObservedNode<'a>) -> Result<(), HostError> {
+        let server = self.read_undeclared(server)?;
+        // It may be another name of a server that we have. As a member, it would be a second primary.
+        if self.observed.iter().any(|known| known.group == server.group && known.is_same_process(&server)) {
+            self.connections.remove(&(server.group, server.name));
+        } else {
+            self.observed.push(server);
+        }
+        Ok(())
+    }
+
+    /// The servers that a mention can mean. `outside` is its address as we reach it.
+    fn mentioned(
+        &self,
+        (reporter, address): &Mention,
+        outside: &peers::Address,
+    ) -> impl Iterator<Item = &ObservedNode<'a>> {
+        let reporter = &self.observed[*reporter].endpoint;
+        self.observed.iter().filter(move |server| {
+            server.endpoint.is_at(reporter, address) || server.endpoint.is_at(reporter, outside)
+        })
+    }
+
+    /// Searches the hosts that have not been searched yet.
+    fn find_leftovers(&mut self) -> Result<(), Error> {
+        for (address, host) in self.hosts.iter().filter_map(|(address, host)| Some((address, host.as_ref()?)))
+        {
+            let Entry::Vacant(entry) = self.old_units.entry(address.clone()) else { continue };
+            let is_here = |node: &AnyNode<'_>| self.model.host(node.host()).address.value == *address;
+            let declared: Vec<String> = AnyNode::all(self.model)
+                .filter(is_here)
+                .map(|node| NodeLayout::new(self.model, &node).unit)
+                .collect();
+            let parse = |(unit, text): (String, String)| {
+                let UnitLabel { spec, group, node, ports } = UnitLabel::parse(&text)?;
+                (spec == self.model.name && !declared.contains(&unit)).then(|| Leftover {
+                    host: Arc::clone(host),
+                    address: address.clone(),
+                    unit,
+                    text,
+                    group,
+                    node,
+                    ports,
+                })
+            };
+            let units = host.rendered_units().map_err(|error| Error::unreachable(address, &error))?;
+            entry.insert(units.into_iter().filter_map(parse).collect());
+        }
+        Ok(())
+    }
+
+    fn observe_leftover(
+        &mut self,
+        leftover: Leftover,
+        is_due: &dyn Fn(&String) -> bool,
+    ) -> Result<(), HostError> {
+        let Leftover { host, address, unit, text, group, node, ports } = leftover;
+        let state = host.unit(&unit)?.state;
+        let is_here =
+            |node: &&DeclaredNode<'_>| node.host.as_ref().is_some_and(|own| Arc::ptr_eq(own, &host));
+        let has_port = |node: &AnyNode<'_>| {
+            self.model.host(node.host()).address.value == address
+                && node.ports().iter().any(|port| ports.contains(port))
+        };
+        // A declared node takes it over.
+        if state != UnitState::Stopped && AnyNode::all(self.model).any(|node| has_port(&node)) {
+            return Ok(());
+        }
+        // Two running servers in one data directory would overwrite each other's files.
+        if state != UnitState::Stopped {
+            for node in self.nodes.iter().filter(is_here) {
+                if !node.would_overwrite(&text) {
+                    continue;
+                }
+                let own = self
+                    .observed
+                    .iter_mut()
+                    .find(|server| server.node.is_some_and(|own| own.name() == node.node.name()));
+                if let Some(on_host) = own.and_then(|server| server.on_host.as_mut()) {
+                    on_host.shares_data_dir_with = Some(unit.clone());
+                }
+            }
+        }
+
+        let is_declared_group = self.nodes.iter().any(|node| node.node.group_dir() == group);
+        let is_selected = self.is_group_selected(&group);
+        if !is_due(&group) || !(is_declared_group || is_selected) {
+            return Ok(());
+        }
+        // Members need unique names, and its old one may now belong to a node at another address.
+        let name = if self.observed(&group, &node).is_some() {
+            format!("{address}:{}", ports.first().unwrap_or(&0))
+        } else {
+            node
+        };
+        let name = if self.observed(&group, &name).is_some() { unit.clone() } else { name };
+        let mut server = ObservedNode {
+            is_selected,
+            on_host: Some(OnHost { unit: state, ..OnHost::default() }),
+            ..ObservedNode::undeclared(self.model, group, name, &address, ports)
+        };
+        let resolved = self.addresses.get(&address).cloned().unwrap_or_else(|| host.resolve(&address));
+        server.endpoint.addresses.extend(resolved);
+        let key = (server.group.clone(), server.name.clone());
+        self.former_leftovers.insert(key.clone(), server.endpoint.clone());
+        self.leftovers.insert(key, (host, unit));
+        if state == UnitState::Active {
+            server = self.read_undeclared(server)?;
+        }
+        self.observed.push(server);
+        Ok(())
+    }
+
+    /// Logs in as on the declared servers of its deployment. Without a role in it, only its unit matters.
+    fn read_undeclared(&mut self, mut server: ObservedNode<'a>) -> Result<ObservedNode<'a>, HostError> {
+        let peers = self.nodes.iter().zip(&self.logins).filter(|(node, _)| {
+            node.node.group_dir() == server.group && !node.node.deployment.is_standalone()
+        });
+        let Some((peer, Ok(ways))) = peers.max_by_key(|(_, ways)| ways.as_ref().map_or(0, Vec::len)) else {
+            return Ok(server);
+        };
+        let moved = |way: &ConnectOptions| ConnectOptions {
+            tunnel: self.pod_tunnel(&server),
+            ..way.at(&server.host, server.port_for(way.tls.is_some()).unwrap_or_default())
+        };
+        let host = self.hosts.get(&server.host).and_then(Option::as_deref);
+        let (state, options) =
+            self.probe().read(&peer.node, &ways.iter().map(moved).collect::<Vec<_>>(), host)?;
+        server.state = state;
+        self.connections
+            .extend(options.map(|options| ((server.group.clone(), server.name.clone()), options)));
+        Ok(server)
+    }
+}
+
+pub(super) fn has_same_process_and_role(before: &Observed, now: &Observed) -> bool {
+    let upstream = |observed: &Observed| observed.upstream().map(Upstream::address);
+    before.run_id == now.run_id && before.process_id == now.process_id && upstream(before) == upstream(now)
+}
+
+/// Whether the default user has this password.
+fn accepts(state: &NodeState, password: &[u8]) -> bool {
+    let NodeState::Server(server) = state else { return false };
+    server.config.users.get(DEFAULT_USER).is_some_and(|user| user.has_password(password))
+}

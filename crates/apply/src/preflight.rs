@@ -1,0 +1,156 @@
+//! What must be true before anything changes: the hosts have what the plan needs, and no other run is under way.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use cachewright_change::Subject;
+use cachewright_plan::{Operation, Step};
+
+use super::fleet::Fleet;
+use super::host::HostError;
+use super::{Error, HostProblem};
+
+/// The start of the name of our connections.
+const CLIENT_NAME: &str = "cachewright-apply:";
+/// A connection that is idle for longer may belong to a run that has lost its network.
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(45);
+
+impl Fleet<'_> {
+    /// Checks the hosts of all nodes that get files or are started, and returns all problems at once.
+    pub fn preflight(&self, steps: &[Step]) -> Result<(), Error> {
+        let needs_host = |step: &&Step| {
+            matches!(step.operation, Operation::Install | Operation::Start | Operation::Restart(_))
+        };
+        let names: BTreeSet<(&str, &str)> = steps
+            .iter()
+            .filter(needs_host)
+            .flat_map(|step| step.nodes.iter().map(|node| (step.group.as_str(), node.as_str())))
+            .collect();
+        // A plan that installs and starts nothing is not held up by a missing secret.
+        if names.is_empty() {
+            return Ok(());
+        }
+
+        let mut problems: BTreeSet<HostProblem> = self.secret_problems.iter().cloned().collect();
+        for (group, name) in names {
+            let Some((node, host)) =
+                self.declared(group, name).and_then(|node| Some((node, node.host.as_deref()?)))
+            else {
+                continue;
+            };
+            let mut found = node.check_host(host).map_err(|error| self.host_error(node, &error))?;
+            let on_host = self.observed(group, name).and_then(|server| server.on_host.as_ref());
+            // A missing user explains it, and is already among the problems.
+            if let Some(error) = on_host.and_then(|on_host| on_host.data_dir_error.as_ref())
+                && !found.iter().any(|problem| problem.starts_with(error))
+            {
+                found.push(format!("cannot tell whether {group}/{name} has data: {error}"));
+            }
+            let deployment = node.node.deployment;
+            if deployment.is_server()
+                && !deployment.users.is_empty()
+                && deployment.admin().is_none()
+                && self.access.login.as_ref().is_none_or(|login| login.user.is_none())
+            {
+                found.push(format!("`{group}` has no user that may change its servers: declare one with `rules = \"~* +@all\"`"));
+            }
+            // `start.sh` would refuse until the running server has the new value. Each restart is checked again.
+            let changes_aof = self.observed(group, name).is_some_and(|server| {
+                server
+                    .changes
+                    .iter()
+                    .any(|change| matches!(&change.subject, Subject::Setting(name) if name == "appendonly"))
+            });
+            // A trial start would only repeat a problem with the host or a missing secret.
+            if found.is_empty() && !changes_aof && node.secret_references().len() == node.secrets.wanted.len()
+            {
+                match node.preview_start(host, self.seed(node).as_deref()) {
+                    Err(HostError::Failed(reason)) => found.push(format!("{group}/{name}: {reason}")),
+                    Err(error) => return Err(self.host_error(node, &error)),
+                    Ok(()) => {}
+                }
+            }
+            problems.extend(found.into_iter().map(|text| self.problem(node, text)));
+        }
+        // The check runs as the server's user, which may be one of the things that a host lacks.
+        if problems.is_empty() {
+            problems.extend(self.check_room(steps)?);
+        }
+        if problems.is_empty() { Ok(()) } else { Err(Error::NotReady(problems.into_iter().collect())) }
+    }
+
+    pub(super) fn client_name() -> String {
+        let machine = rustix::system::uname()
+            .nodename()
+            .to_string_lossy()
+            .replace(|c: char| !c.is_ascii_graphic(), "-");
+        format!("{CLIENT_NAME}{}@{machine}", std::process::id())
+    }
+
+    /// Keeps a named connection to each server of a group, and fails if another run has one. The lock on the hosts does not
+    /// cover runs without ssh. Closes the connections of a run that has been silent for long, in case it wakes up.
+    pub(super) fn claim(&mut self, group: &str) -> Result<Claim, Error> {
+        let servers =
+            self.observed.iter().filter(|server| server.group == group && server.server().is_some());
+        let keys: Vec<_> = servers.map(|server| (server.group.clone(), server.name.clone())).collect();
+        let (mut claim, mut abandoned) = (Claim::default(), Vec::new());
+        for key in keys {
+            if self.claims.get_mut(&key).is_some_and(|client| client.command(&["PING"]).is_ok()) {
+                continue;
+            }
+            let listed = self.connect(&key.0, &key.1).and_then(|mut client| {
+                let list = client.query_strings(&["CLIENT", "LIST", "TYPE", "normal"]);
+                self.claims.insert(key.clone(), client);
+                Ok(list?.concat())
+            });
+            match listed {
+                Ok(list) => {
+                    for other in list.lines().filter_map(OtherRun::parse) {
+                        if other.idle < CLAIM_TIMEOUT {
+                            return Err(Error::Locked(format!(
+                                "process {}",
+                                other.name.replacen('@', " on ", 1)
+                            )));
+                        }
+                        abandoned.push((key.clone(), other.id.to_owned()));
+                    }
+                }
+                Err(error) => claim.unknown.push(format!("{group}/{}: {error}", key.1)),
+            }
+        }
+        // Only now: a run that moves slots is idle on the other servers.
+        for (key, id) in abandoned {
+            claim.has_taken_over = true;
+            if let Some(Err(error)) =
+                self.claims.get_mut(&key).map(|client| client.command(&["CLIENT", "KILL", "ID", &id]))
+            {
+                claim.unknown.push(format!("{group}/{}: {error}", key.1));
+            }
+        }
+        Ok(claim)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Claim {
+    /// Whether it has closed connections of another run, which may have used them since the last observation.
+    pub(super) has_taken_over: bool,
+    /// Each server on which another run would go unnoticed, and why.
+    pub(super) unknown: Vec<String>,
+}
+
+/// A connection of another run.
+struct OtherRun<'l> {
+    id: &'l str,
+    name: &'l str,
+    idle: Duration,
+}
+
+impl<'l> OtherRun<'l> {
+    /// Parses a line of `CLIENT LIST`. `None` for any other connection.
+    fn parse(line: &'l str) -> Option<Self> {
+        let field = |key: &str| line.split(' ').find_map(|field| field.strip_prefix(key));
+        let name = field("name=").filter(|name| *name != Fleet::client_name())?.strip_prefix(CLIENT_NAME)?;
+        Some(OtherRun { id: field("id=")?, name, idle: Duration::from_secs(field("idle=")?.parse().ok()?) })
+    }
+}

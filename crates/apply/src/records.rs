@@ -1,0 +1,93 @@
+//! What a step leaves on the hosts besides its effect: a line in the journal, and what a later run needs to continue.
+
+use std::sync::Arc;
+
+use cachewright_change::Risk;
+use cachewright_diagnostic::escape::escape_controls_inline;
+use cachewright_plan::{Group, Operation, Step, UnitState, report};
+
+use super::Error;
+use super::fleet::{Fleet, in_parallel};
+use super::host::Host;
+use super::node::DeclaredNode;
+
+impl Fleet<'_> {
+    /// Makes a restart due for every selected server that runs. The hosts only learn of it before the first step.
+    pub fn request_restart(&mut self) -> Result<(), Error> {
+        for node in &mut self.nodes {
+            node.has_unsaved_restart_request = node.is_selected;
+        }
+        self.forget_inspections(|_| true);
+        self.observe(None)
+    }
+
+    pub(super) fn before_step(&mut self, step: &Step) -> Result<(), Error> {
+        self.save_restart_requests()?;
+        self.write_journal(step);
+        let Operation::Restart(_) = step.operation else { return Ok(()) };
+        let Some(node) = self.declared(&step.group, &step.nodes[0]) else { return Ok(()) };
+        let Some(host) = node.host.as_deref() else { return Ok(()) };
+        let backup = self.current_backup(node, host).map_err(|error| self.host_error(node, &error))?;
+        // A failed restart must neither go back to older files than the server runs on, nor to a version that cannot load
+        // its data.
+        if backup.is_none() || step.has_risk(Risk::Irreversible) { self.drop_backups(step) } else { Ok(()) }
+    }
+
+    /// For a step that has succeeded.
+    pub(super) fn after_step(&mut self, step: &Step) -> Result<(), Error> {
+        match step.operation {
+            Operation::Start | Operation::Restart(_) => self.drop_backups(step),
+            _ => Ok(()),
+        }
+    }
+
+    /// A unit forgets the request when it starts, so any later run restarts exactly those servers that are left.
+    fn save_restart_requests(&mut self) -> Result<(), Error> {
+        for node in self.nodes.iter().filter(|node| node.has_unsaved_restart_request) {
+            let server = self.observed(&node.node.group_dir(), &node.node.id().0);
+            let on_host = server.and_then(|server| server.on_host.as_ref());
+            if let Some(host) = &node.host
+                && on_host.is_some_and(|on_host| on_host.unit == UnitState::Active)
+            {
+                host.request_restart(&node.layout.unit).map_err(|error| self.host_error(node, &error))?;
+            }
+        }
+        for node in &mut self.nodes {
+            node.has_unsaved_restart_request = false;
+        }
+        Ok(())
+    }
+
+    fn drop_backups(&self, step: &Step) -> Result<(), Error> {
+        let drop_backup = |node: &DeclaredNode<'_>| match &node.host {
+            Some(host) => node.drop_backup(&**host).map_err(|error| self.host_error(node, &error)),
+            None => Ok(()),
+        };
+        step.nodes.iter().filter_map(|name| self.declared(&step.group, name)).try_for_each(drop_backup)
+    }
+
+    /// Writes one line on each host that the step changes. It comes first, so that an interrupted step has one too.
+    fn write_journal(&self, step: &Step) {
+        let group = match (&step.operation, Group::monitor(self.model, &step.group)) {
+            (Operation::Monitor { .. } | Operation::ResetSentinel, Some((sentinels, _))) => sentinels,
+            _ => step.group.clone(),
+        };
+        let source = match &step.operation {
+            Operation::SwitchOver { from, .. } | Operation::MoveSlots { from, .. } => Some(from),
+            _ => None,
+        };
+        let mut hosts: Vec<&Arc<dyn Host>> = Vec::new();
+        for name in step.nodes.iter().chain(source) {
+            let declared = self.declared(&group, name).and_then(|node| node.host.as_ref());
+            let removed = self.leftovers.get(&(group.clone(), name.clone())).map(|(host, _)| host);
+            if let Some(host) = declared.or(removed)
+                && !hosts.iter().any(|other| Arc::ptr_eq(other, host))
+            {
+                hosts.push(host);
+            }
+        }
+        let line = format!("{}/{}: {}", self.model.name, step.group, report::describe(step));
+        let line = escape_controls_inline(&line);
+        in_parallel(hosts, self.access.concurrency, |host| host.write_journal(&line));
+    }
+}

@@ -1,0 +1,226 @@
+//! Puts the previous files back after a server has failed to start.
+//!
+//! `apply` installs new files everywhere before it restarts the first server. If they cannot start, every other server would
+//! crash at its next restart. So each node that still has to restart keeps its last good files, until it has started.
+
+use std::collections::BTreeSet;
+
+use cachewright_change::Risk;
+use cachewright_live::Masked;
+use cachewright_plan::{Condition, Operation, Problem, Step};
+
+use super::execute::replaced_unit;
+use super::fleet::Fleet;
+use super::host::{Host, HostError, HostFile};
+use super::node::DeclaredNode;
+use super::{Error, HostProblem, RETRY_DELAY, Run};
+
+/// In a node's install directory, the last files that are known to start.
+const PREVIOUS_DIR: &str = ".previous";
+/// In [`PREVIOUS_DIR`], the [`Backup`] in two lines. It is empty once the files are no longer needed.
+const LABEL_FILE: &str = ".label";
+const LOG_LINES: &str = "12";
+
+/// Where the files in [`PREVIOUS_DIR`] come from. They outlive their use if a reboot restarts the server, and not `apply`.
+pub(super) struct Backup {
+    /// The server's process that ran on them.
+    process: String,
+    /// The run of `apply` that saved them.
+    run: String,
+}
+
+impl DeclaredNode<'_> {
+    pub(super) fn previous_dir(&self) -> String {
+        format!("{}/{PREVIOUS_DIR}", self.layout.install_dir)
+    }
+
+    fn label_file(&self, text: &str) -> HostFile {
+        HostFile { path: format!("{}/{LABEL_FILE}", self.previous_dir()), mode: 0o644, bytes: text.into() }
+    }
+
+    fn backup(&self, host: &dyn Host) -> Result<Option<Backup>, HostError> {
+        let found = host.read(self.service(), &[&self.label_file("").path])?.pop().flatten();
+        let text = String::from_utf8_lossy(&found.unwrap_or_default()).into_owned();
+        let fields = text.split_once('\n');
+        Ok(fields.map(|(process, run)| Backup { process: process.to_owned(), run: run.to_owned() }))
+    }
+
+    pub(super) fn drop_backup(&self, host: &dyn Host) -> Result<(), HostError> {
+        match self.backup(host)? {
+            Some(_) => host.install(self.service(), &[self.label_file("")]),
+            None => Ok(()),
+        }
+    }
+
+    /// Copies those of its files that exist in the directory `from`.
+    pub(super) fn copy_files(&self, host: &dyn Host, from: &str, to: &str) -> Result<(), HostError> {
+        host.copy(&self.files.keys().map(String::as_str).collect::<Vec<_>>(), from, to)
+    }
+
+    /// Returns whether the backup had a unit. Before a takeover, it has none.
+    fn restore(&self, host: &dyn Host) -> Result<bool, HostError> {
+        let (dir, unit) = (self.previous_dir(), &self.layout.unit);
+        let Some(bytes) = host.read(self.service(), &[&format!("{dir}/{unit}")])?.pop().flatten() else {
+            return Ok(false);
+        };
+        self.copy_files(host, &dir, &self.layout.install_dir)?;
+        host.install(self.service(), &[HostFile { path: host.unit_path(unit), mode: 0o644, bytes }])?;
+        host.reload(&self.layout.unit, false)?;
+        self.drop_backup(host).map(|()| true)
+    }
+}
+
+impl Fleet<'_> {
+    /// What identifies the running process of a node. `None` if it does not answer.
+    fn process(&self, group: &str, name: &str) -> Option<String> {
+        let member = self.group(group)?.member(name)?;
+        let observed = self.observed(group, name)?.state.observed();
+        let id = observed.and_then(|observed| {
+            observed.run_id.clone().or_else(|| observed.process_id.map(|pid| pid.to_string()))
+        });
+        // A memcached that only speaks the binary protocol reports neither.
+        id.or_else(|| member.is_running().then(|| "unknown".to_owned()))
+    }
+
+    /// Saves the installed files of a node, before new ones replace them.
+    pub(super) fn back_up(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
+        let (group, name) = (node.node.group_dir(), &node.node.id().0);
+        // Nothing shows that the files of a stopped server are good.
+        let Some(process) = self.process(&group, name) else { return Ok(()) };
+        let member = self.group(&group).and_then(|group| group.member(name));
+        if let Some(member) = member.filter(|member| member.work.migrates) {
+            return self.begin_migration(member, node, host);
+        }
+        if member.is_some_and(|member| member.work.restart.is_empty()) {
+            // The server takes the whole change while it runs, so older files would undo some of it.
+            return node.drop_backup(host);
+        }
+        // An interrupted run has installed the current files, and they have never been started either.
+        if self.current_backup(node, host)?.is_some() {
+            return Ok(());
+        }
+        node.copy_files(host, &node.layout.install_dir, &node.previous_dir())?;
+        host.install(node.service(), &[node.label_file(&format!("{process}\n{}", Self::client_name()))])
+    }
+
+    /// The backup of a node, if its server still runs on those files.
+    pub(super) fn current_backup(
+        &self,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+    ) -> Result<Option<Backup>, HostError> {
+        let process = self.process(&node.node.group_dir(), &node.node.id().0);
+        Ok(node.backup(host)?.filter(|backup| Some(&backup.process) == process.as_ref()))
+    }
+
+    /// The runs whose files some server has yet to start with.
+    fn unfinished_runs(&self) -> BTreeSet<String> {
+        // `restore` reports a host that cannot be read.
+        let backups =
+            self.nodes.iter().filter_map(|node| self.current_backup(node, node.host.as_deref()?).ok()?);
+        backups.map(|backup| backup.run).collect()
+    }
+
+    /// Returns whether the node had files that it has not started with. `was_restarted` is whether this run has stopped it.
+    fn restore(
+        &self,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+        was_restarted: bool,
+        unfinished_runs: &BTreeSet<String>,
+    ) -> Result<bool, HostError> {
+        let Some(backup) = node.backup(host)? else { return Ok(false) };
+        let is_untried = match self.process(&node.node.group_dir(), &node.node.id().0) {
+            Some(process) => process == backup.process,
+            // It may have run on the new files for months, and the old ones may have a revoked password.
+            None => was_restarted || unfinished_runs.contains(&backup.run),
+        };
+        if is_untried { node.restore(host) } else { Ok(false) }
+    }
+
+    /// The end of the unit's log, and of the server's `logfile`. Errors in the configuration go to the first, and all later
+    /// ones to the second.
+    fn log(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Masked {
+        let unit_log = host.log(&node.layout.unit);
+        let path = match node.node.config().and_then(|config| config.text("logfile")) {
+            None | Some("") => return unit_log,
+            Some(path) if path.starts_with('/') => path.to_owned(),
+            Some(name) => format!("{}/{name}", node.layout.data_dir.as_deref().unwrap_or_default()),
+        };
+        // It may be a device, such as /dev/stdout.
+        let script = r#"[ ! -f "$2" ] || tail -n "$1" "$2""#;
+        let end = match host.run(node.service(), &["sh", "-c", script, "sh", LOG_LINES, &path]) {
+            Ok(text) if text.is_empty() => return unit_log,
+            Ok(text) => text,
+            Err(error) => error.to_string(),
+        };
+        self.known_secrets.mask(format!("{}\n{path}:\n{end}", unit_log.trim_end()))
+    }
+}
+
+impl Run<'_, '_> {
+    /// Restores the files of all nodes after `name` has stopped right after its start, and starts that one as it was.
+    pub(super) fn roll_back(&mut self, step: &Step, name: &str) -> Error {
+        let fleet = &*self.fleet;
+        let failed = fleet.declared(&step.group, name).and_then(|node| Some((node, node.host.as_deref()?)));
+        let log = failed.map(|(node, host)| fleet.log(node, host)).unwrap_or_default();
+
+        let (mut restored, mut problems) = (Vec::new(), Vec::<HostProblem>::new());
+        let (failed_name, unfinished_runs) = (format!("{}/{name}", step.group), fleet.unfinished_runs());
+        for node in &fleet.nodes {
+            let was_restarted = node.node.name() == failed_name && step.operation != Operation::Start;
+            match node.host.as_deref().map(|host| fleet.restore(node, host, was_restarted, &unfinished_runs))
+            {
+                Some(Ok(true)) => restored.push(node.node.name()),
+                Some(Err(error)) => problems.push(fleet.problem(node, error.to_string())),
+                Some(Ok(false)) | None => {}
+            }
+        }
+
+        let has_previous_files = restored.contains(&failed_name);
+        restored.retain(|other| *other != failed_name);
+        let is_started = failed.is_some_and(|(node, host)| {
+            let unit = &node.layout.unit;
+            let old_unit = match &step.operation {
+                Operation::Restart(reasons) => replaced_unit(reasons),
+                _ => None,
+            };
+            match old_unit {
+                // The new server may have changed the data files.
+                _ if step.has_risk(Risk::Irreversible) => false,
+                // `return_replicas` does this, with the files of the old engine.
+                _ if fleet
+                    .group(&step.group)
+                    .and_then(|group| group.member(name))
+                    .is_some_and(|member| member.is_migrating) =>
+                {
+                    false
+                }
+                // `start.sh` renames data files, and the old unit would not rename them back.
+                Some(_) if step.has_risk(Risk::DataLoss) => false,
+                Some(old) => host.start(old, Some(unit), None).is_ok(),
+                None => has_previous_files && host.start(unit, None, None).is_ok(),
+            }
+        });
+        // A start may have several nodes, and only this one was started again.
+        let mut retry = step.clone();
+        retry.nodes = vec![name.to_owned()];
+        let is_running = is_started && self.comes_back(&retry);
+        Error::DidNotStart { node: failed_name, log, is_running, restored, problems }
+    }
+
+    fn comes_back(&mut self, step: &Step) -> bool {
+        if self.fleet.observe(Some(&step.group)).is_err() {
+            return false;
+        }
+        while let Err(reason) = self.check(step, &[Condition::Responds]) {
+            // The unit of a server that was not taken over is not ours, so it seems stopped until it answers.
+            if reason.problem == Problem::Stopped && self.waited.general > 5 * RETRY_DELAY
+                || self.pause(&step.group, reason).is_err()
+            {
+                return false;
+            }
+        }
+        true
+    }
+}

@@ -1,0 +1,220 @@
+//! Keeps the data of the old version on each host, before an upgrade that the old version cannot undo.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use cachewright_change::Risk;
+use cachewright_live::ClientError;
+use cachewright_live::redis::RedisClient;
+use cachewright_model::ServerConfig;
+use cachewright_plan::{Group, Member, ObservedNode, Operation, Step};
+use cachewright_servers::text::shell;
+use cachewright_servers::value::format_size_rounded;
+
+use super::execute::StepError;
+use super::fleet::Fleet;
+use super::host::{Host, HostError, HostFile};
+use super::node::DeclaredNode;
+use super::{Error, HostProblem, POLL_INTERVAL};
+
+const RESTORE_SCRIPT: &str = include_str!("restore.sh");
+pub(super) const RESTORE_FILE: &str = "restore.sh";
+/// A snapshot may take this long, plus the time to write the data at [`SLOWEST_BYTES_PER_SECOND`].
+const SAVE_TIMEOUT: Duration = Duration::from_mins(1);
+const SLOWEST_BYTES_PER_SECOND: u64 = 5 << 20;
+
+/// Arguments: the directory of the snapshot, the data directory, the server's snapshot, `keep` to leave that in place, and
+/// the cluster file if there is one. A link is enough, because a server replaces its snapshot and never writes to it.
+const KEEP: &str = r#"set -e; umask 077; mkdir -p "$1"; cd "$2"; rm -f "$1/dump.new"
+ln "./$3" "$1/dump.new" 2>/dev/null || cp "./$3" "$1/dump.new"
+mv "$1/dump.new" "$1/dump.rdb"
+[ "$4" = keep ] || rm "./$3"
+[ -z "$5" ] || cp "$5" "$1/nodes.conf""#;
+/// Prints the free kilobytes and the mount point for a directory, which need not exist yet.
+const FREE_SPACE: &str = r#"dir=$1; until [ -d "$dir" ]; do dir=$(dirname "$dir"); done
+df -Pk "$dir" | awk 'END { print $4, $6 }'"#;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum SaveKind {
+    Snapshot,
+    AppendOnlyFile,
+}
+
+/// How to undo the upgrade of a deployment.
+#[derive(Debug)]
+pub struct WayBack {
+    pub group: String,
+    /// For each upgraded server, a shell command that stops it and restores its snapshot. Replicas come first.
+    pub commands: Vec<String>,
+}
+
+impl DeclaredNode<'_> {
+    /// Such as `DATA/before-redis-8.2`.
+    pub(super) fn snapshot_dir(&self) -> Option<String> {
+        let (working_file, release) = (self.layout.working_file()?, self.node.target().release());
+        let (dir, _) = working_file.rsplit_once('/')?;
+        Some(format!("{dir}/before-{}-{}", release.engine.name(), release.versions))
+    }
+}
+
+impl Fleet<'_> {
+    pub(super) fn keep_snapshot(
+        &self,
+        group: &Group,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+    ) -> Result<(), StepError> {
+        let name = &node.node.id().0;
+        let unknown = || StepError::UnknownDataFiles(name.clone());
+        let server = self.observed(&group.name, name).ok_or_else(unknown)?;
+        let config = server.config().ok_or_else(unknown)?;
+        let setting = |name| config.text(name).ok_or_else(unknown);
+        let (dir, data_dir) = (node.snapshot_dir().ok_or_else(unknown)?, setting("dir")?);
+        let cluster_file = match config.text("cluster-config-file") {
+            _ if !group.is_cluster() => String::new(),
+            Some(name) => name,
+            // Redis 6 does not report it. If the spec has another name than the server, the copy fails.
+            None => {
+                let declared = node.node.config().and_then(|config| config.text("cluster-config-file"));
+                declared.unwrap_or("nodes.conf").to_owned()
+            }
+        };
+        // If the data directory changes with the upgrade, the way back leads to the old one.
+        let working_file = if node.layout.data_dir.as_ref() == Some(&data_dir) {
+            node.layout.working_file()
+        } else {
+            server.config_file().map(str::to_owned)
+        };
+        let variables =
+            [("data", &data_dir), ("working", &working_file.ok_or_else(unknown)?), ("snapshot", &dir)]
+                .map(|(name, value)| shell::quote(value).map(|value| format!("{name}={value}\n")));
+        let variables = variables.into_iter().collect::<Result<String, _>>().map_err(|_| unknown())?;
+
+        self.save(group, name, SaveKind::Snapshot)?;
+        // The new engine loads these files, and an AOF may have commands that it lacks.
+        if group.member(name).is_some_and(|member| member.work.migrates)
+            && config.boolean("appendonly") == Some(true)
+        {
+            self.save(group, name, SaveKind::AppendOnlyFile)?;
+        }
+        // This also creates the new data directory, if there is one.
+        node.renew_at_next_start(host)?;
+        // A server without snapshots would load this one at every start, however old it is.
+        let original = if config.saves_snapshots() == Some(false) { "remove" } else { "keep" };
+        let args =
+            ["sh", "-c", KEEP, "sh", &dir, &data_dir, &setting("dbfilename")?, original, &cluster_file];
+        host.run(node.service(), &args)?;
+        let bytes = format!("#!/bin/sh\n{variables}\n{RESTORE_SCRIPT}").into_bytes();
+        let script = HostFile { path: format!("{dir}/{RESTORE_FILE}"), mode: 0o600, bytes };
+        host.write_private(node.service(), &[script])?;
+        node.has_snapshot.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Makes a server write one of its files anew, and waits for that.
+    pub(super) fn save(&self, group: &Group, name: &str, kind: SaveKind) -> Result<(), StepError> {
+        let size = group.member(name).map_or(0, |member| member.data.dataset_size);
+        let timeout = SAVE_TIMEOUT + Duration::from_secs(size / SLOWEST_BYTES_PER_SECOND);
+        let has_saved = save(&mut self.client(&group.name, name)?, kind, timeout)?;
+        if has_saved { Ok(()) } else { Err(StepError::NotSaved(name.to_owned())) }
+    }
+
+    /// The file systems that are too full for the snapshots of a plan.
+    pub(super) fn check_room(&self, steps: &[Step]) -> Result<Vec<HostProblem>, Error> {
+        // By host and mount point, the bytes that are free and those that are needed.
+        let mut disks: BTreeMap<(String, String), (u64, u64)> = BTreeMap::new();
+        for step in steps.iter().filter(|step| step.operation == Operation::Snapshot) {
+            for name in &step.nodes {
+                let Some(node) = self.declared(&step.group, name) else { continue };
+                let Some((host, dir)) = node.host.as_deref().zip(node.snapshot_dir()) else { continue };
+                let (free, mount_point) =
+                    free_space(node, host, &dir).map_err(|error| self.host_error(node, &error))?;
+                // The data takes less room in a snapshot than in memory.
+                let member = self.group(&step.group).and_then(|group| group.member(name));
+                let size = member.map_or(0, |member| member.data.dataset_size);
+                // The snapshot stays, so a server that saves must still have room for its next file.
+                let config = self.observed(&step.group, name).and_then(ObservedNode::config);
+                let copies = if config.is_some_and(saves_nothing) { 1 } else { 2 };
+                let host = self.model.host(node.node.host()).name.value.clone();
+                disks.entry((host, mount_point)).or_insert((free, 0)).1 += copies * size;
+            }
+        }
+        let full = disks.into_iter().filter(|(_, (free, needed))| free < needed);
+        let problems = full.map(|((host, mount_point), (free, needed))| {
+            let (free, needed) = (format_size_rounded(free), format_size_rounded(needed));
+            let text = format!(
+                "{mount_point} has {free} free, but the snapshot before the upgrade may need {needed}: free some space"
+            );
+            HostProblem { host, text }
+        });
+        Ok(problems.collect())
+    }
+
+    /// The way back for each deployment in which one of these steps was irreversible. It includes the servers that earlier
+    /// runs have upgraded.
+    pub fn ways_back(&self, attempted: &[Step]) -> Vec<WayBack> {
+        let is_upgraded = |group: &&Group| {
+            attempted.iter().any(|step| step.group == group.name && step.has_risk(Risk::Irreversible))
+        };
+        let way_back = |group: &Group| {
+            let mut members: Vec<&Member> =
+                group.members.iter().filter(|member| !member.work.is_irreversible()).collect();
+            // Once the replicas are stopped, nothing can start a failover.
+            members.sort_by_key(|member| member.is_running() && member.is_primary());
+            let commands = members.iter().filter_map(|member| {
+                let node = self.declared(&group.name, &member.name)?;
+                let script = format!("{}/{RESTORE_FILE}", node.snapshot_dir()?);
+                // A server that this run has added has no snapshot.
+                node.read(&script)?;
+                node.host.as_ref()?.command_to_stop_and_run(node.service(), &node.layout.unit, &script)
+            });
+            WayBack { group: group.name.clone(), commands: commands.collect() }
+        };
+        self.groups.iter().filter(is_upgraded).map(way_back).filter(|way| !way.commands.is_empty()).collect()
+    }
+}
+
+fn saves_nothing(config: &ServerConfig) -> bool {
+    config.saves_snapshots() == Some(false) && config.boolean("appendonly") == Some(false)
+}
+
+/// The free bytes, and the mount point.
+fn free_space(node: &DeclaredNode<'_>, host: &dyn Host, dir: &str) -> Result<(u64, String), HostError> {
+    let output = host.run(node.service(), &["sh", "-c", FREE_SPACE, "sh", dir])?;
+    let parsed = output.split_once(' ').and_then(|(kilobytes, mount_point)| {
+        Some((kilobytes.parse::<u64>().ok()? * 1024, mount_point.to_owned()))
+    });
+    parsed.ok_or_else(|| HostError::Failed(format!("`df` does not show the free space of {dir}")))
+}
+
+/// Returns whether it has succeeded in time.
+fn save(client: &mut RedisClient, kind: SaveKind, timeout: Duration) -> Result<bool, StepError> {
+    let (command, success) = match kind {
+        SaveKind::Snapshot => ("BGSAVE", "rdb_last_bgsave_status:ok"),
+        SaveKind::AppendOnlyFile => ("BGREWRITEAOF", "aof_last_bgrewrite_status:ok"),
+    };
+    let (start, mut has_begun) = (Instant::now(), false);
+    while start.elapsed() < timeout {
+        let info = client.query_strings(&["INFO", "persistence"])?.concat();
+        let has = |field: &str| info.lines().any(|line| line == field);
+        // A server has one child at a time, and a snapshot that was under way may be old.
+        let is_idle = has("rdb_bgsave_in_progress:0")
+            && has("aof_rewrite_in_progress:0")
+            && has("aof_rewrite_scheduled:0");
+        if is_idle && has_begun {
+            return Ok(has(success));
+        }
+        if is_idle {
+            match client.command(&[command]) {
+                Ok(_) => has_begun = true,
+                // The server has just started a child by itself.
+                Err(ClientError::Rejected(reply))
+                    if reply.contains("in progress") || reply.contains("child") => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    Ok(false)
+}

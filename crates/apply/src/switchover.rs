@@ -1,0 +1,301 @@
+//! Moves the primary role to a replica without losing a write.
+//!
+//! The servers do the critical part themselves: `FAILOVER` and `CLUSTER FAILOVER` pause writes, wait for the replica, and
+//! either finish or abort. The old primary also tells the sentinels, in the same transaction. So this code may stop
+//! anywhere. Only if the handover fails is it needed, to give the sentinels their old primary back.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
+
+use cachewright_live::ClientError;
+use cachewright_live::redis::RedisClient;
+use cachewright_model::peers::Address;
+use cachewright_plan::{Group, Member};
+use signal_hook::consts::{SIGINT, SIGTERM};
+
+use super::execute::{StepError, Words, node_id, words};
+use super::fleet::Fleet;
+use super::hello::{Hello, with_hello_channel};
+
+/// How long writes may be paused for a replica that lags.
+const CATCH_UP_MILLISECONDS: &str = "2000";
+/// A replica that lags more before the handover may not make it in that time.
+const MAX_LAG: Duration = Duration::from_millis(500);
+/// That timeout does not cover a replica that stops answering after it has caught up. If it has crashed, systemd starts it
+/// after five seconds, and it must not become the primary then.
+const ABORT_AFTER: Duration = Duration::from_millis(2500);
+/// After `CLUSTER_MF_TIMEOUT` (cluster.h), a replica gives up a manual failover.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(6);
+/// Without `FAILOVER`: how long the last writes get to leave the primary, and to be applied by the replica.
+const DRAIN_TIME: Duration = Duration::from_millis(300);
+/// Clients only ask the sentinels again when they reconnect.
+const KILL_CLIENTS: [&str; 4] = ["CLIENT", "KILL", "TYPE", "normal"];
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// Returns whether the condition came true in time.
+pub(super) fn poll(
+    timeout: Duration,
+    mut condition: impl FnMut() -> Result<bool, StepError>,
+) -> Result<bool, StepError> {
+    let start = Instant::now();
+    while !condition()? {
+        if start.elapsed() > timeout {
+            return Ok(false);
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    Ok(true)
+}
+
+/// Fails if the offset is unknown: as 0, it would make any replica seem to have caught up.
+pub(super) fn offset(client: &mut RedisClient) -> Result<u64, StepError> {
+    Ok(client.replication()?.offset.ok_or(ClientError::Malformed("INFO replication"))?)
+}
+
+/// Delays Ctrl-C until `work` is done. On Redis 6.0, and if the handover fails, clients depend on what comes next.
+fn uninterrupted<T>(work: impl FnOnce() -> T) -> T {
+    static FLAGS: LazyLock<[Arc<AtomicBool>; 2]> = LazyLock::new(|| {
+        let [may_exit, is_pending] = [true, false].map(|value| Arc::new(AtomicBool::new(value)));
+        for signal in [SIGINT, SIGTERM] {
+            // Without the handlers, a signal ends the process as usual.
+            let _ = signal_hook::flag::register_conditional_default(signal, Arc::clone(&may_exit))
+                .and_then(|_| signal_hook::flag::register(signal, Arc::clone(&is_pending)));
+        }
+        [may_exit, is_pending]
+    });
+    let [may_exit, is_pending] = &*FLAGS;
+    may_exit.store(false, Ordering::SeqCst);
+    let result = work();
+    may_exit.store(true, Ordering::SeqCst);
+    if is_pending.load(Ordering::SeqCst) {
+        let _ = signal_hook::low_level::raise(SIGINT);
+    }
+    result
+}
+
+fn transaction(commands: Vec<Words>) -> Vec<Words> {
+    [vec![words(&["MULTI"])], commands, vec![words(&["EXEC"])]].concat()
+}
+
+impl Fleet<'_> {
+    pub(super) fn switch_over(
+        &self,
+        group: &Group,
+        from: &str,
+        to: &str,
+        is_temporary: bool,
+    ) -> Result<(), StepError> {
+        // Mark the stand-in first, so that a later run hands the role back if this one is interrupted.
+        if is_temporary {
+            self.set_priority(group, to, group.stand_in_priority(from))?;
+        }
+        // After a lost connection, only a new observation can tell how far the servers got.
+        self.switch_roles(group, from, to).map_err(|error| error.or_outdated(&format!("{from} or {to}")))?;
+        for sibling in group.replicas_of(from).filter(|member| member.name != to) {
+            // The switch has happened. The next plan deals with a replica that does not follow.
+            let _ = if group.is_cluster() {
+                self.connect(&group.name, &sibling.name)
+                    .and_then(|mut client| follow(&mut client, node_id(group, to)?))
+            } else {
+                self.replicate(group, &sibling.name, to)
+            };
+        }
+        Ok(())
+    }
+
+    fn switch_roles(&self, group: &Group, from: &str, to: &str) -> Result<(), StepError> {
+        let (mut old, mut new) = (self.client(&group.name, from)?, self.client(&group.name, to)?);
+        for client in [&mut old, &mut new] {
+            client.set_reply_timeout(self.access.timeouts.reply);
+        }
+        // Clients wait for as long as the replica lags, and if the handover times out, the sentinels name the wrong server.
+        // After a full sync, a replica also counts as online up to a second before it gets writes.
+        if !poll(HANDOVER_TIMEOUT, || keeps_up(&mut old, &mut new))? {
+            return Err(StepError::SwitchoverAborted(to.to_owned()));
+        }
+        if group.is_cluster() {
+            return self.hand_over_shard(group, &mut old, (to, &mut new));
+        }
+
+        let (is_watched, hello) = (!group.watchers.is_empty(), self.hello(group, to));
+        let mut leased = if is_watched { Some(self.lease(group, [from], 1)?) } else { None };
+        let old = leased.as_mut().map_or(&mut old, |[leased]| leased.client());
+        self.check_unchanged(&group.name, to, &mut new)?;
+        uninterrupted(|| {
+            match group.member(to).and_then(|to| to.listed_address.as_ref()) {
+                Some(address) if can_hand_over(group, from) => {
+                    self.hand_over(group, old, (to, address), hello.as_ref())?;
+                }
+                _ => self.demote_and_promote(group, old, (to, &mut new), hello.as_ref())?,
+            }
+            if is_watched && hello.is_none() {
+                let watchers: Vec<String> =
+                    group.watchers.iter().map(|watcher| watcher.name.clone()).collect();
+                self.monitor(group, &watchers, to)?;
+            }
+            // Again, for the clients that were faster than their sentinel.
+            let kill = if is_watched { vec![words(&KILL_CLIENTS)] } else { Vec::new() };
+            self.send_and_save_on(old, &group.name, from, kill)?;
+            self.send_and_save_on(&mut new, &group.name, to, Vec::new())
+        })
+    }
+
+    fn hand_over(
+        &self,
+        group: &Group,
+        old: &mut RedisClient,
+        (to, Address { host, port }): (&str, &Address),
+        hello: Option<&Hello<'_>>,
+    ) -> Result<(), StepError> {
+        let failover = words(&["FAILOVER", "TO", host, &port.to_string(), "TIMEOUT", CATCH_UP_MILLISECONDS]);
+        let commands = match hello {
+            // The message comes first, because `PUBLISH` waits while writes are paused. For a moment, the sentinels name a
+            // server that still refuses writes. `CLIENT KILL` also ends the lease.
+            Some(hello) => {
+                let commands = [hello.through_server(), vec![failover, words(&KILL_CLIENTS)]].concat();
+                with_hello_channel(old, transaction(commands))?
+            }
+            None => vec![failover],
+        };
+        let mut target = self.connect(&group.name, to)?;
+        // The sentinels replace a target that does not answer. They must have the old primary back before that.
+        let limit = ABORT_AFTER.min(self.failure_timeout(group) / 2);
+        let refusal = match old.pipeline(commands) {
+            Err(error @ ClientError::Rejected(_)) => Some(error),
+            result => result.map(|_| None)?,
+        };
+        let is_over = || {
+            // By itself, a replica only reports its offset once a second. This command has no reply.
+            let _ = target.send([["REPLCONF", "GETACK", "*"]], 0);
+            Ok(old.replication()?.is_handing_over == Some(false))
+        };
+        if !poll(limit, is_over)? {
+            // It is refused if the handover has just ended.
+            let _ = old.command(&["FAILOVER", "ABORT"]);
+        }
+        if !old.replication()?.is_primary() {
+            return Ok(());
+        }
+
+        if let Some(hello) = hello {
+            target.set_reply_timeout(limit / 4);
+            match target.replication() {
+                // The sentinels have promoted it, or it has thawed. Either way, it is the one that they name.
+                Ok(state) if state.is_primary() => {
+                    return Err(StepError::Outdated(format!("{to} is already a primary")));
+                }
+                _ => self.retract(group, hello)?,
+            }
+            // Its clients now have to go back. If it is down or frozen, they notice.
+            let _ = target.command(&KILL_CLIENTS);
+        }
+        Err(refusal.map_or_else(|| StepError::SwitchoverAborted(to.to_owned()), StepError::from))
+    }
+
+    /// For Redis 6.0. Writes that have not reached the replica after [`DRAIN_TIME`] are lost. If this is interrupted, both
+    /// servers stay replicas until the next run, or until Sentinel promotes one.
+    fn demote_and_promote(
+        &self,
+        group: &Group,
+        old: &mut RedisClient,
+        (to, new): (&str, &mut RedisClient),
+        hello: Option<&Hello<'_>>,
+    ) -> Result<(), StepError> {
+        let (host, port) = self.replication_address(group, to)?;
+        let mut promote = vec![words(&["REPLICAOF", "NO", "ONE"])];
+        if let Some(hello) = hello {
+            promote = transaction([promote, hello.through_server()].concat());
+            // In an upgrade, the replica already has the new version.
+            if can_hand_over(group, to) {
+                promote = with_hello_channel(new, promote)?;
+            }
+        }
+        // The pause holds up our own commands too. Other clients may come first after it, but `CLIENT KILL` drops the
+        // replies to their writes.
+        let pause = words(&["CLIENT", "PAUSE", &DRAIN_TIME.as_millis().to_string()]);
+        let demote = transaction(vec![words(&["REPLICAOF", &host, &port]), words(&KILL_CLIENTS)]);
+        old.pipeline([vec![pause], demote].concat())?;
+        poll(DRAIN_TIME, || Ok(!new.replication()?.upstream.is_some_and(|upstream| upstream.is_up)))?;
+        Ok(new.pipeline(promote).map(drop)?)
+    }
+
+    /// Starts an election for a cluster replica whose primary is down, and waits for the result.
+    pub(super) fn elect(&self, group: &Group, name: &str) -> Result<(), StepError> {
+        let mut replica = self.orphan(group, name)?;
+        replica.command(&["CLUSTER", "FAILOVER", "FORCE"])?;
+        let has_won = poll(HANDOVER_TIMEOUT, || Ok(replica.replication()?.is_primary()))?;
+        if !has_won {
+            return Err(self.not_elected(group, name));
+        }
+        // Shortly after a switchover and back, Redis wins with the votes and the epoch of its previous election. The other
+        // nodes then keep the old primary.
+        let nodes = replica.cluster_nodes()?;
+        let primary =
+            group.member(name).and_then(Member::primary).map(|old| node_id(group, old)).transpose()?;
+        if nodes.others().any(|node| Some(node.id.as_str()) == primary && node.epoch > nodes.myself().epoch) {
+            replica.command(&["CLUSTER", "BUMPEPOCH"])?;
+        }
+        Ok(())
+    }
+
+    fn not_elected(&self, group: &Group, name: &str) -> StepError {
+        StepError::NotElected { name: name.to_owned(), delay: self.time_after_lost_election(group) }
+    }
+
+    fn hand_over_shard(
+        &self,
+        group: &Group,
+        old: &mut RedisClient,
+        (to, new): (&str, &mut RedisClient),
+    ) -> Result<(), StepError> {
+        new.command(&["CLUSTER", "FAILOVER"])?;
+        if !poll(HANDOVER_TIMEOUT, || Ok(new.replication()?.is_primary()))? {
+            let is_lagging = !keeps_up(old, new)?;
+            return Err(if is_lagging {
+                StepError::SwitchoverAborted(to.to_owned())
+            } else {
+                self.not_elected(group, to)
+            });
+        }
+        // Redis 6.2 keeps its clients paused for ten seconds. Redis 6.0 does not, and lacks the command.
+        if poll(HANDOVER_TIMEOUT, || Ok(!old.replication()?.is_primary()))? {
+            let _ = old.command(&["CLIENT", "UNPAUSE"]);
+        }
+        Ok(())
+    }
+
+    pub(super) fn announce(&self, group: &Group, primary: &str) -> Result<(), StepError> {
+        let hello = self.hello(group, primary).ok_or_else(|| StepError::NotConnected(primary.to_owned()))?;
+        // The sentinels may have been read after a failover, and the servers before it.
+        self.confirm(group, group.running().map(|member| member.name.as_str()))?;
+        self.tell_sentinels(group, &hello, &[])?;
+        let is_named = |name: &str| {
+            group.watchers.iter().any(|watcher| {
+                watcher.view.as_ref().is_some_and(|view| view.primary.as_deref() == Some(name))
+            })
+        };
+        for member in group.running().filter(|member| member.name != primary && is_named(&member.name)) {
+            self.connect(&group.name, &member.name)?.command(&KILL_CLIENTS)?;
+        }
+        Ok(())
+    }
+}
+
+fn can_hand_over(group: &Group, name: &str) -> bool {
+    group.member(name).is_some_and(|member| member.can_hand_over)
+}
+
+fn keeps_up(primary: &mut RedisClient, replica: &mut RedisClient) -> Result<bool, StepError> {
+    let written = offset(primary)?;
+    poll(MAX_LAG, || Ok(offset(replica)? >= written))
+}
+
+/// The other replicas of a shard follow its new primary by themselves, but rarely one stays with the old one (seen on Redis 8.8).
+fn follow(replica: &mut RedisClient, primary_id: &str) -> Result<(), StepError> {
+    let is_following = || Ok(replica.cluster_nodes()?.myself().primary_id.as_deref() == Some(primary_id));
+    if !poll(HANDOVER_TIMEOUT, is_following)? {
+        replica.command(&["CLUSTER", "REPLICATE", primary_id])?;
+    }
+    Ok(())
+}

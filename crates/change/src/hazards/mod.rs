@@ -1,0 +1,261 @@
+//! What can go wrong with a change: each risk with its text. Other code says which one applies. Only the risks that
+//! come from the steps themselves, such as a restart without a replica, are in `plan/`.
+
+mod settings;
+
+use cachewright_model::{Deployment, NodeKind, Property};
+use cachewright_servers::catalog::Release;
+
+pub use self::settings::{DATA_SETTINGS, setting_hazard};
+use super::types::{Hazard, Risk};
+
+/// With `appendonly yes`, a server ignores its RDB file at startup.
+pub const ENABLE_AOF_FIRST: &str = "run `CONFIG SET appendonly yes` before the restart, and wait until `aof_rewrite_in_progress` in INFO \
+                         persistence is 0: a server that restarts without that file starts without data";
+pub const ONLY_SERVER_RESTARTS: &str = "no other server takes its clients while it restarts";
+
+const NEW_ADDRESS: &str =
+    "clients and servers that use the current address can no longer connect; see who is connected";
+const NO_PASSWORD: &str = "anyone who reaches the port then gets in without a password; check who can";
+
+/// The risks of turning TLS off, wherever the switch for it is.
+const NO_TLS_RISKS: &[Risk] = &[Risk::Exposure, Risk::Lockout];
+const NO_TLS: &str =
+    "clients that use TLS can no longer connect, and the others send passwords and data in plain text";
+
+/// A hazard whose text is always the same.
+#[derive(Debug, Clone, Copy)]
+pub enum Harm {
+    // Servers and their data.
+    Replacement,
+    PossibleRename,
+    LostInstance,
+    LostShard,
+    PossiblyLostShard,
+    LostModule,
+    EmptyServer,
+    EmptyPrimary,
+    EmptyMemcached,
+    Unmonitored,
+    // Users.
+    NoPassword,
+    FirstPassword,
+    LostPassword,
+    LostPermissions,
+    LostUser,
+    // The container or unit around a server.
+    OtherVolume,
+    OtherProject,
+    OtherSecret,
+    WiderReach,
+    LostPort,
+    LostName,
+    LeftNetwork,
+    // Keyspaces.
+    MovedKeys,
+    OtherFormat,
+    MovedCache,
+    OtherTags,
+    SharedTags,
+    NewQueue,
+}
+
+impl Harm {
+    pub fn hazard(self) -> Hazard {
+        Hazard::new(self.risk(), self.warning())
+    }
+
+    fn risk(self) -> Option<Risk> {
+        match self {
+            Self::Replacement
+            | Self::PossibleRename
+            | Self::LostInstance
+            | Self::LostShard
+            | Self::PossiblyLostShard
+            | Self::LostModule
+            | Self::EmptyServer
+            | Self::EmptyPrimary
+            | Self::EmptyMemcached
+            | Self::OtherVolume
+            | Self::OtherProject => Some(Risk::DataLoss),
+            Self::NoPassword | Self::WiderReach => Some(Risk::Exposure),
+            Self::Unmonitored
+            | Self::FirstPassword
+            | Self::LostPassword
+            | Self::LostPermissions
+            | Self::LostUser
+            | Self::OtherSecret
+            | Self::LostPort
+            | Self::LostName => Some(Risk::Lockout),
+            Self::LeftNetwork
+            | Self::MovedKeys
+            | Self::OtherFormat
+            | Self::MovedCache
+            | Self::OtherTags
+            | Self::SharedTags
+            | Self::NewQueue => None,
+        }
+    }
+
+    fn warning(self) -> &'static str {
+        match self {
+            Self::Replacement => {
+                "the new servers start without data, at another address; create them under another name, copy the data, \
+                 and move the clients"
+            }
+            Self::PossibleRename => {
+                "if a new deployment takes its place, that starts empty and at another address; copy the data, and move \
+                 the clients"
+            }
+            Self::LostInstance => {
+                "a cache that this no longer covers is deleted with its data; read the plan"
+            }
+            Self::LostShard => {
+                "a removed shard takes its keys along: move its slots away first, with `apply --no-ssh`"
+            }
+            Self::PossiblyLostShard => {
+                "if it is the last node of its shard, it takes the keys along: see CLUSTER NODES, and move its slots \
+                 away first"
+            }
+            // `rdbLoadObject` in rdb.c fails on a key whose module is not loaded.
+            Self::LostModule => {
+                "a server does not start if its data files have keys of a module that it lacks, and the module's \
+                 commands fail; make sure that nothing uses it"
+            }
+            Self::EmptyServer => "this server saves nothing, so it comes back empty",
+            Self::EmptyPrimary => {
+                "this server saves nothing. A primary comes back empty, and its replicas copy that: fail over first"
+            }
+            Self::EmptyMemcached => "memcached comes back empty; restart one server at a time",
+            Self::Unmonitored => "clients that ask the sentinels for this name no longer find a primary",
+            Self::NoPassword => NO_PASSWORD,
+            Self::FirstPassword => "clients that send no password can then no longer connect",
+            Self::LostPassword => {
+                "clients with other passwords can then no longer log in. Give them the new one first"
+            }
+            Self::LostPermissions => "clients that use it may lose their login or permissions",
+            Self::LostUser => "deleting it disconnects its clients",
+            Self::OtherVolume => {
+                "the server starts empty unless its data is in the new place: stop it, and copy the files"
+            }
+            Self::OtherProject => {
+                "its volumes get new names, so the server starts empty: copy the data first"
+            }
+            Self::OtherSecret => "if this changes a password, make sure that all clients have the new one",
+            Self::WiderReach => {
+                "more clients can reach the server; check who can, and that it needs a password"
+            }
+            Self::LostPort => {
+                "clients that use the old port or address can no longer connect; see who is connected"
+            }
+            Self::LostName => NEW_ADDRESS,
+            Self::LeftNetwork => {
+                "clients on a network that it leaves can no longer connect; check which networks they are on"
+            }
+            Self::MovedKeys => "the application no longer finds the existing keys: copy those that it needs",
+            Self::OtherFormat => "the existing keys have the old format: give the keyspace a new prefix",
+            Self::MovedCache => {
+                "it starts empty, and old and new processes do not see each other's invalidations: replace all at once, \
+                 or accept stale values until `ttl` ends"
+            }
+            Self::OtherTags => {
+                "old and new processes have different tags, and miss each other's invalidations: replace all at once, or \
+                 accept stale values until `ttl` ends"
+            }
+            Self::SharedTags => {
+                "old processes change its tags without regard to it: replace all of them before you use it"
+            }
+            Self::NewQueue => {
+                "old processes do not see queued writes: replace all of them before the first `put`"
+            }
+        }
+    }
+}
+
+/// Why a property of a managed cache must not be changed without a check, apart from the settings that it stands for.
+pub(super) fn property_hazard(property: Property, old: &Deployment, new: &Deployment) -> Option<Hazard> {
+    let (from, to) = (old.managed.as_ref()?, new.managed.as_ref()?);
+    let (risks, warning): (&[Risk], _) = match property {
+        Property::Version => (&[Risk::Irreversible], "an upgrade cannot be undone"),
+        Property::Size | Property::Shards if new.total_memory() < old.total_memory() => (
+            &[Risk::Eviction],
+            "it has less memory then: keys are evicted, or the change fails if they do not fit",
+        ),
+        Property::Tls if new.tls.is_none() => (NO_TLS_RISKS, NO_TLS),
+        Property::Tls | Property::Topology => {
+            (&[Risk::Lockout], "clients must change too, or can no longer connect")
+        }
+        Property::Snapshots if to.snapshot_days < from.snapshot_days => {
+            (&[Risk::DataLoss], "older snapshots are deleted")
+        }
+        Property::Replicas if to.replicas == 0 => (&[Risk::Removal], "no other node has the data then"),
+        _ => return None,
+    };
+    Some(Hazard::new(risks.iter().copied(), warning))
+}
+
+/// The risk of removing a node from this deployment. The loss of a whole shard is [`Harm::LostShard`].
+pub fn removal_hazard(deployment: &Deployment) -> Hazard {
+    if deployment.managed.is_some() {
+        return Hazard::new(
+            [Risk::DataLoss],
+            "it is deleted with its data; under a new name, a cache starts empty",
+        );
+    }
+    let warning = match deployment.kind {
+        NodeKind::Server if deployment.is_standalone() => {
+            "no other server has its data; make sure that no client uses it"
+        }
+        NodeKind::Server | NodeKind::Sentinel => "make sure that no client depends on its address",
+        NodeKind::Memcached => "its items are lost; remove it from the clients first",
+    };
+    Hazard::new([Risk::Removal], warning)
+}
+
+/// The warning of [`Risk::Irreversible`] for an upgrade of a server of our own.
+pub fn no_way_back(from: Release, to: Release) -> String {
+    format!("{from} cannot load what {to} writes: to be able to go back, copy the data first")
+}
+
+/// A new version that cannot load the data files of the old one. With `misses_aof`, it does not even find them.
+pub fn incompatible_data(old_name: &str, new_name: &str, misses_aof: bool) -> Hazard {
+    let outcome =
+        if misses_aof { "starts empty (with `appendonly yes`) or not at all" } else { "does not start" };
+    let warning = format!(
+        "{new_name} {outcome} with the data files of {old_name}. Set up new servers beside these, and copy the keys with a \
+         migration tool"
+    );
+    Hazard::new([Risk::DataLoss], warning)
+}
+
+/// A new engine that may load the data of the old one, where `apply` cannot try that on a replica.
+pub fn foreign_data(old_name: &str, new_name: &str) -> Hazard {
+    let warning = format!(
+        "{new_name} does not start with the data files of {old_name}, unless it has `rdb-version-check relaxed` and knows all \
+         their types. See `cachewright explain upgrade#between-redis-and-valkey`"
+    );
+    Hazard::new([Risk::DataLoss], warning)
+}
+
+/// See [`can_share_cluster`](super::compatibility::can_share_cluster).
+pub fn mixed_cluster(old_name: &str, new_name: &str) -> Hazard {
+    let warning = format!(
+        "{old_name} and {new_name} cannot be in one cluster: Valkey then gives clients wrong addresses, and damages its cluster \
+         file. Set up a new cluster beside this one, and copy the keys with a migration tool"
+    );
+    Hazard::new([Risk::Downtime], warning)
+}
+
+/// A new version that reads a user's rules in another way. `losses` is such as `loses &*`.
+pub(super) fn reinterpreted_rules(losses: &str) -> Hazard {
+    Hazard::new([Risk::Lockout], format!("with the new version, it {losses}"))
+}
+
+/// A write-behind queue, by its key, that no client flushes any more.
+pub fn lost_queue(queue: &str) -> Hazard {
+    let warning = format!(
+        "drain the queue first, or its acknowledged writes are never saved: stop the calls of `put`, and run `flush` \
+         with the old client until `HLEN {queue}`, sent as an admin, is 0"
+    );
+    Hazard::new([Risk::DataLoss], warning)
+}

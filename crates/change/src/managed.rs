@@ -1,0 +1,257 @@
+//! Compares two descriptions of a cache on a managed service, and says what each change costs there. For `drift`, one of
+//! them is made from what the service reports.
+
+use cachewright_diagnostic::Span;
+use cachewright_live::ServerState;
+use cachewright_model::users::{Account, UserDifference, UsersOrigin};
+use cachewright_model::{
+    AnyNode, ConfigEntry, ConfigValue, Deployment, Differences, Managed, Model, NOT_REPORTED, Property,
+    PropertyDifference, PropertyValue, SecretSource, ServerConfig, SettingKey, UnknownValue, ValueOrigin,
+};
+use cachewright_platforms::{Cost, backend};
+use cachewright_servers::catalog::managed::{Parameter, ParameterChange};
+
+use super::config;
+use super::hazards::{Harm, property_hazard};
+use super::secrets::SecretCache;
+use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+use crate::running::serving;
+
+const REQUIREPASS: &str = "requirepass";
+pub const IN_NEW_CACHE: &str = "only in a new cache";
+
+/// A deployment on a managed service, with its configuration.
+pub struct Cache<'d> {
+    deployment: &'d Deployment,
+    managed: &'d Managed,
+    config: ServerConfig,
+}
+
+/// Where the old side of a comparison comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum OldSide {
+    /// A spec, or the service's own files.
+    Declared,
+    /// What the service reports.
+    Reported,
+}
+
+impl<'d> Cache<'d> {
+    /// `None` on other platforms. Passwords that `secrets` lacks are compared by their references.
+    pub fn new(deployment: &'d Deployment, secrets: &dyn SecretSource) -> Option<Self> {
+        let node = AnyNode::new(deployment, deployment.nodes.first()?);
+        let mut config = ServerConfig::from_managed(&node, deployment.target, secrets)?.on_last_version();
+        // It is compared as the topology.
+        config.remove(&SettingKey::Setting("cluster-enabled".to_owned()));
+        Some(Cache { deployment, managed: deployment.managed.as_ref()?, config })
+    }
+
+    fn parameter(&self, name: &str) -> Option<&'d Parameter> {
+        self.managed.parameter_for(&SettingKey::setting(&self.deployment.target, name))
+    }
+}
+
+pub fn manual(text: &str) -> Action {
+    Action::Manual(text.to_owned())
+}
+
+fn property_change(property: Property, old: Option<&PropertyValue>, new: &PropertyValue) -> Change {
+    let shown = |value: &PropertyValue| ComparedValue::Text(value.to_string());
+    Change::new(subject(property), ChangeClass::Changed, shown(new), old.map_or(ComparedValue::Absent, shown))
+}
+
+pub fn subject(property: Property) -> Subject {
+    if property == Property::Version { Subject::Version } else { Subject::Runtime(property.name()) }
+}
+
+/// That a cache serves no clients. `status` is the service's word for that.
+pub fn outage(status: &str) -> Change {
+    let (wanted, live) =
+        (ComparedValue::Text("available".to_owned()), ComparedValue::Text(status.to_owned()));
+    Change::new(Subject::State, ChangeClass::Changed, wanted, live)
+        .action(manual("see its events at the service"))
+}
+
+/// That a deployment starts anew, for this reason.
+pub fn replacement(reason: &str, span: Span) -> Change {
+    let change = Change::new(
+        Subject::Replacement,
+        ChangeClass::Changed,
+        ComparedValue::Text(reason.to_owned()),
+        ComparedValue::Absent,
+    );
+    change.action(Action::Restart).risky(Harm::Replacement.hazard()).with_span(Some(span))
+}
+
+/// The changes of properties, parameters and users. Their risks are those that they have on any platform.
+pub fn compare(mut old: Cache<'_>, mut new: Cache<'_>, old_side: OldSide) -> Vec<Change> {
+    keep_comparable(&mut old, &mut new, old_side);
+    let mut differences = cachewright_model::compare(&old.config, &new.config);
+    let properties = std::mem::take(&mut differences.properties);
+    let mut of_config = config_changes(differences, &old, &new, old_side);
+    let (mut changes, mut replaced_by) = (Vec::new(), None);
+    let is_part =
+        |change: &Change, property: Property| property.settings().iter().any(|name| change.is_setting(name));
+    // The settings of these properties are not in the spec: they are our reading of what a service reports, or follow
+    // from a new node type.
+    let replaces_settings = |property| old_side == OldSide::Reported || property == Property::NodeType;
+    for difference in &properties {
+        let PropertyDifference { property, old: live, new: wanted } = *difference;
+        if !difference.is_certain() {
+            changes.push(Change::unreadable(subject(property), NOT_REPORTED).with_span(wanted.span));
+            continue;
+        }
+        let change = property_change(property, live, &wanted.value).with_span(wanted.span);
+        let cost = backend(new.deployment.platform()).cost(property, old.deployment, new.deployment);
+        let Cost::InPlace { how, note } = cost else {
+            replaced_by = replaced_by.or(Some(property.name()));
+            changes.push(change.action(manual(IN_NEW_CACHE)));
+            continue;
+        };
+        let of_settings = of_config
+            .iter()
+            .filter(|change| is_part(change, property))
+            .find_map(|change| change.hazard.clone());
+        let hazard = match of_settings {
+            // The change of the setting has it already.
+            Some(_) if !replaces_settings(property) => None,
+            Some(hazard) => Some(hazard),
+            None => property_hazard(property, old.deployment, new.deployment),
+        };
+        changes.push(Change { hazard, note: note.map(str::to_owned), ..change.action(manual(how)) });
+    }
+    for &property in new.deployment.platform().properties() {
+        let differs = properties.iter().any(|difference| difference.property == property);
+        if replaces_settings(property) && (differs || old_side == OldSide::Reported) {
+            of_config.retain(|change| !is_part(change, property));
+        }
+    }
+
+    for change in of_config {
+        let parameter = match &change.subject {
+            Subject::Setting(name) => new.parameter(name).or(old.parameter(name)),
+            _ => None,
+        };
+        let how = match parameter {
+            _ if change.action.is_none() => None,
+            Some(parameter) if parameter.change == ParameterChange::Creation => {
+                replaced_by = replaced_by.or(Some(&parameter.name));
+                Some(IN_NEW_CACHE)
+            }
+            Some(parameter) if parameter.change == ParameterChange::Reboot => Some("at the next reboot"),
+            _ => Some("in place"),
+        };
+        changes.push(Change { action: how.map(manual), ..change });
+    }
+    if let (Some(name), OldSide::Declared) = (replaced_by, old_side) {
+        changes.push(replacement(&format!("because of its {name}"), new.deployment.name.span));
+    }
+    changes
+}
+
+/// Removes the passwords and users that would differ although the caches do not.
+fn keep_comparable(old: &mut Cache<'_>, new: &mut Cache<'_>, old_side: OldSide) {
+    let (live, wanted) = (&mut old.config, &mut new.config);
+    let requirepass = SettingKey::setting(&wanted.target, REQUIREPASS);
+    // A service never reports the password. One that leaves the spec does not open the cache if users or the service
+    // provide another. The change of the default user then says what happens.
+    let is_replaced = wanted.get(&requirepass).value == ConfigValue::Unset
+        && (!new.deployment.users.is_empty() || new.deployment.platform().capabilities().always_has_password);
+    if is_replaced || old_side == OldSide::Reported {
+        live.remove(&requirepass);
+        wanted.remove(&requirepass);
+    }
+    if old_side == OldSide::Reported {
+        if live.users.origin != UsersOrigin::NoAcl {
+            live.users.origin = UsersOrigin::Reported;
+        }
+        live.users.reduce_to_shown(Account::can_log_in);
+        wanted.users.reduce_to_shown(Account::can_log_in);
+    }
+}
+
+/// The changes of parameters and users. What could not be read of the parameters is one change.
+fn config_changes(
+    mut differences: Differences<'_>,
+    old: &Cache<'_>,
+    new: &Cache<'_>,
+    old_side: OldSide,
+) -> Vec<Change> {
+    let (live, wanted, platform) = (&old.config, &new.config, new.deployment.platform());
+    // Some APIs never show what CONFIG SET has set.
+    if old_side == OldSide::Reported && !platform.capabilities().reports_parameters {
+        differences
+            .settings
+            .retain(|difference| [live, wanted].iter().all(|config| config.entry(&difference.key).is_some()));
+    }
+    // Like a setting that is unknown on both sides, this is no difference.
+    if [live, wanted].iter().all(|config| config.users.incomplete_reason().is_some()) {
+        differences
+            .users
+            .retain(|difference| !matches!(difference, UserDifference::Unknown { name: None, .. }));
+    }
+    let is_hidden = |entry: &ConfigEntry| {
+        matches!(entry.value, ConfigValue::Unknown(UnknownValue::Hidden | UnknownValue::NeverReported))
+    };
+    let hidden: Vec<_> = differences
+        .settings
+        .extract_if(.., |difference| is_hidden(&difference.old) || is_hidden(&difference.new))
+        .collect();
+    let mut changes = config::from_differences(differences, live, wanted);
+    if let Some(first) = hidden.first() {
+        let subject = match hidden.len() {
+            1 => Subject::Setting(first.key.name_in(&wanted.target).to_owned()),
+            _ => Subject::AllSettings,
+        };
+        changes.insert(0, Change::unreadable(subject, NOT_REPORTED));
+    }
+    let is_rotation = |change: &&mut Change| {
+        change.is_setting(REQUIREPASS) && change.live.is_secret() && change.wanted.is_secret()
+    };
+    if let Some(rotation) = changes.iter_mut().find(is_rotation) {
+        rotation.note.clone_from(&platform.advice().new_password);
+    }
+    changes
+}
+
+/// Compares what the endpoint shows in INFO, ACL LIST and CONFIG GET. What a service never shows is left out.
+pub(super) fn compare_endpoint(
+    model: &Model,
+    node: &AnyNode<'_>,
+    server: &ServerState,
+    secrets: &SecretCache<'_>,
+) -> Vec<Change> {
+    let deployment = node.deployment;
+    let Some(managed) = &deployment.managed else { return Vec::new() };
+    let (identity, version) = (&server.identity, managed.version);
+    let mut live = server.config.clone();
+    let mut wanted = ServerConfig::from_node(model, node, live.target, secrets);
+    // The service chooses the values for these, and reports them in its own way.
+    for name in [REQUIREPASS, "appendfsync", "maxmemory", "save"] {
+        if managed.parameters.iter().all(|parameter| parameter.name != name) {
+            wanted.remove(&SettingKey::setting(&live.target, name));
+        }
+    }
+    // No parameter sets it, but INFO shows it.
+    if let Some(value) = node.config().and_then(|config| config.value("appendonly")) {
+        let origin = ValueOrigin::Written(node.setting("appendonly").and_then(|setting| setting.value_span));
+        wanted.set(SettingKey::Setting("appendonly".to_owned()), vec![value.clone()], origin);
+    }
+    live.users.reduce_to_shown(|account| account.permissions.enabled);
+    wanted.users.reduce_to_shown(Account::can_log_in);
+    let mut differences = cachewright_model::compare(&live, &wanted);
+    differences.settings.retain(|difference| difference.is_certain);
+    let mut changes = config::from_differences(differences, &live, &wanted);
+    if identity.engine != version.engine || !version.version.contains(identity.version) {
+        let change = property_change(
+            Property::Version,
+            None,
+            &PropertyValue::Version(version.engine, version.version),
+        );
+        let live = ComparedValue::Text(identity.to_string());
+        changes.push(Change { live, ..change }.with_span(Some(deployment.version_span)));
+    }
+    changes.extend(serving::compare(server));
+    // Commands would be refused, or undone by the service.
+    changes.into_iter().map(|change| Change { action: None, ..change }).collect()
+}

@@ -1,0 +1,79 @@
+//! The order in which the changes of one server can be made, and how they affect each other.
+
+use cachewright_model::{AnyNode, NodeKind, ServerConfig, Topology};
+use cachewright_render::client_files;
+
+use super::hazards::{ENABLE_AOF_FIRST, Harm};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+
+/// Puts the changes of a server into an order in which each can be made. Takes the old and the new node, and their
+/// configurations.
+pub fn sort(changes: &mut Vec<Change>, [old_node, node]: [&AnyNode<'_>; 2], [old, new]: [&ServerConfig; 2]) {
+    for change in &mut *changes {
+        // A server refuses more clients than its open file limit allows. The unit raises that limit.
+        if change.is_setting("maxclients") && client_files(node) > client_files(old_node) {
+            change.action = Some(Action::Restart);
+            change.hazard.take_if(|hazard| hazard.risks.is_empty());
+        }
+        // `apply` restarts a sentinel for every change, because it does not report all of its settings.
+        if new.kind == NodeKind::Sentinel && matches!(change.action, Some(Action::Commands(_))) {
+            change.action = Some(Action::Restart);
+        }
+    }
+    let restarts = changes.iter().any(Change::needs_restart);
+    if restarts && new.boolean("appendonly") == Some(true) {
+        for change in changes.iter_mut().filter(|change| change.is_setting("appendonly")) {
+            change.note = Some(ENABLE_AOF_FIRST.to_owned());
+        }
+    }
+    if restarts && let Some(harm) = restart_data_loss(node, old) {
+        let to_value = |text: &str| ComparedValue::Text(text.to_owned());
+        let change = Change::new(
+            Subject::Data,
+            ChangeClass::Changed,
+            to_value("lost at the restart"),
+            to_value("in memory only"),
+        );
+        changes.push(change.action(Action::Restart).risky(harm.hazard()));
+    }
+    changes.sort_by_key(|change| {
+        (change.subject == Subject::Files, change.needs_restart(), apply_rank(change), change.subject.clone())
+    });
+}
+
+/// The order in which a running server accepts changes.
+pub fn apply_rank(change: &Change) -> (u8, bool) {
+    let is_last = matches!(&change.subject, Subject::Setting(name) if APPLY_LAST.contains(&name.as_str()));
+    // Create users before the settings that log in as them, and delete users last.
+    let user_rank = match (&change.subject, &change.live, &change.wanted) {
+        (Subject::User(_), ComparedValue::Absent, _) | (Subject::Password(_), ..) => 0,
+        (Subject::User(_), _, ComparedValue::Absent) => 2,
+        _ => 1,
+    };
+    (user_rank, is_last)
+}
+
+/// Why a restart loses data, if it does.
+fn restart_data_loss(node: &AnyNode<'_>, running: &ServerConfig) -> Option<Harm> {
+    match running.kind {
+        NodeKind::Server => {
+            let saves = running.persists()?;
+            let has_replicas = node.deployment.has_replicas();
+            // A container hands over to a replica before it stops.
+            let hands_over = has_replicas
+                && node.platform().has_containers()
+                && !matches!(node.deployment.topology, Topology::Replicated { .. });
+            (!saves && !hands_over).then_some(if has_replicas {
+                Harm::EmptyPrimary
+            } else {
+                Harm::EmptyServer
+            })
+        }
+        NodeKind::Memcached => Some(Harm::EmptyMemcached),
+        NodeKind::Sentinel => None,
+    }
+}
+
+/// Settings that must be applied after the others. TLS needs its files first. `appendonly` starts a child process, and while
+/// that runs, it holds the sockets, so `bind` fails.
+const APPLY_LAST: [&str; 4] = ["appendonly", "tls-cluster", "tls-port", "tls-replication"];

@@ -1,0 +1,461 @@
+//! Compares clusters: whether every node is in its shard, every slot is served by the right shard, and there are no
+//! unknown nodes. The servers choose the primary of a shard, so a failover is not drift.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_live::{ClusterNode, ObservedSet, RequestError, Role, ServerState};
+use cachewright_model::placement::{RunningNode, ShardSlots, shard_primaries, wanted_slots};
+use cachewright_model::{Deployment, Node, NodeId, SLOT_COUNT, Shard, Slots, Topology};
+
+use super::roles::{ObservedServer, explain_link};
+use crate::running::NodeReport;
+use crate::{Action, Change, ChangeClass, ComparedValue, State, Subject};
+
+/// A node that answered, and its view of the cluster.
+struct ObservedMember<'s> {
+    server: ObservedServer<'s>,
+    /// The line of its `CLUSTER NODES` reply that has the `myself` flag.
+    myself: &'s ClusterNode,
+    /// All nodes that it knows, including itself.
+    known_nodes: &'s [ClusterNode],
+}
+
+/// A node of the cluster, whether or not it answered.
+struct KnownNode<'s> {
+    /// Its own, or else that of another node.
+    line: &'s ClusterNode,
+    /// The index of its shard in the spec.
+    shard: Option<usize>,
+}
+
+/// Compares the nodes of a cluster. Returns each difference with the index of the affected node in `reports`.
+pub(crate) fn compare(
+    deployment: &Deployment,
+    servers: &[ObservedServer<'_>],
+    set: &ObservedSet<'_>,
+    reports: &[NodeReport<'_>],
+) -> Vec<(usize, Change)> {
+    let Topology::Cluster { shards } = &deployment.topology else { return Vec::new() };
+    let mut out = Vec::new();
+    let mut members = Vec::new();
+    for server in servers {
+        match server.reported.observed.cluster.as_ref().map(|view| &view.nodes) {
+            Some(Ok(nodes)) => {
+                members.push(ObservedMember {
+                    server: *server,
+                    myself: nodes.myself(),
+                    known_nodes: nodes.all(),
+                });
+            }
+            unknown => {
+                let error =
+                    unknown.and_then(|nodes| nodes.as_ref().err()).unwrap_or(&RequestError::NotRequested);
+                let reason = format!("CLUSTER NODES: {error}");
+                out.push((server.report_index, Change::unreadable(Subject::Cluster, reason)));
+            }
+        }
+    }
+    let observed: BTreeSet<&NodeId> = members.iter().map(|member| &member.server.node.id).collect();
+    let unobserved = deployment.nodes.iter().filter(|node| !observed.contains(&node.id)).collect();
+    let cluster =
+        ClusterComparison { deployment, shards, set, members, unchecked_nodes: unobserved, reports };
+    cluster.compare(&mut out);
+    out
+}
+
+struct ClusterComparison<'s> {
+    deployment: &'s Deployment,
+    shards: &'s [Shard],
+    set: &'s ObservedSet<'s>,
+    members: Vec<ObservedMember<'s>>,
+    /// Declared nodes that could not be checked.
+    unchecked_nodes: Vec<&'s Node>,
+    /// The differences of each server.
+    reports: &'s [NodeReport<'s>],
+}
+
+impl<'s> ClusterComparison<'s> {
+    fn compare(&self, out: &mut Vec<(usize, Change)>) {
+        let joined = self.set.cluster_ids();
+        let formed = joined.len() > 1;
+        for member in &self.members {
+            if !joined.contains(member.myself.id.as_str()) {
+                let live = if member.known_nodes.len() > 1 { State::UnknownToOthers } else { State::Alone };
+                let reason = if formed { "adds it" } else { "forms the cluster" };
+                let difference = self.changed(Subject::Cluster, "a node of the cluster", live.into());
+                out.push((member.server.report_index, difference.action(apply_action(reason))));
+            }
+        }
+        let joined: Vec<&ObservedMember<'s>> =
+            self.members.iter().filter(|member| joined.contains(member.myself.id.as_str())).collect();
+        let nodes = self.nodes(&joined);
+        let primaries = self.primaries(&nodes);
+        self.compare_shards(&joined, &primaries, out);
+        let unserved = self.compare_slots(&joined, &nodes, &primaries, out);
+        self.report_unknown_nodes(&joined, out);
+        for member in &joined {
+            self.report_open_slots(member, out);
+        }
+        // If nodes are missing or slots are not served, this explains why the cluster is down. Report its state only
+        // otherwise.
+        let is_explained = unserved || joined.len() < self.members.len();
+        let states = joined.iter().filter_map(|member| self.check_cluster_state(member));
+        out.extend(states.filter(|(_, change)| !is_explained || change.class == ChangeClass::Unreadable));
+        out.extend(joined.iter().filter_map(|member| self.check_replication_link(member, &joined)));
+    }
+
+    fn changed(&self, subject: Subject, wanted: &str, live: ComparedValue) -> Change {
+        Change::new(subject, ChangeClass::Changed, ComparedValue::Text(wanted.to_owned()), live)
+            .with_span(Some(self.deployment.name.span))
+    }
+
+    /// The nodes that answered, then those that only they know.
+    fn nodes(&self, joined: &[&ObservedMember<'s>]) -> Vec<KnownNode<'s>> {
+        let mut ids: BTreeSet<&str> = joined.iter().map(|member| member.myself.id.as_str()).collect();
+        let mut nodes: Vec<KnownNode<'s>> = joined
+            .iter()
+            .map(|member| KnownNode { line: member.myself, shard: self.shard_of(member.server.node) })
+            .collect();
+        for member in joined {
+            for line in member.known_nodes.iter().filter(|line| ids.insert(&line.id)) {
+                let shard = match self.unchecked_at(member, line)[..] {
+                    [declared] => self.shard_of(declared),
+                    _ => None,
+                };
+                nodes.push(KnownNode { line, shard });
+            }
+        }
+        nodes
+    }
+
+    /// The ID of each shard's primary. See [`shard_primaries`].
+    fn primaries(&self, nodes: &[KnownNode<'s>]) -> Vec<Option<String>> {
+        let running = nodes.iter().map(|KnownNode { line, shard }| RunningNode {
+            shard: *shard,
+            is_primary: line.primary_id.is_none(),
+            primary: nodes.iter().position(|other| line.primary_id.as_ref() == Some(&other.line.id)),
+            slots: &line.slots,
+        });
+        let declared: Vec<_> =
+            self.shards.iter().map(|shard| (&shard.slots, shard.has_pinned_slots)).collect();
+        let primaries = shard_primaries(&declared, &running.collect::<Vec<_>>());
+        primaries.into_iter().map(|index| Some(nodes[index?].line.id.clone())).collect()
+    }
+
+    /// The index of the shard in which a node is declared.
+    fn shard_of(&self, node: &Node) -> Option<usize> {
+        self.shards
+            .iter()
+            .position(|shard| shard.nodes().any(|index| self.deployment.nodes[index].id == node.id))
+    }
+
+    /// Reports nodes that are not in their declared shard.
+    fn compare_shards(
+        &self,
+        joined: &[&ObservedMember<'s>],
+        primaries: &[Option<String>],
+        out: &mut Vec<(usize, Change)>,
+    ) {
+        for member in joined {
+            let Some(index) = self.shard_of(member.server.node) else { continue };
+            if primaries[index].as_deref() == Some(member.myself.shard_primary_id()) {
+                continue;
+            }
+            let wanted = format!("shard {}", self.shards[index].id.0);
+            let current =
+                primaries.iter().position(|other| other.as_deref() == Some(member.myself.shard_primary_id()));
+            let live = match current {
+                Some(other) => State::Shard(self.shards[other].id.0),
+                None if member.myself.primary_id.is_none() && member.myself.slots.0.is_empty() => {
+                    State::PrimaryWithoutSlots
+                }
+                None => State::ShardOf(self.node_name(member.myself.shard_primary_id())),
+            };
+            let action = if member.myself.slots.0.is_empty() || current.is_some() {
+                apply_action("moves it to its shard")
+            } else {
+                apply_action("moves its slots to the shards that should have them")
+            };
+            let difference = self.changed(Subject::Cluster, &wanted, live.into()).action(action);
+            // A replica migrates only if its old primary keeps another one.
+            let has_others = primaries[index].is_some()
+                && member.known_nodes.iter().any(|node| node.primary_id == primaries[index]);
+            let migrated = member.myself.primary_id.is_some() && allows_migration(member) && has_others;
+            let difference = if migrated {
+                Change { class: ChangeClass::Expected, ..difference }.note(
+                    "replicas move to a primary that has lost its own (cluster-allow-replica-migration)",
+                )
+            } else {
+                difference
+            };
+            out.push((member.server.report_index, difference));
+        }
+    }
+
+    /// Reports slots that are not served by their shard, at the primary of that shard. Returns whether some are not
+    /// served at all.
+    fn compare_slots(
+        &self,
+        joined: &[&ObservedMember<'s>],
+        nodes: &[KnownNode<'s>],
+        primaries: &[Option<String>],
+        out: &mut Vec<(usize, Change)>,
+    ) -> bool {
+        let mut unserved = false;
+        // Trust each node about its own slots. For nodes that could not be checked, use what others know about them.
+        let mut owner: Vec<Option<&str>> = vec![None; SLOT_COUNT.into()];
+        for KnownNode { line: node, .. } in nodes.iter().rev() {
+            for slot in node.slots.iter() {
+                if let Some(owner) = owner.get_mut(usize::from(slot)) {
+                    *owner = Some(node.id.as_str());
+                }
+            }
+        }
+        // A single node, or one that knows no others, says nothing about the slots of other nodes.
+        let formed = joined.len() > 1;
+        for (index, wanted) in self.wanted_slots(primaries, &owner).into_iter().enumerate() {
+            let (shard, primary) = (&self.shards[index], &primaries[index]);
+            // Report at the shard's primary, or else at the first node of the shard that answered, or else at the first
+            // of all.
+            let shard_members =
+                || joined.iter().filter(|member| self.shard_of(member.server.node) == Some(index));
+            let at_primary =
+                shard_members().find(|member| Some(member.myself.id.as_str()) == primary.as_deref());
+            let fallback = if formed { joined.first() } else { None };
+            let Some(reporter) = at_primary.or_else(|| shard_members().next()).or(fallback) else { continue };
+            let is_known = nodes.iter().any(|node| node.shard == Some(index));
+            let primary = primary.as_deref().unwrap_or_default();
+            let mut misplaced: BTreeMap<Option<&str>, Vec<u16>> = BTreeMap::new();
+            for slot in wanted.iter() {
+                let actual_owner = owner.get(usize::from(slot)).copied().flatten();
+                // If none of the shard's nodes is known, any node may be the right one.
+                if actual_owner != Some(primary) && (actual_owner.is_none() || is_known) {
+                    misplaced.entry(actual_owner).or_default().push(slot);
+                }
+            }
+            for (actual_owner, slots) in misplaced {
+                unserved |= actual_owner.is_none();
+                let wanted = format!("shard {}", shard.id.0);
+                let live = match actual_owner {
+                    None => State::NotServed.into(),
+                    Some(id) => match primaries.iter().position(|other| other.as_deref() == Some(id)) {
+                        Some(other) => State::Shard(self.shards[other].id.0).into(),
+                        None => ComparedValue::Text(self.node_name(id)),
+                    },
+                };
+                let action = match actual_owner {
+                    None => apply_action("assigns them if the cluster has no keys yet"),
+                    Some(_) => apply_action("moves them"),
+                };
+                let subject = Subject::Slots(slots.into_iter().collect::<Slots>().to_string());
+                out.push((reporter.server.report_index, self.changed(subject, &wanted, live).action(action)));
+            }
+        }
+        unserved
+    }
+
+    /// The slots that `apply` would give each shard. `owner` has the ID of the node that serves each slot.
+    fn wanted_slots(&self, primaries: &[Option<String>], owner: &[Option<&str>]) -> Vec<Slots> {
+        let mut by_id: BTreeMap<&str, Vec<u16>> = BTreeMap::new();
+        for (slot, id) in (0..SLOT_COUNT).zip(owner) {
+            if let Some(id) = id {
+                by_id.entry(id).or_default().push(slot);
+            }
+        }
+        let mut take = |id: &Option<String>| by_id.remove(id.as_deref()?);
+        let current: Vec<Slots> =
+            primaries.iter().map(|id| take(id).into_iter().flatten().collect()).collect();
+        let shards = self.shards.iter().zip(&current).map(|(shard, current)| ShardSlots {
+            declared: &shard.slots,
+            is_pinned: shard.has_pinned_slots,
+            current,
+        });
+        wanted_slots(&shards.collect::<Vec<_>>())
+    }
+
+    /// Reports nodes that are not in the spec, once each.
+    fn report_unknown_nodes(&self, joined: &[&ObservedMember<'s>], out: &mut Vec<(usize, Change)>) {
+        let declared_ids: BTreeSet<&str> =
+            self.members.iter().map(|member| member.myself.id.as_str()).collect();
+        let mut reported = BTreeSet::new();
+        for member in joined {
+            for node in member.known_nodes {
+                if declared_ids.contains(node.id.as_str())
+                    || !reported.insert(node.id.as_str())
+                    || !self.unchecked_at(member, node).is_empty()
+                {
+                    continue;
+                }
+                if !node.has_address() {
+                    out.push((member.server.report_index, self.without_address(node)));
+                    continue;
+                }
+                let address = format!("{}:{}", node.host, node.port);
+                let word = cachewright_live::Address::from(node.address()).shell_word();
+                let mut difference = Change::new(
+                    Subject::UnknownNode(address),
+                    ChangeClass::NotInSpec,
+                    ComparedValue::Absent,
+                    ComparedValue::Text(format!("node {}", node.id)),
+                )
+                .with_span(Some(self.deployment.name.span))
+                .action(Action::Manual(format!(
+                    "if it is yours, declare it, or run `apply` with `--trust {word}`, which removes it"
+                )));
+                if !node.slots.0.is_empty() {
+                    difference =
+                        difference.action(apply_action("moves its slots away")).note("it serves slots");
+                }
+                out.push((member.server.report_index, difference));
+            }
+        }
+    }
+
+    /// A node at whose address another one has answered. It stays in the cluster until it is forgotten.
+    fn without_address(&self, node: &ClusterNode) -> Change {
+        let live = ComparedValue::Text(format!("node {} without an address", node.id));
+        let difference = Change::new(Subject::Cluster, ChangeClass::NotInSpec, ComparedValue::Absent, live)
+            .with_span(Some(self.deployment.name.span));
+        if node.slots.0.is_empty() {
+            difference.note("it was reset or replaced").action(apply_action("makes the cluster forget it"))
+        } else {
+            difference.note("it was reset or replaced, and still has slots")
+        }
+    }
+
+    /// The nodes that could not be checked, and that a line of `reporter` can stand for. Clusters list IP addresses, so
+    /// with host names in the spec there may be several.
+    fn unchecked_at(&self, reporter: &ObservedMember<'s>, line: &ClusterNode) -> Vec<&'s Node> {
+        let reporter = self.set.member(&reporter.server.node.id.0);
+        let exact = reporter.and_then(|reporter| self.set.cluster_member(&reporter.endpoint, line));
+        let fits = |node: &&Node| match exact {
+            Some(member) => member.name == node.id.0,
+            None => self
+                .set
+                .member(&node.id.0)
+                .is_some_and(|member| member.endpoint.needs_dns_for(&line.address())),
+        };
+        self.unchecked_nodes.iter().copied().filter(fits).collect()
+    }
+
+    /// Reports a replica whose link to its primary is down although the primary is reachable.
+    fn check_replication_link(
+        &self,
+        member: &ObservedMember<'s>,
+        joined: &[&ObservedMember<'s>],
+    ) -> Option<(usize, Change)> {
+        let role = self.set.role(&member.server.node.id.0).filter(Role::is_disconnected)?;
+        let id = member.myself.primary_id.as_deref()?;
+        let primary = joined.iter().find(|other| other.myself.id == id)?;
+        let name = self.node_name(id);
+        let difference =
+            self.changed(Subject::Role, &format!("replica of {name}"), State::LinkDown(name.clone()).into());
+        let difference = explain_link(
+            difference,
+            &role,
+            name,
+            self.deployment,
+            &member.server,
+            &primary.server,
+            self.reports,
+        );
+        Some((member.server.report_index, difference))
+    }
+
+    /// Reports slots whose move was not finished.
+    fn report_open_slots(&self, member: &ObservedMember<'s>, out: &mut Vec<(usize, Change)>) {
+        // From Valkey 8.0, replicas repeat the open slots of their primary.
+        if member.myself.primary_id.is_some() {
+            return;
+        }
+        for open in &member.myself.open_slots {
+            let other = self.node_name(&open.peer_id);
+            let live = if open.is_migrating { State::MovingTo(other) } else { State::MovingFrom(other) };
+            let action = apply_action("finishes it");
+            let subject = Subject::Slots(open.slot.to_string());
+            out.push((
+                member.server.report_index,
+                self.changed(subject, "not moving", live.into()).action(action),
+            ));
+        }
+    }
+
+    fn check_cluster_state(&self, member: &ObservedMember<'s>) -> Option<(usize, Change)> {
+        let index = member.server.report_index;
+        match &member.server.reported.observed.cluster.as_ref()?.health {
+            Err(error) => {
+                Some((index, Change::unreadable(Subject::Cluster, format!("CLUSTER INFO: {error}"))))
+            }
+            Ok(health) if health.is_ok => None,
+            Ok(_) => {
+                let action = "run `CLUSTER NODES` on it to see which nodes it cannot reach".to_owned();
+                Some((
+                    index,
+                    self.changed(Subject::Cluster, "ok", State::ClusterDown.into())
+                        .action(Action::Manual(action)),
+                ))
+            }
+        }
+    }
+
+    /// The name of a node in the spec, or else its address.
+    fn node_name(&self, id: &str) -> String {
+        if let Some(member) = self.members.iter().find(|member| member.myself.id == id) {
+            return member.server.node.id.to_string();
+        }
+        let listed = self
+            .members
+            .iter()
+            .find_map(|member| Some((member, member.known_nodes.iter().find(|node| node.id == id)?)));
+        let Some((reporter, node)) = listed else { return format!("node {id}") };
+        match self.unchecked_at(reporter, node)[..] {
+            [declared] => declared.id.to_string(),
+            _ => format!("the node at {}:{}", node.host, node.port),
+        }
+    }
+}
+
+/// Reports a server that does not serve all keys because it is in cluster mode, in a deployment that is no cluster.
+pub(crate) fn check_stray_node(
+    deployment: &Deployment,
+    server: &ObservedServer<'_>,
+) -> Option<(usize, Change)> {
+    let observed = &server.reported.observed;
+    let (live, note) = match &observed.cluster.as_ref()?.health {
+        Err(error) => {
+            let reason = format!("CLUSTER INFO: {error}");
+            return Some((server.report_index, Change::unreadable(Subject::Cluster, reason)));
+        }
+        Ok(_) if observed.is_outside_cluster() => (State::Alone, "it has no slots, so it serves no keys"),
+        Ok(health) if !health.is_ok => (State::ClusterDown, "it refuses commands"),
+        Ok(health) if health.unserved_slots > Some(0) => {
+            (State::NotServed, "some slots have no working primary")
+        }
+        Ok(_) => return None,
+    };
+    let difference = Change::new(
+        Subject::Cluster,
+        ChangeClass::Changed,
+        ComparedValue::Text("ok".to_owned()),
+        live.into(),
+    )
+    .with_span(Some(deployment.name.span))
+    .note(note)
+    .action(Action::Manual("declare its whole cluster, or turn off `cluster-enabled`".to_owned()));
+    Some((server.report_index, difference))
+}
+
+/// Whether replicas may migrate to other shards (on by default; always before 7.0).
+fn allows_migration(member: &ObservedMember<'_>) -> bool {
+    member.server.reported.config.boolean("cluster-allow-replica-migration") != Some(false)
+}
+
+/// `effect` says what `apply` does about a difference.
+fn apply_action(effect: &str) -> Action {
+    Action::Manual(format!("run `apply`, which {effect}"))
+}
+
+/// Whether cluster mode is off on a server.
+pub(crate) fn is_disabled(reported: &ServerState) -> bool {
+    reported.config.boolean("cluster-enabled") == Some(false)
+}

@@ -1,0 +1,403 @@
+//! Compares how sentinels monitor each deployment: the address and the state of the primary, and the replicas and other
+//! sentinels that they know. Their options are settings like any other.
+
+use cachewright_live::{Instance, Monitored, MonitoredPeers, NodeState, ObservedSet, SetMember};
+use cachewright_model::peers::Endpoint;
+use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, SettingValue};
+use cachewright_servers::catalog::sentinel::directive;
+use cachewright_servers::text::conf::quote_conf;
+use cachewright_servers::value::Value;
+
+use super::instances::{InstanceMatches, match_instances};
+use super::roles::monitored_address;
+use super::states::StateIndex;
+use crate::running::NodeReport;
+use crate::state::DownFlags;
+use crate::{Action, Change, ChangeClass, ComparedValue, ServerCommand, State, Subject};
+
+/// Adds the differences for each deployment that a sentinel should monitor.
+pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], reports: &mut [NodeReport<'_>]) {
+    let by_name = StateIndex::new(states);
+    for (report, (node, state)) in reports.iter_mut().zip(states) {
+        let AnyNode { deployment: set, node: sentinel } = *node;
+        let NodeState::Sentinel(reported) = state else {
+            continue;
+        };
+        let (Ok(differences), Some(Ok(monitored))) = (&mut report.outcome, &reported.observed.monitored)
+        else {
+            continue;
+        };
+        for (deployment, primary, monitor) in model.monitored_deployments(set) {
+            let Some(initial_primary) = deployment.nodes.get(primary) else { continue };
+            let comparison = MonitorComparison {
+                model,
+                sentinel_set: set,
+                sentinel,
+                endpoint: Endpoint::from_node(model, node),
+                deployment,
+                initial_primary,
+                monitor,
+                states: &by_name,
+                servers: ObservedSet::from_spec(model, deployment, |node| by_name.observed(node)),
+            };
+            comparison.compare(monitored.get(&monitor.master_name), differences);
+        }
+    }
+}
+
+/// One sentinel's view of one deployment.
+struct MonitorComparison<'s> {
+    model: &'s Model,
+    sentinel_set: &'s Deployment,
+    sentinel: &'s Node,
+    /// The sentinel's. Its addresses are seen from there.
+    endpoint: Endpoint,
+    deployment: &'s Deployment,
+    initial_primary: &'s Node,
+    monitor: &'s Monitor,
+    states: &'s StateIndex<'s>,
+    servers: ObservedSet<'s>,
+}
+
+/// The node that a sentinel considers to be the primary.
+enum PrimaryMatch<'s> {
+    Node(&'s Node),
+    /// Probably one of the nodes, but host names cannot be compared with addresses.
+    Unclear,
+    /// None of the nodes.
+    NotInSpec,
+}
+
+impl<'s> MonitorComparison<'s> {
+    fn compare(&self, monitored: Option<&Monitored>, out: &mut Vec<Change>) {
+        let Some(monitored) = monitored else {
+            out.push(self.not_monitored_change());
+            return;
+        };
+        let primary = self.known_primary(&monitored.primary);
+        out.extend(self.compare_primary_address(&monitored.primary, &primary));
+        out.extend(self.check_primary_state(&monitored.primary));
+        let Some(peers) = &monitored.peers else { return };
+        if let PrimaryMatch::Node(primary) = primary {
+            self.compare_replicas(primary, peers, out);
+        }
+        self.compare_sentinels(peers, out);
+        out.extend(self.check_failover_quorum(monitored));
+    }
+
+    /// The subject for a part of the monitored deployment.
+    fn subject(&self, part: &str) -> Subject {
+        Subject::watch(&self.monitor.master_name, Some(part))
+    }
+
+    fn changed(&self, part: &str, wanted: impl Into<String>, live: State) -> Change {
+        let (wanted, live) = (ComparedValue::Text(wanted.into()), live.into());
+        Change::new(self.subject(part), ChangeClass::Changed, wanted, live)
+            .with_span(Some(self.monitor.sentinel_set.span))
+    }
+
+    fn not_monitored_change(&self) -> Change {
+        let (wanted, live) = (ComparedValue::Text("watched".to_owned()), ComparedValue::Absent);
+        Change::new(Subject::watch(&self.monitor.master_name, None), ChangeClass::Changed, wanted, live)
+            .action(self.monitor_action(&[]))
+            .with_span(Some(self.monitor.sentinel_set.span))
+    }
+
+    /// Commands that make the sentinel monitor the current primary with the options in the spec, after those in `preceding`.
+    fn monitor_action(&self, preceding: &[ServerCommand]) -> Action {
+        let primary = self.servers.undisputed_primary();
+        let Some(primary) = primary.and_then(|primary| self.deployment.node(&primary.name)) else {
+            let advice = "find out which server is the primary: there must be exactly one, and all servers must be \
+            reachable. Then run this again";
+            return Action::Manual(advice.to_owned());
+        };
+        let (host, port) = monitored_address(self.model, self.deployment, primary);
+        let commands =
+            monitor_commands(self.sentinel_set, self.sentinel, self.monitor, &host, &port.to_string());
+        Action::Commands([preceding, &commands].concat())
+    }
+
+    fn known_primary(&self, instance: &Instance) -> PrimaryMatch<'s> {
+        match self
+            .servers
+            .known_as(&self.endpoint, instance)
+            .and_then(|member| self.deployment.node(&member.name))
+        {
+            Some(node) => PrimaryMatch::Node(node),
+            None if self
+                .servers
+                .members()
+                .iter()
+                .any(|member| member.endpoint.needs_dns_for(&instance.address())) =>
+            {
+                PrimaryMatch::Unclear
+            }
+            None => PrimaryMatch::NotInSpec,
+        }
+    }
+
+    /// Compares the address of the primary. A completed failover is an expected change.
+    fn compare_primary_address(&self, instance: &Instance, primary: &PrimaryMatch<'_>) -> Option<Change> {
+        let address_of = |node: &Node| {
+            let (host, port) = monitored_address(self.model, self.deployment, node);
+            format!("{host} {port}")
+        };
+        let remove = ServerCommand::new(["SENTINEL", "REMOVE", &self.monitor.master_name]);
+        let live = State::Address(instance.address());
+        match primary {
+            PrimaryMatch::Unclear => None,
+            PrimaryMatch::NotInSpec => {
+                let difference = self.changed("address", address_of(self.initial_primary), live);
+                Some(
+                    difference
+                        .action(self.monitor_action(&[remove]))
+                        .note("the spec has no server at this address"),
+                )
+            }
+            PrimaryMatch::Node(node) => {
+                let has_answered = |node: &Node| self.servers.role(&node.id.0).is_some();
+                match self.servers.primary().and_then(|primary| self.deployment.node(&primary.name)) {
+                    // After a failover, it takes a moment until every sentinel knows the new primary.
+                    Some(other)
+                        if other.id != node.id
+                            && has_answered(other)
+                            && has_answered(node)
+                            && !instance.is_failing_over =>
+                    {
+                        let note = format!("{} is the primary, and this sentinel does not know it", other.id);
+                        let difference = self.changed("address", address_of(other), live);
+                        Some(difference.action(self.monitor_action(&[remove])).note(note))
+                    }
+                    _ if node.id == self.initial_primary.id => None,
+                    _ => {
+                        let note = format!(
+                            "the initial primary was {}; sentinels may choose another one",
+                            self.initial_primary.id
+                        );
+                        let difference =
+                            self.changed("address", address_of(self.initial_primary), live).note(note);
+                        Some(Change { class: ChangeClass::Expected, ..difference })
+                    }
+                }
+            }
+        }
+    }
+
+    /// Whether the sentinel reaches the primary.
+    fn check_primary_state(&self, instance: &Instance) -> Option<Change> {
+        if let Some(down) = DownFlags::of(instance) {
+            let action =
+                "check the logs of both: an address, a password or a certificate may be wrong".to_owned();
+            return Some(self.changed("state", "up", State::Down(down)).action(Action::Manual(action)));
+        }
+        instance.is_failing_over.then(|| {
+            let difference = self.changed("state", "up", State::FailingOver);
+            Change { class: ChangeClass::Expected, ..difference }
+        })
+    }
+
+    fn compare_replicas(&self, primary: &Node, peers: &MonitoredPeers, out: &mut Vec<Change>) {
+        let known = match &peers.replicas {
+            Ok(known) => known,
+            Err(error) => {
+                out.push(Change::unreadable(self.subject("replicas"), format!("SENTINEL SLAVES: {error}")));
+                return;
+            }
+        };
+        let nodes: Vec<&Node> = self.deployment.nodes.iter().filter(|node| node.id != primary.id).collect();
+        let declared = members_except(&self.servers, primary);
+        let InstanceMatches { missing, extra, matched: found } =
+            match_instances(&self.servers, &self.endpoint, known, &declared);
+        let part = |node: &Node| format!("replica {}", node.id);
+        for index in missing {
+            if self.should_know_replica(nodes[index], primary) {
+                out.push(self.missing_instance_change(&part(nodes[index])));
+            }
+        }
+        for (instance, index) in found {
+            // If we cannot reach the server either, this is reported already.
+            let check_failed = self.states.has_failed(&AnyNode::new(self.deployment, nodes[index]));
+            out.extend(self.unreachable_instance_change(&part(nodes[index]), instance, check_failed));
+        }
+        out.extend(extra.into_iter().map(|instance| self.extra_instance_change("replica", instance)));
+    }
+
+    /// Whether a sentinel should know a replica. Not if the replica is not announced, or if a problem with it is
+    /// reported already: it could not be checked, or does not replicate from the primary.
+    fn should_know_replica(&self, node: &Node, primary: &Node) -> bool {
+        let announced = self.deployment.setting(node, "replica-announced");
+        if announced.is_some_and(|setting| setting.value == NOT_ANNOUNCED) {
+            return false;
+        }
+        let declared = AnyNode::new(self.deployment, node);
+        let Some(observed) = self.states.observed(&declared) else {
+            return !self.states.has_failed(&declared);
+        };
+        let (Some(role), Some(upstream)) = (self.servers.role(&node.id.0), observed.upstream()) else {
+            return false;
+        };
+        let may_follow = |primary: &SetMember<'_>| {
+            role.primary() == Some(primary.name.as_str())
+                || role.primary().is_none() && primary.endpoint.needs_dns_for(&upstream.address())
+        };
+        !role.is_disconnected() && self.servers.member(&primary.id.0).is_some_and(may_follow)
+    }
+
+    fn compare_sentinels(&self, peers: &MonitoredPeers, out: &mut Vec<Change>) {
+        let known = match &peers.sentinels {
+            Ok(known) => known,
+            Err(error) => {
+                let reason = format!("SENTINEL SENTINELS: {error}");
+                out.push(Change::unreadable(self.subject("sentinels"), reason));
+                return;
+            }
+        };
+        let others: Vec<&Node> =
+            self.sentinel_set.nodes.iter().filter(|peer| peer.id != self.sentinel.id).collect();
+        // By address only: a sentinel's ID is not its run ID, and two may share one by mistake.
+        let sentinels = ObservedSet::from_spec(self.model, self.sentinel_set, |_| None);
+        let declared = members_except(&sentinels, self.sentinel);
+        let InstanceMatches { missing, extra, matched: found } =
+            match_instances(&sentinels, &self.endpoint, known, &declared);
+        let part = |peer: &Node| format!("sentinel {}", peer.id);
+        for index in missing {
+            // If we cannot reach the other sentinel, or it does not monitor the deployment, this is reported already.
+            let peer = AnyNode::new(self.sentinel_set, others[index]);
+            let is_expected = match self.states.observed(&peer) {
+                Some(observed) => observed.monitor(&self.monitor.master_name).is_some(),
+                None => !self.states.has_failed(&peer),
+            };
+            if is_expected {
+                out.push(self.missing_instance_change(&part(others[index])));
+            }
+        }
+        for (instance, index) in found {
+            let check_failed = self.states.has_failed(&AnyNode::new(self.sentinel_set, others[index]));
+            out.extend(self.unreachable_instance_change(&part(others[index]), instance, check_failed));
+        }
+        out.extend(extra.into_iter().map(|instance| self.extra_instance_change("sentinel", instance)));
+    }
+
+    /// A replica or a sentinel that this sentinel does not know.
+    fn missing_instance_change(&self, part: &str) -> Change {
+        let wanted = ComparedValue::Text("known".to_owned());
+        let action = format!(
+            "wait a minute. If that does not help, `SENTINEL RESET {}` makes this sentinel search again. Run it only while the \
+            primary is up, and on one sentinel at a time",
+            quote_arg(&self.monitor.master_name)
+        );
+        Change::new(self.subject(part), ChangeClass::Changed, wanted, ComparedValue::Absent)
+            .action(Action::Manual(action))
+            .note("after its start, a sentinel needs a few seconds to find the others")
+            .with_span(Some(self.monitor.sentinel_set.span))
+    }
+
+    fn unreachable_instance_change(
+        &self,
+        part: &str,
+        instance: &Instance,
+        check_failed: bool,
+    ) -> Option<Change> {
+        if check_failed {
+            return None;
+        }
+        let down = DownFlags::of(instance)?;
+        let note = "this sentinel cannot reach it";
+        Some(self.changed(part, "up", State::Down(down)).note(note))
+    }
+
+    /// A replica or a sentinel that is not in the spec. Sentinels never forget these on their own.
+    fn extra_instance_change(&self, kind: &str, instance: &Instance) -> Change {
+        let reset = format!("`SENTINEL RESET {}`", quote_arg(&self.monitor.master_name));
+        let (live, action) = match DownFlags::of(instance) {
+            Some(down) => {
+                let action = format!(
+                    "run {reset} on one sentinel after the other to make them forget it. Do this only while the primary is up, \
+                    and wait each time until the sentinel knows all replicas again"
+                );
+                (State::Down(down), action)
+            }
+            None => (
+                State::Up,
+                format!("declare it, or stop it and then run {reset} on one sentinel after the other"),
+            ),
+        };
+        let subject = self.subject(&format!("{kind} {}:{}", instance.host, instance.port));
+        Change::new(subject, ChangeClass::NotInSpec, ComparedValue::Absent, live.into())
+            .action(Action::Manual(action))
+            .with_span(Some(self.monitor.sentinel_set.span))
+    }
+
+    /// Whether there are enough sentinels for a failover. If the quorum differs, this is reported already.
+    fn check_failover_quorum(&self, monitored: &Monitored) -> Option<Change> {
+        let error = monitored.quorum_error()?;
+        if !error.has_code("NOQUORUM") {
+            return Some(Change::unreadable(self.subject("failover"), format!("SENTINEL CKQUORUM: {error}")));
+        }
+        let is_as_declared = monitored.quorum == usize::try_from(self.monitor.quorum.value).ok();
+        is_as_declared
+            .then(|| self.changed("failover", "possible", State::FailoverImpossible).note(error.to_string()))
+    }
+}
+
+/// The commands that make a sentinel monitor the primary at an address, with the options in the spec.
+pub fn monitor_commands(
+    sentinel_set: &Deployment,
+    sentinel: &Node,
+    monitor: &Monitor,
+    host: &str,
+    port: &str,
+) -> Vec<ServerCommand> {
+    let name = monitor.master_name.as_str();
+    let quorum = monitor.quorum.value.to_string();
+    let mut commands = vec![ServerCommand::new(["SENTINEL", "MONITOR", name, host, port, &quorum])];
+    let set = |option: &str| ServerCommand::new(["SENTINEL", "SET", name, option]);
+    // Settings of the deployment take precedence over the credentials of the sentinel set.
+    let is_overridden = |option: &str| monitor.settings.get(option).is_some();
+    if let Some(login) = &sentinel_set.auth {
+        if !is_overridden("auth-user")
+            && let Some(user) = &login.user
+        {
+            commands.push(ServerCommand::new(["SENTINEL", "SET", name, "auth-user", &user.value]));
+        }
+        if !is_overridden("auth-pass") {
+            commands.push(set("auth-pass").password("", &login.password.value));
+        }
+    }
+    let facts = |name: &str| directive(sentinel_set.target, name)?.at(sentinel_set.target.versions.first);
+    for setting in monitor.settings.list() {
+        let facts = facts(&setting.name);
+        let Some(option) = facts.and_then(|facts| facts.sentinel_set) else { continue };
+        if let Some(secret) = setting.secret() {
+            commands.push(set(option).password("", secret));
+        } else if scripts_allowed(sentinel_set, sentinel)
+            || !facts.is_some_and(|facts| facts.scripts_must_be_allowed)
+        {
+            commands.extend(setting.lines().iter().map(|arguments| {
+                let words = [set(option).args, arguments.clone()].concat();
+                ServerCommand { args: words, ..ServerCommand::default() }
+            }));
+        }
+    }
+    commands
+}
+
+fn scripts_allowed(set: &Deployment, sentinel: &Node) -> bool {
+    let settings = set.global_directives_for(sentinel);
+    settings
+        .iter()
+        .any(|setting| setting.name == "deny-scripts-reconfig" && setting.first_arg() == Some("no"))
+}
+
+/// `replica-announced no`.
+const NOT_ANNOUNCED: SettingValue = SettingValue::Value(Value::Bool(false));
+
+/// The members other than `node`, in the order of the spec.
+fn members_except<'m, 'a>(set: &'m ObservedSet<'a>, node: &Node) -> Vec<&'m SetMember<'a>> {
+    set.members().iter().filter(|member| member.name != node.id.0).collect()
+}
+
+/// A name, quoted for redis-cli.
+fn quote_arg(name: &str) -> String {
+    quote_conf(name.as_bytes()).map_or_else(|_| name.to_owned(), std::borrow::Cow::into_owned)
+}

@@ -1,0 +1,237 @@
+//! Compares the roles of a deployment's servers: which one is the primary, and whether the others replicate from it.
+
+use cachewright_live::{Link, ObservedSet, Role, ServerState};
+use cachewright_model::peers::Address;
+use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{Deployment, Model, Node, Topology};
+use cachewright_render::{port_setting, text_setting};
+
+use crate::running::NodeReport;
+use crate::{Action, Change, ChangeClass, ComparedValue, State, Subject};
+
+/// A server that answered.
+#[derive(Clone, Copy)]
+pub(crate) struct ObservedServer<'s> {
+    /// The index of its report.
+    pub(crate) report_index: usize,
+    pub(crate) node: &'s Node,
+    pub(crate) reported: &'s ServerState,
+}
+
+impl ObservedServer<'_> {
+    /// The role that it reports, for the report.
+    fn live_role(&self, role: &Role) -> ComparedValue {
+        let Some(upstream) = self.reported.observed.upstream() else {
+            return ComparedValue::Primary;
+        };
+        let primary = Address::new(&upstream.host, upstream.port);
+        ComparedValue::Replica { primary, is_link_down: role.is_disconnected() }
+    }
+}
+
+/// Compares the roles of a deployment's servers. Returns each difference with the index of its node in `reports`.
+pub(crate) fn compare(
+    model: &Model,
+    deployment: &Deployment,
+    servers: &[ObservedServer<'_>],
+    set: &ObservedSet<'_>,
+    reports: &[NodeReport<'_>],
+) -> Vec<(usize, Change)> {
+    let mut out = Vec::new();
+    let mut roles: Vec<(ObservedServer<'_>, Role)> = Vec::new();
+    for server in servers {
+        match set.role(&server.node.id.0) {
+            Some(role) => roles.push((*server, role)),
+            None => out.push((server.report_index, Change::unreadable(Subject::Role, "INFO has no role"))),
+        }
+    }
+    match &deployment.topology {
+        Topology::Standalone => {
+            for (server, role) in roles.iter().filter(|(_, role)| *role != Role::Primary) {
+                let action = "run `REPLICAOF NO ONE` once it has the data that you want".to_owned();
+                let difference = role_change(deployment, "primary", server.live_role(role));
+                out.push((server.report_index, difference.action(Action::Manual(action))));
+            }
+        }
+        Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
+            if let Some(initial_primary) = deployment.nodes.get(*primary) {
+                let roles = &roles;
+                out.extend(
+                    ReplicationComparison { model, deployment, initial_primary, set, roles, reports }
+                        .compare(),
+                );
+            }
+        }
+        // Roles in a cluster are compared in `cluster.rs`.
+        Topology::Cluster { .. } => {}
+    }
+    out
+}
+
+fn role_change(deployment: &Deployment, wanted: &str, live: ComparedValue) -> Change {
+    let wanted = ComparedValue::Text(wanted.to_owned());
+    Change::new(Subject::Role, ChangeClass::Changed, wanted, live).with_span(Some(deployment.name.span))
+}
+
+/// A primary and its replicas.
+struct ReplicationComparison<'s> {
+    model: &'s Model,
+    deployment: &'s Deployment,
+    initial_primary: &'s Node,
+    set: &'s ObservedSet<'s>,
+    roles: &'s [(ObservedServer<'s>, Role)],
+    /// The differences of each server.
+    reports: &'s [NodeReport<'s>],
+}
+
+impl ReplicationComparison<'_> {
+    fn compare(&self) -> Vec<(usize, Change)> {
+        let primary = self.set.primary().and_then(|primary| self.deployment.node(&primary.name));
+        let compare = |(server, role): &(ObservedServer<'_>, Role)| {
+            let difference = match primary {
+                Some(primary) => self.compare_with_primary(server, role, primary),
+                None => self.compare_without_primary(server, role),
+            };
+            Some((server.report_index, difference?))
+        };
+        self.roles.iter().filter_map(compare).collect()
+    }
+
+    fn compare_with_primary(
+        &self,
+        server: &ObservedServer<'_>,
+        role: &Role,
+        primary: &Node,
+    ) -> Option<Change> {
+        let address = self.address(primary);
+        let changed = |wanted: &str| role_change(self.deployment, wanted, server.live_role(role));
+        let expected = |wanted: &str| Change { class: ChangeClass::Expected, ..changed(wanted) };
+        let as_replica = || changed(&format!("replica of {address}"));
+        let is_initial_primary = server.node.id == self.initial_primary.id;
+        match role {
+            Role::Primary if server.node.id != primary.id => {
+                let note = "there are two primaries, or the real one is down and this one is empty: compare their data first";
+                let action = format!("save its writes, then run `REPLICAOF {address}` and `CONFIG REWRITE`");
+                Some(as_replica().action(Action::Manual(action)).note(note))
+            }
+            Role::Primary if is_initial_primary => None,
+            Role::Primary => {
+                let note = format!(
+                    "the initial primary was {}; a failover or a command has changed it",
+                    self.initial_primary.id
+                );
+                Some(expected(&format!("replica of {}", self.address(self.initial_primary))).note(note))
+            }
+            Role::Replica { .. } if role.primary() != Some(primary.id.0.as_str()) => {
+                let action = format!(
+                    "make sure that {} has all data, then run `REPLICAOF {address}` and `CONFIG REWRITE`: the replica drops its own data",
+                    primary.id
+                );
+                Some(as_replica().action(Action::Manual(action)))
+            }
+            Role::Replica { .. } if role.is_disconnected() => {
+                // If the primary is down, this explains the link, so report the link only if the primary answered.
+                let (primary, _) = self.roles.iter().find(|(other, _)| other.node.id == primary.id)?;
+                Some(explain_link(
+                    as_replica(),
+                    role,
+                    address.clone(),
+                    self.deployment,
+                    server,
+                    primary,
+                    self.reports,
+                ))
+            }
+            Role::Replica { .. } if is_initial_primary => {
+                Some(expected("primary").note(format!("{} is the primary now", primary.id)))
+            }
+            Role::Replica { .. } => None,
+        }
+    }
+
+    fn compare_without_primary(&self, server: &ObservedServer<'_>, role: &Role) -> Option<Change> {
+        let changed = |wanted: &str| role_change(self.deployment, wanted, server.live_role(role));
+        let all_answered = self.roles.len() == self.deployment.nodes.len();
+        if all_answered && server.node.id == self.initial_primary.id {
+            let action =
+                "run `REPLICAOF NO ONE` on the node with the highest `master_repl_offset`".to_owned();
+            return Some(changed("primary").action(Action::Manual(action)).note("there is no primary"));
+        }
+        matches!(role, Role::Replica { primary: None, .. }).then(|| {
+            changed("primary, or replica of one").note("the spec seems to have no server at this address")
+        })
+    }
+
+    /// The address of a node for `REPLICAOF`.
+    fn address(&self, node: &Node) -> String {
+        let announced = text_setting(self.deployment, node, "replica-announce-ip");
+        let host = announced.unwrap_or_else(|| self.model.host(node.host).address.value.clone());
+        let port = port_setting(self.deployment, node, "replica-announce-port");
+        format!("{host} {}", port.unwrap_or_else(|| self.deployment.replication_port(node)))
+    }
+}
+
+/// Completes the difference of a disconnected replica. Right after its start and during a sync, this is an expected change.
+/// `primary_name` is how the report names its primary.
+pub(super) fn explain_link(
+    difference: Change,
+    role: &Role,
+    primary_name: String,
+    deployment: &Deployment,
+    replica: &ObservedServer<'_>,
+    primary: &ObservedServer<'_>,
+    reports: &[NodeReport<'_>],
+) -> Change {
+    if role.link() == Some(Link::Syncing) {
+        let live = State::Syncing(primary_name).into();
+        return Change { class: ChangeClass::Expected, live, ..difference }
+            .action(Action::Manual("nothing to do: wait until the replica has all data".to_owned()))
+            .note("it is copying the data of its primary (first sync)");
+    }
+    if replica.reported.observed.is_connecting() {
+        let advice = "run this again in a few seconds: if it still has no link then, that counts as drift";
+        return Change { class: ChangeClass::Expected, ..difference }
+            .action(Action::Manual(advice.to_owned()))
+            .note("it has just started, and has not connected to its primary yet");
+    }
+    difference.action(broken_link_advice(deployment, replica, primary, reports))
+}
+
+/// What to do about a link that is down. The cause is probably the login, if it differs from the spec on either side.
+fn broken_link_advice(
+    deployment: &Deployment,
+    replica: &ObservedServer<'_>,
+    primary: &ObservedServer<'_>,
+    reports: &[NodeReport<'_>],
+) -> Action {
+    let user = deployment.replication.as_ref().and_then(|login| login.user.as_ref());
+    let user = user.map_or(DEFAULT_USER, |user| user.value.as_str());
+    let is_replica_login = |change: &Change| match &change.subject {
+        Subject::Setting(name) => {
+            change.class.is_drift() && crate::REPLICATION_LOGIN.contains(&name.as_str())
+        }
+        _ => false,
+    };
+    // Additional users or passwords do not break a login.
+    let is_primary_user = |change: &Change| match &change.subject {
+        Subject::User(name) => change.class == ChangeClass::Changed && name == user,
+        Subject::Setting(name) => change.class.is_drift() && name == "requirepass" && user == DEFAULT_USER,
+        _ => false,
+    };
+    let causes_on = |server: &ObservedServer<'_>, is_cause: &dyn Fn(&Change) -> bool| -> Vec<String> {
+        let found = reports[server.report_index].differences().iter().filter(|change| is_cause(change));
+        found.map(|change| format!("`{}` on {}", change.subject, server.node.id)).collect()
+    };
+    let mut causes = [causes_on(replica, &is_replica_login), causes_on(primary, &is_primary_user)].concat();
+    causes.dedup();
+    Action::Manual(if causes.is_empty() {
+        "check the logs of both servers: an address, a password or a certificate may be wrong".to_owned()
+    } else {
+        format!("the primary probably refuses its login: first fix {}", causes.join(" and "))
+    })
+}
+
+/// The address in `sentinel monitor`.
+pub(crate) fn monitored_address(model: &Model, deployment: &Deployment, node: &Node) -> (String, u16) {
+    (model.host(node.host).address.value.clone(), deployment.replication_port(node))
+}

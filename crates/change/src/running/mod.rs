@@ -1,0 +1,183 @@
+//! Compares running servers with a checked model, for `drift` and `apply`. The caller queries the servers.
+
+pub(crate) mod certificate;
+pub(crate) mod group;
+mod server;
+pub mod serving;
+
+use std::collections::BTreeMap;
+
+use cachewright_live::{Error, Identity, NodeState};
+use cachewright_model::spec::Date;
+use cachewright_model::{AnyNode, Checked, Model, NodeKind, SecretSource};
+
+pub use self::group::monitor::monitor_commands;
+pub use self::server::compare_version;
+use crate::{Change, SecretCache, Subject, managed};
+
+/// The result of the comparison for one node.
+#[derive(Debug, Clone)]
+pub struct NodeReport<'m> {
+    pub node: AnyNode<'m>,
+    /// The differences, or why the node could not be checked.
+    pub outcome: Result<Vec<Change>, Error>,
+    /// Differences that a baseline accepts: `Baseline::apply` moves them here.
+    pub accepted: Vec<AcceptedChange>,
+}
+
+impl NodeReport<'_> {
+    /// Its differences; empty if it could not be checked.
+    pub fn differences(&self) -> &[Change] {
+        self.outcome.as_deref().unwrap_or_default()
+    }
+}
+
+/// A difference that a baseline accepts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AcceptedChange {
+    pub difference: Change,
+    pub reason: String,
+    /// The last day on which it is accepted.
+    pub until: Date,
+}
+
+/// What the comparison needs besides the spec and the states.
+#[derive(Clone, Copy)]
+pub struct DriftContext<'a> {
+    /// The secrets that the spec refers to.
+    pub secrets: &'a dyn SecretSource,
+    /// The content of the `cert-file` on the host. Only `apply` can read it, and it compares one node at a time.
+    pub certificate_file: Option<&'a [u8]>,
+    /// The current time, for certificate expiry.
+    pub now: time::OffsetDateTime,
+}
+
+/// Compares the states of nodes with the model. The reports are in the order of `states`.
+pub fn compare<'m>(
+    model: &'m Checked<Model>,
+    states: &[(AnyNode<'m>, NodeState)],
+    context: &DriftContext<'_>,
+) -> Vec<NodeReport<'m>> {
+    let secrets = SecretCache::new(context.secrets);
+    let distinct = mark_duplicate_servers(states);
+    let states = distinct.as_deref().unwrap_or(states);
+    let compare = |(node, state): &(AnyNode<'m>, NodeState)| NodeReport {
+        node: *node,
+        outcome: compare_node(model, node, state, &secrets),
+        accepted: Vec::new(),
+    };
+    let mut reports: Vec<NodeReport<'m>> = states.iter().map(compare).collect();
+    group::compare(model, states, &mut reports);
+    group::monitor::compare(model, states, &mut reports);
+    compare_certificates(states, &mut reports, context);
+    for report in &mut reports {
+        if let Ok(differences) = &mut report.outcome {
+            // A server that lets anyone in is the most urgent difference, so it comes first.
+            differences.sort_by(|a, b| {
+                (!a.allows_anonymous_access, &a.subject).cmp(&(!b.allows_anonymous_access, &b.subject))
+            });
+        }
+    }
+    reports
+}
+
+/// The differences of a node that do not depend on the state of others.
+pub fn compare_alone(
+    model: &Model,
+    node: &AnyNode<'_>,
+    state: &NodeState,
+    context: &DriftContext<'_>,
+) -> Result<Vec<Change>, Error> {
+    let states = [(*node, state.clone())];
+    let outcome = compare_node(model, node, state, &SecretCache::new(context.secrets));
+    let mut reports = [NodeReport { node: *node, outcome, accepted: Vec::new() }];
+    group::monitor::compare(model, &states, &mut reports);
+    compare_certificates(&states, &mut reports, context);
+    let [report] = reports;
+    report.outcome
+}
+
+/// Compares a single node with the model. `group` has the checks that span nodes.
+fn compare_node(
+    model: &Model,
+    node: &AnyNode<'_>,
+    state: &NodeState,
+    secrets: &SecretCache<'_>,
+) -> Result<Vec<Change>, Error> {
+    let unexpected = |identity: &Identity| Err(Error::UnknownServer(identity.to_string()));
+    match (node.kind(), state) {
+        (_, NodeState::Unknown(error)) => Err(error.clone()),
+        (NodeKind::Server, NodeState::Server(reported)) if !reported.identity.is_sentinel => {
+            if node.deployment.managed.is_some() {
+                return Ok(managed::compare_endpoint(model, node, reported, secrets));
+            }
+            let mut changes = server::compare(model, node, &reported.identity, &reported.config, secrets);
+            // A server that refuses CONFIG GET would refuse CONFIG SET too.
+            if reported.settings_error.is_some() {
+                for change in
+                    changes.iter_mut().filter(|change| matches!(change.subject, Subject::Setting(_)))
+                {
+                    change.action = None;
+                }
+            }
+            changes.extend(serving::compare(reported));
+            Ok(changes)
+        }
+        (NodeKind::Sentinel, NodeState::Sentinel(reported)) if reported.identity.is_sentinel => {
+            let mut changes = server::compare(model, node, &reported.identity, &reported.config, secrets);
+            if let Some(Err(error)) = &reported.observed.monitored {
+                changes.push(Change::unreadable(Subject::AllWatches, format!("SENTINEL MASTERS: {error}")));
+            }
+            Ok(changes)
+        }
+        (NodeKind::Memcached, NodeState::Memcached(reported)) => {
+            Ok(server::compare(model, node, &reported.identity, &reported.config, secrets))
+        }
+        (_, NodeState::Server(reported)) => unexpected(&reported.identity),
+        (_, NodeState::Sentinel(reported)) => unexpected(&reported.identity),
+        (_, NodeState::Memcached(reported)) => unexpected(&reported.identity),
+    }
+}
+
+/// Replaces the states of nodes that turned out to be the same server with errors, because it is unclear which of them
+/// it is. Returns `None` if all are different.
+fn mark_duplicate_servers<'m>(states: &[(AnyNode<'m>, NodeState)]) -> Option<Vec<(AnyNode<'m>, NodeState)>> {
+    let mut by_run_id: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    for (index, (_, state)) in states.iter().enumerate() {
+        if let Some(run_id) = state.observed().and_then(|observed| observed.run_id.as_deref()) {
+            by_run_id.entry(run_id).or_default().push(index);
+        }
+    }
+    let mut distinct: Option<Vec<(AnyNode<'m>, NodeState)>> = None;
+    for indexes in by_run_id.into_values().filter(|indexes| indexes.len() > 1) {
+        let all = distinct.get_or_insert_with(|| states.to_vec());
+        for index in &indexes {
+            let others = indexes.iter().filter(|other| *other != index).map(|other| states[*other].0.name());
+            let others: Vec<String> = others.collect();
+            let reason =
+                format!("it is the same server as {}: check the addresses and `--via`", others.join(", "));
+            all[*index].1 = NodeState::Unknown(Error::UnknownServer(reason));
+        }
+    }
+    distinct
+}
+
+/// Adds differences of the servers' certificates.
+fn compare_certificates(
+    states: &[(AnyNode<'_>, NodeState)],
+    reports: &mut [NodeReport<'_>],
+    context: &DriftContext<'_>,
+) {
+    for ((node, state), report) in states.iter().zip(reports) {
+        let (Some(served), Some(spec)) = (state.certificate(), node.tls()) else { continue };
+        let Ok(differences) = &mut report.outcome else { continue };
+        let supports_config_set = node.deployment.is_server();
+        differences.extend(certificate::compare(
+            spec,
+            served,
+            context.certificate_file,
+            supports_config_set,
+            context.now,
+        ));
+    }
+}

@@ -1,0 +1,71 @@
+//! Compares a running server, sentinel or memcached with the model, as far as it does not depend on the others.
+
+use cachewright_diagnostic::Span;
+use cachewright_live::Identity;
+use cachewright_model::{AnyNode, Model, NodeKind, ServerConfig};
+use cachewright_servers::catalog::{Target, VersionRange};
+
+use crate::config;
+use crate::secrets::SecretCache;
+use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+
+/// The differences in version, settings, modules and users.
+pub(super) fn compare(
+    model: &Model,
+    node: &AnyNode<'_>,
+    identity: &Identity,
+    running: &ServerConfig,
+    secrets: &SecretCache<'_>,
+) -> Vec<Change> {
+    let deployment = node.deployment;
+    let mut changes = Vec::from_iter(compare_version(identity, &deployment.target, deployment.version_span));
+    // The version numbers and the defaults of one engine mean nothing to another.
+    if identity.engine != deployment.target.engine {
+        let reason = format!("not compared: the settings in the spec are for {}", deployment.target.engine);
+        changes.push(Change::unreadable(Subject::AllSettings, reason));
+        let wanted = ServerConfig::from_node(model, node, running.target, secrets);
+        let mut differences = cachewright_model::compare(running, &wanted);
+        differences.settings.clear();
+        changes.extend(config::from_differences(differences, running, &wanted));
+        return changes;
+    }
+    let target = Target { versions: VersionRange::exactly(identity.version), ..deployment.target };
+    changes.extend(config::changes(running, &ServerConfig::from_node(model, node, target, secrets)));
+    // container.sh sets it at each start.
+    if node.platform().has_containers() {
+        changes.retain(|change| !change.is_setting("cluster-announce-ip"));
+    }
+    if let Some(reason) = running.hidden_reason() {
+        let reason = match node.kind() {
+            NodeKind::Server => format!("CONFIG GET: {reason}; only what the server shows was compared"),
+            NodeKind::Sentinel => format!("SENTINEL CONFIG GET: {reason}"),
+            NodeKind::Memcached => reason.to_owned(),
+        };
+        changes.push(Change::unreadable(Subject::AllSettings, reason));
+    }
+    for change in &mut changes {
+        if matches!(change.subject, Subject::Watch { .. }) {
+            change.span.get_or_insert(deployment.name.span);
+        }
+    }
+    changes
+}
+
+/// Compares the engine and the version with the declared ones. `span` is where the version is declared.
+pub fn compare_version(identity: &Identity, target: &Target, span: Span) -> Option<Change> {
+    let matches_spec = identity.engine == target.engine
+        && identity.fork.is_none()
+        && target.versions.contains(identity.version);
+    if matches_spec {
+        return None;
+    }
+    let wanted = ComparedValue::Text(format!("{} {}", target.engine, target.versions));
+    let action = Action::Manual("install the declared version, or declare this one".to_owned());
+    let difference = Change::new(
+        Subject::Version,
+        ChangeClass::Changed,
+        wanted,
+        ComparedValue::Text(identity.to_string()),
+    );
+    Some(difference.action(action).with_span(Some(span)))
+}

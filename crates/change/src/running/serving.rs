@@ -1,0 +1,28 @@
+//! Reports servers that are still loading or refuse writes. They need attention even if all settings match the spec.
+
+use cachewright_live::{ServerState, refused_writes};
+use cachewright_servers::errors::explain_hint;
+
+use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+
+/// Why a server does not serve its clients.
+pub fn compare(reported: &ServerState) -> Vec<Change> {
+    if reported.observed.is_loading {
+        let done = reported.observed.counters.number("loading_loaded_perc");
+        let done = done.map(|percent| format!(" ({percent:.2}% done)")).unwrap_or_default();
+        let reason = format!("it is still loading its data{done}: run `drift` again later");
+        return vec![Change::unreadable(Subject::State, reason)];
+    }
+    refused_writes(reported)
+        .into_iter()
+        .map(|(error, reason, fix)| write_error_change(error, reason, &fix))
+        .collect()
+}
+
+/// A server that refuses writes with an error.
+fn write_error_change(error: &'static str, reason: String, fix: &str) -> Change {
+    let fix = format!("{fix}{}", explain_hint(error));
+    let (wanted, live) =
+        (ComparedValue::Text("accepts writes".to_owned()), ComparedValue::RefusesWrites(error));
+    Change::new(Subject::State, ChangeClass::Changed, wanted, live).note(reason).action(Action::Manual(fix))
+}

@@ -1,0 +1,75 @@
+//! The `ACL SETUSER` commands that give a running server a user. Passwords stay references until a command runs.
+
+use cachewright_model::spec::UserPassword;
+use cachewright_model::users::{AccessDifference, Account, Password};
+use cachewright_servers::text::acl::AclRule;
+
+use super::wording::rule_text;
+use crate::ServerCommand;
+
+pub(super) fn create(name: &str, new: &Account) -> Vec<ServerCommand> {
+    with_all_passwords(set_rules(name, &["reset"], new), name, new)
+}
+
+/// Replaces the rules of `old`. Its passwords are only reset if one has to go.
+pub(super) fn update(
+    name: &str,
+    old: &Account,
+    new: &Account,
+    access: &AccessDifference,
+) -> Vec<ServerCommand> {
+    let resets_passwords = !access.removed_passwords.is_empty() || access.nopass.is_some();
+    // The state of a new user, as after `reset`, in the words that the running version has.
+    let channels = if new.dialect.channels_open { "allchannels" } else { "resetchannels" };
+    let mut resets = vec!["resetkeys"];
+    if resets_passwords {
+        resets.push("resetpass");
+    }
+    let newer_words = [channels, "sanitize-payload", "clearselectors"];
+    resets.extend(newer_words.into_iter().filter(|word| old.dialect.has_keyword(word)));
+    if old.permissions.root.databases.is_some() {
+        resets.push("alldbs");
+    }
+    resets.push("-@all");
+    let command = set_rules(name, &resets, new);
+    if resets_passwords || new.rules.contains(&AclRule::Reset) {
+        return with_all_passwords(command, name, new);
+    }
+    std::iter::once(command).chain(add_passwords(name, &access.added_passwords)).collect()
+}
+
+/// Leaves the user with the passwords of `new` only.
+pub(super) fn replace_passwords(name: &str, new: &Account) -> Vec<ServerCommand> {
+    with_all_passwords(ServerCommand::new(["ACL", "SETUSER", name, "resetpass"]), name, new)
+}
+
+pub(super) fn add_passwords(name: &str, passwords: &[Password]) -> Vec<ServerCommand> {
+    let add = |reference| with_password(ServerCommand::new(["ACL", "SETUSER", name]), reference);
+    references(passwords).map(add).collect()
+}
+
+fn set_rules(name: &str, resets: &[&str], new: &Account) -> ServerCommand {
+    let mut command = ServerCommand::new(["ACL", "SETUSER", name].into_iter().chain(resets.iter().copied()));
+    command.args.extend(new.public_rules().filter_map(rule_text));
+    command
+}
+
+/// Adds the passwords of `new` to a command that removes all passwords. The first one is part of the same command, so
+/// that the user always has a password.
+fn with_all_passwords(command: ServerCommand, name: &str, new: &Account) -> Vec<ServerCommand> {
+    let Some((Password { reference: Some(first), .. }, others)) = new.passwords.split_first() else {
+        return vec![command];
+    };
+    let required_secrets = references(others).map(|reference| reference.secret.clone()).collect();
+    let command = ServerCommand { required_secrets, ..with_password(command, first) };
+    std::iter::once(command).chain(add_passwords(name, others)).collect()
+}
+
+fn with_password(command: ServerCommand, password: &UserPassword) -> ServerCommand {
+    command.password(if password.hashed { "#" } else { ">" }, &password.secret)
+}
+
+/// Only the users of a spec have references, and only their commands are ever printed or run.
+fn references(passwords: &[Password]) -> impl Iterator<Item = &UserPassword> {
+    passwords.iter().filter_map(|password| password.reference.as_ref())
+}

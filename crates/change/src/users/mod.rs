@@ -1,0 +1,230 @@
+//! Turns the differences between the users of two servers into changes, each with its commands and its risk.
+
+mod commands;
+mod wording;
+
+use cachewright_diagnostic::pluralize;
+use cachewright_model::spec::UserPassword;
+use cachewright_model::users::{
+    AccessDifference, Account, AclDialect, DEFAULT_USER, UserDifference, Users, UsersOrigin, compare_users,
+};
+use cachewright_model::{AnyNode, NoSecrets, SettingValue};
+use cachewright_servers::catalog::Release;
+
+pub(crate) use self::wording::describe_edit;
+use self::wording::{describe_live, display_rules, prevention};
+use super::hazards::{Harm, reinterpreted_rules};
+use super::secrets::missing_secret_reason;
+use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, ServerCommand, Subject};
+
+/// The note for a server without a password.
+pub(super) const ANONYMOUS_ACCESS_NOTE: &str = "anyone who reaches the port can use the server";
+
+/// What it takes to get from the `old` users to the `new` ones. With `requirepass_differs`, the password of the default
+/// user is reported already.
+pub(super) fn changes(
+    differences: Vec<UserDifference<'_>>,
+    old: &Users,
+    new: &Users,
+    requirepass_differs: bool,
+) -> Vec<Change> {
+    let mut changes = Vec::new();
+    for difference in differences {
+        let subject = difference.name().map_or(Subject::AllUsers, |name| Subject::User(name.to_owned()));
+        let skips_passwords = requirepass_differs && difference.name() == Some(DEFAULT_USER);
+        match difference {
+            UserDifference::Added { name, new } => changes.push(added(name, new)),
+            UserDifference::Removed { name, old } => {
+                let span = if let UsersOrigin::Declared(span) = new.origin { span } else { None };
+                changes.push(removed(name, old).with_span(span));
+            }
+            UserDifference::Changed { name, old: before, new: after, access } => {
+                let is_running = old.origin == UsersOrigin::Reported;
+                let user = ChangedUser { name, old: before, new: after, access: &access, is_running };
+                changes.extend(user.changes(skips_passwords));
+            }
+            UserDifference::UnknownPassword { .. } if skips_passwords => {}
+            UserDifference::UnknownPassword { new, password, .. } => {
+                changes
+                    .push(Change::unreadable(subject, unknown_password_reason(password)).with_span(new.span));
+            }
+            UserDifference::Unknown { reason, .. } => changes.push(Change::unreadable(subject, reason)),
+        }
+    }
+    changes
+}
+
+/// What happens to the users in the spec if their node goes from one release to another, and reads the same rules there.
+pub fn upgrade_changes(node: &AnyNode<'_>, releases: [Release; 2]) -> Vec<Change> {
+    let channels = match node.setting("acl-pubsub-default").map(|setting| &setting.value) {
+        Some(SettingValue::Value(value)) => Some(value),
+        _ => None,
+    };
+    let [old, new] = releases.map(|release| {
+        let dialect =
+            AclDialect::new(node.target().catalog_for(release.engine), release.versions.last, channels);
+        Users::from_spec(node, dialect, &NoSecrets)
+    });
+    changes(compare_users(&old, &new), &old, &new, false)
+}
+
+/// The risk of a change to how clients log in as the default user, if it stays enabled.
+pub(super) fn default_login_hazard(differences: &[UserDifference<'_>]) -> Option<Hazard> {
+    differences.iter().find_map(|difference| match difference {
+        UserDifference::Changed { name: DEFAULT_USER, old, new, access } if new.permissions.enabled => {
+            if new.is_open() && !old.is_open() {
+                return Some(Harm::NoPassword.hazard());
+            }
+            let loses_login = old.can_log_in() && !access.removed_passwords.is_empty();
+            loses_login.then(|| Harm::LostPassword.hazard().for_user(DEFAULT_USER))
+        }
+        _ => None,
+    })
+}
+
+fn added(name: &str, new: &Account) -> Change {
+    let subject = Subject::User(name.to_owned());
+    let change = Change::new(subject, ChangeClass::Changed, display_rules(new), ComparedValue::Absent);
+    let change = change.action(Action::Commands(commands::create(name, new))).with_span(new.span);
+    if new.is_open() { change.risky(Harm::NoPassword.hazard()) } else { change }
+}
+
+fn removed(name: &str, old: &Account) -> Change {
+    let subject = Subject::User(name.to_owned());
+    let change = Change::new(subject, ChangeClass::NotInSpec, ComparedValue::Absent, display_rules(old));
+    let commands = vec![ServerCommand::new(["ACL", "DELUSER", name])];
+    change.action(Action::Commands(commands)).risky(Harm::LostUser.hazard().for_user(name))
+}
+
+fn unknown_password_reason(password: &UserPassword) -> String {
+    let reason = missing_secret_reason(&password.secret);
+    if password.hashed { format!("{reason}, or it is not a SHA-256") } else { reason }
+}
+
+/// A user that both servers have.
+struct ChangedUser<'a> {
+    name: &'a str,
+    old: &'a Account,
+    new: &'a Account,
+    access: &'a AccessDifference,
+    /// Whether `old` is what a server has now. Changes then get a note on what is wrong with it.
+    is_running: bool,
+}
+
+impl ChangedUser<'_> {
+    fn changes(&self, skips_passwords: bool) -> Vec<Change> {
+        let mut shown = self.access.clone();
+        if skips_passwords {
+            (shown.nopass, shown.added_passwords, shown.removed_passwords) = (None, Vec::new(), Vec::new());
+        }
+        let is_from_version = !self.old.dialect.is_same_version(self.new.dialect)
+            && self.old.public_rules().eq(self.new.public_rules())
+            && shown.nopass.is_none();
+        if shown.changes_permissions() && !is_from_version {
+            return self.permission_changes(shown);
+        }
+        let passwords = [self.added_passwords(&shown), self.removed_passwords(&shown)];
+        self.version_change(shown).into_iter().chain(passwords.into_iter().flatten()).collect()
+    }
+
+    fn change(&self, wanted: ComparedValue, live: ComparedValue, access: AccessDifference) -> Change {
+        let change = Change::new(Subject::User(self.name.to_owned()), ChangeClass::Changed, wanted, live);
+        Change { access: Some(Box::new(access)), ..change.with_span(self.new.span) }
+    }
+
+    fn locks_out(&self) -> bool {
+        self.old.can_log_in() && self.access.revokes_access()
+    }
+
+    /// One command replaces all rules, so that the user is never without permissions.
+    fn permission_changes(&self, mut shown: AccessDifference) -> Vec<Change> {
+        let commands = commands::update(self.name, self.old, self.new, self.access);
+        let hazard = if self.new.is_open() && !self.old.is_open() {
+            Some(Harm::NoPassword.hazard())
+        } else if self.locks_out() {
+            Some(Harm::LostPermissions.hazard().for_user(self.name))
+        } else {
+            None
+        };
+        let mut notes = describe_live(&shown);
+        // New passwords need not wait for a risky change. But with `nopass`, adding one would make everyone need it.
+        let mut passwords = None;
+        if hazard.is_some() && !self.old.permissions.nopass {
+            passwords = self.added_passwords(&shown);
+            shown.added_passwords.clear();
+        }
+        let allows_anonymous_access = self.name == DEFAULT_USER
+            && allows_anonymous_access(self.old)
+            && !allows_anonymous_access(self.new);
+        if allows_anonymous_access {
+            notes.push(ANONYMOUS_ACCESS_NOTE.to_owned());
+        }
+        let change = self.change(display_rules(self.new), display_rules(self.old), shown);
+        let change = change.action(Action::Commands(commands));
+        let change =
+            Change { hazard, allows_anonymous_access, ..self.note_if_running(change, notes.join("; ")) };
+        std::iter::once(change).chain(passwords).collect()
+    }
+
+    /// The new version reads the same rules in another way, so this comes with the restart.
+    fn version_change(&self, shown: AccessDifference) -> Option<Change> {
+        if !shown.changes_permissions() || !self.old.can_log_in() {
+            return None;
+        }
+        let (note, is_lockout) = (prevention(&shown.lost), !shown.lost.is_empty());
+        // A plan has no row for this change, so the warning itself says what is lost.
+        let losses = AccessDifference { lost: shown.lost.clone(), ..AccessDifference::default() };
+        let hazard = reinterpreted_rules(&describe_edit(&losses)).for_user(self.name);
+        let access = AccessDifference { added_passwords: Vec::new(), removed_passwords: Vec::new(), ..shown };
+        let change = self.change(display_rules(self.new), display_rules(self.old), access);
+        if !is_lockout {
+            return Some(change);
+        }
+        Some(Change { note, ..change.action(Action::Restart).risky(hazard) })
+    }
+
+    /// Adding passwords disconnects no one, whatever else differs.
+    fn added_passwords(&self, shown: &AccessDifference) -> Option<Change> {
+        let added = &shown.added_passwords;
+        if added.is_empty() {
+            return None;
+        }
+        let live = if self.old.passwords.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
+        let access = AccessDifference { added_passwords: added.clone(), ..AccessDifference::default() };
+        let commands = commands::add_passwords(self.name, added);
+        let change = self.change(ComparedValue::Secret, live, access).action(Action::Commands(commands));
+        let count = pluralize(added.len(), "password");
+        Some(self.note_if_running(change, format!("{count} in the spec {} not accepted", verb(added.len()))))
+    }
+
+    fn removed_passwords(&self, shown: &AccessDifference) -> Option<Change> {
+        let removed = &shown.removed_passwords;
+        if removed.is_empty() {
+            return None;
+        }
+        let commands = commands::replace_passwords(self.name, self.new);
+        let hazard = self.locks_out().then(|| Harm::LostPassword.hazard().for_user(self.name));
+        let live = ComparedValue::Text(pluralize(removed.len(), "other password"));
+        let access = AccessDifference { removed_passwords: removed.clone(), ..AccessDifference::default() };
+        let change = self.change(ComparedValue::Absent, live, access).action(Action::Commands(commands));
+        let note = format!(
+            "{} {} not in the spec",
+            pluralize(removed.len(), "accepted password"),
+            verb(removed.len())
+        );
+        Some(Change { class: ChangeClass::NotInSpec, hazard, ..self.note_if_running(change, note) })
+    }
+
+    fn note_if_running(&self, change: Change, note: String) -> Change {
+        if self.is_running { change.note(note) } else { change }
+    }
+}
+
+fn verb(count: usize) -> &'static str {
+    if count == 1 { "is" } else { "are" }
+}
+
+/// Whether anyone can log in and run commands.
+fn allows_anonymous_access(account: &Account) -> bool {
+    account.is_open() && account.permissions.all_selectors().any(|selector| !selector.has_no_commands())
+}

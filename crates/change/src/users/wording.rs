@@ -1,0 +1,126 @@
+//! Describes users and their differences. Passwords only appear as references.
+
+use cachewright_diagnostic::pluralize;
+use cachewright_model::users::{AccessDifference, Account, Password};
+use cachewright_servers::text::acl::{AclRule, write_rule};
+
+use crate::ComparedValue;
+
+/// How many commands to name if permissions differ.
+const MAX_LISTED_COMMANDS: usize = 5;
+
+pub(super) fn display_rules(account: &Account) -> ComparedValue {
+    let rules: Vec<AclRule> = account.public_rules().cloned().collect();
+    ComparedValue::Rules { text: join_rules(&rules), rules }
+}
+
+pub(super) fn rule_text(rule: &AclRule) -> Option<String> {
+    write_rule(rule).ok().map(|word| String::from_utf8_lossy(&word).into_owned())
+}
+
+fn join_rules<'r>(rules: impl IntoIterator<Item = &'r AclRule>) -> String {
+    rules.into_iter().filter_map(rule_text).collect::<Vec<_>>().join(" ")
+}
+
+/// What an edit does to a user: `gains get; loses set`.
+pub(crate) fn describe_edit(access: &AccessDifference) -> String {
+    let mut parts = flags([
+        (access.enabled, "enabled", "disabled"),
+        (access.nopass, "accepts any password", "needs a password"),
+        (access.skips_sanitizing, "RESTORE payloads are not checked", "RESTORE payloads are checked"),
+    ]);
+    parts.extend(scope(&access.gained, &[]).map(|scope| format!("gains {scope}")));
+    parts.extend(commands(&access.gained).map(|commands| format!("gains {commands}")));
+    parts.extend(scope(&access.lost, &access.kept).map(|scope| format!("loses {scope}")));
+    parts.extend(commands(&access.lost).map(|commands| format!("loses {commands}")));
+    parts.extend(passwords(&access.added_passwords).map(|passwords| format!("gains {passwords}")));
+    if access.nopass != Some(true) {
+        parts.extend(passwords(&access.removed_passwords).map(|passwords| format!("loses {passwords}")));
+    }
+    parts.join("; ")
+}
+
+/// How the user of a running server differs from the wanted one. This is the edit seen from its other end.
+pub(super) fn describe_live(access: &AccessDifference) -> Vec<String> {
+    let mut parts = flags([
+        (access.enabled, "it is off", "it is on"),
+        (access.nopass, "it requires a password", "it accepts any password"),
+        (access.skips_sanitizing, "RESTORE payloads are checked", "RESTORE payloads are not checked"),
+    ]);
+    parts.extend(commands(&access.lost).map(|commands| format!("it may also run {commands}")));
+    parts.extend(scope(&access.lost, &[]).map(|scope| format!("it may also use {scope}")));
+    parts.extend(commands(&access.gained).map(|commands| format!("it may not run {commands}")));
+    parts.extend(scope(&access.gained, &[]).map(|scope| format!("it lacks {scope}")));
+    if access.changes_passwords() {
+        parts.push("its passwords differ".to_owned());
+    }
+    parts
+}
+
+/// How to keep the permissions that a new version takes away. `None` if one belongs into a selector.
+pub(super) fn prevention(lost: &[AclRule]) -> Option<String> {
+    if lost.is_empty() || lost.iter().any(|rule| matches!(rule, AclRule::Selector(_))) {
+        return None;
+    }
+    Some(format!("to prevent this, add `{}` to its rules", join_rules(lost)))
+}
+
+/// Takes each flag with its text for true and for false.
+fn flags(flags: [(Option<bool>, &str, &str); 3]) -> Vec<String> {
+    let texts = flags
+        .into_iter()
+        .filter_map(|(flag, if_true, if_false)| Some(if flag? { if_true } else { if_false }));
+    texts.map(str::to_owned).collect()
+}
+
+/// The first commands among the rules, and how many more there are.
+fn commands(rules: &[AclRule]) -> Option<String> {
+    let mut names = Vec::new();
+    for rule in rules {
+        match rule {
+            AclRule::Command { name, sub: Some(sub), .. } => names.push(format!("{name}|{sub}")),
+            AclRule::Command { name, sub: None, .. } => names.push(name.clone()),
+            AclRule::Category { name, .. } => names.push(format!("@{name}")),
+            _ => {}
+        }
+    }
+    match names.len() {
+        0 => None,
+        1..=MAX_LISTED_COMMANDS => Some(names.join(", ")),
+        count => Some(format!(
+            "{} and {} more",
+            names[..MAX_LISTED_COMMANDS].join(", "),
+            count - MAX_LISTED_COMMANDS
+        )),
+    }
+}
+
+/// The keys, channels, databases and selectors among the rules.
+fn scope(rules: &[AclRule], except: &[AclRule]) -> Option<String> {
+    let describe = |rule: &AclRule| match rule {
+        AclRule::Command { .. } | AclRule::Category { .. } => None,
+        AclRule::AllKeys => Some("all keys".to_owned()),
+        AclRule::AllChannels => Some("all channels".to_owned()),
+        AclRule::AllDatabases => Some("all databases".to_owned()),
+        rule => rule_text(rule),
+    };
+    let names: Vec<String> = rules.iter().filter_map(describe).collect();
+    match (names.is_empty(), except.is_empty()) {
+        (true, _) => None,
+        (false, true) => Some(names.join(", ")),
+        (false, false) => Some(format!("{} except {}", names.join(", "), join_rules(except))),
+    }
+}
+
+/// Their number, and their references if a spec has them.
+fn passwords(passwords: &[Password]) -> Option<String> {
+    let references =
+        passwords.iter().filter_map(|password| Some(password.reference.as_ref()?.secret.to_string()));
+    let references: Vec<String> = references.collect();
+    let count = pluralize(passwords.len(), "password");
+    match (passwords.is_empty(), references.is_empty()) {
+        (true, _) => None,
+        (false, true) => Some(count),
+        (false, false) => Some(format!("{count} ({})", references.join(", "))),
+    }
+}

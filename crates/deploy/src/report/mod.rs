@@ -1,6 +1,0 @@
-//! The one report of differences: which nodes share them, their layout for people, and their shape in JSON. The
-//! reports of `diff`, `upgrade`, `drift` and `plan` add what only they have, such as fixes, steps and totals.
-
-pub(crate) mod grouping;
-pub(crate) mod human;
-pub(crate) mod json;

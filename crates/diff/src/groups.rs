@@ -1,0 +1,72 @@
+//! Deployment-level changes: topology and slot assignment.
+
+use std::collections::BTreeSet;
+use std::mem::discriminant;
+
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
+use cachewright_model::{Deployment, Model, SLOT_COUNT, Shard, Topology};
+use cachewright_plan::moved_slots;
+
+use super::Diff;
+
+/// Adds the changes of all deployments except those in `settled`, which have no nodes to compare.
+pub(super) fn add_changes(old: &Model, new: &Model, settled: &[String], diff: &mut Diff<'_>) {
+    for deployment in new.servers().filter(|deployment| !settled.contains(&deployment.name.value)) {
+        let name = &deployment.name.value;
+        let Some(previous) = old.servers().find(|other| other.name.value == *name) else { continue };
+        let (before, after) = (shards(old, previous), shards(new, deployment));
+        let moved = if before.is_empty() || after.is_empty() { 0 } else { moved_slots(old, new, name) };
+        diff.moved_slots += moved;
+        let layout = if moved > 0 {
+            Some(slots_change(previous, [before.len(), after.len()], moved))
+        } else {
+            membership_change(&before, &after)
+        };
+        let found = topology_change(previous, deployment).into_iter().chain(layout);
+        diff.deployments
+            .extend(found.map(|change| (name.clone(), change.with_span(Some(deployment.name.span)))));
+    }
+}
+
+pub(super) fn topology_change(previous: &Deployment, deployment: &Deployment) -> Option<Change> {
+    if discriminant(&previous.topology) == discriminant(&deployment.topology) {
+        return None;
+    }
+    let is_cluster = |deployment: &Deployment| deployment.in_cluster();
+    let advice = "set up a new deployment next to this one, copy the data, and move the clients";
+    let action = (is_cluster(previous) || is_cluster(deployment)).then(|| Action::Manual(advice.to_owned()));
+    let [live, wanted] =
+        [previous, deployment].map(|side| ComparedValue::Text(side.topology.name().to_owned()));
+    Some(Change { action, ..Change::new(Subject::Topology, ChangeClass::Changed, wanted, live) })
+}
+
+fn slots_change(previous: &Deployment, [before, after]: [usize; 2], moved: usize) -> Change {
+    let [live, wanted] = [before, after].map(|count| ComparedValue::Text(count.to_string()));
+    let change = Change::new(Subject::Slots(moved.to_string()), ChangeClass::Changed, wanted, live);
+    // Only the slots of new or removed shards must move. Each of their shares may be rounded up.
+    let needed = usize::from(SLOT_COUNT).div_ceil(before.max(after)) * before.abs_diff(after);
+    if moved > needed && !previous.cluster_members().iter().all(|member| member.is_pinned) {
+        return change.note("fewer slots move if you pin the nodes first: see `place`");
+    }
+    change
+}
+
+/// Reports replicas that change their shard, and copy all of its data.
+fn membership_change<'m>(before: &[ShardAddresses<'m>], after: &[ShardAddresses<'m>]) -> Option<Change> {
+    let is_mixed =
+        |shard: &ShardAddresses<'m>| before.iter().filter(|old| !old.is_disjoint(shard)).count() > 1;
+    let [live, wanted] = ["as they are", "in other shards"].map(|text| ComparedValue::Text(text.to_owned()));
+    after.iter().any(is_mixed).then(|| Change::new(Subject::Cluster, ChangeClass::Changed, wanted, live))
+}
+
+/// The addresses of a shard's servers.
+type ShardAddresses<'m> = BTreeSet<(&'m str, u16)>;
+
+fn shards<'m>(model: &'m Model, deployment: &Deployment) -> Vec<ShardAddresses<'m>> {
+    let Topology::Cluster { shards } = &deployment.topology else { return Vec::new() };
+    let addresses = |shard: &Shard| {
+        let nodes = shard.nodes().map(|index| &deployment.nodes[index]);
+        nodes.map(|node| (model.host(node.host).address.value.as_str(), node.port)).collect()
+    };
+    shards.iter().map(addresses).collect()
+}

@@ -1,0 +1,248 @@
+//! What an edit changes on the servers. It assumes that they match the old input, and compares each old server's
+//! configuration with its new one. The rest follows from the two specs and from their rendered files.
+
+mod caches;
+mod existing;
+mod files;
+mod groups;
+mod keyspaces;
+mod nodes;
+pub mod output_dir;
+mod platforms;
+pub mod report;
+pub mod repository;
+mod rules;
+mod runtime;
+pub mod sides;
+mod summary;
+mod upgrade;
+mod versions;
+
+use std::collections::BTreeSet;
+
+use cachewright_change::{Action, Change, ChangeClass, Subject, config, order};
+use cachewright_diagnostic::{Diagnostics, Sources, Tag};
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{
+    AnyNode, Checked, ConfigValue, Model, NoSecrets, ServerConfig, compare, is_reported,
+};
+use cachewright_plan::ChangesByNode;
+use cachewright_render::Artifact;
+use cachewright_servers::catalog::Target;
+
+pub(crate) use self::existing::diff_existing;
+
+/// A checked spec with its rendered files.
+#[derive(Clone, Copy)]
+pub struct DiffSide<'m> {
+    pub model: &'m Checked<Model>,
+    pub files: &'m [Artifact],
+}
+
+/// What changes between two specs.
+#[derive(Debug, Default)]
+pub struct Diff<'m> {
+    /// The nodes that change, are new or are removed.
+    pub nodes: Vec<NodeDiff<'m>>,
+    /// What changes for a deployment as a whole.
+    pub deployments: Vec<(String, Change)>,
+    /// Slots of clusters that move to another shard.
+    pub moved_slots: usize,
+    /// The secrets that only the new spec refers to.
+    pub new_secrets: BTreeSet<&'m SecretRef>,
+    /// What `check` reports about the new side.
+    pub diagnostics: Vec<UpgradeDiagnostics>,
+}
+
+/// Diagnostics that appear only with the new version, and the files that they point into.
+#[derive(Debug)]
+pub struct UpgradeDiagnostics {
+    pub diagnostics: Diagnostics,
+    pub sources: Sources,
+    /// Whether `upgrade --write` fixes them.
+    pub is_auto_fixable: bool,
+}
+
+#[derive(Debug)]
+pub struct NodeDiff<'m> {
+    /// For a removed node, this is from the old spec.
+    pub node: AnyNode<'m>,
+    /// An added or removed node has only one change, with [`Subject::Server`].
+    pub changes: Vec<Change>,
+    /// What `drift` would report before the edit is applied.
+    pub reported: Vec<Change>,
+}
+
+/// Takes the old and the new node of a pair.
+type CompareNodes<'f, 'm> = dyn Fn(&AnyNode<'m>, &AnyNode<'m>) -> NodeDiff<'m> + 'f;
+
+impl<'m> Diff<'m> {
+    /// The input of the planner.
+    pub fn changes_by_node(&self) -> ChangesByNode<'_> {
+        let mut changes = ChangesByNode::new();
+        for entry in &self.nodes {
+            // A node that moves is listed twice. The first entry is its new place.
+            changes.entry(entry.node.name()).or_insert(&entry.reported);
+        }
+        changes
+    }
+
+    fn of_nodes(pairs: nodes::NodePairs<'m>, compare: &CompareNodes<'_, 'm>) -> Self {
+        let mut diff = Diff::default();
+        diff.nodes.extend(pairs.matched.iter().map(|(old_node, new_node)| compare(old_node, new_node)));
+        diff.nodes.retain(|entry| !entry.changes.is_empty());
+        let renamed = pairs.possibly_renamed();
+        diff.nodes.extend(pairs.added.into_iter().map(nodes::added));
+        for node in pairs.removed {
+            let is_renamed = renamed.contains(&node.group_dir());
+            diff.nodes.push(if is_renamed {
+                nodes::removed_for_new_name(node)
+            } else {
+                nodes::removed(node)
+            });
+        }
+        diff.nodes.sort_by_key(|entry| (entry.node.group_dir(), entry.node.id().clone()));
+        diff
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.nodes.is_empty() && self.deployments.is_empty() && self.diagnostics.is_empty()
+    }
+
+    /// Whether a server or file could not be read in full, and may change in other ways.
+    pub fn is_partial(&self) -> bool {
+        self.partly_compared() > 0
+    }
+
+    /// The number of such servers and files.
+    fn partly_compared(&self) -> usize {
+        let diagnostics = self.diagnostics.iter().flat_map(|batch| batch.diagnostics.iter());
+        let has_unreadable = |changes: &&[(String, Change)]| {
+            changes.iter().any(|(_, change)| change.class == ChangeClass::Unreadable)
+        };
+        diagnostics.filter(|diagnostic| diagnostic.rule.has_tag(Tag::Unchecked)).count()
+            + self.deployments.chunk_by(|a, b| a.0 == b.0).filter(has_unreadable).count()
+    }
+}
+
+/// Compares two specs.
+pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
+    let (old_files, new_files) = (files::by_node(old.files), files::by_node(new.files));
+    let compare_nodes = |old_node: &AnyNode<'m>, new_node: &AnyNode<'m>| {
+        // Two secrets are the same if they have the same reference.
+        let configs = [(old.model, old_node), (new.model, new_node)]
+            .map(|(model, node)| ServerConfig::from_node(model, node, *node.target(), &NoSecrets));
+        let servers = ServerPair::new([old_node, new_node], configs);
+        let mut changes = servers.changes();
+        changes.extend(nodes::rename_change(old_node, new_node));
+        changes.extend(nodes::service_change(old_node, new_node));
+        files::add_file_changes(
+            &files::for_node(&old_files, old_node),
+            &files::for_node(&new_files, new_node),
+            new_node.target(),
+            &mut changes,
+        );
+        platforms::adjust_for_container(old_node, new_node, &mut changes);
+        servers.sort(&mut changes);
+        NodeDiff { node: *new_node, changes, reported: servers.reported_changes() }
+    };
+    let deployment_files = files::deployment_changes(&old_files, &new_files);
+    let new_secrets = &secrets(new.model) - &secrets(old.model);
+    Diff { new_secrets, ..diff_models(old.model, new.model, deployment_files, &compare_nodes) }
+}
+
+fn secrets(model: &Model) -> BTreeSet<&SecretRef> {
+    AnyNode::all(model)
+        .flat_map(|node| cachewright_render::secrets(model, node.deployment, node.node))
+        .collect()
+}
+
+/// Compares the nodes of two specs, and their deployments.
+fn diff_models<'m>(
+    old: &'m Model,
+    new: &'m Model,
+    deployment_files: Vec<(String, Change)>,
+    compare_nodes: &CompareNodes<'_, 'm>,
+) -> Diff<'m> {
+    let (mut of_groups, mut settled) = (Vec::new(), Vec::new());
+    for (old_node, new_node) in platforms::groups(old, new) {
+        let (changes, is_complete) = platforms::group_changes((old, &old_node), (new, &new_node));
+        of_groups.extend(changes.into_iter().map(|change| (new_node.group_dir(), change)));
+        // A group that is replaced, or is on a managed service, has no nodes to compare one by one.
+        if is_complete {
+            settled.push(new_node.group_dir());
+        }
+    }
+
+    let mut diff = Diff::of_nodes(nodes::NodePairs::new(old, new, &[], &settled), compare_nodes);
+    groups::add_changes(old, new, &settled, &mut diff);
+    diff.deployments.extend(deployment_files);
+    diff.deployments.retain(|(name, _)| !settled.contains(name));
+    diff.deployments.extend(of_groups);
+    diff.deployments.extend(keyspaces::changes(old, new));
+    diff.deployments.sort_by(|a, b| (&a.0, &a.1.subject).cmp(&(&b.0, &b.1.subject)));
+    diff
+}
+
+/// One server before and after an edit. Each array has the old side, then the new one.
+struct ServerPair<'a, 'm> {
+    nodes: [&'a AnyNode<'m>; 2],
+    /// With the declared ranges of versions.
+    targets: [Target; 2],
+    /// On the last version of each range.
+    configs: [ServerConfig; 2],
+}
+
+impl<'a, 'm> ServerPair<'a, 'm> {
+    fn new(nodes: [&'a AnyNode<'m>; 2], configs: [ServerConfig; 2]) -> Self {
+        let targets = configs.each_ref().map(|config| config.target);
+        ServerPair { nodes, targets, configs: configs.map(ServerConfig::on_last_version) }
+    }
+
+    /// The changes of its version, settings, modules and users.
+    fn changes(&self) -> Vec<Change> {
+        let [old, new] = &self.configs;
+        let mut changes = config::changes(old, new);
+        // Only files can have parts that were not read, and the findings about them name those.
+        changes.retain(|change| change.class != ChangeClass::Unreadable);
+        let migrates = old.target.engine != new.target.engine && versions::can_migrate(self.nodes[1]);
+        for change in &mut changes {
+            change.class = ChangeClass::Changed;
+            // Each node then copies its data from a primary.
+            if migrates && change.is_setting("dir") {
+                change.hazard = None;
+            }
+            if let Subject::Default(name) = &change.subject {
+                change.action = versions::keep_default(name, self.targets.each_ref());
+            }
+        }
+        changes.extend(versions::version_change(self.targets.each_ref(), self.nodes[1], &self.configs));
+        changes
+    }
+
+    /// The changes that `apply` finds on the old server. It restarts a server for the others, without knowing which.
+    fn reported_changes(&self) -> Vec<Change> {
+        let [old, new] = &self.configs;
+        let mut differences = compare(old, new);
+        differences.settings.retain(|difference| {
+            let is_in_old_version = difference.old.value != ConfigValue::Unsupported;
+            // The planner has a step of its own for a primary that no sentinel monitors yet.
+            let is_new_primary =
+                difference.key.name() == "monitor" && difference.old.value == ConfigValue::Unset;
+            difference.is_certain
+                && is_in_old_version
+                && !is_new_primary
+                && is_reported(new.kind, &new.target, &difference.key)
+        });
+        let mut changes = config::from_differences(differences, old, new);
+        // The planner finds out itself what a new version does to the users.
+        changes.retain(|change| {
+            !matches!(change.subject, Subject::User(_)) || matches!(change.action, Some(Action::Commands(_)))
+        });
+        changes
+    }
+
+    fn sort(&self, changes: &mut Vec<Change>) {
+        order::sort(changes, self.nodes, self.configs.each_ref());
+    }
+}

@@ -1,0 +1,257 @@
+//! Reports of `diff`: what an edit of the spec changes on the servers. One file per format.
+
+mod diagnostics;
+mod human;
+mod json;
+mod markdown;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use cachewright_change::Change;
+use cachewright_change::report::grouping::{node_indexes_by_deployment, shared_changes};
+use cachewright_diagnostic::output::ci::CiFormat;
+use cachewright_diagnostic::output::json::CheckReport;
+use cachewright_diagnostic::output::messages::Message;
+use cachewright_diagnostic::output::{HumanOptions, messages};
+use cachewright_diagnostic::{Owner, Sources, Span, pluralize};
+use cachewright_model::{AnyNode, Model, sentinels_dir};
+use cachewright_plan::Step;
+
+use crate::repository::{Obstacle, Status};
+use crate::summary::DiffSummary;
+use crate::{Diff, UpgradeDiagnostics};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum DiffFormat {
+    /// For people
+    Human,
+    /// For a comment on a pull request
+    Markdown,
+    /// For programs: see docs/diff.md
+    Json,
+    /// JUnit XML: a node is a case
+    Junit,
+    /// Annotations for GitHub workflows, at the lines of the new spec
+    Github,
+    /// SARIF 2.1.0, for code scanning
+    Sarif,
+}
+
+#[derive(Debug)]
+pub struct DiffReport<'a> {
+    pub diff: Diff<'a>,
+    /// Empty unless two specs are compared.
+    pub steps: Vec<Step>,
+    /// The new spec.
+    pub model: &'a Model,
+    pub sources: &'a Sources,
+    /// The location of changes that have none of their own.
+    pub default_span: Span,
+}
+
+impl DiffReport<'_> {
+    fn summary(&self) -> DiffSummary {
+        DiffSummary::new(&self.diff, &self.steps, self.model)
+    }
+}
+
+/// One environment in the report of a repository.
+#[derive(Debug)]
+pub struct EnvironmentReport<'a> {
+    /// The path of its main file.
+    pub name: String,
+    pub status: Status,
+    /// `None` if nothing changes, or if there is an obstacle.
+    pub changes: Option<DiffReport<'a>>,
+    pub obstacle: Option<Obstacle>,
+}
+
+impl EnvironmentReport<'_> {
+    fn is_affected(&self) -> bool {
+        self.changes.is_some() || self.obstacle.is_some() || self.status != Status::Kept
+    }
+
+    fn summary(&self) -> String {
+        let work = match (self.obstacle, &self.changes) {
+            (Some(obstacle), _) => format!("not compared: {obstacle}"),
+            (None, Some(report)) => summary(report.summary()),
+            (None, None) => summary(DiffSummary::default()),
+        };
+        match &self.status {
+            Status::Kept => work,
+            Status::New => format!("new; {work}"),
+            Status::Deleted => format!("deleted, which by itself stops no server; {work}"),
+            Status::Moved(old) => format!("was {}; {work}", old.display()),
+        }
+    }
+}
+
+/// The report about two files.
+pub fn emit(report: DiffReport<'_>, format: DiffFormat, options: HumanOptions) -> String {
+    match format {
+        DiffFormat::Human => human::render(&report, options),
+        DiffFormat::Markdown => {
+            let name = report.sources.locate(report.default_span).file.to_owned();
+            let changes = if report.diff.is_empty() { None } else { Some(report) };
+            markdown::render(&[EnvironmentReport { name, status: Status::Kept, changes, obstacle: None }])
+        }
+        DiffFormat::Json => json::render(&report),
+        DiffFormat::Junit => diagnostics::render(&report, CiFormat::Junit),
+        DiffFormat::Sarif => diagnostics::render(&report, CiFormat::Sarif),
+        DiffFormat::Github => {
+            diagnostics::render(&report, CiFormat::Github) + &summary(report.summary()) + "\n"
+        }
+    }
+}
+
+/// The report about a repository.
+pub fn emit_all(environments: &[EnvironmentReport<'_>], format: DiffFormat, options: HumanOptions) -> String {
+    match format {
+        DiffFormat::Human => human::render_all(environments, options),
+        DiffFormat::Markdown => markdown::render(environments),
+        DiffFormat::Json => json::render_all(environments),
+        DiffFormat::Junit => diagnostics::render_all(environments, CiFormat::Junit),
+        DiffFormat::Sarif => diagnostics::render_all(environments, CiFormat::Sarif),
+        DiffFormat::Github => diagnostics::render_all(environments, CiFormat::Github),
+    }
+}
+
+/// A reviewer wants to see that production does not change, but not a list of a hundred Compose files.
+const MAX_UNAFFECTED_ROWS: usize = 10;
+
+/// The rows of the overview: a name and a summary.
+fn overview(environments: &[EnvironmentReport<'_>]) -> Vec<[String; 2]> {
+    let unaffected = environments.iter().filter(|one| !one.is_affected()).count();
+    let shows_all = unaffected <= MAX_UNAFFECTED_ROWS;
+    let shown = environments.iter().filter(|one| shows_all || one.is_affected());
+    let mut rows: Vec<_> = shown.map(|one| [one.name.clone(), one.summary()]).collect();
+    if !shows_all {
+        rows.push([format!("{unaffected} others"), summary(DiffSummary::default())]);
+    }
+    rows
+}
+
+/// The changes that some nodes of a deployment have in common.
+struct ChangeGroup<'a> {
+    /// The nodes; empty for the deployment as a whole.
+    nodes: Vec<AnyNode<'a>>,
+    changes: Vec<&'a Change>,
+}
+
+/// A diagnostic that `check` reports only after the change.
+struct UpgradeMessage {
+    message: Message,
+    is_fixed: bool,
+}
+
+impl UpgradeMessage {
+    fn label(&self) -> &'static str {
+        if self.is_fixed { "fixed" } else { self.message.level.name() }
+    }
+
+    /// The title and the help on one line.
+    fn text(&self) -> String {
+        let fields = &self.message.fields;
+        [std::slice::from_ref(&fields.message), &fields.help].concat().join("; ")
+    }
+}
+
+/// Everything that is reported for one deployment.
+#[derive(Default)]
+struct DeploymentSection<'a> {
+    /// Most severe first.
+    messages: Vec<UpgradeMessage>,
+    groups: Vec<ChangeGroup<'a>>,
+}
+
+/// Groups the diff by deployment, and within one by the nodes that have the same changes.
+fn sections<'a>(report: &'a DiffReport<'_>) -> BTreeMap<String, DeploymentSection<'a>> {
+    let diff = &report.diff;
+    let mut sections: BTreeMap<String, DeploymentSection<'a>> = BTreeMap::new();
+    for (name, message) in upgrade_messages(diff) {
+        sections.entry(name).or_default().messages.push(message);
+    }
+    for (name, change) in &diff.deployments {
+        let groups = &mut sections.entry(name.clone()).or_default().groups;
+        match groups.first_mut() {
+            // Nodes without names have the same change once each.
+            Some(group) if group.changes.contains(&change) => {}
+            Some(group) => group.changes.push(change),
+            None => groups.push(ChangeGroup { nodes: Vec::new(), changes: vec![change] }),
+        }
+    }
+    for (name, indexes) in
+        node_indexes_by_deployment(diff.nodes.iter().map(|changed| changed.node.group_dir()))
+    {
+        let shared_groups = shared_changes(|index| diff.nodes[index].changes.as_slice(), &indexes, |_| true);
+        sections.entry(name).or_default().groups.extend(shared_groups.into_iter().map(|block| ChangeGroup {
+            nodes: block.node_indexes.iter().map(|index| diff.nodes[*index].node).collect(),
+            changes: block.differences,
+        }));
+    }
+    sections
+}
+
+/// Each message with the name of its deployment, or else of its file.
+fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
+    let mut all = Vec::new();
+    for UpgradeDiagnostics { diagnostics, sources, is_auto_fixable: is_fixed } in &diff.diagnostics {
+        let report = CheckReport { diagnostics, sources };
+        for (diagnostic, message) in diagnostics.iter().zip(messages::resolve(&report)) {
+            let name = match &diagnostic.owner {
+                Some(Owner::Deployment(name)) => name.clone(),
+                Some(Owner::Sentinels(name)) => sentinels_dir(name),
+                None => message.fields.file.clone(),
+            };
+            all.push((name, UpgradeMessage { message, is_fixed: *is_fixed }));
+        }
+    }
+    all.sort_by_key(|(_, upgrade)| upgrade.message.level);
+    all
+}
+
+/// How much there is to do, in one line.
+fn summary(summary: DiffSummary) -> String {
+    let DiffSummary {
+        errors,
+        manual_steps,
+        partly_compared,
+        changed_at_runtime: live,
+        files_only: files,
+        restarted,
+        needs_migration: migrated,
+        added,
+        removed,
+        replaced,
+        changed_deployments,
+        moved_slots: slots,
+        changed_keyspaces,
+        queues_to_drain,
+        worst_risk,
+    } = summary;
+    let parts = [
+        (errors, format!("{} to fix first", pluralize(errors, "error"))),
+        (manual_steps, format!("{} first", pluralize(manual_steps, "manual step"))),
+        (queues_to_drain, format!("{} to drain first", pluralize(queues_to_drain, "queue"))),
+        (replaced, format!("{} replaced, which loses data", pluralize(replaced, "deployment"))),
+        (changed_deployments, format!("{} changed", pluralize(changed_deployments, "deployment"))),
+        (migrated, format!("the data of {} must be migrated", pluralize(migrated, "node"))),
+        (restarted, format!("rolling restart of {}", pluralize(restarted, "node"))),
+        (live, format!("live changes on {}", pluralize(live, "node"))),
+        (files, format!("only new files for {}", pluralize(files, "node"))),
+        (added, pluralize(added, "new node")),
+        (removed, format!("{} removed", pluralize(removed, "node"))),
+        (slots, if slots == 1 { "1 slot moves".to_owned() } else { format!("{slots} slots move") }),
+        (changed_keyspaces, format!("{} changed", pluralize(changed_keyspaces, "keyspace"))),
+        (partly_compared, format!("{} only partly compared", pluralize(partly_compared, "server"))),
+    ];
+    let parts: Vec<String> =
+        parts.into_iter().filter(|(count, _)| *count > 0).map(|(_, text)| text).collect();
+    let work = if parts.is_empty() { "no server changes".to_owned() } else { parts.join(", ") };
+    match worst_risk {
+        Some(risk) => format!("{work}; worst risk: {risk}"),
+        None => work,
+    }
+}

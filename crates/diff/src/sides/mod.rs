@@ -1,0 +1,141 @@
+//! Prepares the two sides of a comparison: two inputs for `diff`, or one input before and after an `upgrade`.
+
+mod existing;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use cachewright_compile::Compiled;
+use cachewright_compile::fix::EditedFile;
+use cachewright_diagnostic::{Diagnostics, Sources};
+use cachewright_lint::is_model_rule;
+use cachewright_model::spec::Date;
+use cachewright_model::{Checked, Model};
+use cachewright_platforms::render_all;
+use cachewright_render::{Artifact, RenderError, RenderOptions};
+use cachewright_scan::existing::FleetError;
+use cachewright_scan::input::{Input, InputError};
+use cachewright_servers::catalog::{Engine, Release, VersionRange};
+
+pub use self::existing::StackComparison;
+use crate::report::DiffReport;
+pub use crate::upgrade::UpgradeError;
+use crate::upgrade::{new_diagnostics, upgrade_edits};
+use crate::{Diff, DiffSide, UpgradeDiagnostics, diff};
+
+pub enum CompareError {
+    Input(InputError),
+    Fleet(FleetError),
+    Upgrade(UpgradeError),
+    /// Its diagnostics say why it cannot be rendered.
+    InvalidSpec(Box<Compiled>),
+    /// Its diagnostics say why an existing server refuses its configuration.
+    DoesNotStart(Box<Compiled>),
+    Render(Box<Compiled>, Vec<RenderError>),
+}
+
+pub struct RenderedSpec {
+    pub sources: Sources,
+    pub model: Checked<Model>,
+    artifacts: Vec<Artifact>,
+}
+
+impl RenderedSpec {
+    pub fn new(compiled: Compiled) -> Result<Self, CompareError> {
+        let Some(model) = compiled.checked_model() else {
+            return Err(CompareError::InvalidSpec(Box::new(compiled)));
+        };
+        match render_all(&model, &RenderOptions::default()) {
+            Ok(artifacts) => Ok(RenderedSpec { sources: compiled.sources, model, artifacts }),
+            Err(errors) => Err(CompareError::Render(Box::new(compiled), errors)),
+        }
+    }
+
+    /// Renders a spec even if the rules of `check` reject it. Servers that already run on it must still be comparable.
+    pub fn ignoring_rules(mut compiled: Compiled) -> Result<Self, CompareError> {
+        compiled.diagnostics.retain_mut(|diagnostic| !is_model_rule(diagnostic.rule));
+        Self::new(compiled)
+    }
+
+    /// The same spec before it existed, or after it was deleted.
+    pub(crate) fn without_servers(&self) -> Self {
+        let model = Model::new(self.model.name.clone(), self.model.span);
+        let model = Checked::new(model, &Diagnostics::default()).expect("there are no errors");
+        RenderedSpec { sources: self.sources.clone(), model, artifacts: Vec::new() }
+    }
+
+    /// The report of a `diff` that leads from `old` to this spec.
+    pub fn report<'a>(&'a self, old: &RenderedSpec, diff: Diff<'a>) -> DiffReport<'a> {
+        let steps = cachewright_plan::for_diff(&old.model, &self.model, &diff.changes_by_node());
+        DiffReport { diff, steps, model: &self.model, sources: &self.sources, default_span: self.model.span }
+    }
+
+    pub fn as_diff_side(&self) -> DiffSide<'_> {
+        DiffSide { model: &self.model, files: &self.artifacts }
+    }
+}
+
+pub struct UpgradeRequest<'a> {
+    /// The current release, for configuration files that do not state it.
+    pub from: Option<Release>,
+    /// The engine and version to upgrade to. Without an engine, each deployment keeps its own.
+    pub to: (Option<Engine>, VersionRange),
+    /// The deployments to upgrade. Empty means all of them.
+    pub deployments: &'a [String],
+}
+
+/// An input before and after an upgrade, which was applied in memory.
+pub struct UpgradePreview {
+    /// `None` if the input already has the requested version.
+    pub old: Option<RenderedSpec>,
+    pub new: RenderedSpec,
+    /// What `check` reports only after the upgrade.
+    pub diagnostics: Vec<UpgradeDiagnostics>,
+    pub edited_files: BTreeMap<PathBuf, EditedFile>,
+}
+
+impl UpgradeRequest<'_> {
+    pub fn preview(&self, input: &Input, today: Date) -> Result<UpgradePreview, CompareError> {
+        let compiled = input.compile(today);
+        let edits = upgrade_edits(&compiled, self.to, self.deployments).map_err(CompareError::Upgrade)?;
+        if edits.is_empty() {
+            let new = RenderedSpec::ignoring_rules(compiled)?;
+            return Ok(UpgradePreview {
+                old: None,
+                new,
+                diagnostics: Vec::new(),
+                edited_files: BTreeMap::new(),
+            });
+        }
+        let cannot_edit = || CompareError::Upgrade(UpgradeError::CannotEditSpec);
+        let mut edited = input.edit(compiled, &edits, today).ok_or_else(cannot_edit)?;
+        let diagnostics = new_diagnostics(&edited.old.diagnostics, &edited.new);
+        let new =
+            edited.without_unsupported_settings.or(edited.new.compiled.pop()).ok_or_else(cannot_edit)?;
+        let old = RenderedSpec::ignoring_rules(edited.old)?;
+        let new = RenderedSpec::ignoring_rules(new)?;
+        Ok(UpgradePreview { old: Some(old), new, diagnostics, edited_files: edited.new.files })
+    }
+}
+
+impl UpgradePreview {
+    /// The edited files. Fails if another spec of the repository reads one of them, and so would be upgraded too.
+    pub fn into_own_files(
+        self,
+        input: &Input,
+        today: Date,
+    ) -> Result<BTreeMap<PathBuf, EditedFile>, UpgradeError> {
+        let layers = self.edited_files.iter().filter(|(_, file)| input.name() != &file.name);
+        for (path, layer) in layers {
+            if let Some(other) = input.other_specs_reading(path, today).into_iter().next() {
+                return Err(UpgradeError::SharedLayer { layer: layer.name.clone(), other });
+            }
+        }
+        Ok(self.edited_files)
+    }
+
+    /// What changes on the servers.
+    pub fn diff(&self) -> Diff<'_> {
+        self.old.as_ref().map(|old| diff(old.as_diff_side(), self.new.as_diff_side())).unwrap_or_default()
+    }
+}

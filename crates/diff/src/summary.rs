@@ -1,0 +1,156 @@
+//! Sums up a diff. Where `apply` has steps for it, the numbers of nodes come from these, so the two cannot disagree.
+
+use std::collections::BTreeMap;
+
+use cachewright_change::{Change, ComparedValue, Risk, Subject};
+use cachewright_diagnostic::Level;
+use cachewright_model::Model;
+use cachewright_plan::{Group, Operation, Step};
+
+use super::{Diff, NodeDiff, keyspaces};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) struct DiffSummary {
+    /// Errors that `check` finds only in the new spec.
+    pub errors: usize,
+    /// Steps that a person must take before `apply` can go on.
+    pub manual_steps: usize,
+    /// Servers and files that could not be read in full, and may change in other ways.
+    pub partly_compared: usize,
+    /// Nodes that only need commands.
+    pub changed_at_runtime: usize,
+    /// Nodes that only get new files, and keep running as they are.
+    pub files_only: usize,
+    /// Nodes that need a restart.
+    pub restarted: usize,
+    /// Nodes whose new version cannot load their data.
+    pub needs_migration: usize,
+    pub added: usize,
+    pub removed: usize,
+    /// Deployments that start anew, without their data.
+    pub replaced: usize,
+    /// Other deployments on managed services that change, and volumes.
+    pub changed_deployments: usize,
+    /// Slots of clusters that move to another shard.
+    pub moved_slots: usize,
+    /// Keyspaces that are new, changed or removed.
+    pub changed_keyspaces: usize,
+    /// Write-behind queues that must be empty before the change.
+    pub queues_to_drain: usize,
+    /// Of all changes and steps.
+    pub worst_risk: Option<Risk>,
+}
+
+/// What happens to a node. It is counted once, with the last of these that applies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Effect {
+    Files,
+    Commands,
+    Restart,
+    Migration,
+    Added,
+    Removed,
+}
+
+impl DiffSummary {
+    /// `model` is the new spec, and `steps` is empty unless two specs are compared.
+    pub(super) fn new(diff: &Diff<'_>, steps: &[Step], model: &Model) -> Self {
+        let mut summary = DiffSummary { moved_slots: diff.moved_slots, ..DiffSummary::default() };
+        summary.manual_steps =
+            steps.iter().filter(|step| matches!(step.operation, Operation::Manual(_))).count();
+        for effect in effects(diff, steps, model) {
+            let count = match effect {
+                Effect::Files => &mut summary.files_only,
+                Effect::Commands => &mut summary.changed_at_runtime,
+                Effect::Restart => &mut summary.restarted,
+                Effect::Migration => &mut summary.needs_migration,
+                Effect::Added => &mut summary.added,
+                Effect::Removed => &mut summary.removed,
+            };
+            *count += 1;
+        }
+
+        let diagnostics = diff.diagnostics.iter().flat_map(|batch| batch.diagnostics.iter());
+        summary.partly_compared = diff.partly_compared();
+        summary.errors = diagnostics.filter(|diagnostic| diagnostic.level == Level::Error).count();
+        (summary.changed_keyspaces, summary.queues_to_drain) = keyspaces::count(&diff.deployments);
+        for changes in diff.deployments.chunk_by(|a, b| a.0 == b.0) {
+            let has = |is_it: fn(&Subject) -> bool| {
+                changes.iter().any(|(_, change)| change.action.is_some() && is_it(&change.subject))
+            };
+            if has(|subject| *subject == Subject::Replacement) {
+                summary.replaced += 1;
+            } else if has(|subject| {
+                matches!(
+                    subject,
+                    Subject::Version
+                        | Subject::Runtime(_)
+                        | Subject::Setting(_)
+                        | Subject::Module(_)
+                        | Subject::User(_)
+                )
+            }) {
+                summary.changed_deployments += 1;
+            }
+        }
+
+        let of_nodes = diff.nodes.iter().flat_map(|node| &node.changes);
+        let changes = of_nodes.chain(diff.deployments.iter().map(|(_, change)| change));
+        let of_steps = steps.iter().flat_map(|step| &step.risks).map(|warning| warning.risk);
+        summary.worst_risk = Risk::worst(changes.filter_map(Change::risk).chain(of_steps));
+        summary
+    }
+}
+
+/// One entry for each node that is affected.
+fn effects(diff: &Diff<'_>, steps: &[Step], model: &Model) -> Vec<Effect> {
+    // The plan of a group ends at a step whose outcome is open. Only its changes can then say what follows.
+    let is_open = |step: &Step| matches!(step.operation, Operation::Manual(_) | Operation::Wait);
+    let is_planned =
+        |group: &str| !steps.is_empty() && !steps.iter().any(|step| step.group == group && is_open(step));
+
+    let mut planned: BTreeMap<(String, &str), Effect> = BTreeMap::new();
+    for step in steps.iter().filter(|step| is_planned(&step.group)) {
+        let effect = match step.operation {
+            Operation::Install => Effect::Files,
+            Operation::Restart(_) => Effect::Restart,
+            // The old servers are assumed to run.
+            Operation::Start => Effect::Added,
+            Operation::Remove => Effect::Removed,
+            _ => Effect::Commands,
+        };
+        let group = match (&step.operation, Group::monitor(model, &step.group)) {
+            (Operation::Monitor { .. } | Operation::ResetSentinel, Some((sentinels, _))) => sentinels,
+            _ => step.group.clone(),
+        };
+        for node in &step.nodes {
+            let entry = planned.entry((group.clone(), node.as_str())).or_insert(effect);
+            *entry = effect.max(*entry);
+        }
+    }
+
+    // Other tools roll out containers.
+    let has_steps =
+        |entry: &NodeDiff<'_>| entry.node.platform().has_hosts() && is_planned(&entry.node.group_dir());
+    let unplanned = diff.nodes.iter().filter(|entry| !has_steps(entry));
+    let mut effects: Vec<Effect> = planned.into_values().collect();
+    effects.extend(unplanned.map(|entry| effect_of_changes(&entry.changes)));
+    // The nodes of a cache in Terraform have no names, so they are listed with their deployment.
+    for (_, change) in diff.deployments.iter().filter(|(_, change)| change.subject == Subject::Server) {
+        effects.push(effect_of_changes(std::slice::from_ref(change)));
+    }
+    effects
+}
+
+fn effect_of_changes(changes: &[Change]) -> Effect {
+    let cannot_load =
+        |change: &Change| change.subject == Subject::Version && change.risk() == Some(Risk::DataLoss);
+    match changes {
+        [Change { subject: Subject::Server, live: ComparedValue::Absent, .. }] => Effect::Added,
+        [Change { subject: Subject::Server, wanted: ComparedValue::Absent, .. }] => Effect::Removed,
+        _ if changes.iter().any(cannot_load) => Effect::Migration,
+        _ if changes.iter().any(Change::needs_restart) => Effect::Restart,
+        _ if changes.iter().any(|change| change.action.is_some()) => Effect::Commands,
+        _ => Effect::Files,
+    }
+}

@@ -1,0 +1,261 @@
+//! Computes the spec edits that move deployments to a different engine or version.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use cachewright_compile::Compiled;
+use cachewright_compile::fix::{FixOutcome, diagnostic_key, is_template};
+use cachewright_diagnostic::edits::{is_json, resolve};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Edit, Level, Source, SourceId, Sources, quoted_list};
+use cachewright_model::spec::UNSET;
+use cachewright_model::spec::parse::{parse, root_key_occurrences};
+use cachewright_model::spec::raw::RawValue;
+use cachewright_model::{Deployment, Topology};
+use cachewright_servers::catalog::{Engine, VersionRange, supported_minors};
+use toml_edit::{DocumentMut, Item, Table, value};
+
+use crate::UpgradeDiagnostics;
+
+/// Why an upgrade cannot be previewed or written.
+#[derive(Debug, thiserror::Error)]
+pub enum UpgradeError {
+    #[error("the spec has no deployment `{name}`; it has {}", quoted(.known))]
+    UnknownDeployment { name: String, known: Vec<String> },
+    #[error("there is no server `{name}`, only {}", quoted(.known))]
+    UnknownServer { name: String, known: Vec<String> },
+    #[error("no deployment of the spec can run {0}")]
+    NoDeploymentCanRun(VersionRange),
+    #[error("none of the servers can run {0}")]
+    NoServerCanRun(VersionRange),
+    #[error("{versions} is a version of {}: write `--to {engine}-{versions}`", .engine.title())]
+    VersionOfOtherEngine { engine: Engine, versions: VersionRange },
+    #[error("say which product you mean: `--to redis-{0}`")]
+    AmbiguousEngine(VersionRange),
+    #[error("which version does `{server}` run now? Add it, for example `--version 7.2`")]
+    UnknownCurrentVersion { server: String },
+    #[error("sentinels and what they watch change to {} together: name {}", .engine.title(), quoted(.names))]
+    MustSwitchTogether { engine: Engine, names: Vec<String> },
+    #[error("{file} has all deployments in one table `{from}`: move those that change to `{to}` by hand")]
+    SharedTable { file: String, from: Engine, to: Engine },
+    #[error(
+        "nothing was written: this edits {layer}, which {other} extends too. To change one environment, first move the \
+         deployment from that layer into each spec"
+    )]
+    SharedLayer { layer: String, other: PathBuf },
+    #[error("cannot edit the spec: set `version` by hand, and use `cachewright diff`")]
+    CannotEditSpec,
+    #[error(
+        "{file}:{line}:{column}: `--write` only edits a plain tag of the same image that no other server uses; change this by hand"
+    )]
+    CannotEditTag { file: String, line: usize, column: usize },
+    #[error("nothing was written: fix the errors first")]
+    HasErrors,
+}
+
+fn quoted(names: &[String]) -> String {
+    quoted_list(&names.iter().map(String::as_str).collect::<Vec<_>>())
+}
+
+/// The edits that upgrade the deployments in `names`, or all compatible ones if `names` is empty.
+pub(crate) fn upgrade_edits(
+    compiled: &Compiled,
+    (to, versions): (Option<Engine>, VersionRange),
+    names: &[String],
+) -> Result<Vec<Edit>, UpgradeError> {
+    let Some(model) = &compiled.model else { return Ok(Vec::new()) };
+    let all = &model.deployments;
+    if let Some(unknown) =
+        names.iter().find(|name| !all.iter().any(|deployment| deployment.dir_name() == **name))
+    {
+        let known = all.iter().map(Deployment::dir_name).collect();
+        return Err(UpgradeError::UnknownDeployment { name: unknown.clone(), known });
+    }
+    let mut selected: Vec<&Deployment> =
+        all.iter().filter(|deployment| names.is_empty() || names.contains(&deployment.dir_name())).collect();
+    let engine =
+        target_engine(to, versions, &selected.iter().map(|deployment| deployment.target.engine).collect())?;
+    selected.retain(|deployment| match engine {
+        Some(engine) => deployment.is_memcached() == (engine == Engine::Memcached),
+        None => is_known_version(deployment.target.engine, versions),
+    });
+    if selected.is_empty() {
+        return Err(UpgradeError::NoDeploymentCanRun(versions));
+    }
+    let main = model.span.source;
+    let (mut edits, mut overrides) = (Vec::new(), Vec::new());
+    for deployment in selected.iter().filter(|deployment| deployment.target.versions != versions) {
+        // Another engine renames the deployment's table in every layer.
+        let keeps_engine = engine.is_none_or(|engine| engine == deployment.target.engine);
+        if deployment.version_span.source != main && keeps_engine && !is_json(compiled.sources.get(main)) {
+            overrides.push(*deployment);
+        } else {
+            edits.push(Edit::Replace { span: deployment.version_span, text: format!("\"{versions}\"") });
+        }
+    }
+    if let Some(engine) = engine {
+        edits.extend(engine_edits(compiled, all, selected, engine)?);
+    }
+    if !overrides.is_empty() {
+        let own = edits.extract_if(.., |edit| edit.span().source == main).collect();
+        let edit = override_versions(&compiled.sources, main, own, &overrides, versions);
+        edits.push(edit.ok_or(UpgradeError::CannotEditSpec)?);
+    }
+    Ok(edits)
+}
+
+/// Rewrites the main file with its `edits`, and with a `version` for deployments that got theirs from a layer.
+fn override_versions(
+    sources: &Sources,
+    main: SourceId,
+    mut edits: Vec<Edit>,
+    deployments: &[&Deployment],
+    versions: VersionRange,
+) -> Option<Edit> {
+    let old = &sources.get(main).text;
+    let mut text = old.clone();
+    edits.sort_by_key(Edit::span);
+    for edit in edits.iter().rev() {
+        let edit = resolve(edit, sources)?;
+        text.replace_range(edit.range, &edit.text);
+    }
+    let mut document: DocumentMut = text.parse().ok()?;
+    for deployment in deployments {
+        let mut item = document.as_item_mut();
+        for key in [deployment.section(), &deployment.name] {
+            let mut table = Table::new();
+            table.set_implicit(true);
+            let empty =
+                if item.is_inline_table() { value(table.into_inline_table()) } else { Item::Table(table) };
+            item = item.as_table_like_mut()?.entry(key).or_insert(empty);
+        }
+        item.as_table_like_mut()?.insert("version", value(versions.to_string()));
+    }
+    let mut text = document.to_string();
+    if old.contains("\r\n") {
+        text = text.replace("\r\n", "\n").replace('\n', "\r\n");
+    }
+    Some(Edit::Replace { span: Sources::span(main, 0..old.len()), text })
+}
+
+fn engine_edits(
+    compiled: &Compiled,
+    all: &[Deployment],
+    mut selected: Vec<&Deployment>,
+    engine: Engine,
+) -> Result<Vec<Edit>, UpgradeError> {
+    let mut edits = Vec::new();
+    let must_switch_together = |deployment: &&Deployment| {
+        let uses_sentinel =
+            deployment.is_sentinel() || matches!(deployment.topology, Topology::Sentinel { .. });
+        deployment.target.engine != engine && uses_sentinel
+    };
+    let (included, excluded): (Vec<&Deployment>, Vec<&Deployment>) = all
+        .iter()
+        .filter(must_switch_together)
+        .partition(|deployment| selected.iter().any(|other| other.owner() == deployment.owner()));
+    if !included.is_empty() && !excluded.is_empty() {
+        let names = included.into_iter().chain(excluded).map(Deployment::dir_name).collect();
+        return Err(UpgradeError::MustSwitchTogether { engine, names });
+    }
+    selected.retain(|deployment| deployment.target.engine != engine);
+    for span in selected.iter().filter_map(|deployment| deployment.engine_span) {
+        edits.push(Edit::Replace { span, text: format!("\"{engine}\"") });
+    }
+    for from in Engine::ALL {
+        let in_table = |deployment: &&Deployment| deployment.section() == from.name();
+        let keys: Vec<&str> =
+            selected.iter().copied().filter(in_table).map(|deployment| deployment.name.as_str()).collect();
+        if !keys.is_empty() {
+            let moves_all = keys.len() == all.iter().filter(in_table).count();
+            edits.extend(move_deployments(compiled, &keys, moves_all, from, engine)?);
+        }
+    }
+    Ok(edits)
+}
+
+/// Moves deployments to another engine's table in every layer: `[redis.KEY]` becomes `[valkey.KEY]`.
+fn move_deployments(
+    compiled: &Compiled,
+    keys: &[&str],
+    moves_all: bool,
+    from: Engine,
+    to: Engine,
+) -> Result<Vec<Edit>, UpgradeError> {
+    let mut edits = Vec::new();
+    for (id, source) in compiled.sources.with_ids().filter(|(id, _)| !is_template(compiled, *id)) {
+        let text = if is_json(source) { format!("\"{to}\"") } else { to.to_string() };
+        edits.extend(move_unsets(id, source, keys, from, to));
+        for (span, key) in root_key_occurrences(id, source, from.name()) {
+            if key.is_none() && !moves_all {
+                return Err(UpgradeError::SharedTable { file: source.name.clone(), from, to });
+            }
+            if key.is_none_or(|key| keys.contains(&key.as_str())) {
+                edits.push(Edit::Replace { span, text: text.clone() });
+            }
+        }
+    }
+    Ok(edits)
+}
+
+/// Renames the paths in a layer's top `unset`. Otherwise, what they remove would come back.
+fn move_unsets(id: SourceId, source: &Source, keys: &[&str], from: Engine, to: Engine) -> Vec<Edit> {
+    let Ok(root) = parse(id, source) else { return Vec::new() };
+    let Some(RawValue::List(items)) = root.get(UNSET.key).map(|node| &node.value) else { return Vec::new() };
+    let mut edits = Vec::new();
+    for item in items {
+        if let RawValue::Text(path) = &item.value
+            && let Some(rest) = path.strip_prefix(from.name())
+            && keys.iter().any(|key| format!("{rest}.").starts_with(&format!(".{key}.")))
+        {
+            // A JSON string is also one of TOML.
+            let text = serde_json::Value::from(format!("{to}{rest}")).to_string();
+            edits.push(Edit::Replace { span: item.span, text });
+        }
+    }
+    edits
+}
+
+/// The diagnostics that appear only after an upgrade, including those that it fixes.
+pub(crate) fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<UpgradeDiagnostics> {
+    let known: BTreeSet<_> = old.iter().map(diagnostic_key).collect();
+    let remaining = new.compiled.iter().map(|spec| (&spec.diagnostics, &spec.sources, false));
+    let fixed = new.fixed.iter().map(|spec| (&spec.diagnostics, &spec.sources, true));
+    let batches = remaining.chain(fixed).map(|(diagnostics, sources, is_fixed)| {
+        let new = diagnostics.iter().filter(|diagnostic| !known.contains(&diagnostic_key(diagnostic)));
+        let diagnostics = new.map(|diagnostic| Diagnostic {
+            level: if is_fixed { Level::Info } else { diagnostic.level },
+            // The edits refer to the upgraded text, which is not the file on disk.
+            fix: None,
+            ..diagnostic.clone()
+        });
+        UpgradeDiagnostics {
+            diagnostics: diagnostics.collect(),
+            sources: sources.clone(),
+            is_auto_fixable: is_fixed,
+        }
+    });
+    batches.filter(|batch| !batch.diagnostics.is_empty()).collect()
+}
+
+pub(crate) fn is_known_version(engine: Engine, versions: VersionRange) -> bool {
+    supported_minors(engine).iter().any(|minor| minor.range.contains(versions.first))
+}
+
+/// The engine to change to; `None` if all keep theirs.
+pub(crate) fn target_engine(
+    to: Option<Engine>,
+    versions: VersionRange,
+    engines: &BTreeSet<Engine>,
+) -> Result<Option<Engine>, UpgradeError> {
+    if to.is_some() || engines.iter().any(|engine| is_known_version(*engine, versions)) {
+        return Ok(to);
+    }
+    if let Some(other) = Engine::ALL.into_iter().find(|engine| is_known_version(*engine, versions)) {
+        return Err(UpgradeError::VersionOfOtherEngine { engine: other, versions });
+    }
+    // The version is newer than the catalog, which `check` will report.
+    match engines.first() {
+        Some(engine) if engines.len() == 1 => Ok(Some(*engine)),
+        _ => Err(UpgradeError::AmbiguousEngine(versions)),
+    }
+}

@@ -1,0 +1,176 @@
+//! Changes that come with another engine or version: whether the data still loads, and how to keep the old defaults.
+
+use cachewright_change::compatibility::{Compatibility, DataFormat, can_share_cluster};
+use cachewright_change::hazards::{
+    foreign_data, incompatible_data, mixed_cluster, no_way_back, setting_hazard,
+};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
+use cachewright_diagnostic::{Help, Literal, Suggestion, Syntax};
+use cachewright_model::{AnyNode, ConfigValue, NodeKind, ServerConfig, SettingKey};
+use cachewright_servers::catalog::{Engine, MinorVersion, Target, directive, minor, supported_minors};
+use cachewright_servers::value::{Defaults, Value};
+
+/// The change to another engine or version.
+pub(super) fn version_change(
+    [old, new]: [&Target; 2],
+    new_node: &AnyNode<'_>,
+    [running, wanted]: &[ServerConfig; 2],
+) -> Option<Change> {
+    if (old.engine, old.versions) == (new.engine, new.versions) {
+        return None;
+    }
+    let to_value = |target: &Target| ComparedValue::Text(format!("{} {}", target.engine, target.versions));
+    let span = new_node.deployment.version_span;
+    let change = Change::new(Subject::Version, ChangeClass::Changed, to_value(new), to_value(old))
+        .action(Action::Restart)
+        .with_span(Some(span));
+    let facts = |target: &Target| minor(target, target.versions.first);
+    let (Some(before), Some(after)) = (facts(old), facts(new)) else { return Some(change) };
+    if (old.engine, before.range) == (new.engine, after.range) || !new_node.deployment.is_server() {
+        return Some(change);
+    }
+    let (old_name, new_name) = (engine_and_version(old), engine_and_version(new));
+    let has_data_files = running.persists() != Some(false);
+    if new_node.deployment.in_cluster() && !can_share_cluster(old.release(), new.release()) {
+        return Some(change.risky(mixed_cluster(&old_name, &new_name)));
+    }
+    let compatibility = Compatibility::new(running, wanted);
+    if has_data_files && compatibility.format == Some(DataFormat::Foreign) && !can_migrate(new_node) {
+        return Some(change.risky(foreign_data(&old_name, &new_name)));
+    }
+    if has_data_files && compatibility.format == Some(DataFormat::Unreadable) {
+        let misses_aof = has_appendonlydir(old) && !has_appendonlydir(new);
+        return Some(change.risky(incompatible_data(&old_name, &new_name, misses_aof)));
+    }
+    let (mut change, mut notes) = (change, Vec::new());
+    if has_data_files && before.can_load_data_from(after) {
+        notes.push(format!(
+            "copy each data directory before the first start, to be able to go back: {old_name} can load what \
+             {new_name} writes, but not if there are types of data that it lacks"
+        ));
+    } else if has_data_files {
+        change = change.risky(Hazard::new([Risk::Irreversible], no_way_back(old.release(), new.release())));
+        notes.push(format!("only {} can load its data files", compatible_versions(after)));
+    }
+    let conditions = compatibility.conditions();
+    if !conditions.is_empty() {
+        notes.push(format!("there must be no {}, which `plan` checks", conditions.join(", no ")));
+    }
+    if can_migrate(new_node) && old.engine != new.engine {
+        notes.push("`apply` moves one replica first, and compares its keys".to_owned());
+    } else if new_node.deployment.has_replicas() {
+        notes.push("restart replicas first: an old one may not be able to follow a new primary".to_owned());
+    }
+    Some(if notes.is_empty() { change } else { change.note(notes.join("; ")) })
+}
+
+/// Whether `apply` moves it to another engine by way of its replicas.
+pub(super) fn can_migrate(node: &AnyNode<'_>) -> bool {
+    node.deployment.has_replicas() && node.platform().has_hosts()
+}
+
+/// Whether append-only files are in a directory, where older versions do not look for them.
+fn has_appendonlydir(target: &Target) -> bool {
+    directive(target, "appenddirname").is_some_and(|found| found.at(target.versions.first).is_some())
+}
+
+/// The versions that load the data files of a minor: `redis 8.10 and later`.
+fn compatible_versions(writer: &MinorVersion) -> String {
+    let version_range = |engine: Engine| {
+        let minors = supported_minors(engine);
+        let first = minors.iter().position(|minor| minor.can_load_data_from(writer))?;
+        let last = minors.iter().rposition(|minor| minor.can_load_data_from(writer))?;
+        let first = &minors[first].range;
+        Some(match minors.get(last + 1) {
+            None => format!("{engine} {first} and later"),
+            Some(_) => format!("{engine} {first} to {}", minors[last].range),
+        })
+    };
+    let readers: Vec<String> =
+        [Engine::Redis, Engine::Valkey].into_iter().filter_map(version_range).collect();
+    readers.join(", ")
+}
+
+fn engine_and_version(target: &Target) -> String {
+    format!("{} {}", target.engine, target.versions)
+}
+
+/// Suggests the setting that keeps the old value of a default.
+pub(super) fn keep_default(name: &str, [old, new]: [&Target; 2]) -> Option<Action> {
+    Some(Action::Edit(Help::new("to keep it", old_default(name, old, new)?), Syntax::Spec))
+}
+
+/// The line for `config` that sets the old default. `None` for derived defaults, for settings that
+/// some patch releases lack, and if changing back to it is risky.
+fn old_default(name: &str, old: &Target, new: &Target) -> Option<Suggestion> {
+    let value = |target: &Target| {
+        let directive = directive(target, name)?;
+        directive.at(target.versions.first)?;
+        Defaults::for_versions(*target, target.versions).get(directive)
+    };
+    let key = SettingKey::setting(new, name);
+    let (old, new) = (value(old)?, value(new)?);
+    let [from, to] = [new, old].map(|value| ConfigValue::Known(value.clone()));
+    if old == new || setting_hazard(NodeKind::Server, &key, &from, &to).is_some() {
+        return None;
+    }
+    let decode =
+        |args: &Vec<Vec<u8>>| args.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect();
+    let value = match old {
+        Value::Bool(on) => Literal::Bool(*on),
+        Value::Integer(number) => Literal::Integer(*number),
+        _ => Literal::Lines(old.to_lines().iter().map(decode).collect()),
+    };
+    Some(Suggestion::set(name, value))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Write as _;
+
+    use cachewright_compile::example::compile_example;
+
+    use super::*;
+    use crate::{DiffSide, diff};
+
+    fn spec(minor: &(Engine, &MinorVersion), config: &str) -> String {
+        let (engine, version) = (minor.0, minor.1.range);
+        format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\n[{engine}.s]\nversion = \"{version}\"\n\
+             topology = \"standalone\"\nhosts = [\"a\"]\n[{engine}.s.config]\n{config}"
+        )
+    }
+
+    /// The lines that keep the old defaults.
+    fn keep_default(old: &str, new: &str) -> String {
+        let models = [old, new].map(|text| {
+            let compiled = compile_example(text, &[]);
+            compiled.checked_model().unwrap_or_else(|| panic!("{:#?}\n{text}", compiled.diagnostics))
+        });
+        let [old, new] = models.each_ref().map(|model| DiffSide { model, files: &[] });
+        let mut lines = String::new();
+        for change in diff(old, new).nodes.into_iter().flat_map(|node| node.changes) {
+            if let Some(Action::Edit(help, _)) = change.action
+                && let Some(Suggestion::Set { name, value }) = help.suggestion
+            {
+                writeln!(lines, "{name} = {}", value.to_toml()).unwrap();
+            }
+        }
+        lines
+    }
+
+    #[test]
+    fn old_defaults_can_be_kept() {
+        let all: Vec<(Engine, &MinorVersion)> = [Engine::Redis, Engine::Valkey]
+            .into_iter()
+            .flat_map(|engine| supported_minors(engine).iter().map(move |minor| (engine, minor)))
+            .collect();
+        // Adjacent versions in both directions, including the last Redis and the first Valkey.
+        for pair in all.windows(2) {
+            for (old, new) in [(&pair[0], &pair[1]), (&pair[1], &pair[0])] {
+                let lines = keep_default(&spec(old, ""), &spec(new, ""));
+                assert_eq!(keep_default(&spec(old, ""), &spec(new, &lines)), "", "{lines}");
+            }
+        }
+    }
+}

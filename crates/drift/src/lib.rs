@@ -1,0 +1,122 @@
+//! The steps of `drift`: query the servers, compare them with the spec, and apply the baseline.
+
+pub mod baseline;
+pub mod report;
+mod rules;
+mod totals;
+mod versions;
+pub mod without_spec;
+
+use cachewright_change::Change;
+use cachewright_change::managed::{Cache, OldSide};
+use cachewright_change::running::{DriftContext, NodeReport};
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_live::{ConnectionDetails, Error, FleetAccess, ServiceError, observe};
+use cachewright_model::spec::{Date, Platform};
+use cachewright_model::{
+    AnyNode, Checked, Deployment, ExistingCache, Model, NoSecrets, Property, lower_cache,
+};
+use cachewright_plan::Step;
+use cachewright_scan::Stack;
+use cachewright_servers::catalog::api::ApiError;
+
+pub use self::totals::DriftTotals;
+use crate::baseline::Baseline;
+
+#[derive(Clone, Copy)]
+pub struct DriftOptions<'a> {
+    pub baseline: Option<&'a Baseline>,
+    pub today: Date,
+    /// What the APIs of managed services report. They are then not asked at their endpoints.
+    pub services: &'a [ServiceReport],
+}
+
+/// The caches of one platform, or why they could not be read.
+pub struct ServiceReport {
+    pub platform: Platform,
+    pub caches: Result<Stack, ApiError>,
+}
+
+pub struct Drift<'m> {
+    pub nodes: Vec<NodeReport<'m>>,
+    /// In the same order as `nodes`.
+    pub connection_details: Vec<ConnectionDetails>,
+    pub version_warnings: Vec<Diagnostic>,
+    /// Their spans point into the baseline, not the spec.
+    pub baseline_warnings: Vec<Diagnostic>,
+    /// What `apply` would do about the differences.
+    pub steps: Vec<Step>,
+}
+
+/// Queries the selected nodes and compares them with the model. Calls `on_done` as each node finishes.
+pub fn detect<'m>(
+    model: &'m Checked<Model>,
+    selected: &[AnyNode<'m>],
+    access: &FleetAccess<'_>,
+    DriftOptions { baseline, today, services }: DriftOptions<'_>,
+    on_done: impl Fn(),
+) -> Drift<'m> {
+    let service = |node: &AnyNode<'_>| services.iter().find(|report| report.platform == node.platform());
+    let (reported, queried): (Vec<_>, Vec<_>) = selected.iter().partition(|node| service(node).is_some());
+    let states = observe(model, &queried, access, on_done);
+    let context = DriftContext {
+        secrets: access.secrets,
+        certificate_file: None,
+        now: time::OffsetDateTime::now_utc(),
+    };
+    let mut nodes = cachewright_change::running::compare(model, &states, &context);
+    // Before the managed caches are added, because it pairs each report with one of `states`.
+    let steps = cachewright_plan::for_drift(model, &states, &nodes);
+    nodes.extend(reported.into_iter().filter_map(|node: AnyNode<'m>| {
+        Some(NodeReport {
+            node,
+            outcome: compare_reported(node.deployment, service(&node)?).map_err(Error::Service),
+            accepted: Vec::new(),
+        })
+    }));
+    Drift {
+        steps,
+        baseline_warnings: baseline
+            .map(|baseline| baseline.apply(model, &mut nodes, today))
+            .unwrap_or_default(),
+        version_warnings: versions::version_warnings(model, today, &states),
+        connection_details: nodes
+            .iter()
+            .map(|report| ConnectionDetails::new(model, &report.node, access))
+            .collect(),
+        nodes,
+    }
+}
+
+fn compare_reported(deployment: &Deployment, report: &ServiceReport) -> Result<Vec<Change>, ServiceError> {
+    let stack = report.caches.as_ref().map_err(Clone::clone)?;
+    let subscription = deployment.spec.managed.as_ref().and_then(|details| details.subscription);
+    let is_same = |cache: &&ExistingCache| {
+        cache.is_server
+            && cache.platform == report.platform
+            && cache.name.eq_ignore_ascii_case(&deployment.name)
+            && subscription
+                .zip(cache.details.subscription)
+                .is_none_or(|(own, other)| own.value == other.value)
+    };
+    let cache = match stack.caches.iter().filter(is_same).collect::<Vec<_>>()[..] {
+        [cache] => cache,
+        [] => return Err(ServiceError::NotFound(report.platform)),
+        _ if subscription.is_none() && report.platform.has(Property::Subscription) => {
+            return Err(ServiceError::AmbiguousSubscription);
+        }
+        _ => return Err(ServiceError::Ambiguous),
+    };
+    let mut diagnostics = Diagnostics::default();
+    let model = lower_cache(cache, &stack.sources, &mut diagnostics);
+    let reported = model.deployments.first().and_then(|reported| Cache::new(reported, &NoSecrets));
+    let error = diagnostics.iter().find(|diagnostic| !diagnostic.rule.is_lint());
+    match (reported, Cache::new(deployment, &NoSecrets), error) {
+        (Some(reported), Some(wanted), None) => {
+            let mut changes = Vec::from_iter(cache.outage.map(cachewright_change::managed::outage));
+            changes.extend(cachewright_change::managed::compare(reported, wanted, OldSide::Reported));
+            Ok(changes)
+        }
+        _ => Err(ServiceError::InvalidReport { title: error.map(|error| error.title.clone()) }),
+    }
+}

@@ -1,0 +1,253 @@
+//! Terminal output: one line if nothing differs. Otherwise the drift of each deployment, each difference once, then expected
+//! changes, what could not be checked, and the totals.
+
+use cachewright_change::report::grouping::{SharedChanges, node_indexes_by_deployment, shared_changes};
+use cachewright_change::report::human::{Block, Row, node_names, write_blocks};
+use cachewright_change::running::NodeReport;
+use cachewright_change::wording::{self, Values};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
+use cachewright_diagnostic::output::HumanOptions;
+use cachewright_diagnostic::output::terminal::{BOLD, ERROR_STYLE, GREEN, TerminalText};
+use cachewright_diagnostic::pluralize;
+use cachewright_live::advice::advice;
+use cachewright_model::AnyNode;
+
+use super::fix::DriftFix;
+use super::{DriftReport, format_wanted_value};
+
+pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String {
+    let mut page = TerminalText::new(options);
+    write_difference_tables(report, &mut page, None, |change| {
+        change.class.counts_as_drift(report.deny_expected)
+    });
+    let listed =
+        |change: &Change| is_expected(report, change) && (options.verbose || change.action.is_some());
+    write_difference_tables(report, &mut page, Some("expected changes, not counted as drift"), listed);
+    write_unreadable_items(report, &mut page);
+    write_unchecked_nodes(report, &mut page);
+    page.blank_line();
+    if report.nodes.iter().flat_map(NodeReport::differences).any(is_lost_at_restart) {
+        let advice = if report.has_spec() {
+            "Commands change the running servers only. Run `start.sh --renew` on their hosts as well, so that the next \
+             start uses the rendered files."
+        } else {
+            "Commands change the running servers only. Make sure that the files which they start from agree."
+        };
+        page.paragraph("", advice, anstyle::Style::new());
+        page.blank_line();
+    }
+    if report.totals().differences > 0 && report.has_spec() {
+        page.text += &cachewright_plan::report::human("Steps of `apply`", report.steps, options);
+    }
+    write_totals(report, &mut page, options.verbose);
+    page.text
+}
+
+/// Whether the next start might undo a suggested command, because it reads the value from a file.
+fn is_lost_at_restart(difference: &Change) -> bool {
+    let Some(Action::Commands(commands)) = &difference.action else {
+        return false;
+    };
+    commands.iter().any(|command| command.is(&["CONFIG"]) || command.is(&["ACL"]))
+}
+
+pub(super) fn unchecked_only(report: &DriftReport<'_>, options: HumanOptions) -> String {
+    let mut page = TerminalText::new(options);
+    write_unreadable_items(report, &mut page);
+    write_unchecked_nodes(report, &mut page);
+    page.text
+}
+
+/// Only the totals, unwrapped, for a CI log.
+pub(super) fn totals_line(report: &DriftReport<'_>) -> String {
+    let mut page = TerminalText::new(HumanOptions { width: Some(usize::MAX), ..HumanOptions::default() });
+    write_totals(report, &mut page, true);
+    page.text
+}
+
+/// Whether a difference is an expected change that does not count as drift.
+fn is_expected(report: &DriftReport<'_>, difference: &Change) -> bool {
+    difference.class == ChangeClass::Expected && !report.deny_expected
+}
+
+/// A table for each deployment, with the differences that `keep` selects.
+fn write_difference_tables(
+    report: &DriftReport<'_>,
+    page: &mut TerminalText,
+    heading: Option<&str>,
+    keep: impl Fn(&Change) -> bool,
+) {
+    let mut heading = heading;
+    for (name, indexes) in node_indexes_by_deployment(report.deployment_names()) {
+        let groups = shared_changes(|index| report.nodes[index].differences(), &indexes, &keep);
+        if groups.is_empty() {
+            continue;
+        }
+        page.blank_line();
+        if let Some(heading) = heading.take() {
+            let heading = page.paint(BOLD, heading);
+            page.line(&heading);
+        }
+        let reference = report.labels.get(indexes[0]).map_or("spec", |label| &label.reference);
+        page.paragraph("", &format!("{name} (server → {reference})"), BOLD);
+        let blocks: Vec<Block<'_>> = groups.iter().map(|group| block(report, group)).collect();
+        write_blocks(page, &blocks);
+    }
+}
+
+fn block<'a>(report: &DriftReport<'_>, group: &SharedChanges<'a>) -> Block<'a> {
+    let is_plain_restart = |change: &Change| change.needs_restart() && change.hazard.is_none();
+    let mut rows = Vec::new();
+    for (index, change) in group.differences.iter().copied().enumerate() {
+        // One restart fixes them all, so mention it only after the last one.
+        let next = group.differences.get(index + 1);
+        let is_fixed_with_next = is_plain_restart(change) && next.is_some_and(|next| is_plain_restart(next));
+        let fix = match DriftFix::new(report, &group.node_indexes, change) {
+            Some(fix) if !is_fixed_with_next => fix.steps,
+            _ => Vec::new(),
+        };
+        // A baseline takes the live value from here, so both values are shown in full.
+        let values = match &change.wanted {
+            ComparedValue::Unknown => Values::Summary(change.live.to_string()),
+            _ => Values::Pair { old: change.live.to_string(), new: format_wanted_value(change) },
+        };
+        rows.push(Row { change, values, cost: wording::short_cost(change), fix });
+    }
+    Block { nodes: Some(describe_nodes(report, group)), rows }
+}
+
+/// The names of the nodes in a group.
+fn describe_nodes(report: &DriftReport<'_>, group: &SharedChanges<'_>) -> String {
+    if !report.has_spec() {
+        return group.node_indexes.iter().map(|index| report.node_id(*index)).collect::<Vec<_>>().join(", ");
+    }
+    if let [index] = group.node_indexes[..] {
+        let platform = report.nodes[index].node.platform();
+        if platform.is_managed() {
+            return format!("on {}", platform.title());
+        }
+        return format!("{} ({})", report.nodes[index].node.id(), address(report, index));
+    }
+    let nodes: Vec<AnyNode<'_>> = group.node_indexes.iter().map(|index| report.nodes[*index].node).collect();
+    node_names(&nodes)
+}
+
+fn address(report: &DriftReport<'_>, index: usize) -> String {
+    let Some(connection) = report.connections.get(index) else { return String::new() };
+    match &connection.address_override {
+        Some(via) => format!("{} via {via}", connection.address),
+        None => connection.address.to_string(),
+    }
+}
+
+/// What could not be read on nodes that were reached.
+fn write_unreadable_items(report: &DriftReport<'_>, page: &mut TerminalText) {
+    let mut heading = Some("could not be read or compared");
+    for (name, indexes) in node_indexes_by_deployment(report.deployment_names()) {
+        for group in shared_changes(
+            |index| report.nodes[index].differences(),
+            &indexes,
+            |change| change.class == ChangeClass::Unreadable,
+        ) {
+            if let Some(heading) = heading.take() {
+                page.blank_line();
+                let heading = page.paint(ERROR_STYLE, heading);
+                page.line(&heading);
+            }
+            page.paragraph("  ", &format!("{name}: {}", describe_nodes(report, &group)), BOLD);
+            for change in group.differences {
+                let note = change.note.as_deref().unwrap_or("unknown");
+                page.paragraph("    ", &format!("{}: {note}", change.subject), anstyle::Style::new());
+            }
+        }
+    }
+}
+
+/// Nodes that could not be checked, a line each. Advice follows the last of the nodes that it applies to.
+fn write_unchecked_nodes(report: &DriftReport<'_>, page: &mut TerminalText) {
+    let mut last_advice: Option<String> = None;
+    let mut first = true;
+    let print = |page: &mut TerminalText, advice: Option<String>| {
+        if let Some(advice) = advice {
+            page.paragraph("    ", &advice, anstyle::Style::new());
+        }
+    };
+    for (index, NodeReport { node, outcome, .. }) in report.nodes.iter().enumerate() {
+        let Err(error) = outcome else { continue };
+        if std::mem::take(&mut first) {
+            page.blank_line();
+            let heading = page.paint(ERROR_STYLE, "could not be checked");
+            page.line(&heading);
+        }
+        let advice = report.connections.get(index).map(|connection| advice(error, connection));
+        if last_advice.is_some() && last_advice != advice {
+            print(page, last_advice.take());
+        }
+        last_advice = advice;
+        let name = if !report.has_spec() {
+            format!("  {}  ", report.node_id(index))
+        } else if report.model.host(node.host()).has_address() {
+            format!("  {} ({})  ", node.name(), address(report, index))
+        } else {
+            format!("  {}  ", node.group_dir())
+        };
+        page.labeled_paragraph(&name, &error.to_string());
+    }
+    print(page, last_advice);
+}
+
+/// The last line of a report.
+fn write_totals(report: &DriftReport<'_>, page: &mut TerminalText, verbose: bool) {
+    let counts = report.totals();
+    let mut extras = new_primaries(report);
+    if counts.expected_changes > 0 {
+        let differences = report.nodes.iter().flat_map(NodeReport::differences);
+        let mut unlisted =
+            differences.filter(|change| is_expected(report, change) && change.action.is_none());
+        let hint = if !verbose && unlisted.next().is_some() { " (`--all` lists them)" } else { "" };
+        extras.push(format!("{}{hint}", pluralize(counts.expected_changes, "expected change")));
+    }
+    if counts.accepted_differences > 0
+        && let Some(baseline) = report.baseline
+    {
+        extras.push(format!(
+            "{} accepted in {}",
+            pluralize(counts.accepted_differences, "difference"),
+            baseline.name
+        ));
+    }
+    let compared = pluralize(counts.nodes - counts.unchecked_nodes, "node");
+    if counts.differences + counts.unchecked_or_unreadable() == 0 {
+        let line = std::iter::once(format!("no drift: {compared} compared")).chain(extras);
+        page.paragraph("", &line.collect::<Vec<_>>().join("; "), GREEN);
+        return;
+    }
+    let mut parts = Vec::new();
+    if counts.differences > 0 {
+        let nodes = pluralize(counts.drifted_nodes, "node");
+        parts.push(format!("{} on {nodes}", pluralize(counts.differences, "difference")));
+    } else if counts.unchecked_nodes < counts.nodes {
+        parts.push(format!("no drift on {compared}"));
+    }
+    if counts.unreadable_items > 0 {
+        parts.push(format!("could not compare {}", pluralize(counts.unreadable_items, "item")));
+    }
+    let all = pluralize(counts.nodes, "node");
+    if counts.unchecked_nodes > 0 {
+        parts.push(format!("could not check {} of {all}", counts.unchecked_nodes));
+    }
+    let line = [parts, extras].concat().join(", ");
+    let line = if counts.unchecked_nodes > 0 { line } else { format!("{all}: {line}") };
+    page.paragraph("", &line, ERROR_STYLE);
+}
+
+/// Servers that became the primary of their deployment, through a failover or by hand.
+fn new_primaries(report: &DriftReport<'_>) -> Vec<String> {
+    let is_new_primary = |change: &Change| {
+        is_expected(report, change)
+            && change.subject == Subject::Role
+            && change.live == ComparedValue::Primary
+    };
+    let nodes = report.nodes.iter().filter(|node| node.differences().iter().any(is_new_primary));
+    nodes.map(|node| format!("{} is the primary now", node.node.name())).collect()
+}

@@ -1,0 +1,170 @@
+//! Drift as JSON, for programs. `docs/drift-reference.md` describes the document. Raise [`VERSION`] with every change that could
+//! break a reader.
+
+use cachewright_change::Change;
+use cachewright_change::report::json::{DifferenceJson, PlaceJson};
+use cachewright_change::running::{AcceptedChange, NodeReport};
+use cachewright_diagnostic::output::json;
+use cachewright_live::advice::advice;
+use serde::Serialize;
+
+use super::DriftReport;
+use super::fix::DriftFix;
+
+const FORMAT: &str = "cachewright.drift";
+const VERSION: u32 = 4;
+
+pub(super) fn render(report: &DriftReport<'_>) -> String {
+    let totals = report.totals();
+    let document = DriftDocument {
+        format: FORMAT,
+        version: VERSION,
+        spec: &report.model.name,
+        asked_at: report.queried_at,
+        nodes: (0..report.nodes.len()).map(|index| node(report, index)).collect(),
+        steps: cachewright_plan::report::json(report.steps),
+        baseline: report.baseline.map(|baseline| BaselineJson {
+            file: baseline.name,
+            remarks: baseline
+                .diagnostics
+                .iter()
+                .map(|diagnostic| BaselineWarningJson {
+                    rule: diagnostic.rule.name,
+                    message: &diagnostic.title,
+                    place: diagnostic.span().map(|span| PlaceJson::new(baseline.sources, span)),
+                })
+                .collect(),
+        }),
+        summary: DriftSummaryJson {
+            nodes: totals.nodes,
+            unobserved: totals.unchecked_nodes,
+            drifted: totals.drifted_nodes,
+            drift: totals.differences,
+            moved: totals.expected_changes,
+            unreadable: totals.unreadable_items,
+            accepted: totals.accepted_differences,
+        },
+    };
+    json::to_pretty_json(&document)
+}
+
+fn node<'a>(report: &DriftReport<'a>, index: usize) -> DriftNodeJson<'a> {
+    let NodeReport { node, outcome, accepted: accepted_changes } = &report.nodes[index];
+    let connection = report.connections.get(index);
+    let error = outcome.as_ref().err().map(|error| ErrorJson {
+        kind: error.kind().name(),
+        message: error.to_string(),
+        help: connection.map(|connection| advice(error, connection)),
+    });
+    DriftNodeJson {
+        deployment: report.deployment_name(index),
+        node: report.node_id(index),
+        host: match connection {
+            Some(connection) if !report.has_spec() => &connection.address.host,
+            _ => &report.model.host(node.host()).name.value,
+        },
+        address: connection.map(|connection| connection.address.to_string()),
+        via: connection.and_then(|connection| connection.address_override.as_ref()).map(ToString::to_string),
+        observed: outcome.is_ok(),
+        error,
+        differences: report.nodes[index]
+            .differences()
+            .iter()
+            .map(|change| difference(report, index, change))
+            .collect(),
+        accepted: accepted_changes.iter().map(|change| accepted(report, index, change)).collect(),
+    }
+}
+
+fn difference<'a>(report: &DriftReport<'a>, index: usize, change: &'a Change) -> DriftJson<'a> {
+    DriftJson {
+        difference: DifferenceJson::new(change, report.sources),
+        drift: change.class.counts_as_drift(report.deny_expected),
+        fix: DriftFix::new(report, &[index], change).map(|fix| FixJson { kind: fix.kind, text: fix.text() }),
+    }
+}
+
+fn accepted<'a>(report: &DriftReport<'a>, index: usize, change: &'a AcceptedChange) -> AcceptedJson<'a> {
+    AcceptedJson {
+        difference: DriftJson { drift: false, ..difference(report, index, &change.difference) },
+        reason: &change.reason,
+        until: change.until.to_string(),
+    }
+}
+
+#[derive(Serialize)]
+struct DriftDocument<'a> {
+    format: &'static str,
+    version: u32,
+    spec: &'a str,
+    asked_at: u64,
+    nodes: Vec<DriftNodeJson<'a>>,
+    steps: Vec<cachewright_plan::report::StepJson<'a>>,
+    baseline: Option<BaselineJson<'a>>,
+    summary: DriftSummaryJson,
+}
+
+#[derive(Serialize)]
+struct DriftNodeJson<'a> {
+    deployment: String,
+    node: String,
+    host: &'a str,
+    address: Option<String>,
+    via: Option<String>,
+    observed: bool,
+    error: Option<ErrorJson>,
+    differences: Vec<DriftJson<'a>>,
+    accepted: Vec<AcceptedJson<'a>>,
+}
+
+#[derive(Serialize)]
+struct ErrorJson {
+    kind: &'static str,
+    message: String,
+    help: Option<String>,
+}
+
+#[derive(Serialize)]
+struct DriftJson<'a> {
+    #[serde(flatten)]
+    difference: DifferenceJson<'a>,
+    drift: bool,
+    fix: Option<FixJson>,
+}
+
+#[derive(Serialize)]
+struct AcceptedJson<'a> {
+    difference: DriftJson<'a>,
+    reason: &'a str,
+    until: String,
+}
+
+#[derive(Serialize)]
+struct FixJson {
+    kind: &'static str,
+    text: String,
+}
+
+#[derive(Serialize)]
+struct BaselineJson<'a> {
+    file: &'a str,
+    remarks: Vec<BaselineWarningJson<'a>>,
+}
+
+#[derive(Serialize)]
+struct BaselineWarningJson<'a> {
+    rule: &'static str,
+    message: &'a str,
+    place: Option<PlaceJson<'a>>,
+}
+
+#[derive(Serialize)]
+struct DriftSummaryJson {
+    nodes: usize,
+    unobserved: usize,
+    drifted: usize,
+    drift: usize,
+    moved: usize,
+    unreadable: usize,
+    accepted: usize,
+}

@@ -1,0 +1,131 @@
+//! Reports of `drift`: how running servers differ from the spec. One file per format.
+
+mod diagnostics;
+mod fix;
+mod human;
+mod json;
+mod prometheus;
+#[cfg(test)]
+mod tests;
+
+use cachewright_change::running::NodeReport;
+use cachewright_change::{Change, ChangeClass, ComparedValue, Subject};
+use cachewright_diagnostic::output::ci::CiFormat;
+use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
+use cachewright_diagnostic::{Diagnostic, Sources};
+use cachewright_live::ConnectionDetails;
+use cachewright_model::Model;
+use cachewright_plan::Step;
+
+use crate::DriftTotals;
+
+#[derive(Debug, Clone, Copy)]
+pub struct DriftReport<'a> {
+    pub model: &'a Model,
+    pub sources: &'a Sources,
+    /// The outcome for each node.
+    pub nodes: &'a [NodeReport<'a>],
+    /// How each node was reached, in the same order.
+    pub connections: &'a [ConnectionDetails],
+    /// Without a spec, one for each node, which then goes by its address. Otherwise empty.
+    pub labels: &'a [NodeLabel],
+    /// Warnings about the running versions, which do not count as drift.
+    pub version_warnings: &'a [Diagnostic],
+    pub baseline: Option<AppliedBaseline<'a>>,
+    pub steps: &'a [Step],
+    /// Whether expected changes count as drift.
+    pub deny_expected: bool,
+    /// When the servers were queried, as a Unix timestamp.
+    pub queried_at: u64,
+}
+
+/// How a report without a spec refers to a node.
+#[derive(Debug, Clone)]
+pub struct NodeLabel {
+    /// In place of its deployment.
+    pub set: String,
+    /// What it was compared with: `file`, or the address of a peer.
+    pub reference: String,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct AppliedBaseline<'a> {
+    /// The name of its file.
+    pub name: &'a str,
+    pub sources: &'a Sources,
+    /// Problems with its entries.
+    pub diagnostics: &'a [Diagnostic],
+}
+
+pub fn emit(report: &DriftReport<'_>, format: LiveFormat, options: HumanOptions) -> String {
+    match format {
+        LiveFormat::Human => human::render(report, options),
+        LiveFormat::Json => json::render(report),
+        LiveFormat::Junit => diagnostics::render(report, CiFormat::Junit),
+        LiveFormat::Sarif => diagnostics::render(report, CiFormat::Sarif),
+        LiveFormat::Github => diagnostics::render(report, CiFormat::Github) + &human::totals_line(report),
+        LiveFormat::Prometheus => prometheus::render(report),
+    }
+}
+
+/// Lists only what could not be checked; empty if everything could.
+pub fn render_unchecked(report: &DriftReport<'_>, options: HumanOptions) -> String {
+    human::unchecked_only(report, options)
+}
+
+impl DriftReport<'_> {
+    /// The deployment of each node.
+    fn deployment_names(&self) -> impl Iterator<Item = String> {
+        (0..self.nodes.len()).map(|index| self.deployment_name(index))
+    }
+
+    fn has_spec(&self) -> bool {
+        self.labels.is_empty()
+    }
+
+    fn deployment_name(&self, index: usize) -> String {
+        self.labels.get(index).map_or_else(|| self.nodes[index].node.group_dir(), |label| label.set.clone())
+    }
+
+    /// Unique in its deployment.
+    fn node_id(&self, index: usize) -> String {
+        if self.has_spec() {
+            self.nodes[index].node.id().to_string()
+        } else {
+            self.connections[index].address.to_string()
+        }
+    }
+
+    /// Unique in the report.
+    fn node_name(&self, index: usize) -> String {
+        if self.has_spec() { self.nodes[index].node.name() } else { self.node_id(index) }
+    }
+
+    fn totals(&self) -> DriftTotals {
+        DriftTotals::new(self.nodes, self.deny_expected)
+    }
+}
+
+/// The wanted value, marked if it is a default.
+fn format_wanted_value(difference: &Change) -> String {
+    let is_setting = matches!(difference.subject, Subject::Setting(_));
+    match &difference.wanted {
+        value @ ComparedValue::Setting { .. } if is_setting && difference.class == ChangeClass::NotInSpec => {
+            format!("{value} (default)")
+        }
+        value => value.to_string(),
+    }
+}
+
+/// A line for each warning about the baseline or a server version.
+pub fn warnings(report: &DriftReport<'_>) -> String {
+    let baseline = report.baseline.iter().flat_map(|baseline| {
+        baseline.diagnostics.iter().filter_map(|diagnostic| {
+            let location = baseline.sources.locate(diagnostic.span()?);
+            Some(format!("warning: {}:{}: {}\n", location.file, location.start.line, diagnostic.title))
+        })
+    });
+    baseline
+        .chain(report.version_warnings.iter().map(|diagnostic| format!("warning: {}\n", diagnostic.title)))
+        .collect()
+}

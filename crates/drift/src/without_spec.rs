@@ -1,0 +1,304 @@
+//! Drift without a spec: between a running server and its file, and between the nodes of one set.
+
+use cachewright_change::running::{NodeReport, compare_version};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Subject, config};
+use cachewright_diagnostic::quoted_list;
+use cachewright_live::{ConnectionDetails, Discovery, FoundServer, NodeState, Observed};
+use cachewright_model::{
+    AnyNode, ConfigValue, NodeKind, ServerConfig, SettingDifference, UnknownScope, UnknownValue, compare,
+};
+use cachewright_scan::ExistingServer;
+use cachewright_scan::existing::{Fleet, FleetMember};
+
+use super::report::NodeLabel;
+
+/// Settings that say which node of a set this is, where it runs, or how it ranks in a failover.
+const SETTINGS_OF_ONE_NODE: [&str; 35] = [
+    "aclfile",
+    "announce-ip",
+    "announce-port",
+    "appenddirname",
+    "appendfilename",
+    "availability-zone",
+    "bind",
+    "bind-source-addr",
+    "cluster-announce-bus-port",
+    "cluster-announce-client-ipv4",
+    "cluster-announce-client-ipv6",
+    "cluster-announce-hostname",
+    "cluster-announce-human-nodename",
+    "cluster-announce-ip",
+    "cluster-announce-port",
+    "cluster-announce-tls-port",
+    "cluster-config-file",
+    "cluster-port",
+    "dbfilename",
+    "dir",
+    "listen",
+    "logfile",
+    "pidfile",
+    "port",
+    "replica-announce-ip",
+    "replica-announce-port",
+    "replica-priority",
+    "syslog-ident",
+    "tls-cert-file",
+    "tls-client-cert-file",
+    "tls-client-key-file",
+    "tls-key-file",
+    "tls-port",
+    "unix-socket",
+    "unixsocket",
+];
+/// The units of Debian and Red Hat pass these on the command line, whatever the file says.
+const SETTINGS_OF_UNITS: [&str; 2] = ["daemonize", "supervised"];
+/// Among how many nodes the most typical one is chosen. Each is compared with all the others.
+const MAX_CANDIDATES: usize = 5;
+
+/// The parts of a report, with one entry for each running server.
+#[derive(Default)]
+pub struct Comparison<'m> {
+    pub nodes: Vec<NodeReport<'m>>,
+    pub connections: Vec<ConnectionDetails>,
+    pub labels: Vec<NodeLabel>,
+}
+
+impl<'m> Comparison<'m> {
+    fn add(
+        &mut self,
+        server: &FoundServer,
+        node: AnyNode<'m>,
+        heading: (&str, &str),
+        changes: impl FnOnce(&ServerConfig) -> Vec<Change>,
+    ) {
+        let outcome = server.state.config().map(|running| {
+            let mut changes = changes(running);
+            changes.extend(
+                running.hidden_reason().map(|reason| Change::unreadable(Subject::AllSettings, reason)),
+            );
+            changes.sort_by_key(|change| (!change.allows_anonymous_access, change.subject.clone()));
+            changes
+        });
+        self.nodes.push(NodeReport { node, outcome: outcome.map_err(Clone::clone), accepted: Vec::new() });
+        self.connections.push(server.details.clone());
+        self.labels.push(NodeLabel { set: heading.0.to_owned(), reference: heading.1.to_owned() });
+    }
+}
+
+/// The input has no server that fits a running one, or several.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot tell which server of the input is {address}: add one of {} after the file", quoted_list(&names.iter().map(String::as_str).collect::<Vec<_>>()))]
+pub struct NoMatch {
+    address: String,
+    names: Vec<String>,
+}
+
+/// Compares each running server with the one in `files` that describes it. `names` narrows the choice.
+pub fn compare_with_files<'m>(
+    files: &'m Fleet,
+    names: &[String],
+    discovery: &Discovery,
+) -> Result<Comparison<'m>, NoMatch> {
+    let mut pairs = Vec::new();
+    for server in &discovery.servers {
+        pairs.push((server, describing_node(files, names, server)?));
+    }
+    let name = |node: &AnyNode<'_>| files.member(node).server.path().display().to_string();
+    pairs.sort_by_key(|(_, node)| name(node));
+    let mut comparison = Comparison::default();
+    for (server, node) in pairs {
+        comparison.add(server, node, (&name(&node), "file"), |running| {
+            let mut changes = changes_from_file(server, running, &files.member(&node));
+            for change in &mut changes {
+                change.span = change.span.map(|span| files.stack.sources.resolve(span));
+            }
+            changes
+        });
+    }
+    Ok(comparison)
+}
+
+/// Narrows the servers of the input down by kind, name, host and port, until they are one.
+fn describing_node<'m>(
+    files: &'m Fleet,
+    names: &[String],
+    running: &FoundServer,
+) -> Result<AnyNode<'m>, NoMatch> {
+    let server = |node: &AnyNode<'_>| files.member(node).server;
+    let name = |node: &AnyNode<'_>| server(node).path().display().to_string();
+    let mut candidates: Vec<AnyNode<'m>> = AnyNode::all(&files.model).collect();
+    let mut all_names: Vec<String> = candidates.iter().map(name).collect();
+    all_names.dedup();
+    candidates.retain(|node| names.is_empty() || names.contains(&name(node)) || names.contains(&node.id().0));
+    let address = running.network_address();
+    let is_published = |server: &ExistingServer| {
+        server
+            .runtime
+            .iter()
+            .flat_map(|runtime| &runtime.ports)
+            .any(|port| port.published == Some(address.port))
+    };
+    let hints: [&dyn Fn(&AnyNode<'m>) -> bool; 4] = [
+        &|node| node.kind() == running.endpoint.kind,
+        &|node| server(node).addresses.contains(&address.host),
+        &|node| is_published(server(node)),
+        &|node| running.endpoint.has_port(node.node.port),
+    ];
+    for fits in hints {
+        if candidates.iter().any(fits) {
+            candidates.retain(fits);
+        }
+    }
+    match candidates.as_slice() {
+        // The copies of one workload have the same settings, apart from their roles.
+        [first, others @ ..]
+            if others.iter().all(|other| server(other).declaration == server(first).declaration) =>
+        {
+            Ok(*first)
+        }
+        _ => Err(NoMatch { address: running.options.address.to_string(), names: all_names }),
+    }
+}
+
+fn changes_from_file(found: &FoundServer, running: &ServerConfig, file: &FleetMember<'_>) -> Vec<Change> {
+    let FleetMember { server, config, .. } = *file;
+    if config.kind != running.kind {
+        return vec![Change::unreadable(Subject::AllSettings, "the input describes another kind of server")];
+    }
+    let mut changes = Vec::new();
+    if let (Some(stated), Some(identity)) = (server.release, found.state.identity()) {
+        changes.extend(compare_version(identity, &config.target, stated.span));
+    }
+    // What the file leaves out has the defaults of the version that runs.
+    let mut wanted = config.clone();
+    if wanted.target.engine == running.target.engine {
+        wanted.target.versions = running.target.versions;
+    }
+    let mut differences = compare(running, &wanted);
+    let hidden = server.unknowns.iter().find(|unknown| unknown.scope == UnknownScope::AnySetting);
+    if let Some(unknown) = hidden {
+        let reason = format!("only what the input shows was compared: {}", unknown.reason);
+        changes.push(Change::unreadable(Subject::AllSettings, reason));
+        differences.settings.retain(|difference| difference.new.origin.is_configured());
+        differences.users.clear();
+    }
+    differences.settings.retain(|SettingDifference { key, new, .. }| {
+        let is_unknown =
+            new.is_placeholder || matches!(new.value, ConfigValue::Unknown(UnknownValue::NotUnderstood(_)));
+        if is_unknown && key.is_known(&wanted.target) {
+            let reason = "its value in the input is invalid, or only known at run time";
+            changes.push(
+                Change::unreadable(Subject::Setting(key.name().to_owned()), reason)
+                    .with_span(new.origin.span()),
+            );
+        }
+        // A relative directory depends on where the server was started.
+        let is_relative_dir =
+            key.name() == "dir" && !wanted.text("dir").is_some_and(|dir| dir.starts_with('/'));
+        !is_unknown && !is_relative_dir
+    });
+    changes.extend(config::from_differences(differences, running, &wanted));
+    for change in &mut changes {
+        if server.runtime.is_none() && SETTINGS_OF_UNITS.iter().any(|name| change.is_setting(name)) {
+            (change.class, change.action, change.hazard) = (ChangeClass::Expected, None, None);
+            change.note = Some("a unit usually sets this on the command line".to_owned());
+        }
+    }
+    changes.extend(role_change(found, &wanted));
+    changes
+}
+
+/// A failover changes roles, so this is expected, and has no fix.
+fn role_change(found: &FoundServer, file: &ServerConfig) -> Option<Change> {
+    let NodeState::Server(state) = &found.state else { return None };
+    let is_replica_in_file = file.setting("replicaof").value.words().len() == 2
+        && file.value("replicaof") != Some(cachewright_servers::value::Value::ReplicaOf(None));
+    if state.observed.is_cluster_enabled || state.observed.is_primary() != is_replica_in_file {
+        return None;
+    }
+    let role = |is_replica| ComparedValue::Text(if is_replica { "replica" } else { "primary" }.to_owned());
+    let change = Change::new(
+        Subject::Role,
+        ChangeClass::Expected,
+        role(is_replica_in_file),
+        role(!is_replica_in_file),
+    );
+    let advice = "a restart would bring back the role in the file: update that, unless something else sets it at each start";
+    Some(change.action(Action::Manual(advice.to_owned())))
+}
+
+/// Compares the nodes of each set with its primary, or with its most typical node. `running` has the servers of
+/// `discovery` that could be read, at least one.
+pub fn compare_with_peers<'m>(running: &'m Fleet, discovery: &Discovery) -> Comparison<'m> {
+    let nodes: Vec<AnyNode<'m>> = AnyNode::all(&running.model).collect();
+    let mut comparison = Comparison::default();
+    for set in discovery.sets() {
+        let mut members: Vec<&FoundServer> =
+            set.members.iter().map(|index| &discovery.servers[*index]).collect();
+        members.sort_by_key(|server| (&server.options.address.host, server.options.address.port));
+        let reference = reference_node(&members);
+        let address = reference.unwrap_or(members[0]).options.address.to_string();
+        let name = match members[0].endpoint.kind {
+            NodeKind::Sentinel => format!("the sentinels of {address}"),
+            NodeKind::Server | NodeKind::Memcached => format!("the set of {address}"),
+        };
+        for server in members {
+            // A report only asks a node for its kind and engine, and only if it was read.
+            let own = server.network_address().to_string();
+            let node = nodes
+                .iter()
+                .find(|node| running.member(node).server.path() == own.as_str())
+                .unwrap_or(&nodes[0]);
+            comparison.add(server, *node, (&name, &address), |_| {
+                reference.map(|reference| changes_from_peer(server, reference)).unwrap_or_default()
+            });
+        }
+    }
+    comparison
+}
+
+fn reference_node<'d>(members: &[&'d FoundServer]) -> Option<&'d FoundServer> {
+    let mut candidates: Vec<&FoundServer> = members.to_vec();
+    candidates.retain(|server| server.state.config().is_ok_and(|config| config.hidden_reason().is_none()));
+    let is_primary = |server: &&FoundServer| server.state.observed().is_some_and(Observed::is_primary);
+    if candidates.iter().any(is_primary) {
+        candidates.retain(is_primary);
+    }
+    candidates.truncate(MAX_CANDIDATES);
+    let distance = |one: &&FoundServer| {
+        candidates.iter().map(|other| changes_from_peer(other, one).len()).sum::<usize>()
+    };
+    candidates.iter().copied().min_by_key(distance)
+}
+
+fn changes_from_peer(server: &FoundServer, reference: &FoundServer) -> Vec<Change> {
+    let (Ok(own), Ok(other)) = (server.state.config(), reference.state.config()) else { return Vec::new() };
+    let mut changes = Vec::new();
+    if let (Some(own), Some(other)) = (server.state.identity(), reference.state.identity())
+        && own != other
+    {
+        let [live, wanted] = [own, other].map(|identity| ComparedValue::Text(identity.to_string()));
+        changes.push(Change::new(Subject::Version, ChangeClass::Changed, wanted, live));
+    }
+    let mut differences = compare(own, other);
+    // Another version has other settings.
+    differences.settings.retain(|SettingDifference { key, old, new, is_certain }| {
+        let is_in_both = [old, new].iter().all(|entry| entry.value != ConfigValue::Unsupported);
+        *is_certain && is_in_both && !SETTINGS_OF_ONE_NODE.contains(&key.name())
+    });
+    changes.extend(config::from_differences(differences, own, other));
+    for change in changes.iter_mut().filter(|change| change.class.is_drift()) {
+        (change.class, change.note) = (ChangeClass::Changed, None);
+        // Nothing says which side is right, so a command must be harmless either way.
+        let is_login = REPLICATION_LOGIN.iter().any(|name| change.is_setting(name))
+            || change.live.is_secret()
+            || change.wanted.is_secret()
+            || !matches!(change.subject, Subject::Setting(_) | Subject::Watch { .. });
+        if is_login || !matches!(change.action, Some(Action::Commands(_))) {
+            change.hazard = None;
+            change.action =
+                Some(Action::Manual("decide which of the two is right, and change the other".to_owned()));
+        }
+    }
+    changes
+}

@@ -1,0 +1,232 @@
+//! What must hold before and after a step.
+
+use std::collections::BTreeSet;
+
+use cachewright_live::{Link, Role};
+
+use super::group::{Activity, Group, GroupKind, Member, PeerView, SentinelView, Status};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Condition {
+    /// The step's nodes answer, and have loaded their data.
+    Responds,
+    /// So do all declared nodes of the group.
+    AllRespond,
+    /// Also, all replicas are up to date, and no server is rewriting its AOF or fails to save.
+    Synchronized,
+    /// No sentinel is in a failover.
+    NoFailover,
+    /// All sentinels name the real primary, and reach it, its replicas and each other.
+    Discovered,
+    /// Also, they are enough for a failover.
+    Monitored,
+    /// All cluster nodes reach each other, and agree on roles, slots and epochs.
+    Agreed,
+    /// Also, all of them serve clients.
+    ClusterUp,
+    /// The step's node is a primary.
+    Primary,
+    /// No replica waits for a primary that is down.
+    Replaced,
+}
+
+/// Why a condition does not hold.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{node} {problem}")]
+pub struct Unmet {
+    pub node: String,
+    pub problem: Problem,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Problem {
+    #[error("is not running")]
+    Stopped,
+    #[error("is {0}")]
+    Busy(Activity),
+    #[error("does not respond: {0}")]
+    Unresponsive(String),
+    #[error("is copying the data of its primary")]
+    Syncing,
+    #[error("lags behind its primary")]
+    Lagging,
+    #[error("is not connected to the primary")]
+    LinkDown,
+    #[error("is a second primary")]
+    SecondPrimary,
+    #[error("is not the primary")]
+    NotPrimary,
+    #[error("has no primary, and has not been promoted")]
+    NotPromoted,
+    #[error("is rewriting its AOF")]
+    RewritingAof,
+    #[error("cannot save its data: is the disk full?")]
+    CannotSave,
+    #[error("does not monitor the current primary")]
+    WrongPrimary,
+    #[error("does not reach {0}")]
+    Unreachable(String),
+    #[error("does not reach enough of the other sentinels")]
+    NoQuorum,
+    #[error("disagrees with {0} about its role or slots")]
+    Disagrees(String),
+    #[error("has the same epoch as another primary")]
+    EpochCollision,
+    #[error("reports that the cluster is down")]
+    ClusterDown,
+}
+
+impl Problem {
+    /// Whether it ends by itself, after a time that grows with the amount of data.
+    pub fn depends_on_data_size(&self) -> bool {
+        use Activity::{Loading, StartingOrStopping};
+        matches!(
+            self,
+            Problem::Busy(Loading | StartingOrStopping)
+                | Problem::Syncing
+                | Problem::Lagging
+                | Problem::RewritingAof
+        )
+    }
+}
+
+type Outcome = Result<(), Unmet>;
+
+fn ensure(holds: bool, node: &str, problem: Problem) -> Outcome {
+    if holds { Ok(()) } else { Err(Unmet { node: node.to_owned(), problem }) }
+}
+
+impl Group {
+    /// What a healthy group of this kind fulfills.
+    pub fn health(&self) -> &'static [Condition] {
+        match self.kind {
+            GroupKind::Sentinels | GroupKind::Memcached => &[Condition::AllRespond],
+            GroupKind::Cluster(_) => &[Condition::Synchronized, Condition::ClusterUp],
+            _ if self.watchers.is_empty() => &[Condition::Synchronized],
+            _ => &[Condition::Synchronized, Condition::Monitored],
+        }
+    }
+
+    /// `nodes` are those of the step.
+    pub fn check(&self, conditions: &[Condition], nodes: &[String]) -> Outcome {
+        let named = || self.members.iter().filter(|member| nodes.contains(&member.name));
+        conditions.iter().try_for_each(|condition| match condition {
+            Condition::Responds => named().try_for_each(|member| responds(&member.name, &member.status)),
+            Condition::AllRespond => self.all_respond(),
+            Condition::Synchronized => self.synchronized(),
+            Condition::NoFailover => self.watchers.iter().try_for_each(|watcher| {
+                let is_idle = watcher.status != Status::Busy(Activity::FailingOver);
+                ensure(is_idle, &sentinel_name(&watcher.name), Problem::Busy(Activity::FailingOver))
+            }),
+            Condition::Discovered => self.discovered(),
+            Condition::Monitored => self.discovered().and_then(|()| {
+                self.for_each_view(|name, view| ensure(view.has_quorum, name, Problem::NoQuorum))
+            }),
+            Condition::Agreed => self.agreed(),
+            Condition::ClusterUp => self.agreed().and_then(|()| self.declared().try_for_each(serves_clients)),
+            Condition::Replaced => self
+                .declared()
+                .try_for_each(|member| ensure(!self.is_orphan(member), &member.name, Problem::NotPromoted)),
+            Condition::Primary => {
+                named().try_for_each(|member| ensure(member.is_primary(), &member.name, Problem::NotPrimary))
+            }
+        })
+    }
+
+    fn all_respond(&self) -> Outcome {
+        self.declared().try_for_each(|member| responds(&member.name, &member.status))
+    }
+
+    fn synchronized(&self) -> Outcome {
+        self.all_respond()?;
+        let only_primary = self.primary().map(|primary| &primary.name);
+        self.declared().try_for_each(|member| {
+            let (name, data) = (&member.name, &member.data);
+            ensure(!data.cannot_save, name, Problem::CannotSave)?;
+            match &member.role {
+                Role::Primary => {
+                    ensure(only_primary.is_none_or(|only| only == name), name, Problem::SecondPrimary)?;
+                }
+                Role::Replica { primary, link } => {
+                    let primary = primary.as_ref().and_then(|primary| self.member(primary));
+                    ensure(*link != Link::Syncing, name, Problem::Syncing)?;
+                    ensure(*link != Link::Lagging, name, Problem::Lagging)?;
+                    ensure(
+                        *link == Link::Up && primary.is_some_and(Member::is_primary),
+                        name,
+                        Problem::LinkDown,
+                    )?;
+                }
+            }
+            ensure(!data.is_rewriting_aof, name, Problem::RewritingAof)
+        })
+    }
+
+    fn for_each_view(&self, check: impl Fn(&str, &SentinelView) -> Outcome) -> Outcome {
+        self.watchers.iter().try_for_each(|watcher| {
+            let name = sentinel_name(&watcher.name);
+            responds(&name, &watcher.status)?;
+            check(&name, watcher.view.as_ref().unwrap_or(&SentinelView::default()))
+        })
+    }
+
+    fn discovered(&self) -> Outcome {
+        let primary = self.primary().map(|primary| &primary.name);
+        self.for_each_view(|name, view| {
+            ensure(primary.is_some() && view.primary.as_ref() == primary, name, Problem::WrongPrimary)?;
+            ensure(view.reaches_primary, name, Problem::Unreachable("the primary".to_owned()))?;
+            for replica in self.declared().filter(|member| !member.is_primary()) {
+                ensure(
+                    view.replicas.contains_key(&replica.name),
+                    name,
+                    Problem::Unreachable(replica.name.clone()),
+                )?;
+            }
+            // `peers` does not count the sentinel itself.
+            ensure(view.peers + 1 >= self.watchers.len(), name, Problem::NoQuorum)
+        })
+    }
+
+    fn agreed(&self) -> Outcome {
+        self.all_respond()?;
+        let states = || self.running().filter_map(|member| Some((&member.name, member.cluster.as_ref()?)));
+        let mut epochs = BTreeSet::new();
+        for (name, state) in states() {
+            let Some(own) = state.view.get(&state.id) else { continue };
+            // The servers resolve a collision by raising an epoch, which could take back a slot that just moved.
+            ensure(own.primary_id.is_some() || epochs.insert(own.epoch), name, Problem::EpochCollision)?;
+            // A node with an empty view was not asked, so it cannot disagree.
+            for (observer, other) in states().filter(|(_, other)| !other.view.is_empty()) {
+                let seen = other.view.get(&state.id).filter(|seen| seen.is_reachable);
+                ensure(seen.is_some(), observer, Problem::Unreachable(name.clone()))?;
+                // A former replica stays known with the epoch of its old primary, which may be higher than its own.
+                let is_current = |seen: &PeerView| {
+                    (&seen.primary_id, &seen.slots) == (&own.primary_id, &own.slots)
+                        && seen.epoch >= own.epoch
+                };
+                ensure(seen.is_some_and(is_current), observer, Problem::Disagrees(name.clone()))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn sentinel_name(node: &str) -> String {
+    format!("the sentinel {node}")
+}
+
+fn responds(name: &str, status: &Status) -> Outcome {
+    let problem = match status {
+        Status::Running => return Ok(()),
+        Status::Stopped => Problem::Stopped,
+        Status::Busy(activity) => Problem::Busy(*activity),
+        Status::Unresponsive(error) => Problem::Unresponsive(error.clone()),
+        Status::Untrusted(_) => Problem::Unresponsive("it was not contacted".to_owned()),
+    };
+    ensure(false, name, problem)
+}
+
+fn serves_clients(member: &Member) -> Outcome {
+    ensure(member.cluster.as_ref().is_some_and(|cluster| cluster.is_ok), &member.name, Problem::ClusterDown)
+}

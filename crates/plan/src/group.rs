@@ -1,0 +1,337 @@
+//! What the planner knows about the servers: their state, and how it differs from the spec.
+
+use std::collections::BTreeMap;
+
+use cachewright_live::{Contender, Link, Role, choose_primary};
+use cachewright_model::peers::Address;
+use cachewright_model::{AnyNode, Model, Shard, Slots, Topology, sentinels_dir};
+
+use super::DataFiles;
+use super::work::Work;
+
+/// A deployment or a sentinel set.
+#[derive(Debug, Clone)]
+pub struct Group {
+    /// Its directory in the rendered output: `sessions`, `sentinels-main`.
+    pub name: String,
+    pub kind: GroupKind,
+    /// The declared nodes in the order of the spec, then servers that are not declared.
+    pub members: Vec<Member>,
+    /// The sentinels that should monitor it.
+    pub watchers: Vec<Watcher>,
+    /// The servers that its members or watchers report, and that we have not contacted.
+    pub unknown: Vec<cachewright_live::Address>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum GroupKind {
+    Standalone,
+    /// A primary with replicas. It has watchers if Sentinel does the failover.
+    Replicated {
+        initial_primary: String,
+    },
+    Cluster(Vec<DeclaredShard>),
+    Sentinels,
+    Memcached,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeclaredShard {
+    /// The initial primary comes first.
+    pub members: Vec<String>,
+    pub slots: Slots,
+    pub has_pinned_slots: bool,
+}
+
+/// A server. Members refer to each other by name.
+#[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub struct Member {
+    /// The node's name in its group, or the address of a server that has none.
+    pub name: String,
+    /// The address of its host. Empty if it is unknown.
+    pub host: String,
+    pub is_declared: bool,
+    pub is_selected: bool,
+    /// Whether it does not answer, and `--without` names its host. Nothing waits for it, and nothing removes it.
+    pub is_absent: bool,
+    /// Whether it has a unit that cachewright rendered.
+    pub has_unit: bool,
+    /// Whether it has never run, and has no data.
+    pub is_new: bool,
+    pub status: Status,
+    pub work: Work,
+    /// For a stopped server, the role that it will start with.
+    pub role: Role,
+    /// The address under which its primary lists it.
+    pub listed_address: Option<Address>,
+    /// Whether a restart would give it another role than it has now.
+    pub has_unsaved_role: bool,
+    /// `replica-priority` on the server, and in the spec.
+    pub priority: u32,
+    pub wanted_priority: u32,
+    /// `min-replicas-to-write` in the spec.
+    pub min_replicas: u32,
+    /// Whether it has the `FAILOVER` command.
+    pub can_hand_over: bool,
+    pub data: Data,
+    /// Whether this run has kept a snapshot of its data. One from an earlier run may be of any age.
+    pub has_snapshot: bool,
+    /// Whether the spec has the data directory that it runs in.
+    pub keeps_data_dir: bool,
+    /// Whether it starts with the settings of a migration to another engine.
+    pub is_migrating: bool,
+    /// Whether this run has found its keys equal to its primary's.
+    pub is_verified: bool,
+    /// `None` outside a cluster, and before its first start.
+    pub cluster: Option<ClusterState>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Status {
+    #[default]
+    Running,
+    Stopped,
+    Busy(Activity),
+    /// Holds the error.
+    Unresponsive(String),
+    /// Only other servers name it, so it was not contacted. Holds the address that would confirm it.
+    Untrusted(cachewright_live::Address),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+pub enum Activity {
+    #[strum(to_string = "starting or stopping")]
+    StartingOrStopping,
+    #[strum(to_string = "loading its data")]
+    Loading,
+    #[strum(to_string = "in a failover")]
+    FailingOver,
+}
+
+#[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub struct Data {
+    /// For a stopped server, whether it may have some in its files.
+    pub has_keys: bool,
+    /// Whether it has its keys again after a restart with the spec's settings.
+    pub survives_restart: bool,
+    /// For a stopped server, what it will load.
+    pub saved: Saved,
+    /// Whether it is a replica that only has what it loaded from its own files.
+    pub is_restored: bool,
+    /// Those of a stopped server.
+    pub files: DataFiles,
+    /// Whether it has data files, but no working file with its role.
+    pub lacks_role: bool,
+    pub is_rewriting_aof: bool,
+    pub cannot_save: bool,
+    /// How many commands of a primary it could not run, since its start.
+    pub dropped_writes: u64,
+    /// Changes at each start. `None` if the server does not answer.
+    pub run_id: Option<String>,
+    /// The current replication ID, then the previous one.
+    pub history: Vec<String>,
+    /// `None` if it is unknown. For a stopped server, that of its snapshot.
+    pub offset: Option<u64>,
+    /// In bytes. A limit of 0 means none.
+    pub dataset_size: u64,
+    pub used_memory: u64,
+    pub memory_limit: u64,
+}
+
+/// How many of a server's writes are in its files.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Saved {
+    Nothing,
+    /// It has crashed, or has stopped without saving.
+    #[default]
+    Part,
+    Everything,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct ClusterState {
+    pub id: String,
+    pub is_ok: bool,
+    pub slots: Slots,
+    pub open_slots: Vec<OpenSlot>,
+    /// What it knows about each node, including itself, by ID. Empty if it was not asked.
+    pub view: BTreeMap<String, PeerView>,
+}
+
+/// A slot whose move has begun, as one of the two nodes reports it.
+#[derive(Debug, Clone)]
+pub struct OpenSlot {
+    pub slot: u16,
+    /// True if the slot is migrating away, false if it is being imported.
+    pub is_migrating: bool,
+    /// The other node. `None` if that is not a member.
+    pub peer: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PeerView {
+    pub primary_id: Option<String>,
+    pub slots: Slots,
+    /// The configuration epoch of a primary.
+    pub epoch: u64,
+    pub is_reachable: bool,
+}
+
+/// A sentinel, from the point of view of one deployment.
+#[derive(Debug, Clone, Default)]
+pub struct Watcher {
+    pub name: String,
+    pub is_selected: bool,
+    pub status: Status,
+    /// `None` if it does not run, or does not monitor the deployment.
+    pub view: Option<SentinelView>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct SentinelView {
+    /// `None` if that is not a member.
+    pub primary: Option<String>,
+    pub reaches_primary: bool,
+    /// The replicas that it reaches, with the addresses by which it knows them.
+    pub replicas: BTreeMap<String, Address>,
+    /// The epoch of its configuration. `None` if it is unknown.
+    pub epoch: Option<u64>,
+    /// The number of other sentinels that it reaches.
+    pub peers: usize,
+    pub has_quorum: bool,
+    /// Whether it remembers a server or sentinel that is not in the spec, and is stopped or about to be.
+    pub has_stale: bool,
+}
+
+impl Member {
+    pub(super) fn declared(node: &AnyNode<'_>) -> Self {
+        let number = |name| node.config()?.number(name)?.try_into().ok();
+        Member {
+            name: node.id().to_string(),
+            is_declared: true,
+            wanted_priority: number("replica-priority").unwrap_or_default(),
+            min_replicas: number("min-replicas-to-write").unwrap_or_default(),
+            ..Member::default()
+        }
+    }
+
+    pub fn is_running(&self) -> bool {
+        self.status == Status::Running
+    }
+
+    pub(crate) fn is_untrusted(&self) -> bool {
+        matches!(self.status, Status::Untrusted(_))
+    }
+
+    pub fn is_primary(&self) -> bool {
+        self.role == Role::Primary
+    }
+
+    pub fn primary(&self) -> Option<&str> {
+        self.role.primary()
+    }
+
+    /// Whether its offset may count writes that it does not have.
+    pub(super) fn may_lack_writes(&self) -> bool {
+        let is_held_back = self.is_migrating && self.priority == 0 && self.wanted_priority != 0;
+        is_held_back || self.data.dropped_writes > 0
+    }
+
+    pub(super) fn has_link(&self, state: Link) -> bool {
+        self.role.link() == Some(state)
+    }
+
+    pub fn slots(&self) -> impl Iterator<Item = u16> {
+        self.cluster.iter().flat_map(|cluster| cluster.slots.iter())
+    }
+
+    pub(super) fn has_slots(&self) -> bool {
+        self.slots().next().is_some()
+    }
+
+    pub fn knows(&self, other: &Member) -> bool {
+        let states = self.cluster.as_ref().zip(other.cluster.as_ref());
+        states.is_some_and(|(own, other)| own.view.contains_key(&other.id))
+    }
+}
+
+impl Group {
+    /// A group without members. One that is not in the spec counts as standalone.
+    pub(super) fn new(model: &Model, name: &str) -> Self {
+        let kind = match model.deployments.iter().find(|deployment| deployment.dir_name() == name) {
+            Some(deployment) if deployment.is_sentinel() => GroupKind::Sentinels,
+            Some(deployment) if deployment.is_memcached() => GroupKind::Memcached,
+            Some(deployment) => {
+                let name_of = |index: usize| deployment.nodes[index].id.to_string();
+                let shard = |shard: &Shard| DeclaredShard {
+                    members: shard.nodes().map(name_of).collect(),
+                    slots: shard.slots.clone(),
+                    has_pinned_slots: shard.has_pinned_slots,
+                };
+                match &deployment.topology {
+                    Topology::Standalone => GroupKind::Standalone,
+                    Topology::Cluster { shards } => GroupKind::Cluster(shards.iter().map(shard).collect()),
+                    Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
+                        GroupKind::Replicated { initial_primary: name_of(*primary) }
+                    }
+                }
+            }
+            None => GroupKind::Standalone,
+        };
+        Group { name: name.to_owned(), kind, members: Vec::new(), watchers: Vec::new(), unknown: Vec::new() }
+    }
+
+    /// The group of the sentinels that monitor a deployment, and their name for it.
+    pub fn monitor<'m>(model: &'m Model, deployment: &str) -> Option<(String, &'m str)> {
+        match &model.servers().find(|other| other.name.value == deployment)?.topology {
+            Topology::Sentinel { monitor, .. } => {
+                Some((sentinels_dir(&monitor.sentinel_set), &monitor.master_name))
+            }
+            _ => None,
+        }
+    }
+
+    pub fn member(&self, name: &str) -> Option<&Member> {
+        self.members.iter().find(|member| member.name == name)
+    }
+
+    /// The nodes of the spec, except for those that are absent.
+    pub fn declared(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| member.is_declared && !member.is_absent)
+    }
+
+    pub fn running(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| member.is_running())
+    }
+
+    pub fn replicas_of<'g>(&'g self, primary: &'g str) -> impl Iterator<Item = &'g Member> {
+        self.running().filter(move |member| member.primary() == Some(primary))
+    }
+
+    /// Whether the command applies to all of its nodes.
+    pub(crate) fn is_fully_selected(&self) -> bool {
+        self.members.iter().all(|member| member.is_selected || !member.is_declared)
+    }
+
+    pub fn is_cluster(&self) -> bool {
+        matches!(self.kind, GroupKind::Cluster(_))
+    }
+
+    /// The primary of a replicated deployment, after the steps that have been simulated. `None` unless it runs.
+    pub fn primary(&self) -> Option<&Member> {
+        let GroupKind::Replicated { initial_primary } = &self.kind else { return None };
+        let views = || self.watchers.iter().filter_map(|watcher| watcher.view.as_ref());
+        // A server that is down and has left the spec will not come back, so do not wait for it.
+        let members = self.members.iter().filter(|member| member.is_declared || member.is_running());
+        let contenders = members.map(|member| Contender {
+            name: &member.name,
+            role: member.is_running().then(|| member.role.clone()),
+            has_keys: member.data.has_keys,
+            votes: views().filter(|view| view.primary.as_ref() == Some(&member.name)).count(),
+            is_initial_primary: member.name == *initial_primary,
+        });
+        self.member(choose_primary(&contenders.collect::<Vec<_>>())?).filter(|primary| primary.is_running())
+    }
+}

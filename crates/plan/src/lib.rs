@@ -1,0 +1,246 @@
+//! Turns the state of a fleet into the steps that make it match the spec. Nothing here connects or prints.
+//!
+//! A plan depends only on the state. `apply` carries out its first step and plans again, so the same code continues after
+//! an interruption. The later steps come from a simulation of the earlier ones.
+
+mod cluster;
+mod condition;
+mod crashes;
+mod data_files;
+mod group;
+mod losses;
+mod migration;
+mod nodes;
+mod observed;
+mod predicted;
+mod promotion;
+mod replication;
+pub mod report;
+mod restart;
+mod step;
+mod takeover;
+#[cfg(test)]
+mod tests;
+mod trust;
+mod vacate;
+mod work;
+
+use cachewright_live::{Link, Role};
+
+pub use self::condition::{Condition, Problem, Unmet};
+pub use self::data_files::DataFiles;
+pub use self::group::{Activity, Group, GroupKind, Member, Status};
+pub use self::losses::{Loss, LossDetector};
+pub use self::observed::{ObservedNode, OnHost, UnitState, for_drift, groups};
+pub use self::predicted::{ChangesByNode, for_diff, moved_slots};
+use self::step::{Blocker, OtherServers, Phase};
+pub use self::step::{Operation, Step};
+pub use self::work::{RestartReason, Update};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Goal {
+    Everything,
+    /// Only what the Redis protocol can change about roles, members and slots.
+    Topology,
+    /// Makes replicas the primaries of their deployment or shards, in place of primaries that are down.
+    Promote {
+        group: String,
+        to: Vec<String>,
+    },
+    /// Makes a node the primary of its deployment or shard.
+    Failover {
+        group: String,
+        to: String,
+    },
+    /// Leaves no primary on the host with this address.
+    Vacate {
+        host: String,
+    },
+}
+
+/// The steps for all groups, in the order in which to take them. Empty if there is nothing to do.
+pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
+    // A login between servers and sentinels must change on all of them in one run. A node that the selection
+    // leaves out would be locked out, or lock out the others.
+    let changes_login = |member: &Member| member.work.updates.iter().any(|update| update.is_internal_login);
+    let is_login_at_risk = groups.iter().any(|group| {
+        let restarts_sentinel =
+            |member: &Member| group.kind == GroupKind::Sentinels && !member.work.restart.is_empty();
+        group
+            .members
+            .iter()
+            .any(|member| member.is_selected && (changes_login(member) || restarts_sentinel(member)))
+    });
+
+    let mut members = groups.iter().flat_map(|group| &group.members);
+    let is_login_changing =
+        *goal == Goal::Everything && members.any(|member| member.is_selected && changes_login(member));
+
+    let mut steps = Vec::new();
+    for group in groups {
+        let mut planner = Planner { group: group.clone(), goal, steps: Vec::new() };
+        if is_login_at_risk {
+            let left_out = planner.names(|member| !member.is_selected && changes_login(member));
+            planner.add(Phase::Blocked, left_out, Operation::Manual(Blocker::PartialLoginChange));
+        }
+        if is_login_changing {
+            let absent = planner.names(|member| member.is_absent);
+            planner.add(Phase::Blocked, absent, Operation::Manual(Blocker::AbsentDuringLoginChange));
+        }
+        planner.run();
+        steps.extend(planner.steps);
+    }
+    // The sort is stable, so the steps of one phase stay in the order in which they were simulated.
+    steps.sort_by_key(|step| step.phase);
+    steps
+}
+
+/// Plans one group. Each step that it adds also changes `group` as it will change the servers.
+struct Planner<'g> {
+    group: Group,
+    goal: &'g Goal,
+    steps: Vec<Step>,
+}
+
+/// The rest of a group's plan depends on how its steps so far turn out.
+struct Unpredictable;
+
+impl Planner<'_> {
+    fn run(&mut self) {
+        if let Goal::Promote { group, to } = self.goal {
+            if *group == self.group.name {
+                let _ = self.promote(to);
+            }
+            self.steps.retain(|step| !step.nodes.is_empty());
+            return;
+        }
+        let is_target = matches!(self.goal, Goal::Failover { group, .. } if *group == self.group.name);
+        if is_target || self.group.members.iter().any(|member| member.is_selected) {
+            // `Unpredictable` only ends the plan early. The steps up to there are valid.
+            let _ = self.plan_all();
+        } else {
+            // None of its servers is selected, but its sentinels may be.
+            self.monitor();
+            self.reset_sentinels();
+        }
+        self.steps.retain(|step| !step.nodes.is_empty());
+        self.check_health_first();
+    }
+
+    fn plan_all(&mut self) -> Result<(), Unpredictable> {
+        self.settle()?;
+        self.require_trust()?;
+        self.repair_roles()?;
+        if let Goal::Failover { to, .. } = self.goal {
+            self.fail_over(to);
+            self.restore_priorities();
+            return Ok(());
+        }
+        if let Goal::Vacate { host } = self.goal {
+            self.vacate(host)?;
+            self.restore_priorities();
+            return Ok(());
+        }
+        if *self.goal == Goal::Everything {
+            self.refuse_stopped_nodes_in_migration()?;
+            self.update_nodes();
+            self.start_nodes()?;
+        }
+        self.join_cluster()?;
+        self.monitor();
+        if *self.goal == Goal::Everything {
+            self.keep_snapshots();
+            self.restart_nodes();
+            self.end_migration();
+        }
+        // Moving slots and removing members affects every node, so a partial selection starts neither.
+        if self.group.is_fully_selected() {
+            self.reshape_cluster()?;
+            self.remove_undeclared();
+        }
+        self.restore_priorities();
+        Ok(())
+    }
+
+    /// Refuses an unhealthy group before its files are replaced, if nothing in the plan would heal it.
+    fn check_health_first(&mut self) {
+        let Some(index) = self.steps.iter().position(|step| step.operation == Operation::Install) else {
+            return;
+        };
+        let mut others = self
+            .steps
+            .iter()
+            .filter(|step| !matches!(step.operation, Operation::Install | Operation::Snapshot));
+        // Any other kind of step, such as a start or a new password, may be what makes the group healthy.
+        if others.next().is_some_and(|next| next.is_disruptive() && next.requires == self.group.health()) {
+            self.steps[index].requires(self.group.health());
+        }
+    }
+
+    /// A step without nodes is left out of the plan.
+    fn add(
+        &mut self,
+        phase: Phase,
+        nodes: impl IntoIterator<Item = impl Into<String>>,
+        operation: Operation,
+    ) -> &mut Step {
+        self.steps.push_mut(Step {
+            group: self.group.name.clone(),
+            nodes: nodes.into_iter().map(Into::into).collect(),
+            operation,
+            requires: Vec::new(),
+            until: Vec::new(),
+            risks: Vec::new(),
+            note: None,
+            is_avoided_by_failover: false,
+            phase,
+        })
+    }
+
+    /// Adds a step that needs a healthy group.
+    fn add_disruptive(&mut self, phase: Phase, node: &str, operation: Operation) -> &mut Step {
+        let health = self.group.health();
+        self.add(phase, [node], operation).requires(health)
+    }
+
+    /// Adds a manual step. It sorts before all other steps, so `apply` stops before it changes anything more.
+    fn block(&mut self, node: &str, blocker: Blocker) -> Unpredictable {
+        let lacks_primary = matches!(
+            blocker,
+            Blocker::NoPrimary
+                | Blocker::SlotsOnStoppedNode
+                | Blocker::UnknownData { others: OtherServers::ReplicasWithKeys, .. }
+        );
+        self.add(Phase::Blocked, [node], Operation::Manual(blocker)).is_avoided_by_failover = lacks_primary;
+        Unpredictable
+    }
+
+    /// Ends the plan with a wait for `conditions`. Does nothing if `nodes` is empty.
+    fn wait(
+        &mut self,
+        phase: Phase,
+        nodes: Vec<String>,
+        conditions: &[Condition],
+    ) -> Result<(), Unpredictable> {
+        let step = self.add(phase, nodes, Operation::Wait).until(conditions);
+        if step.nodes.is_empty() { Ok(()) } else { Err(Unpredictable) }
+    }
+
+    fn members(&self, filter: impl Fn(&Member) -> bool) -> Vec<Member> {
+        self.group.members.iter().filter(|member| filter(member)).cloned().collect()
+    }
+
+    fn names(&self, filter: impl Fn(&Member) -> bool) -> Vec<String> {
+        self.group.members.iter().filter(|member| filter(member)).map(|member| member.name.clone()).collect()
+    }
+
+    fn simulate(&mut self, name: &str, effect: impl FnOnce(&mut Member)) {
+        self.group.members.iter_mut().find(|member| member.name == name).map(effect);
+    }
+
+    fn simulate_replica(&mut self, name: &str, primary: &str) {
+        self.simulate(name, |member| {
+            member.role = Role::Replica { primary: Some(primary.to_owned()), link: Link::Up }
+        });
+    }
+}

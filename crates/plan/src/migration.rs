@@ -1,0 +1,93 @@
+//! Moves a set with replicas to the other engine.
+//!
+//! Valkey drops the commands that it lacks while its link stays up, so a replica that looks healthy proves nothing. Each
+//! replica therefore starts *on trial*: nothing can promote it until its keys have been compared with its primary's. Then the
+//! rolling restart goes on as usual. `apply` returns the replicas to the old engine if one fails.
+
+use cachewright_live::Link;
+
+use super::group::{Group, Member, Status};
+use super::step::{Blocker, Operation, Phase};
+use super::{Planner, Unpredictable};
+
+/// The settings that differ from the spec until the migration ends. `replica-priority` has steps of its own.
+pub(super) const MIGRATION_SETTINGS: [&str; 2] = ["cluster-replica-no-failover", "rdb-version-check"];
+
+const ON_TRIAL: &str =
+    "until its keys are compared, it cannot be promoted. If they differ, it returns to its old engine";
+
+const STAYS_ON_TRIAL: &str =
+    "it cannot be promoted until a run that includes its primary has compared its keys again";
+
+impl Group {
+    /// Whether it has moved, and replicates from a primary that has not.
+    pub fn is_on_trial(&self, member: &Member) -> bool {
+        let primary = member.primary().and_then(|name| self.member(name));
+        member.is_declared && !member.work.migrates && primary.is_some_and(|primary| primary.work.migrates)
+    }
+
+    /// A replica can drop a write at any time, so this can become true again.
+    pub(super) fn needs_verification(&self, member: &Member) -> bool {
+        member.is_running()
+            && self.is_on_trial(member)
+            && (!member.is_verified || member.data.dropped_writes > 0)
+    }
+}
+
+impl Planner<'_> {
+    /// A node that does not run would start on the new engine without a trial, and perhaps unable to load any data.
+    pub(super) fn refuse_stopped_nodes_in_migration(&mut self) -> Result<(), Unpredictable> {
+        let is_under_way =
+            self.group.members.iter().any(|member| member.work.migrates || member.is_migrating);
+        let stopped = self.names(|member| {
+            let has_not_moved = member.work.needs_install && !member.is_migrating;
+            member.is_selected && member.is_declared && member.status == Status::Stopped && has_not_moved
+        });
+        match stopped.first() {
+            Some(name) if is_under_way => Err(self.block(name, Blocker::StoppedInMigration)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Its old unit cannot start with the new files, so a node only gets them right before its restart.
+    pub(super) fn prepare_migration(&mut self, member: &Member) {
+        let primary = member.primary().and_then(|name| self.group.member(name));
+        // It dropped them after the last look and before its promotion. This replica is about to lose them too.
+        if let Some(primary) =
+            primary.filter(|primary| primary.is_migrating && primary.data.dropped_writes > 0)
+        {
+            self.block(&primary.name.clone(), Blocker::DroppedWrites(member.name.clone()));
+        }
+        if member.work.needs_install {
+            let health = self.group.health();
+            let requires = if member.has_link(Link::Up) { health } else { &[] };
+            self.add(Phase::Restart, [&member.name], Operation::Install).requires(requires);
+        }
+        self.simulate(&member.name, |member| {
+            (member.work.migrates, member.work.needs_install) = (false, false);
+            (member.is_migrating, member.is_verified) = (true, false);
+        });
+    }
+
+    pub(super) fn verify(&mut self, replica: &Member) {
+        let primary = replica.primary().unwrap_or_default().to_owned();
+        let ends_trial = self.group.member(&primary).is_some_and(|primary| primary.is_selected);
+        let step =
+            self.add_disruptive(Phase::Restart, &replica.name, Operation::Verify { primary, ends_trial });
+        step.note = Some(if ends_trial { ON_TRIAL } else { STAYS_ON_TRIAL });
+        self.simulate(&replica.name, |member| {
+            (member.is_verified, member.data.dropped_writes) = (true, 0);
+            if ends_trial {
+                member.priority = member.wanted_priority;
+            }
+        });
+    }
+
+    pub(super) fn end_migration(&mut self) {
+        if self.group.members.iter().all(|member| !member.work.migrates) {
+            let nodes = self.names(|member| member.is_selected && member.is_running() && member.is_migrating);
+            let health = self.group.health();
+            self.add(Phase::Restart, nodes, Operation::EndMigration).requires(health);
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! The steps that concern one node at a time: files, settings, starting and removing.
+
+use cachewright_change::Risk;
+
+use super::crashes::StartVerdict;
+use super::group::{Activity, GroupKind, Member, Status};
+use super::step::{Operation, Phase, Warning};
+use super::work::Update;
+use super::{Condition, Goal, Planner, Unpredictable};
+
+impl Planner<'_> {
+    /// Stops at whatever needs a person, or hides the state of a server.
+    pub(super) fn settle(&mut self) -> Result<(), Unpredictable> {
+        let can_start = *self.goal == Goal::Everything;
+        // These blockers are about files, settings and restarts, which the other goals leave alone.
+        if can_start {
+            // Report all of them, not only the first.
+            let mut outcome = Ok(());
+            for member in self.members(|member| member.is_selected) {
+                for blocker in member.work.blockers {
+                    outcome = Err(self.block(&member.name, blocker));
+                }
+            }
+            outcome?;
+            self.refuse_unknown_data()?;
+        }
+
+        let expects_all = !matches!(self.goal, Goal::Promote { .. });
+        let unsettled = self.names(|member| match member.status {
+            Status::Running | Status::Untrusted(_) => false,
+            Status::Stopped | Status::Unresponsive(_) if !expects_all => false,
+            Status::Busy(_) => true,
+            // If we may start it, that is a step of its own.
+            Status::Stopped => member.is_selected && member.is_declared && !can_start,
+            Status::Unresponsive(_) => member.is_selected && member.is_declared,
+        });
+        self.wait(Phase::Settle, unsettled, &[Condition::Responds])?;
+
+        // Roles are about to change, so any plan would be outdated.
+        let in_failover =
+            self.group.watchers.iter().any(|watcher| watcher.status == Status::Busy(Activity::FailingOver));
+        if in_failover {
+            self.wait(Phase::Settle, self.names(|member| member.is_declared), &[Condition::NoFailover])?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn update_nodes(&mut self) {
+        self.configure(Phase::Grant);
+        let is_due =
+            |member: &Member| member.is_selected && member.work.needs_install && !member.work.migrates;
+        let stopped =
+            self.names(|member| is_due(member) && member.status == Status::Stopped && member.data.has_keys);
+        let unchecked = stopped.iter().map(|name| {
+            let reason = format!(
+                "{name} is stopped, so the effect of the new files on its data and clients is unknown. To see it, start \
+                 its unit first"
+            );
+            Warning::new(Risk::Unchecked, reason)
+        });
+        // After a crash, `start.sh` only asks the replicas that its files name. So a primary keeps the name of one that
+        // leaves until the others have the data, unless it needs its new files for something else.
+        let can_wait = |member: &Member| {
+            let loses_replica = self.group.replicas_of(&member.name).any(|replica| !replica.is_declared);
+            loses_replica
+                && member.is_running()
+                && member.work.restart.is_empty()
+                && member.work.updates.is_empty()
+        };
+        let later = self.names(|member| is_due(member) && can_wait(member));
+        let now = self.names(|member| is_due(member) && !can_wait(member));
+        self.add(Phase::Install, now, Operation::Install).risks(unchecked);
+        self.add(Phase::InstallWhenSynchronized, later, Operation::Install)
+            .requires(&[Condition::Synchronized]);
+        self.retire_rivals();
+        self.configure(Phase::Configure);
+        self.configure(Phase::Revoke);
+    }
+
+    /// Adds one step for all nodes that need the same updates.
+    fn configure(&mut self, phase: Phase) {
+        let mut batches: Vec<(Vec<Update>, Vec<String>)> = Vec::new();
+        for Member { name, mut work, .. } in self.members(|member| member.is_selected) {
+            work.updates.retain(|update| update.phase == phase);
+            match batches.iter_mut().find(|(updates, _)| *updates == work.updates) {
+                Some((_, nodes)) => nodes.push(name),
+                None if work.updates.is_empty() => {}
+                None => batches.push((work.updates, vec![name])),
+            }
+        }
+        for (updates, nodes) in batches {
+            let risks: Vec<Warning> = updates.iter().flat_map(|update| update.risks.clone()).collect();
+            self.add(phase, nodes, Operation::Configure(updates)).risks(risks);
+        }
+    }
+
+    pub(super) fn start_nodes(&mut self) -> Result<(), Unpredictable> {
+        let is_sentinel = self.group.kind == GroupKind::Sentinels;
+        let phase = if is_sentinel { Phase::StartSentinels } else { Phase::Start };
+        let stopped = self
+            .members(|member| member.is_declared && member.is_selected && member.status == Status::Stopped);
+        let (new, old): (Vec<_>, Vec<_>) = stopped.into_iter().partition(|member| member.is_new);
+        // `start.sh` only lets a former primary start once it can ask its replicas whether they have keys.
+        for is_primary in [false, true] {
+            self.start_again(phase, old.iter().filter(|member| member.is_primary() == is_primary));
+        }
+
+        let mut new: Vec<String> = new.into_iter().map(|member| member.name).collect();
+        let mut primary = self.group.primary().map(|primary| primary.name.clone());
+        if let GroupKind::Replicated { initial_primary } = self.group.kind.clone()
+            && primary.is_none()
+        {
+            // On the first start, the initial primary gets a step of its own, so that it answers before its
+            // replicas start. If some servers have run before, one of them may be the primary instead.
+            let first: Vec<String> =
+                new.extract_if(.., |name| *name == initial_primary && old.is_empty()).collect();
+            self.add(phase, first, Operation::Start).until(&[Condition::Responds]);
+            self.simulate(&initial_primary, |member| member.status = Status::Running);
+            primary = Some(initial_primary);
+        }
+        self.add(phase, &new, Operation::Start).until(&[Condition::Responds]);
+        for name in new {
+            self.simulate(&name, |member| member.status = Status::Running);
+            if let Some(primary) = &primary {
+                self.simulate_replica(&name, primary);
+            }
+        }
+
+        // The real role and data of a server that has run before are unknown until it is up again.
+        let has_roles = matches!(self.group.kind, GroupKind::Replicated { .. } | GroupKind::Cluster(_));
+        if has_roles && !old.is_empty() { Err(Unpredictable) } else { Ok(()) }
+    }
+
+    fn start_again<'m>(&mut self, phase: Phase, stopped: impl Iterator<Item = &'m Member>) {
+        let mut safe = Vec::new();
+        for member in stopped {
+            let name = [&member.name];
+            match self.group.judge_start(member) {
+                StartVerdict::Safe => safe.push(&member.name),
+                StartVerdict::AfterFailover => {
+                    self.add(Phase::AwaitFailover, name, Operation::Wait).until(&[Condition::Replaced]);
+                }
+                // A step of its own, because it overrules `start.sh` for all of its nodes.
+                StartVerdict::Loses(loss) => {
+                    self.add(phase, name, Operation::Start).until(&[Condition::Responds]).risks([loss]);
+                }
+                StartVerdict::LosesWithoutFailover(loss) => {
+                    let step = self.add(phase, name, Operation::Start);
+                    step.until(&[Condition::Responds]).risks([loss]).is_avoided_by_failover = true;
+                }
+            }
+        }
+        self.add(phase, safe, Operation::Start).until(&[Condition::Responds]);
+    }
+
+    pub(super) fn remove_undeclared(&mut self) {
+        self.replace_undeclared_primary();
+        // The other goals use only the Redis protocol, which cannot remove a unit.
+        if *self.goal == Goal::Everything {
+            self.remove_units();
+        }
+        self.forget_undeclared();
+        self.reset_sentinels();
+    }
+
+    fn remove_units(&mut self) {
+        for member in self.members(|member| !member.is_declared && member.has_unit) {
+            if member.status == Status::Stopped {
+                self.add(Phase::Remove, [member.name], Operation::Remove);
+                continue;
+            }
+            let reason = match self.group.kind {
+                GroupKind::Standalone | GroupKind::Memcached => "no other server has its data",
+                _ => "clients that use its address can no longer connect",
+            };
+            self.add_disruptive(Phase::Remove, &member.name, Operation::Remove)
+                .risks([Warning::new(Risk::Removal, reason)]);
+            self.simulate(&member.name, |member| member.status = Status::Stopped);
+        }
+    }
+}

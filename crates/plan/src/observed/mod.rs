@@ -1,0 +1,407 @@
+//! Builds the planner's input from what servers and hosts report.
+
+mod groups;
+mod unknown;
+
+use cachewright_change::compatibility::Obstacle;
+use cachewright_change::{Change, Risk, Subject};
+use cachewright_live::{
+    ClusterNodes, Error, ErrorKind, Instance, ListedReplica, Monitored, NodeState, Observed, ServerState,
+    SetMember,
+};
+use cachewright_model::peers::{Address, Endpoint};
+use cachewright_model::{AnyNode, Model, NodeKind, ServerConfig, is_loopback};
+use cachewright_render::client_files;
+use cachewright_servers::catalog::{Release, VersionRange};
+
+pub use self::groups::{for_drift, groups};
+use super::DataFiles;
+use super::group::{Activity, Data, Saved, Status};
+use super::step::{Blocker, Warning};
+use super::takeover::Rival;
+use super::work::{Circumstances, RestartReason, Work, saves_data};
+
+/// A server, or the place where one should be.
+#[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub struct ObservedNode<'m> {
+    pub group: String,
+    pub name: String,
+    /// `None` if it is not in the spec.
+    pub node: Option<AnyNode<'m>>,
+    pub is_selected: bool,
+    /// See [`Member::is_absent`](super::Member::is_absent).
+    pub is_absent: bool,
+    /// The address of its host, as the spec or its peers have it.
+    pub host: String,
+    /// The TLS port if it has no plain one. `None` for an old unit that does not name its ports.
+    pub port: Option<u16>,
+    /// Set if it has a second port for TLS.
+    pub tls_port: Option<u16>,
+    /// All addresses that others may know it by.
+    pub endpoint: Endpoint,
+    pub state: NodeState,
+    pub changes: Vec<Change>,
+    /// Whether its default user already accepts the `requirepass` of the spec.
+    pub accepts_requirepass: bool,
+    /// See [`Member::is_verified`](super::Member::is_verified).
+    pub is_verified: bool,
+    /// What it holds or does that the server of the spec would refuse, or why that is unknown. Empty if nothing was read.
+    pub obstacles: Result<Vec<Obstacle>, String>,
+    /// `None` without access to its host.
+    pub on_host: Option<OnHost>,
+}
+
+/// What a host reports about a node.
+#[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub struct OnHost {
+    pub unit: UnitState,
+    /// Whether its files, unit or secrets differ from the spec.
+    pub needs_install: bool,
+    /// Whether its data directory has neither a working file nor data.
+    pub is_new: bool,
+    /// Whether it is stopped, and has data files or an installed unit with another data directory.
+    pub has_saved_data: bool,
+    /// Why its data directory could not be listed. It then counts as having data.
+    pub data_dir_error: Option<String>,
+    /// Whether it is stopped, and `start.sh` has no record of a clean stop.
+    pub has_unsaved_writes: bool,
+    /// The replication offset of the snapshot that a stopped server will load.
+    pub snapshot_offset: Option<u64>,
+    /// Those of a node that is stopped or has no working file.
+    pub files: DataFiles,
+    /// Whether it has data files, but no working file.
+    pub lacks_role: bool,
+    /// Whether it is new, apart from a snapshot without keys.
+    pub has_empty_snapshot: bool,
+    /// A directory with data from before a takeover, which its first start closes to the group.
+    pub dir_that_group_loses: Option<String>,
+    /// The `replicaof` of its working file.
+    pub saved_primary: Option<Address>,
+    /// Whether its unit recorded another stamp at the last start than the spec has.
+    pub has_old_stamp: bool,
+    /// Whether its process runs a file that is no longer its program.
+    pub has_old_program: bool,
+    pub is_restart_requested: bool,
+    /// See [`Member::has_snapshot`](super::Member::has_snapshot).
+    pub has_snapshot: bool,
+    /// See [`Member::is_migrating`](super::Member::is_migrating).
+    pub is_migrating: bool,
+    pub open_files_limit: Option<u64>,
+    /// The version of its program.
+    pub binary: Option<Release>,
+    /// Whether its working file lacks a current secret.
+    pub has_old_secrets: bool,
+    /// The unit of the process that has its port, if that is not its own.
+    pub foreign_unit: Option<String>,
+    /// While it is stopped: another stopped unit that would take its port at the next boot.
+    pub stopped_rival: Option<String>,
+    /// The units that it has replaced, and that are enabled again.
+    pub enabled_predecessors: Vec<String>,
+    /// A unit that is no longer in the spec, and has the same data directory on another port.
+    pub shares_data_dir_with: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum UnitState {
+    /// Also if it does not exist, has failed, or waits for an automatic restart.
+    #[default]
+    Stopped,
+    Changing,
+    Active,
+}
+
+impl<'m> ObservedNode<'m> {
+    pub fn new(model: &Model, node: AnyNode<'m>, state: NodeState, changes: Vec<Change>) -> Self {
+        ObservedNode {
+            group: node.group_dir(),
+            name: node.id().to_string(),
+            node: Some(node),
+            is_selected: true,
+            is_absent: false,
+            host: model.host(node.host()).address.value.clone(),
+            port: Some(node.node.port),
+            tls_port: Some(node.client_port()).filter(|port| *port != node.node.port),
+            endpoint: Endpoint::from_node(model, &node),
+            state,
+            changes,
+            accepts_requirepass: false,
+            is_verified: false,
+            obstacles: Ok(Vec::new()),
+            on_host: None,
+        }
+    }
+
+    /// A server that is not in the spec, before it is read.
+    pub fn undeclared(model: &Model, group: String, name: String, host: &str, ports: Vec<u16>) -> Self {
+        let deployment = model.deployments.iter().find(|deployment| deployment.dir_name() == group);
+        let kind = deployment.map_or(NodeKind::Server, |deployment| deployment.kind);
+        ObservedNode {
+            group,
+            name,
+            node: None,
+            is_selected: false,
+            is_absent: false,
+            host: host.to_owned(),
+            // The label of a unit lists them in this order.
+            port: ports.first().copied(),
+            tls_port: ports.get(1).copied(),
+            endpoint: Endpoint::at(kind, host, ports),
+            state: NodeState::Unknown(Error::Unsupported("it is not in the spec".to_owned())),
+            changes: Vec::new(),
+            accepts_requirepass: false,
+            is_verified: false,
+            obstacles: Ok(Vec::new()),
+            on_host: None,
+        }
+    }
+
+    fn as_member(&self) -> SetMember<'_> {
+        SetMember {
+            name: self.name.clone(),
+            endpoint: self.endpoint.clone(),
+            observed: self.state.observed(),
+            // Only `Group::primary` needs it, which also answers after simulated steps.
+            is_initial_primary: false,
+        }
+    }
+
+    /// Its port for connections with or without TLS.
+    pub fn port_for(&self, uses_tls: bool) -> Option<u16> {
+        if uses_tls { self.tls_port.or(self.port) } else { self.port }
+    }
+
+    pub fn server(&self) -> Option<&ServerState> {
+        if let NodeState::Server(server) = &self.state { Some(server) } else { None }
+    }
+
+    /// False unless both have answered.
+    pub fn is_same_process(&self, other: &ObservedNode<'_>) -> bool {
+        let both = self.state.observed().zip(other.state.observed());
+        both.is_some_and(|(own, other)| own.run_id.is_some() && own.run_id == other.run_id)
+    }
+
+    pub fn config_file(&self) -> Option<&str> {
+        self.state.observed()?.config_file.as_deref()
+    }
+
+    pub fn config(&self) -> Option<&ServerConfig> {
+        Some(&self.server()?.config)
+    }
+
+    /// The address that it replicates from.
+    pub fn upstream(&self) -> Option<Address> {
+        Some(self.state.observed()?.upstream()?.address())
+    }
+
+    pub fn cluster_nodes(&self) -> Option<&ClusterNodes> {
+        self.state.observed()?.cluster_nodes()
+    }
+
+    /// The addresses of its replicas, and of all that it knows as a sentinel.
+    pub fn listed_addresses(&self) -> Vec<Address> {
+        let Some(observed) = self.state.observed() else { return Vec::new() };
+        let known = observed.monitors().flat_map(|(_, monitored)| {
+            monitored.replicas().chain(monitored.sentinels()).chain([&monitored.primary])
+        });
+        observed.replicas().iter().map(ListedReplica::address).chain(known.map(Instance::address)).collect()
+    }
+
+    /// What the planner needs to know about a server that answered, but could not read.
+    fn unknown_state(&self) -> Option<String> {
+        let observed = self.state.observed()?;
+        if self.server().is_some() && observed.replication.is_none() {
+            return Some("INFO has no role".to_owned());
+        }
+        // With cluster mode off, the command fails, and the settings show why.
+        if observed.is_cluster_enabled
+            && let Some(Err(error)) = observed.cluster.as_ref().map(|view| &view.nodes)
+        {
+            return Some(format!("CLUSTER NODES: {error}"));
+        }
+        let error = observed.monitored.as_ref()?.as_ref().err()?;
+        Some(format!("SENTINEL MASTERS: {error}"))
+    }
+
+    /// Whether another unit runs a sentinel on its port that only watches its own host, and knows no other sentinel.
+    /// Debian's package starts one. Taken over, it would bring its idea of the primary along.
+    fn is_idle_sentinel(&self) -> bool {
+        let Some(observed) = self.state.observed() else { return false };
+        let is_idle = |monitored: &Monitored| {
+            is_loopback(&monitored.primary.host) && monitored.other_sentinels == Some(0)
+        };
+        let has_peers = self.node.is_some_and(|node| {
+            node.deployment.is_sentinel()
+                && node.deployment.nodes.iter().any(|other| other.host != node.node.host)
+        });
+        has_peers
+            && !is_loopback(&self.host)
+            && self.on_host.as_ref().is_some_and(|host| host.foreign_unit.is_some())
+            && observed.monitors().next().is_some()
+            && observed.monitors().all(|(_, monitored)| is_idle(monitored))
+    }
+
+    fn rivals(&self, host: &OnHost, status: &Status) -> Vec<Rival> {
+        let enabled =
+            host.enabled_predecessors.iter().filter(|unit| host.foreign_unit.as_ref() != Some(unit));
+        let mut rivals: Vec<Rival> = enabled.cloned().map(Rival::Enabled).collect();
+        let stopped = host.stopped_rival.iter().filter(|unit| !host.enabled_predecessors.contains(unit));
+        rivals.extend(stopped.cloned().map(Rival::Stopped));
+        if let (Status::Stopped, Some(unit)) = (status, host.foreign_unit.clone()) {
+            rivals.push(if self.is_idle_sentinel() {
+                Rival::IdleSentinel(unit)
+            } else {
+                Rival::OnLoopback(unit)
+            });
+        }
+        rivals
+    }
+
+    fn status(&self) -> Status {
+        let unit = self.on_host.as_ref().map(|host| host.unit);
+        let observed = self.state.observed();
+        let is_failing_over = |observed: &Observed| {
+            observed.replication.as_ref().is_some_and(|replication| replication.is_handing_over == Some(true))
+                || observed.monitors().any(|(_, monitored)| monitored.primary.is_failing_over)
+        };
+        match &self.state {
+            _ if unit == Some(UnitState::Changing) => Status::Busy(Activity::StartingOrStopping),
+            _ if self.is_idle_sentinel() => Status::Stopped,
+            NodeState::Unknown(error) => match (error, unit) {
+                (Error::Loading(_), _) => Status::Busy(Activity::Loading),
+                // A memcached that only speaks the binary protocol.
+                (Error::Unsupported(_), Some(UnitState::Active)) => Status::Running,
+                (Error::Unsupported(_), Some(UnitState::Stopped)) => Status::Stopped,
+                // A closed port alone is no proof: it may be the network. The unit must be stopped too.
+                (_, Some(UnitState::Stopped)) if error.kind() == ErrorKind::Unreachable => Status::Stopped,
+                _ => Status::Unresponsive(error.to_string()),
+            },
+            _ if observed.is_some_and(|observed| observed.is_loading) => Status::Busy(Activity::Loading),
+            _ if observed.is_some_and(is_failing_over) => Status::Busy(Activity::FailingOver),
+            _ => self.unknown_state().map_or(Status::Running, Status::Unresponsive),
+        }
+    }
+
+    fn saves_data(&self) -> bool {
+        let Some(config) = self.config() else { return false };
+        let saves_at_exit =
+            config.saves_snapshots() == Some(true) && !config.has_flag("shutdown-on-sigterm", "nosave");
+        saves_at_exit || config.boolean("appendonly") == Some(true)
+    }
+
+    fn saved(&self) -> Saved {
+        match &self.on_host {
+            // The snapshot of a server that saves nothing is left over from a sync.
+            Some(host) if !host.has_saved_data || !self.node.as_ref().is_some_and(saves_data) => {
+                Saved::Nothing
+            }
+            Some(host) if !host.has_unsaved_writes => Saved::Everything,
+            _ => Saved::Part,
+        }
+    }
+
+    fn data(&self) -> Data {
+        let Some(observed) = self.state.observed() else {
+            // For a server that does not answer, only its files are left to go by.
+            let Some(host) = &self.on_host else { return Data::default() };
+            let (has_keys, lacks_role) = (host.has_saved_data, host.lacks_role);
+            return Data {
+                has_keys,
+                files: host.files.clone(),
+                lacks_role,
+                saved: self.saved(),
+                offset: host.snapshot_offset,
+                ..Data::default()
+            };
+        };
+        let (persistence, replication) = (observed.persistence, observed.replication.as_ref());
+        // Sentinels and memcached have no such sizes. They only serve to estimate a move of slots.
+        let bytes = |name| observed.counters.integer(name).unwrap_or(0);
+        Data {
+            has_keys: observed.has_keys(),
+            survives_restart: false,
+            saved: Saved::default(),
+            is_restored: observed.is_restored(),
+            files: DataFiles::default(),
+            lacks_role: false,
+            is_rewriting_aof: persistence.is_rewriting_aof,
+            cannot_save: self.saves_data() && persistence.has_failed_snapshot
+                || persistence.is_aof_enabled
+                    && (persistence.has_failed_aof_write || persistence.has_failed_aof_rewrite),
+            dropped_writes: observed.counters.integer("unexpected_error_replies").unwrap_or(0),
+            run_id: observed.run_id.clone(),
+            history: replication.map(|replication| replication.history.clone()).unwrap_or_default(),
+            offset: replication.and_then(|replication| replication.offset),
+            dataset_size: bytes("used_memory")
+                .saturating_sub(bytes("used_memory_startup"))
+                .saturating_sub(bytes("mem_replication_backlog")),
+            used_memory: bytes("used_memory"),
+            memory_limit: bytes("maxmemory"),
+        }
+    }
+
+    fn work(&self, model: &Model, node: &AnyNode<'_>, status: &Status) -> Work {
+        let mut known = Circumstances {
+            accepts_requirepass: self.accepts_requirepass,
+            loads_data: self.server().is_some() && (self.saves_data() || node.deployment.has_replicas()),
+            is_migrating: self.on_host.as_ref().is_some_and(|host| host.is_migrating),
+            ..Circumstances::default()
+        };
+        // The spec may name only a minor version. The installed binary also shows a new patch release.
+        let wanted =
+            self.on_host.as_ref().and_then(|host| host.binary).unwrap_or_else(|| node.target().release());
+        if let Some(identity) = self.state.identity().filter(|identity| identity.fork.is_none())
+            && (identity.engine != wanted.engine || !wanted.versions.contains(identity.version))
+        {
+            let from = Release { engine: identity.engine, versions: VersionRange::exactly(identity.version) };
+            known.restart.push(RestartReason::Version { from, to: wanted });
+        }
+        let mut blockers = Vec::new();
+        match &self.obstacles {
+            Ok(found) => blockers.extend(found.iter().map(|found| Blocker::Obstacle(wanted, found.clone()))),
+            Err(error) => blockers.push(Blocker::UnknownContents(error.clone())),
+        }
+        if let Some(host) = &self.on_host {
+            blockers.extend(host.shares_data_dir_with.clone().map(Blocker::SharedDataDir));
+            known.lacks_open_files = host.open_files_limit.is_some_and(|limit| limit < client_files(node));
+            match (host.unit, &host.foreign_unit) {
+                _ if *status != Status::Running => {}
+                // It answers although our unit is stopped, so another process has its port.
+                (UnitState::Stopped, Some(unit)) => known.restart.push(RestartReason::Takeover(unit.clone())),
+                (UnitState::Stopped, None) => blockers.push(Blocker::UnmanagedProcess),
+                _ if host.is_restart_requested => known.restart.push(RestartReason::Requested),
+                _ if host.has_old_stamp => known.restart.push(RestartReason::Startup),
+                _ if host.has_old_secrets => known.restart.push(RestartReason::Secrets),
+                _ if host.has_old_program => known.restart.push(RestartReason::Program),
+                _ => {}
+            }
+        }
+        if let Some(server) = self.server() {
+            // What cannot be read cannot be compared, and must not count as matching the spec.
+            if server.settings_error.is_some() {
+                blockers.push(Blocker::Unreadable(Subject::AllSettings));
+            }
+            if server.config.users.incomplete_reason().is_some() {
+                blockers.push(Blocker::Unreadable(Subject::AllUsers));
+            }
+        }
+        // An idle sentinel is stopped and not changed, so it does not matter how it differs from the spec.
+        let mut work = Work::default();
+        if !self.is_idle_sentinel() {
+            work = Work::new(model, node, &self.changes, known);
+        }
+        work.needs_install = self.on_host.as_ref().is_some_and(|host| host.needs_install);
+        work.blockers.extend(blockers);
+        if let Some(host) = &self.on_host {
+            work.rivals = self.rivals(host, status);
+            if let (Some(dir), Some(_)) = (&host.dir_that_group_loses, &host.foreign_unit) {
+                let reason = format!(
+                    "the group can no longer read {dir}. If a backup job needs that, set `data-dir-shared = true`"
+                );
+                work.restart_risks.push(Warning::new(Risk::Takeover, reason));
+            }
+        }
+        work
+    }
+}

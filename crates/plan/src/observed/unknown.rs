@@ -1,0 +1,106 @@
+//! Finds the servers that a group reports, and that are none of those that we have observed.
+//!
+//! A server can be known under another address than ours, behind NAT or a tunnel. So IDs are compared too.
+
+use cachewright_live::{Address, ListedReplica, Role};
+use cachewright_model::{Model, peers};
+
+use super::ObservedNode;
+use super::groups::Servers;
+use crate::group::{Group, GroupKind, Member, Status};
+
+impl<'m> Servers<'_, 'm> {
+    /// The servers that replicas follow. They become members, so that roles and the votes of sentinels can name them.
+    pub(super) fn unknown_upstreams(&self, model: &Model, group: &Group) -> Vec<ObservedNode<'m>> {
+        let mut found: Vec<ObservedNode<'m>> = Vec::new();
+        if !matches!(group.kind, GroupKind::Replicated { .. }) {
+            return found;
+        }
+        for replica in &self.nodes {
+            let (Some(upstream), Some(Role::Replica { primary, .. })) =
+                (replica.upstream(), self.set.role(&replica.name))
+            else {
+                continue;
+            };
+            if self.set.at(&replica.endpoint, &upstream).is_some() {
+                continue;
+            }
+            // The replication ID shows that this is another address of the primary, or else one of its replicas.
+            if let Some(primary) = primary.and_then(|name| self.set.member(&name)?.observed)
+                && primary.replicas().iter().all(|listed| listed.address() != upstream)
+            {
+                continue;
+            }
+            let address = Address::from(replica.endpoint.seen_from_outside(upstream));
+            let name = address.to_string();
+            if found.iter().chain(self.nodes.iter().copied()).all(|other| other.name != name) {
+                let ports = vec![address.port];
+                found.push(ObservedNode::undeclared(model, group.name.clone(), name, &address.host, ports));
+            }
+        }
+        found
+    }
+
+    /// The replicas that servers list. Those of a cluster are members, which it knows by ID.
+    pub(super) fn unknown_replicas(&self) -> Vec<Address> {
+        let mut found = Vec::new();
+        for server in self.nodes.iter().filter(|server| server.cluster_nodes().is_none()) {
+            let Some(observed) = server.state.observed() else { continue };
+            // `redis-cli --rdb` is listed without a port.
+            let listed = || observed.replicas().iter().filter(|entry| entry.port != 0);
+            let follows = |other: &&&ObservedNode<'_>| {
+                self.set.role(&other.name).is_some_and(|role| role.primary() == Some(&server.name))
+            };
+            // A replica that announces nothing is listed with the address that its connection comes from.
+            if listed().count() <= self.nodes.iter().filter(follows).count() {
+                continue;
+            }
+            for address in listed().map(ListedReplica::address) {
+                if self.set.at(&server.endpoint, &address).is_none() {
+                    found.push(server.endpoint.seen_from_outside(address).into());
+                }
+            }
+        }
+        found
+    }
+
+    /// The servers and other sentinels that the sentinels reach. A reset makes them forget those that are down.
+    pub(super) fn unknown_to_sentinels(
+        &self,
+        sentinels: &Servers<'_, '_>,
+        master_name: &str,
+    ) -> Vec<Address> {
+        let mut found = Vec::new();
+        for sentinel in &sentinels.nodes {
+            let Some(monitored) = sentinel.state.observed().and_then(|own| own.monitor(master_name)) else {
+                continue;
+            };
+            let reporter = &sentinel.endpoint;
+            let servers = monitored.replicas().chain([&monitored.primary]);
+            let servers = servers.filter(|instance| self.set.known_as(reporter, instance).is_none());
+            let peers =
+                monitored.sentinels().filter(|instance| sentinels.set.known_as(reporter, instance).is_none());
+            for instance in servers.chain(peers).filter(|instance| instance.is_reachable()) {
+                found.push(reporter.seen_from_outside(instance.address()).into());
+            }
+        }
+        found
+    }
+}
+
+pub(super) fn untrusted_member(server: &ObservedNode<'_>) -> Member {
+    let address = peers::Address::new(&server.host, server.port.unwrap_or_default());
+    Member { name: server.name.clone(), status: Status::Untrusted(address.into()), ..Member::default() }
+}
+
+/// Adds the addresses of the members that were not contacted, and sorts all.
+pub(super) fn with_untrusted_members(mut addresses: Vec<Address>, group: &Group) -> Vec<Address> {
+    for member in &group.members {
+        if let Status::Untrusted(address) = &member.status {
+            addresses.push(address.clone());
+        }
+    }
+    addresses.sort_by_key(ToString::to_string);
+    addresses.dedup();
+    addresses
+}

@@ -1,0 +1,206 @@
+//! Builds the planner's input from two specs. It assumes healthy servers that match the old one, have keys, and still have
+//! their initial roles.
+
+use std::collections::BTreeMap;
+
+use cachewright_change::Change;
+use cachewright_live::{Link, Role};
+use cachewright_model::{AnyNode, Model, Slots};
+use cachewright_render::{NodeLayout, client_files, start_stamp};
+use cachewright_servers::catalog::Version;
+
+use super::group::{ClusterState, Data, Group, Member, PeerView, SentinelView, Status, Watcher};
+use super::step::Blocker;
+use super::work::{Circumstances, RestartReason, Work, saves_data};
+use super::{Goal, Operation, Step, plan};
+
+/// The first version with `FAILOVER`.
+const HANDOVER_SINCE: Version = Version::new(6, 2, 0);
+
+/// For each node that an edit affects, by its name: what `drift` would report before the edit is applied. The list is
+/// empty if only the node's files change.
+pub type ChangesByNode<'a> = BTreeMap<String, &'a [Change]>;
+
+/// The steps that `apply` takes for an edit of the spec.
+pub fn for_diff(old: &Model, new: &Model, edits: &ChangesByNode<'_>) -> Vec<Step> {
+    let specs = Specs { old, new, old_nodes: by_address(old), new_nodes: by_address(new) };
+    let on_hosts = |model| AnyNode::all(model).filter(|node| node.platform().has_hosts());
+    let declared = on_hosts(new).map(|node| (node.group_dir(), specs.declared(&node, edits)));
+    let mut removed: Vec<_> =
+        on_hosts(old).filter(|node| !specs.new_nodes.contains_key(&address(old, node))).collect();
+    removed.sort_by_key(AnyNode::id);
+    let mut groups: Vec<Group> = Vec::new();
+    for (name, member) in declared.chain(removed.iter().map(|node| (node.group_dir(), specs.removed(node)))) {
+        match groups.iter_mut().find(|group| group.name == name) {
+            Some(group) => group.members.push(member),
+            None => groups.push(Group { members: vec![member], ..Group::new(new, &name) }),
+        }
+    }
+    let watchers: Vec<Vec<Watcher>> = groups.iter().map(|group| specs.watchers(group, &groups)).collect();
+    groups.iter_mut().zip(watchers).for_each(|(group, watchers)| group.watchers = watchers);
+    plan(&groups, &Goal::Everything)
+}
+
+/// How many slots of a cluster move between two specs, on any platform: as many as the planner's steps move.
+pub fn moved_slots(old: &Model, new: &Model, cluster: &str) -> usize {
+    let specs = Specs { old, new, old_nodes: by_address(old), new_nodes: by_address(new) };
+    let nodes = |model| AnyNode::all(model).filter(|node| node.group_dir() == cluster);
+    let declared = nodes(new).map(|node| specs.declared(&node, &ChangesByNode::new()));
+    let removed = nodes(old).filter(|node| !specs.new_nodes.contains_key(&address(old, node)));
+    // Other work moves no slots, but a manual step would end the plan before they move.
+    let members = declared.chain(removed.map(|node| specs.running(&node)));
+    let members = members.map(|member| Member { work: Work::default(), ..member }).collect();
+    let steps = plan(&[Group { members, ..Group::new(new, cluster) }], &Goal::Everything);
+    let counts = steps.iter().map(|step| match &step.operation {
+        Operation::MoveSlots { slots, .. } => usize::from(slots.count()),
+        _ => 0,
+    });
+    counts.sum()
+}
+
+type NodeAddress<'m> = (&'m str, u16);
+
+fn address<'m>(model: &'m Model, node: &AnyNode<'m>) -> NodeAddress<'m> {
+    (model.host(node.host()).address.as_str(), node.node.port)
+}
+
+fn by_address(model: &Model) -> BTreeMap<NodeAddress<'_>, AnyNode<'_>> {
+    AnyNode::all(model).map(|node| (address(model, &node), node)).collect()
+}
+
+struct Specs<'m> {
+    old: &'m Model,
+    new: &'m Model,
+    old_nodes: BTreeMap<NodeAddress<'m>, AnyNode<'m>>,
+    new_nodes: BTreeMap<NodeAddress<'m>, AnyNode<'m>>,
+}
+
+impl<'m> Specs<'m> {
+    /// The member that an old node is.
+    fn name(&self, old: &AnyNode<'m>) -> String {
+        let (host, port) = address(self.old, old);
+        match self.new_nodes.get(&(host, port)) {
+            // A server is identified by its address, so it takes the name that the new spec has for that.
+            Some(new) => new.id().to_string(),
+            // Its name now belongs to a node at another address.
+            None if AnyNode::find(self.new, &old.name()).is_ok() => format!("{host}:{port}"),
+            None => old.id().to_string(),
+        }
+    }
+
+    /// An old node, as if it were no longer declared.
+    fn running(&self, old: &AnyNode<'m>) -> Member {
+        let mut member = Member {
+            name: self.name(old),
+            is_selected: true,
+            has_unit: true,
+            priority: Member::declared(old).wanted_priority,
+            can_hand_over: old.target().versions.last >= HANDOVER_SINCE,
+            data: Data { has_keys: !old.deployment.is_sentinel(), ..Data::default() },
+            ..Member::default()
+        };
+        let AnyNode { deployment, node } = *old;
+        let name_of = |index: usize| self.name(&AnyNode::new(deployment, &deployment.nodes[index]));
+        let index = deployment.nodes.iter().position(|other| other.id == node.id).unwrap_or_default();
+        let (primary, shard) = deployment.topology.primary_and_shard(index);
+        if primary != index {
+            member.role = Role::Replica { primary: Some(name_of(primary)), link: Link::Up };
+        }
+        member.cluster = shard.map(|shard| ClusterState {
+            id: member.name.clone(),
+            slots: if primary == index { shard.slots.clone() } else { Slots::default() },
+            view: (0..deployment.nodes.len()).map(|index| (name_of(index), PeerView::default())).collect(),
+            ..ClusterState::default()
+        });
+        member
+    }
+
+    /// `apply` finds a removed node on the hosts of the spec, or with `--trust` through the servers that know it.
+    fn removed(&self, old: &AnyNode<'m>) -> Member {
+        let mut member = self.running(old);
+        let has_host = |node: &AnyNode<'m>| {
+            self.new.hosts.iter().any(|host| host.address.as_str() == address(self.old, node).0)
+        };
+        let has_peers = old.deployment.is_sentinel() || !old.deployment.is_standalone();
+        let is_kept_peer =
+            |node: &AnyNode<'m>| has_peers && node.group_dir() == old.group_dir() && has_host(node);
+        if !has_host(old) && !self.old_nodes.values().any(is_kept_peer) {
+            member.work.blockers.push(Blocker::HostRemoved);
+        }
+        member
+    }
+
+    fn declared(&self, node: &AnyNode<'m>, edits: &ChangesByNode<'_>) -> Member {
+        let declared =
+            Member { is_selected: true, has_unit: true, can_hand_over: true, ..Member::declared(node) };
+        let Some(old) = self.old_nodes.get(&address(self.new, node)) else {
+            let work = Work { needs_install: true, ..Work::default() };
+            return Member {
+                is_new: true,
+                status: Status::Stopped,
+                priority: declared.wanted_priority,
+                work,
+                ..declared
+            };
+        };
+        let (old_layout, layout) = (NodeLayout::new(self.old, old), NodeLayout::new(self.new, node));
+        let (from, to) = (old.target().release(), node.target().release());
+        let mut restart = Vec::new();
+        if from != to {
+            restart.push(RestartReason::Version { from, to });
+        }
+        if old_layout.unit != layout.unit {
+            restart.push(RestartReason::Takeover(old_layout.unit));
+        }
+        // Last, because `Work` drops this reason if there is another.
+        if start_stamp(self.old, old) != start_stamp(self.new, node) {
+            restart.push(RestartReason::Startup);
+        }
+        let known = Circumstances {
+            restart,
+            lacks_open_files: client_files(old) < client_files(node),
+            accepts_requirepass: false,
+            loads_data: old.deployment.has_replicas() || saves_data(old),
+            is_migrating: false,
+        };
+        let entry = edits.get(&node.name());
+        let mut changes = entry.map(|changes| changes.to_vec()).unwrap_or_default();
+        // A migration copies the data to the new directory.
+        if from.engine != to.engine && node.deployment.has_replicas() {
+            changes.retain(|change| !change.is_setting("dir"));
+        }
+        let work = Work { needs_install: entry.is_some(), ..Work::new(self.new, node, &changes, known) };
+        let mut member = Member {
+            is_declared: true,
+            wanted_priority: declared.wanted_priority,
+            min_replicas: declared.min_replicas,
+            work,
+            ..self.running(old)
+        };
+        member.keeps_data_dir = old_layout.data_dir == layout.data_dir;
+        member.data.survives_restart = member.keeps_data_dir
+            && saves_data(node)
+            && (saves_data(old) || member.work.changes_persistence());
+        member
+    }
+
+    fn watchers(&self, group: &Group, all: &[Group]) -> Vec<Watcher> {
+        let Some((set, master_name)) = Group::monitor(self.new, &group.name) else { return Vec::new() };
+        let sentinels = || all.iter().filter(|other| other.name == set).flat_map(|other| &other.members);
+        // With another sentinel set or another `master-name`, no sentinel monitors the deployment yet.
+        let view = (Group::monitor(self.old, &group.name) == Some((set.clone(), master_name))).then(|| {
+            SentinelView {
+                primary: group.primary().map(|primary| primary.name.clone()),
+                has_stale: sentinels().chain(&group.members).any(|member| !member.is_declared),
+                ..SentinelView::default()
+            }
+        });
+        let watcher = |sentinel: &Member| Watcher {
+            name: sentinel.name.clone(),
+            is_selected: true,
+            status: sentinel.status.clone(),
+            view: if sentinel.is_new { None } else { view.clone() },
+        };
+        sentinels().filter(|sentinel| sentinel.is_declared).map(watcher).collect()
+    }
+}

@@ -1,0 +1,136 @@
+//! `failover` when a primary is down: a replica takes over without it.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use cachewright_change::Risk;
+use cachewright_live::{Link, Role};
+
+use super::group::{Activity, Group, GroupKind, Member, Status};
+use super::step::{Blocker, Operation, Phase, Warning};
+use super::{Condition, Goal, Planner, Unpredictable};
+
+impl Group {
+    /// The goal of `failover` if the primary of `requested` is down. Without a name, each primary that is down gets
+    /// replaced by its replica with the most data. `None` if there is a primary to hand over its role.
+    pub fn promotion_goal(&self, requested: Option<&str>) -> Option<Goal> {
+        let prefix = format!("{}/", self.name);
+        let requested = requested.map(|name| name.strip_prefix(&prefix).unwrap_or(name));
+        let mut candidates: Vec<&Member> = self
+            .declared()
+            .filter(|member| requested.is_none_or(|name| name == member.name) && self.is_orphan(member))
+            .collect();
+        // The offset of a restored replica may belong to an older history.
+        candidates.sort_by_key(|member @ Member { data, wanted_priority, .. }| {
+            (
+                !data.has_keys,
+                member.may_lack_writes(),
+                *wanted_priority == 0,
+                data.is_restored,
+                Reverse(data.offset),
+                *wanted_priority,
+            )
+        });
+        let mut best = BTreeMap::new();
+        for member in candidates {
+            let shard = if self.is_cluster() { member.primary() } else { None };
+            best.entry(shard).or_insert_with(|| member.name.clone());
+        }
+        if best.is_empty() {
+            return None;
+        }
+        Some(Goal::Promote { group: self.name.clone(), to: best.into_values().collect() })
+    }
+
+    fn primary_of(&self, replica: &Member) -> Option<&Member> {
+        self.member(replica.primary()?)
+    }
+
+    /// Whether it is a running replica whose primary is down.
+    pub(super) fn is_orphan(&self, member: &Member) -> bool {
+        // A unit whose start is refused looks busy whenever it tries again.
+        let is_down = |primary: &Member| match primary.status {
+            Status::Stopped | Status::Unresponsive(_) | Status::Busy(Activity::StartingOrStopping) => true,
+            // A cluster says itself which of its nodes are down.
+            Status::Untrusted(_) => !self.is_cluster() && member.has_link(Link::Down),
+            Status::Running | Status::Busy(_) => false,
+        };
+        let primary = self.primary_of(member);
+        let has_lost_primary = match self.kind {
+            GroupKind::Cluster(_) => primary.is_some_and(|primary| is_down(primary) && primary.has_slots()),
+            GroupKind::Replicated { .. } => self.primary().is_none() && primary.is_none_or(is_down),
+            _ => false,
+        };
+        member.is_running() && !member.is_primary() && has_lost_primary
+    }
+
+    /// An election needs the votes of most primaries that have slots (`clusterHandleSlaveFailover` in cluster.c).
+    fn can_elect(&self) -> bool {
+        let voters = || self.members.iter().filter(|member| member.is_primary() && member.has_slots());
+        2 * voters().filter(|member| member.is_running() || member.is_untrusted()).count() > voters().count()
+    }
+
+    fn losses_of_promotion(&self, replica: &Member) -> Warning {
+        let (name, primary) = (&replica.name, replica.primary().unwrap_or("the old primary"));
+        let ahead = self.replicas_of(primary).find(|other| other.data.offset > replica.data.offset);
+        let reason = match ahead {
+            _ if !replica.data.has_keys => format!("{name} has no keys, and all other servers copy that"),
+            _ if replica.may_lack_writes() => {
+                format!("{name} has dropped writes of its primary, or is on trial with another engine")
+            }
+            _ if replica.data.is_restored => {
+                format!("{name} has not been connected since its start, so its data may be old")
+            }
+            Some(other) => format!("{} has writes that {name} lacks, and drops them", other.name),
+            None => format!("the writes that {primary} has not sent to {name} are lost"),
+        };
+        Warning::new(Risk::DataLoss, reason)
+    }
+
+    /// Only a majority, or a stopped unit, proves that no other primary takes writes.
+    fn risk_of_split(&self) -> Option<Warning> {
+        let reason = if self.is_cluster() {
+            if self.can_elect() {
+                return None;
+            }
+            "most primaries are down, so there can be no vote. If they are only cut off from here, their slots get two \
+             primaries, and one later drops its writes"
+                .to_owned()
+        } else {
+            let silent = self
+                .members
+                .iter()
+                .find(|member| matches!(member.status, Status::Unresponsive(_) | Status::Untrusted(_)))?;
+            format!(
+                "{} does not respond. If it is only cut off from here, it may take writes as a second primary",
+                silent.name
+            )
+        };
+        Some(Warning::new(Risk::SplitBrain, reason))
+    }
+}
+
+impl Planner<'_> {
+    pub(super) fn promote(&mut self, to: &[String]) -> Result<(), Unpredictable> {
+        self.settle()?;
+        let targets = self.members(|member| to.contains(&member.name) && !member.is_primary());
+        for target in &targets {
+            // The replica sees better than we do whether its primary is down.
+            let is_followed = |primary| self.group.replicas_of(primary).any(|other| other.has_link(Link::Up));
+            if !self.group.is_orphan(target) || target.primary().is_some_and(is_followed) {
+                return Err(self.block(&target.name, Blocker::PrimaryMayRun));
+            }
+        }
+        let needs_no_vote = self.group.is_cluster() && !self.group.can_elect();
+        let operation = if needs_no_vote { Operation::PromoteWithoutVote } else { Operation::Promote };
+        let mut risks: Vec<Warning> =
+            targets.iter().map(|target| self.group.losses_of_promotion(target)).collect();
+        risks.extend(self.group.risk_of_split());
+        let names = targets.iter().map(|target| &target.name);
+        self.add(Phase::Repair, names, operation).until(&[Condition::Primary]).risks(risks);
+        for target in &targets {
+            self.simulate(&target.name, |member| member.role = Role::Primary);
+        }
+        self.repair_roles()
+    }
+}

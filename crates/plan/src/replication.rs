@@ -1,0 +1,208 @@
+//! The roles in a replicated deployment, and what its sentinels know.
+
+use cachewright_change::Risk;
+use cachewright_live::Link;
+use cachewright_model::peers::Address;
+
+use super::group::{Group, GroupKind, Member, SentinelView, Status, Watcher};
+use super::step::{Blocker, Operation, Phase, Warning};
+use super::{Condition, Planner, Unpredictable};
+
+impl Group {
+    fn views(&self) -> impl Iterator<Item = &SentinelView> {
+        self.watchers.iter().filter_map(|watcher| watcher.view.as_ref())
+    }
+
+    /// The address and epoch with which the sentinels accept a member as their primary. `None` if they do not know it, or
+    /// each other: a sentinel only listens to another one.
+    pub fn announcement(&self, primary: &str) -> Option<(&Address, u64)> {
+        let knows_it = |view: &SentinelView| {
+            view.primary.as_deref() == Some(primary) || view.replicas.contains_key(primary)
+        };
+        if !self.views().all(|view| view.peers > 0 && view.epoch.is_some() && knows_it(view)) {
+            return None;
+        }
+        let address = self.views().find_map(|view| view.replicas.get(primary))?;
+        Some((address, self.views().filter_map(|view| view.epoch).max()? + 1))
+    }
+
+    /// The target of a switchover whose primary died after it had told the sentinels. They only replace it with another
+    /// replica, and there may be none.
+    fn announced_replica(&self) -> Option<&Member> {
+        let target = self.member(self.views().next()?.primary.as_ref()?)?;
+        let is_agreed = self.views().all(|view| view.primary.as_ref() == Some(&target.name));
+        let is_orphan = target.is_running() && self.member(target.primary()?)?.status == Status::Stopped;
+        let offset = target.data.offset?;
+        let is_newest = self.running().all(|member| member.data.offset.is_some_and(|other| other <= offset));
+        (is_agreed && is_orphan && is_newest).then_some(target)
+    }
+}
+
+impl Planner<'_> {
+    /// Gets to one primary that all replicas and sentinels follow. This also finishes an interrupted switchover.
+    pub(super) fn repair_roles(&mut self) -> Result<(), Unpredictable> {
+        match self.group.kind {
+            GroupKind::Replicated { .. } => {}
+            GroupKind::Standalone => {
+                let replica = self.names(|member| {
+                    member.is_selected && member.is_declared && member.is_running() && !member.is_primary()
+                });
+                return replica
+                    .first()
+                    .map_or(Ok(()), |name| Err(self.block(name, Blocker::UnexpectedReplica)));
+            }
+            _ => return Ok(()),
+        }
+        let Some(primary) = self.group.primary().cloned() else { return self.find_primary() };
+        let others = self.members(|member| member.is_declared && member.name != primary.name);
+        let is_watched = !self.group.watchers.is_empty();
+        // A stopped primary asks for its successor when it starts.
+        let is_rival = |member: &&Member| member.is_primary() && member.data.has_keys && member.is_running();
+        match others.iter().find(is_rival) {
+            // Sentinel turns a second primary into a replica by itself.
+            Some(rival) if is_watched => {
+                self.wait_for_sentinels(vec![rival.name.clone()], &[Condition::Synchronized])?;
+            }
+            // Either may have writes that the other lacks, and only a person can choose.
+            Some(rival) => return Err(self.block(&rival.name, Blocker::TwoPrimaries(primary.name))),
+            None => {}
+        }
+        self.announce(&primary)?;
+
+        for stray in
+            others.iter().filter(|member| member.is_running() && member.primary() != Some(&primary.name))
+        {
+            // With a replication ID that the primary has or had, its keys come from the same data set.
+            let is_copy = stray.data.history.first().is_some_and(|id| primary.data.history.contains(id));
+            let step = self.add(
+                Phase::Repair,
+                [&stray.name],
+                Operation::Replicate { primary: primary.name.clone() },
+            );
+            if stray.data.has_keys && !is_copy {
+                step.risks([Warning::new(Risk::DataLoss, "it has keys from another server, and drops them")]);
+            }
+            self.simulate_replica(&stray.name, &primary.name);
+        }
+        self.add(Phase::Repair, self.names(|member| member.has_unsaved_role), Operation::SaveRole);
+        Ok(())
+    }
+
+    fn find_primary(&mut self) -> Result<(), Unpredictable> {
+        let group = &self.group;
+        // A switchover on Redis 6.0 first makes the two servers replicas of each other.
+        let follows_own_replica = |member: &&Member| {
+            group.replicas_of(&member.name).any(|replica| member.primary() == Some(&replica.name))
+        };
+        let candidates: Vec<&Member> = group.running().filter(follows_own_replica).collect();
+        // Without both offsets, promoting either one may drop the writes of the other.
+        if let Some(unknown) = candidates.iter().find(|member| member.data.offset.is_none()) {
+            let name = unknown.name.clone();
+            return Err(self.block(&name, Blocker::UnknownOffset));
+        }
+        // The higher offset has all writes.
+        let newest = candidates.into_iter().max_by_key(|member| member.data.offset);
+        let newest = newest.or_else(|| group.announced_replica());
+        if let Some(name) = newest.map(|member| member.name.clone()) {
+            self.add(Phase::Repair, [name], Operation::Promote).until(&[Condition::Primary]);
+            return Err(Unpredictable);
+        }
+
+        // A stopped server may turn out to be the primary, so go on and start it. A new one does not count
+        // once others have keys: they would copy its empty data set.
+        let is_first_start = group.running().all(|member| !member.data.has_keys);
+        let may_become_primary = |member: &Member| !member.is_running() && (is_first_start || !member.is_new);
+        if group.declared().any(may_become_primary) {
+            return Ok(());
+        }
+
+        // Only replicas are left. Sentinel promotes one; without it, a person must choose.
+        let replicas = self.names(Member::is_running);
+        if !group.watchers.is_empty() {
+            return self.wait_for_sentinels(replicas, &[Condition::Replaced, Condition::Monitored]);
+        }
+        // Perhaps only we are cut off from it. Promoting a replica would then give two primaries.
+        let is_reached =
+            |member: &Member| group.replicas_of(&member.name).any(|replica| replica.has_link(Link::Up));
+        if let Some(primary) = self.names(|member| member.is_absent && is_reached(member)).first() {
+            return Err(self.block(primary, Blocker::AbsentPrimary));
+        }
+        replicas.first().map_or(Ok(()), |first| Err(self.block(first, Blocker::NoPrimary)))
+    }
+
+    /// Waits for something that only the sentinels can do. If some are stopped, they start first.
+    fn wait_for_sentinels(&mut self, nodes: Vec<String>, until: &[Condition]) -> Result<(), Unpredictable> {
+        let is_any_stopped = self.group.watchers.iter().any(|watcher| watcher.status == Status::Stopped);
+        self.wait(if is_any_stopped { Phase::AwaitFailover } else { Phase::Settle }, nodes, until)
+    }
+
+    /// Tells the sentinels about a primary that the servers have chosen.
+    fn announce(&mut self, primary: &Member) -> Result<(), Unpredictable> {
+        let views = || self.group.views();
+        let is_correct = |view: &SentinelView| view.primary.as_ref() == Some(&primary.name);
+        let name = [primary.name.clone()];
+        if views().all(is_correct) {
+            return Ok(());
+        }
+        // The sentinels with the newest configuration are about to tell the others. With equal epochs, none gives in.
+        let newest = views().map(|view| view.epoch).max();
+        if views().filter(|view| Some(view.epoch) == newest).all(is_correct) {
+            return self.wait(Phase::Settle, name.into(), &[Condition::Monitored]);
+        }
+        // If they monitor a server that is down or unknown, an empty primary may be the wrong one.
+        let follows = |name: &String| {
+            self.group.member(name).is_some_and(|named| named.primary() == Some(&primary.name))
+        };
+        if !primary.data.has_keys && !views().all(|view| view.primary.as_ref().is_none_or(follows)) {
+            return Ok(());
+        }
+        if self.group.announcement(&primary.name).is_some() {
+            self.add(Phase::Repair, name, Operation::Announce);
+        } else {
+            // They must forget the deployment, and monitor it again.
+            let wrong = self.watchers(|watcher| watcher.view.is_some());
+            self.add(Phase::Repair, wrong, Operation::Monitor { primary: primary.name.clone() });
+        }
+        Ok(())
+    }
+
+    /// A sentinel that learned of a deployment from its rendered file would monitor the initial primary.
+    pub(super) fn monitor(&mut self) {
+        let Some(primary) = self.group.primary().map(|primary| primary.name.clone()) else { return };
+        let unaware = self.watchers(|watcher| {
+            watcher.is_selected && watcher.status == Status::Running && watcher.view.is_none()
+        });
+        self.add(Phase::Monitor, unaware, Operation::Monitor { primary });
+    }
+
+    pub(super) fn replace_undeclared_primary(&mut self) {
+        let Some(primary) = self.group.primary().filter(|primary| !primary.is_declared).cloned() else {
+            return;
+        };
+        match self.successor(&primary.name) {
+            Some(to) => self.switch_over(Phase::Reshape, &primary, &to, false),
+            None => _ = self.block(&primary.name, Blocker::NoSuccessor),
+        }
+    }
+
+    /// Sentinels never forget a server by themselves, and a forgotten sentinel still counts towards the majority.
+    pub(super) fn reset_sentinels(&mut self) {
+        for name in self.watchers(|watcher| {
+            watcher.is_selected && watcher.view.as_ref().is_some_and(|view| view.has_stale)
+        }) {
+            // One at a time, so that the others can still fail over.
+            self.add(Phase::Forget, [name], Operation::ResetSentinel)
+                .requires(&[Condition::Synchronized, Condition::Discovered])
+                .until(&[Condition::Discovered]);
+        }
+    }
+
+    fn watchers(&self, filter: impl Fn(&Watcher) -> bool) -> Vec<String> {
+        self.group
+            .watchers
+            .iter()
+            .filter(|watcher| filter(watcher))
+            .map(|watcher| watcher.name.clone())
+            .collect()
+    }
+}

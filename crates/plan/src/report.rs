@@ -1,0 +1,212 @@
+//! Plans as text and as JSON, for `apply`, `diff`, `drift` and `upgrade`.
+
+use std::collections::BTreeSet;
+
+use anstyle::Style;
+use cachewright_change::report::human::write_warning;
+use cachewright_change::report::json::RiskJson;
+use cachewright_change::{Risk, Subject};
+use cachewright_diagnostic::escape::{escape_controls_inline, markdown};
+use cachewright_diagnostic::output::HumanOptions;
+use cachewright_diagnostic::output::terminal::{BOLD, ERROR_STYLE, TerminalText};
+use cachewright_diagnostic::pluralize;
+use cachewright_live::TrustedServers;
+use serde::Serialize;
+
+use crate::{Group, Operation, Step, Update};
+
+/// One line, without the group.
+pub fn describe(step: &Step) -> String {
+    let nodes = step.nodes.join(", ");
+    match &step.operation {
+        Operation::Manual(blocker) => format!("by hand, on {nodes}: {blocker}"),
+        Operation::Wait => format!("wait for {nodes}; the next steps depend on the result"),
+        Operation::Install => format!("install files for {nodes}"),
+        Operation::Retire(unit) => format!("disable {unit}, which wants the port of {nodes}"),
+        Operation::Configure(updates) => format!("{} on {nodes}", list(updates.iter().map(describe_update))),
+        Operation::SetPriority { priority, ends_stand_in: true } => {
+            format!("unmark {nodes} as a temporary primary (replica-priority {priority})")
+        }
+        Operation::SetPriority { priority, .. } => format!("set replica-priority to {priority} on {nodes}"),
+        Operation::Start => format!("start {nodes}"),
+        Operation::Snapshot => format!("keep a snapshot of {nodes}, as the way back"),
+        Operation::Restart(reasons) => format!("restart {nodes} for {}", list(reasons.iter())),
+        Operation::Verify { primary, .. } => {
+            format!("compare the keys of {nodes} with {primary}, and watch for dropped writes")
+        }
+        Operation::EndMigration => {
+            format!("save the data of {nodes} in the new format, and end the migration")
+        }
+        Operation::Remove => format!("stop {nodes} and remove its unit; its data files stay"),
+        Operation::SwitchOver { from, .. } => format!("switch the primary from {from} to {nodes}"),
+        Operation::Announce => format!("tell the sentinels that {nodes} is the primary"),
+        Operation::Promote => format!("make {nodes} the primary"),
+        Operation::PromoteWithoutVote => format!("make {nodes} the primary, without a vote"),
+        Operation::Replicate { primary } => format!("make {nodes} replicate from {primary}"),
+        Operation::SaveRole => format!("save the role of {nodes}"),
+        Operation::Monitor { primary } => format!("make the sentinels {nodes} monitor {primary}"),
+        Operation::ResetSentinel => format!("make the sentinel {nodes} forget removed servers"),
+        Operation::Meet => format!("add {nodes} to the cluster"),
+        Operation::AssignSlots(slots) => format!("assign the slots {slots} to {nodes}"),
+        Operation::MoveSlots { from, slots } => {
+            format!("move {} from {from} to {nodes}", pluralize(slots.iter().count(), "slot"))
+        }
+        Operation::Detach => format!("turn the replica {nodes} into an empty primary"),
+        Operation::Forget => format!("remove {nodes} from the cluster"),
+    }
+}
+
+/// The lines after a manual step. They must not be wrapped: half of a command may do something else.
+pub fn command_lines(step: &Step) -> Vec<String> {
+    let Operation::Manual(blocker) = &step.operation else { return Vec::new() };
+    let lines = |(purpose, command)| [format!("  {purpose}, run on its host:"), format!("    {command}")];
+    blocker.commands().into_iter().flat_map(lines).collect()
+}
+
+fn list(items: impl Iterator<Item = impl ToString>) -> String {
+    let mut texts: Vec<String> = items.map(|item| item.to_string()).collect();
+    texts.dedup();
+    texts.join(", ")
+}
+
+fn describe_update(update: &Update) -> String {
+    match (&update.subject, &update.value) {
+        (Subject::Setting(name), Some(value)) => format!("set {name} to {value}"),
+        (Subject::Setting(name), None) => format!("set {name}"),
+        (Subject::Certificate, _) => "reload the certificate".to_owned(),
+        (Subject::Password(name), _) => format!("add a password for {name}"),
+        (subject, _) if update.is_revocation() => format!("revoke old access of {subject}"),
+        (subject, _) => format!("grant new access to {subject}"),
+    }
+}
+
+fn risks(steps: &[Step]) -> BTreeSet<Risk> {
+    steps.iter().flat_map(|step| &step.risks).map(|warning| warning.risk).collect()
+}
+
+pub fn accept_flag(steps: &[Step]) -> Option<String> {
+    let risks: Vec<String> = risks(steps).iter().map(Risk::to_string).collect();
+    (!risks.is_empty()).then(|| format!("--accept {}", risks.join(",")))
+}
+
+/// The numbered steps with their risks. Empty if there are none.
+pub fn human(title: &str, steps: &[Step], options: HumanOptions) -> String {
+    let mut page = TerminalText::new(options);
+    if steps.is_empty() {
+        return page.text;
+    }
+    let flag = accept_flag(steps).map(|flag| format!(" (needs {flag})")).unwrap_or_default();
+    page.line(&page.paint(BOLD, &format!("{title}{flag}:")));
+    let (width, mut shown) = (steps.len().to_string().len(), Vec::new());
+    for (number, step) in (1..).zip(steps) {
+        let style = if matches!(step.operation, Operation::Manual(_)) { ERROR_STYLE } else { Style::new() };
+        page.paragraph(
+            &format!("  {number:width$}. "),
+            &format!("{}: {}", step.group, describe(step)),
+            style,
+        );
+        for line in command_lines(step) {
+            page.line(&format!("{}{}", " ".repeat(width + 2), escape_controls_inline(&line)));
+        }
+        let (repeated, new): (Vec<_>, Vec<_>) =
+            step.risks.iter().partition(|warning| shown.contains(warning));
+        let lines = new.iter().map(|warning| format!("{}: {}", warning.risk, warning.reason));
+        let names =
+            (!repeated.is_empty()).then(|| list(repeated.iter().map(|warning| warning.risk)) + ", as above");
+        for line in lines.chain(names) {
+            write_warning(&mut page, &" ".repeat(width + 4), &line);
+        }
+        shown.extend(new);
+        let is_repeated = |note| steps[..number - 1].iter().any(|earlier| earlier.note == Some(note));
+        if let Some(note) = step.note.filter(|note| !is_repeated(*note)) {
+            page.paragraph(&format!("{}note: ", " ".repeat(width + 4)), note, Style::new());
+        }
+    }
+    page.text + "\n"
+}
+
+pub fn markdown(steps: &[Step]) -> String {
+    let item = |(number, step): (usize, &Step)| {
+        let risks: String = risks(std::slice::from_ref(step))
+            .iter()
+            .map(|risk| [" **", &risk.to_string(), "**"].concat())
+            .collect();
+        format!("{number}. {}{risks}\n", markdown::text(&format!("{}: {}", step.group, describe(step))))
+    };
+    let items: String = (1..).zip(steps).map(item).collect();
+    if steps.is_empty() { items } else { format!("\n#### Steps of `apply`\n\n{items}") }
+}
+
+/// docs/apply.md describes the fields.
+#[derive(Serialize)]
+pub struct StepJson<'a> {
+    deployment: &'a str,
+    nodes: &'a [String],
+    operation: &'static str,
+    description: String,
+    /// The other server of a switchover, of replication, or of moving slots.
+    peer: Option<&'a str>,
+    slots: Option<String>,
+    requires: Vec<&'static str>,
+    until: Vec<&'static str>,
+    risks: Vec<RiskJson<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<&'static str>,
+}
+
+/// The output of `plan --format json`.
+pub fn document(steps: &[Step]) -> String {
+    cachewright_diagnostic::output::json::to_pretty_json(
+        &serde_json::json!({ "format": "cachewright.plan", "version": 1, "steps": json(steps) }),
+    )
+}
+
+pub fn json(steps: &[Step]) -> Vec<StepJson<'_>> {
+    fn step_json(step: &Step) -> StepJson<'_> {
+        let (peer, slots) = match &step.operation {
+            Operation::SwitchOver { from: peer, .. }
+            | Operation::Replicate { primary: peer }
+            | Operation::Verify { primary: peer, .. }
+            | Operation::Monitor { primary: peer } => (Some(peer), None),
+            Operation::MoveSlots { from, slots } => (Some(from), Some(slots)),
+            Operation::AssignSlots(slots) => (None, Some(slots)),
+            _ => (None, None),
+        };
+        StepJson {
+            deployment: &step.group,
+            nodes: &step.nodes,
+            operation: step.operation.name(),
+            description: describe(step),
+            peer: peer.map(String::as_str),
+            slots: slots.map(ToString::to_string),
+            requires: step.requires.iter().map(Into::into).collect(),
+            until: step.until.iter().map(Into::into).collect(),
+            risks: step
+                .risks
+                .iter()
+                .map(|warning| RiskJson::new(Some(warning.risk), &warning.reason))
+                .collect(),
+            note: step.note,
+        }
+    }
+    steps.iter().map(step_json).collect()
+}
+
+/// A warning for each server that others report, but that no step will touch.
+pub fn unknown_servers(groups: &[Group], trusted: &TrustedServers) -> String {
+    let mut text = String::new();
+    for group in groups {
+        for address in &group.unknown {
+            let (word, name) = (address.shell_word(), &group.name);
+            let rest = if trusted.contains(&address.host, address.port) {
+                "No unit of this spec was found for it, so it keeps running".to_owned()
+            } else {
+                format!("It was not contacted. If it is yours, add `--trust {word}`")
+            };
+            let line =
+                format!("warning: `{name}` reports the server {word}, which is not in the spec. {rest}\n");
+            text.push_str(&line);
+        }
+    }
+    text
+}

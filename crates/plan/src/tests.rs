@@ -1,0 +1,465 @@
+//! The planner's decisions, on states that are written down. `tests/servers/apply` carries them out on real servers.
+
+mod day_two;
+mod dead_primary;
+mod nodes;
+mod shards;
+mod specs;
+mod takeover;
+mod untrusted;
+
+use cachewright_change::Risk;
+use cachewright_model::peers::Address;
+use cachewright_model::{SLOT_COUNT, Slots};
+
+use super::group::{ClusterState, Data, DeclaredShard, OpenSlot, PeerView, SentinelView, Watcher};
+use super::work::Work;
+use super::*;
+
+const PRIORITY: u32 = 100;
+
+fn primary(name: &str) -> Member {
+    Member {
+        name: name.to_owned(),
+        is_declared: true,
+        is_selected: true,
+        has_unit: true,
+        priority: PRIORITY,
+        wanted_priority: PRIORITY,
+        can_hand_over: true,
+        data: Data { has_keys: true, history: vec!["first".to_owned()], ..Data::default() },
+        ..Member::default()
+    }
+}
+
+fn follows(primary: &str) -> Role {
+    Role::Replica { primary: Some(primary.to_owned()), link: Link::Up }
+}
+
+fn replica(name: &str, of: &str) -> Member {
+    Member { role: follows(of), ..primary(name) }
+}
+
+/// `a` with the replicas `b` and `c`.
+fn replicated() -> Group {
+    Group {
+        name: "cache".to_owned(),
+        kind: GroupKind::Replicated { initial_primary: "a".to_owned() },
+        members: vec![primary("a"), replica("b", "a"), replica("c", "a")],
+        watchers: Vec::new(),
+        unknown: Vec::new(),
+    }
+}
+
+/// Adds three sentinels that know the current state.
+fn watched(mut group: Group) -> Group {
+    let replicas = group
+        .replicas_of("a")
+        .map(|member| (member.name.clone(), Address::new(&member.name, 6379)))
+        .collect();
+    let view = SentinelView {
+        primary: Some("a".to_owned()),
+        reaches_primary: true,
+        replicas,
+        epoch: Some(7),
+        peers: 2,
+        has_quorum: true,
+        has_stale: false,
+    };
+    let watcher = |name: &str| Watcher {
+        name: name.to_owned(),
+        is_selected: true,
+        view: Some(view.clone()),
+        ..Watcher::default()
+    };
+    group.watchers = ["s1", "s2", "s3"].map(watcher).into();
+    group
+}
+
+fn slots(range: std::ops::Range<u16>) -> Slots {
+    range.collect()
+}
+
+/// Primaries that know each other, each with the slots that it has and those that it should have.
+fn cluster(shards: &[(&str, Slots, Slots)]) -> Group {
+    let peer = |slots: &Slots| PeerView { slots: slots.clone(), is_reachable: true, ..PeerView::default() };
+    let view = (1..)
+        .zip(shards)
+        .map(|(epoch, (name, has, _))| ((*name).to_owned(), PeerView { epoch, ..peer(has) }));
+    let member = |(name, has, _): &(&str, Slots, Slots)| Member {
+        cluster: Some(ClusterState {
+            id: (*name).to_owned(),
+            is_ok: true,
+            slots: has.clone(),
+            open_slots: Vec::new(),
+            view: view.clone().collect(),
+        }),
+        ..primary(name)
+    };
+    let shard = |(name, _, wanted): &(&str, Slots, Slots)| DeclaredShard {
+        members: vec![(*name).to_owned()],
+        slots: wanted.clone(),
+        has_pinned_slots: true,
+    };
+    let kind = GroupKind::Cluster(shards.iter().map(shard).collect());
+    Group { kind, members: shards.iter().map(member).collect(), ..replicated() }
+}
+
+/// Two primaries with half of the slots each.
+fn two_shards([first, second]: [&str; 2]) -> Group {
+    let (low, high) = (slots(0..8192), slots(8192..SLOT_COUNT));
+    cluster(&[(first, low.clone(), low), (second, high.clone(), high)])
+}
+
+/// Adds a replica to a cluster, and to the shard of its primary.
+fn with_replica(mut group: Group, name: &str, of: &str) -> Group {
+    let state = ClusterState {
+        id: name.to_owned(),
+        slots: Slots::default(),
+        ..group.members[0].cluster.clone().unwrap()
+    };
+    group.members.push(Member { cluster: Some(state), ..replica(name, of) });
+    let peer = PeerView { primary_id: Some(of.to_owned()), is_reachable: true, ..PeerView::default() };
+    for state in group.members.iter_mut().filter_map(|member| member.cluster.as_mut()) {
+        state.view.insert(name.to_owned(), peer.clone());
+    }
+    if let GroupKind::Cluster(shards) = &mut group.kind {
+        shards.iter_mut().find(|shard| shard.members[0] == of).unwrap().members.push(name.to_owned());
+    }
+    group
+}
+
+/// The servers `a` and `b`, which do not replicate and report no keys.
+fn independent(kind: GroupKind) -> Group {
+    let members = ["a", "b"].map(|name| Member { data: Data::default(), ..primary(name) }).into();
+    Group { name: "other".to_owned(), kind, members, ..replicated() }
+}
+
+fn needing_restart(mut group: Group) -> Group {
+    group.members.iter_mut().for_each(|member| member.work.restart.push(RestartReason::Startup));
+    group
+}
+
+fn steps(group: &Group) -> Vec<Step> {
+    plan(std::slice::from_ref(group), &Goal::Everything)
+}
+
+fn outline(group: &Group) -> Vec<String> {
+    lines(&steps(group))
+}
+
+/// The operation, nodes and risks of each step.
+fn lines(steps: &[Step]) -> Vec<String> {
+    let line = |step: &Step| {
+        let risks = step.risks.iter().map(|warning| format!("!{}", warning.risk));
+        [step.operation.name().to_owned(), step.nodes.join(",")]
+            .into_iter()
+            .chain(risks)
+            .collect::<Vec<_>>()
+            .join(" ")
+    };
+    steps.iter().map(line).collect()
+}
+
+fn first_operation(group: &Group) -> Operation {
+    steps(group).remove(0).operation
+}
+
+#[test]
+fn healthy_groups_need_nothing() {
+    let whole = slots(0..SLOT_COUNT);
+    for group in [replicated(), watched(replicated()), cluster(&[("a", whole.clone(), whole)])] {
+        assert_eq!((steps(&group), group.check(group.health(), &[])), (Vec::new(), Ok(())));
+    }
+}
+
+#[test]
+fn with_sentinel_the_new_primary_stays() {
+    let group = needing_restart(watched(replicated()));
+    assert_eq!(outline(&group), ["restart b", "restart c", "switch-over b", "restart a"]);
+    assert_eq!(steps(&group)[2].requires, [Condition::Synchronized, Condition::Monitored]);
+}
+
+#[test]
+fn without_sentinel_the_primary_gets_its_role_back_even_after_an_interruption() {
+    let mut group = needing_restart(replicated());
+    let rest = ["restart a", "switch-over a", "set-priority b"];
+    let mut full = outline(&group);
+    full.retain(|line| !line.starts_with("replicate"));
+    assert_eq!(full, [&["restart b", "restart c", "switch-over b !downtime"][..], &rest].concat());
+
+    let stand_in = Member { priority: group.stand_in_priority("a"), ..primary("b") };
+    group.members[0].role = follows("b");
+    group.members.splice(1.., [stand_in, replica("c", "b")]);
+    assert_eq!(outline(&group), rest);
+}
+
+#[test]
+fn a_switchover_that_the_sentinels_missed_is_announced() {
+    let mut group = watched(replicated());
+    (group.members[0].role, group.members[1].role) = (follows("b"), Role::Primary);
+    assert_eq!(outline(&group), ["announce b", "replicate c"]);
+    assert_eq!(group.announcement("b"), Some((&Address::new("b", 6379), 8)));
+
+    // One of them knows better, but only a higher epoch convinces the others.
+    group.watchers[0].view.as_mut().unwrap().primary = Some("b".to_owned());
+    assert_eq!(first_operation(&group), Operation::Announce);
+    group.watchers[0].view.as_mut().unwrap().epoch = Some(8);
+    assert_eq!(first_operation(&group), Operation::Wait);
+
+    // A single sentinel has nobody to listen to.
+    group.watchers.drain(..2);
+    group.watchers[0].view.as_mut().unwrap().peers = 0;
+    assert_eq!(outline(&group), ["monitor s3", "replicate c"]);
+}
+
+#[test]
+fn the_announced_replica_is_promoted_if_its_primary_died_in_the_switchover() {
+    let mut group = watched(replicated());
+    for view in group.watchers.iter_mut().filter_map(|watcher| watcher.view.as_mut()) {
+        view.primary = Some("b".to_owned());
+    }
+    group.members[0].status = Status::Stopped;
+    (group.members[1].data.offset, group.members[2].data.offset) = (Some(10), Some(10));
+    assert_eq!(outline(&group), ["promote b"]);
+    group.members[2].data.offset = Some(11);
+    assert_ne!(first_operation(&group), Operation::Promote);
+}
+
+/// What a run reports if `change` happens between two observations, after `step` if there is one.
+fn losses(step: Option<&Step>, change: fn(&mut Group)) -> Vec<String> {
+    let (mut group, mut detector) = (replicated(), LossDetector::default());
+    group.members.iter_mut().for_each(|member| member.data.run_id = Some(member.name.clone()));
+    detector.observe(std::slice::from_ref(&group));
+    if let Some(step) = step {
+        detector.expect(step);
+    }
+    // A server that does not answer for a while must not hide anything.
+    let mut silent = group.clone();
+    silent.members.iter_mut().for_each(|member| member.status = Status::Unresponsive(String::new()));
+    change(&mut group);
+    for group in [silent, group.clone(), group] {
+        detector.observe(&[group]);
+    }
+    detector.losses().iter().map(ToString::to_string).collect()
+}
+
+#[test]
+fn only_unplanned_changes_of_a_primary_are_losses() {
+    let switch = |group: &mut Group| {
+        (group.members[0].role, group.members[1].role) = (follows("b"), Role::Primary);
+        group.members[1].data.history.insert(0, "second".to_owned());
+    };
+    let plan = steps(&needing_restart(watched(replicated())));
+    assert_eq!(
+        losses(None, switch),
+        [
+            "cache/a was a primary, and is now a replica",
+            "cache/b became a primary in a failover that was not planned"
+        ]
+    );
+    assert_eq!(losses(Some(&plan[2]), switch), [""; 0]);
+    assert_eq!(losses(Some(&plan[2]), |_| {}).len(), 2, "the switchover was undone");
+
+    let restart = |group: &mut Group| group.members[0].data.run_id = Some("new".to_owned());
+    assert_eq!(losses(None, restart), ["cache/a stopped while it was a primary"]);
+    assert_eq!(losses(None, |group| group.members[0].status = Status::Stopped), losses(None, restart));
+    assert_eq!(losses(Some(&plan[3]), restart), [""; 0]);
+    assert_eq!(losses(None, |group| group.members[1].data.run_id = Some("new".to_owned())), [""; 0]);
+    assert_eq!(
+        losses(None, |group| group.members[0].data.history.insert(0, "third".to_owned())),
+        ["cache/a became a primary in a failover that was not planned"]
+    );
+}
+
+#[test]
+fn replicas_of_each_other_promote_the_one_with_more_data() {
+    let mut group = replicated();
+    group.members[0].role = follows("b");
+    group.members[0].data.offset = Some(10);
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::UnknownOffset), "one offset is unknown");
+    group.members[1].data.offset = Some(9);
+    assert_eq!(outline(&group), ["promote a"]);
+}
+
+#[test]
+fn no_primary_is_chosen_over_another_with_keys() {
+    let mut group = replicated();
+    group.members[2].role = Role::Primary;
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::TwoPrimaries("a".to_owned())));
+    group.members[2].data.has_keys = false;
+    assert_eq!(outline(&group), ["replicate c"]);
+}
+
+#[test]
+fn a_replica_with_foreign_keys_is_a_risk() {
+    let mut group = replicated();
+    group.members[2].role = Role::Replica { primary: None, link: Link::Up };
+    group.members[2].data.history = vec!["other".to_owned()];
+    assert_eq!(outline(&group), ["replicate c !data-loss"]);
+}
+
+#[test]
+fn the_only_copy_is_not_restarted_while_replicas_would_follow_it() {
+    let mut group = needing_restart(watched(replicated()));
+    for replica in &mut group.members[1..] {
+        (replica.priority, replica.wanted_priority) = (0, 0);
+    }
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::NoSuccessor));
+}
+
+#[test]
+fn disruptive_steps_need_a_healthy_group() {
+    type Fault = fn(&mut Group);
+    let faults: [(Fault, Problem); 5] = [
+        (|group| group.members[2].data.cannot_save = true, Problem::CannotSave),
+        (|group| group.members[0].data.is_rewriting_aof = true, Problem::RewritingAof),
+        (
+            |group| {
+                group.members[2].role = Role::Replica { primary: Some("a".to_owned()), link: Link::Syncing }
+            },
+            Problem::Syncing,
+        ),
+        (|group| group.watchers[1].status = Status::Stopped, Problem::Stopped),
+        (|group| group.watchers[2].view.as_mut().unwrap().has_quorum = false, Problem::NoQuorum),
+    ];
+    for (fault, problem) in faults {
+        let mut group = needing_restart(watched(replicated()));
+        fault(&mut group);
+        for step in steps(&group).iter().filter(|step| step.is_disruptive()) {
+            assert_eq!(group.check(&step.requires, &step.nodes).unwrap_err().problem, problem);
+        }
+    }
+}
+
+#[test]
+fn only_selected_nodes_restart() {
+    let mut group = needing_restart(replicated());
+    group.members[..2].iter_mut().for_each(|member| member.is_selected = false);
+    assert_eq!(outline(&group), ["restart c"]);
+}
+
+#[test]
+fn primaries_that_swap_all_slots_never_run_empty() {
+    let (low, high) = (slots(0..100), slots(100..SLOT_COUNT));
+    let group = cluster(&[("a", low.clone(), high.clone()), ("b", high.clone(), low.clone())]);
+    let mut counts = [low.iter().count(), high.iter().count()];
+    for step in steps(&group) {
+        let Operation::MoveSlots { from, slots } = step.operation else { panic!("{step:?}") };
+        let source = usize::from(from == "b");
+        counts[source] -= slots.iter().count();
+        counts[1 - source] += slots.iter().count();
+        assert!(counts[source] > 0);
+    }
+    assert_eq!(counts, [high.iter().count(), low.iter().count()]);
+}
+
+#[test]
+fn an_open_slot_is_finished_first() {
+    let (low, high) = (slots(0..100), slots(100..SLOT_COUNT));
+    let mut group = cluster(&[("a", low.clone(), low), ("b", high.clone(), high)]);
+    let importing = OpenSlot { slot: 7, is_migrating: false, peer: Some("a".to_owned()) };
+    group.members[1].cluster.as_mut().unwrap().open_slots.push(importing);
+    assert_eq!(outline(&group), ["move-slots b", "move-slots a"]);
+}
+
+#[test]
+fn lost_slots_are_only_assigned_in_an_empty_cluster() {
+    let mut group = cluster(&[("a", slots(0..100), slots(0..SLOT_COUNT))]);
+    assert_eq!(first_operation(&group), Operation::AssignSlots(slots(100..SLOT_COUNT)));
+    assert!(steps(&group)[0].has_risk(Risk::DataLoss));
+    group.members[0].data.has_keys = false;
+    assert_eq!(outline(&group), ["assign-slots a"]);
+}
+
+#[test]
+fn keys_that_do_not_fit_are_a_risk() {
+    let mut group = cluster(&[
+        ("a", slots(0..SLOT_COUNT - 1), slots(0..8192)),
+        ("b", slots(SLOT_COUNT - 1..SLOT_COUNT), slots(8192..SLOT_COUNT)),
+    ]);
+    group.members[0].data.dataset_size = 100 << 20;
+    group.members[1].data.memory_limit = 40 << 20;
+    assert_eq!(steps(&group)[0].risks[0].risk, Risk::Eviction);
+    group.members[1].data.memory_limit = 60 << 20;
+    assert_eq!(outline(&group), ["move-slots b"]);
+}
+
+#[test]
+fn new_files_for_a_stopped_server_are_a_risk_if_it_has_data() {
+    let mut group = replicated();
+    (group.members[2].status, group.members[2].work.needs_install) = (Status::Stopped, true);
+    assert_eq!(outline(&group), ["install c !unchecked", "start c"]);
+    group.members[2].data.has_keys = false;
+    assert_eq!(outline(&group), ["install c", "start c"]);
+}
+
+#[test]
+fn restarting_a_required_replica_is_downtime() {
+    let mut group = replicated();
+    group.members[2].work.restart.push(RestartReason::Startup);
+    for (min_replicas, expected) in [(1, "restart c"), (2, "restart c !downtime")] {
+        group.members[2].min_replicas = min_replicas;
+        assert_eq!(outline(&group), [expected]);
+    }
+}
+
+#[test]
+fn a_primary_is_not_upgraded_ahead_of_its_replicas() {
+    let mut group = needing_restart(replicated());
+    group.members[0].work.restart_risks.push(step::Warning::new(Risk::Irreversible, ""));
+    group.members[2].is_selected = false;
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::ReplicasFirst));
+}
+
+#[test]
+fn replicas_do_not_follow_an_empty_primary_while_theirs_is_down() {
+    for mut group in [replicated(), watched(replicated())] {
+        group.members[0].status = Status::Stopped;
+        (group.members[1].role, group.members[1].data.has_keys) = (Role::Primary, false);
+        assert_eq!(
+            outline(&group),
+            [if group.watchers.is_empty() { "start a !data-loss" } else { "wait a" }]
+        );
+        // One that has left the spec does not come back.
+        group.members[0].is_declared = false;
+        assert_eq!(group.primary().unwrap().name, "b");
+    }
+}
+
+#[test]
+fn of_two_primaries_in_one_unpinned_shard_one_hands_over_its_slots() {
+    let (low, high) = (slots(0..8192), slots(8192..SLOT_COUNT));
+    let none = Slots::default;
+    let mut group =
+        cluster(&[("a", low.clone(), none()), ("b", high.clone(), none()), ("c", none(), none())]);
+    group.members[2].role = follows("a");
+    let shard = |members: &[&str], slots| DeclaredShard {
+        members: members.iter().map(ToString::to_string).collect(),
+        slots,
+        has_pinned_slots: false,
+    };
+    group.kind = GroupKind::Cluster(vec![shard(&["a", "b"], low), shard(&["c"], high)]);
+    assert_eq!(outline(&group), ["switch-over c", "replicate a"]);
+}
+
+/// The way out that docs/apply.md describes: promote a replica, or let Sentinel do so, and replace the host.
+#[test]
+fn a_primary_that_is_dead_for_good_can_be_replaced() {
+    for mut group in [replicated(), watched(replicated())] {
+        let is_watched = !group.watchers.is_empty();
+        group.members[0].status = Status::Unresponsive("no connection".to_owned());
+        (group.members[0].is_declared, group.members[0].has_unit) = (false, false);
+        let stuck = if is_watched { Operation::Wait } else { Operation::Manual(Blocker::NoPrimary) };
+        assert_eq!(first_operation(&group), stuck);
+
+        group.members[1].role = Role::Primary;
+        for view in group.watchers.iter_mut().filter_map(|watcher| watcher.view.as_mut()) {
+            view.primary = Some("b".to_owned());
+        }
+        assert_eq!(outline(&group), ["replicate c"]);
+        // Also while the dead one is still in the spec, `failover` has a primary to start from.
+        group.members[0].is_declared = true;
+        assert_eq!(group.primary().unwrap().name, "b");
+    }
+}

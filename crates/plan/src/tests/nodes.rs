@@ -1,0 +1,192 @@
+//! Waiting, starting, restarting and removing, and updating sentinels.
+
+use super::*;
+use crate::restart::TargetError;
+
+fn new_node(name: &str) -> Member {
+    Member { is_new: true, status: Status::Stopped, data: Data::default(), ..primary(name) }
+}
+
+fn undeclare(member: &mut Member) {
+    (member.is_declared, member.work) = (false, Work::default());
+}
+
+#[test]
+fn all_manual_steps_are_reported_unless_only_roles_may_change() {
+    let mut group = needing_restart(replicated());
+    group.members[0].work.blockers.push(Blocker::ClusterMode);
+    group.members[2].work.blockers.push(Blocker::UnmanagedProcess);
+    assert_eq!(outline(&group), ["manual a", "manual c"]);
+    assert_eq!(plan(&[group], &Goal::Topology), []);
+}
+
+#[test]
+fn a_server_that_hides_its_state_is_waited_for() {
+    let hangs = Status::Unresponsive("timeout".to_owned());
+    for (status, is_selected, waits) in
+        [(Status::Busy(Activity::Loading), false, true), (hangs.clone(), true, true), (hangs, false, false)]
+    {
+        let mut group = replicated();
+        (group.members[2].status, group.members[2].is_selected) = (status, is_selected);
+        assert_eq!(outline(&group) == ["wait c"], waits, "{:?}", group.members[2].status);
+    }
+}
+
+#[test]
+fn a_stopped_server_is_waited_for_if_it_may_not_be_started() {
+    let mut group = replicated();
+    group.members[2].status = Status::Stopped;
+    assert_eq!(lines(&plan(&[group], &Goal::Topology)), ["wait c"]);
+}
+
+#[test]
+fn nothing_is_planned_during_a_failover() {
+    let mut group = needing_restart(watched(replicated()));
+    group.watchers[0].status = Status::Busy(Activity::FailingOver);
+    assert_eq!(outline(&group), ["wait a,b,c"]);
+    assert_eq!(steps(&group)[0].until, [Condition::NoFailover]);
+}
+
+#[test]
+fn a_new_set_starts_with_its_initial_primary_and_its_sentinels_come_last() {
+    let group = Group { members: ["b", "a", "c"].map(new_node).into(), ..replicated() };
+    let sentinels = Group { members: vec![new_node("s")], ..independent(GroupKind::Sentinels) };
+    assert_eq!(lines(&plan(&[sentinels, group], &Goal::Everything)), ["start a", "start b,c", "start s"]);
+}
+
+#[test]
+fn a_new_initial_primary_joins_as_a_replica() {
+    let group = Group { members: vec![new_node("a"), primary("b"), replica("c", "b")], ..replicated() };
+    assert_eq!(outline(&group), ["start a"]);
+}
+
+#[test]
+fn files_are_only_installed_in_an_unhealthy_group_if_the_plan_may_heal_it() {
+    let mut group = needing_restart(replicated());
+    group.members[1].work.needs_install = true;
+    assert_eq!(steps(&group)[0].requires, group.health());
+    // That restart comes first, and does not need a healthy group either.
+    group.members[2].role = Role::Replica { primary: Some("a".to_owned()), link: Link::Down };
+    assert_eq!(outline(&group)[..3], ["install b", "restart c", "restart b"]);
+    let steps = steps(&group);
+    assert_eq!((&steps[0].requires[..], &steps[1].requires[..]), (&[][..], &[Condition::AllRespond][..]));
+}
+
+#[test]
+fn restarting_the_only_copy_is_downtime_and_loses_what_it_does_not_save() {
+    let mut group = needing_restart(independent(GroupKind::Standalone));
+    group.members[0].data.has_keys = true;
+    (group.members[1].data.has_keys, group.members[1].data.survives_restart) = (true, true);
+    assert_eq!(outline(&group), ["restart a !downtime !data-loss", "restart b !downtime"]);
+}
+
+#[test]
+fn sentinels_restart_before_the_servers_and_without_a_risk() {
+    let mut group = replicated();
+    group.members[2].work.restart.push(RestartReason::Startup);
+    let groups = [group, needing_restart(independent(GroupKind::Sentinels))];
+    assert_eq!(lines(&plan(&groups, &Goal::Everything)), ["restart a", "restart b", "restart c"]);
+}
+
+#[test]
+fn a_primary_without_the_failover_command_may_lose_writes() {
+    let mut group = replicated();
+    let goal = Goal::Failover { group: group.name.clone(), to: "c".to_owned() };
+    assert_eq!(lines(&plan(&[group.clone()], &goal)), ["switch-over c"]);
+    group.members[0].can_hand_over = false;
+    assert_eq!(lines(&plan(&[group], &goal)), ["switch-over c !data-loss"]);
+}
+
+#[test]
+fn the_target_of_a_failover_has_the_best_priority_or_is_named() {
+    let mut group = replicated();
+    (group.members[1].wanted_priority, group.members[2].wanted_priority) = (0, 200);
+    assert_eq!(group.failover_target(None), Ok("c".to_owned()));
+    assert_eq!(group.failover_target(Some("cache/b")), Ok("b".to_owned()));
+    assert!(matches!(group.failover_target(Some("x")), Err(TargetError::Unknown(..))));
+    let mut group = watched(group);
+    assert_eq!(group.failover_target(Some("b")), Err(TargetError::NeverPromoted("b".to_owned())));
+    group.members[2].status = Status::Stopped;
+    assert_eq!(group.failover_target(None), Err(TargetError::NoReplica));
+    let sharded = with_replica(two_shards(["a", "b"]), "c", "a");
+    assert_eq!(sharded.failover_target(None), Err(TargetError::Ambiguous("c".to_owned())));
+    assert_eq!(independent(GroupKind::Standalone).failover_target(Some("a")), Err(TargetError::NoReplica));
+}
+
+#[test]
+fn an_ordinary_priority_is_only_set_on_a_selected_node() {
+    let mut group = replicated();
+    group.members[1..].iter_mut().for_each(|member| member.priority = 50);
+    group.members[1].is_selected = false;
+    assert_eq!(outline(&group), ["set-priority c"]);
+    assert_eq!(plan(&[group], &Goal::Topology), []);
+}
+
+#[test]
+fn a_standalone_server_that_replicates_needs_a_person() {
+    let mut group = independent(GroupKind::Standalone);
+    group.members[1].role = follows("a");
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::UnexpectedReplica));
+}
+
+#[test]
+fn a_second_primary_is_left_to_sentinel() {
+    let mut group = watched(replicated());
+    group.members[2].role = Role::Primary;
+    assert_eq!(outline(&group), ["wait c"]);
+}
+
+#[test]
+fn a_role_that_a_restart_would_undo_is_saved() {
+    let mut group = replicated();
+    group.members[1].has_unsaved_role = true;
+    assert_eq!(outline(&group), ["save-role b"]);
+}
+
+#[test]
+fn sentinels_learn_the_primary_and_forget_removed_servers_one_at_a_time() {
+    let mut group = watched(replicated());
+    group.watchers[0].view = None;
+    group.watchers[1..].iter_mut().for_each(|watcher| watcher.view.as_mut().unwrap().has_stale = true);
+    let expected = ["monitor s1", "reset-sentinel s2", "reset-sentinel s3"];
+    assert_eq!(outline(&group), expected);
+    // Also if only the sentinels are selected.
+    group.members.iter_mut().for_each(|member| member.is_selected = false);
+    assert_eq!(outline(&group), expected);
+}
+
+#[test]
+fn a_primary_that_leaves_the_spec_hands_over_its_role_first() {
+    let mut group = replicated();
+    undeclare(&mut group.members[0]);
+    assert_eq!(outline(&group), ["switch-over b !downtime", "remove a !removal"]);
+    assert_eq!(lines(&plan(&[group.clone()], &Goal::Topology)), ["switch-over b !downtime"]);
+    group.members[1..].iter_mut().for_each(|member| member.wanted_priority = 0);
+    assert_eq!(first_operation(&watched(group)), Operation::Manual(Blocker::NoSuccessor));
+}
+
+#[test]
+fn a_removal_needs_the_whole_group_and_is_no_risk_for_a_stopped_server() {
+    let mut group = replicated();
+    undeclare(&mut group.members[2]);
+    group.members[2].status = Status::Stopped;
+    assert_eq!(outline(&group), ["remove c"]);
+    group.members[1].is_selected = false;
+    assert_eq!(steps(&group), []);
+}
+
+#[test]
+fn sentinels_must_know_the_whole_set_before_it_is_healthy() {
+    type Fault = fn(&mut SentinelView);
+    let faults: [(Fault, Problem); 4] = [
+        (|view| view.primary = Some("b".to_owned()), Problem::WrongPrimary),
+        (|view| view.reaches_primary = false, Problem::Unreachable("the primary".to_owned())),
+        (|view| _ = view.replicas.remove("c"), Problem::Unreachable("c".to_owned())),
+        (|view| view.peers = 1, Problem::NoQuorum),
+    ];
+    for (fault, problem) in faults {
+        let mut group = watched(replicated());
+        fault(group.watchers[1].view.as_mut().unwrap());
+        assert_eq!(group.check(group.health(), &[]).unwrap_err().problem, problem);
+    }
+}

@@ -1,0 +1,141 @@
+//! What an edit of the spec, or the state of a unit, means for one node.
+
+use cachewright_compile::example::compile_example;
+use cachewright_diff::{DiffSide, diff};
+use cachewright_live::{Error, NodeState};
+use cachewright_model::{AnyNode, Checked, Model};
+use cachewright_platforms::render_all;
+use cachewright_render::RenderOptions;
+
+use super::*;
+
+const SPEC: &str = r#"format = 1
+name = "shop"
+hosts = { a.address = "10.0.0.1", b.address = "10.0.0.2" }
+memcached.pages = { version = "1.6", hosts = ["a"] }
+
+[redis.cache]
+version = "7.2"
+topology = "replicated"
+initial-primary = "a"
+replicas = ["b"]
+replication = { user = "replica", password = { env = "REPLICA" } }
+users.app = { passwords = [{ env = "APP" }], rules = "~* +@read" }
+
+[redis.cache.config]
+maxmemory = "1gb"
+"#;
+
+fn model(text: &str) -> Checked<Model> {
+    let mut compiled = compile_example(text, &[]);
+    compiled.take_checked_model().unwrap_or_else(|| panic!("{:#?}", compiled.diagnostics))
+}
+
+/// The steps for replacing `from` with `to` in [`SPEC`].
+fn edit(from: &str, to: &str) -> Vec<Step> {
+    assert!(SPEC.contains(from), "{from}");
+    let models = [SPEC, &SPEC.replace(from, to)].map(model);
+    let files = models.each_ref().map(|model| render_all(model, &RenderOptions::default()).unwrap());
+    let [old, new] = [0, 1].map(|index| DiffSide { model: &models[index], files: &files[index] });
+    for_diff(old.model, new.model, &diff(old, new).changes_by_node())
+}
+
+fn with_settings(settings: &str) -> Vec<String> {
+    edit("maxmemory = \"1gb\"", settings).iter().map(report::describe).collect()
+}
+
+#[test]
+fn a_setting_changes_live_unless_a_restart_is_due_anyway() {
+    assert_eq!(
+        with_settings("maxmemory = \"2gb\""),
+        ["install files for a, b", "set maxmemory to 2gb on a, b"]
+    );
+    assert_eq!(with_settings("maxmemory = \"2gb\"\ndatabases = 4")[1], "restart b for databases");
+}
+
+#[test]
+fn a_change_that_is_left_to_the_restart_keeps_its_risk() {
+    let steps = edit("maxmemory = \"1gb\"", "maxmemory = \"512mb\"\ndatabases = 20");
+    assert_eq!(lines(&steps)[1], "restart b !eviction");
+}
+
+#[test]
+fn persistence_is_turned_on_before_the_restart() {
+    let steps = with_settings("maxmemory = \"1gb\"\ndatabases = 20\nappendonly = true");
+    assert_eq!(steps[1..3], ["set appendonly to yes on a, b", "restart b for databases"]);
+}
+
+#[test]
+fn more_clients_need_a_restart_only_for_more_open_files() {
+    assert_eq!(with_settings("maxmemory = \"1gb\"\nmaxclients = 5000")[1], "set maxclients to 5000 on a, b");
+    assert_eq!(with_settings("maxmemory = \"1gb\"\nmaxclients = 900000")[1], "restart b for maxclients");
+}
+
+#[test]
+fn a_new_internal_password_is_accepted_before_it_is_sent_and_the_old_one_goes_last() {
+    let steps = edit("REPLICA", "REPLICA_2");
+    // Replicas are the only clients of that user, so this is no lockout.
+    assert_eq!(lines(&steps), ["configure a,b", "install a,b", "configure a,b", "configure a,b"]);
+    let phases: Vec<Phase> = steps.iter().map(|step| step.phase).collect();
+    assert_eq!(phases, [Phase::Grant, Phase::Install, Phase::Configure, Phase::Revoke]);
+    assert_eq!(lines(&edit("\"APP\"", "\"APP_2\"")).last().unwrap(), "configure a,b !lockout");
+}
+
+#[test]
+fn an_internal_password_changes_on_all_nodes_or_on_none() {
+    let Operation::Configure(updates) = edit("REPLICA", "REPLICA_2").remove(0).operation else { panic!() };
+    let mut group = replicated();
+    group.members.iter_mut().for_each(|member| member.work.updates.clone_from(&updates));
+    group.members[2].is_selected = false;
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::PartialLoginChange));
+    group.members[2] = Member { is_selected: false, is_absent: true, ..replica("c", "a") };
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::AbsentDuringLoginChange));
+}
+
+#[test]
+fn another_version_is_irreversible_or_refused_if_the_data_format_differs() {
+    assert_eq!(lines(&edit("7.2", "8.0"))[1..4], ["snapshot a", "snapshot b", "restart b !irreversible"]);
+    assert!(matches!(edit("7.2", "7.0")[0].operation, Operation::Manual(Blocker::IncompatibleData { .. })));
+}
+
+#[test]
+fn replication_does_not_move_to_tls_one_node_at_a_time() {
+    let tls =
+        "tls = { port = 6390, cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\" }\nreplicas =";
+    let blocker = Blocker::InterNodeTls("tls-replication".to_owned());
+    assert_eq!(edit("replicas =", tls)[0].operation, Operation::Manual(blocker));
+}
+
+/// A memcached for which we only know what its host reports, and this error.
+fn memcached(error: Error, on_host: OnHost) -> Member {
+    let model = model(SPEC);
+    let node = AnyNode::all(&model).find(|node| node.deployment.is_memcached()).unwrap();
+    let server = ObservedNode::new(&model, node, NodeState::Unknown(error), Vec::new());
+    groups(&model, &[ObservedNode { on_host: Some(on_host), ..server }]).remove(0).members.remove(0)
+}
+
+#[test]
+fn a_server_only_counts_as_stopped_if_its_unit_is() {
+    let status = |error, unit| memcached(error, OnHost { unit, ..OnHost::default() }).status;
+    let refused = || Error::NoConnection("refused".to_owned());
+    assert_eq!(status(refused(), UnitState::Stopped), Status::Stopped);
+    assert_eq!(status(refused(), UnitState::Changing), Status::Busy(Activity::StartingOrStopping));
+    assert_eq!(status(Error::Loading(String::new()), UnitState::Active), Status::Busy(Activity::Loading));
+    assert!(matches!(status(refused(), UnitState::Active), Status::Unresponsive(_)));
+    assert!(matches!(status(Error::Timeout, UnitState::Stopped), Status::Unresponsive(_)));
+}
+
+#[test]
+fn the_host_shows_reasons_for_a_restart_that_the_server_does_not() {
+    let active = || OnHost { unit: UnitState::Active, ..OnHost::default() };
+    for (on_host, reason) in [
+        (OnHost { has_old_stamp: true, ..active() }, RestartReason::Startup),
+        (OnHost { has_old_secrets: true, ..active() }, RestartReason::Secrets),
+        (OnHost { has_old_program: true, ..active() }, RestartReason::Program),
+        // The request replaces the stamp.
+        (OnHost { has_old_stamp: true, is_restart_requested: true, ..active() }, RestartReason::Requested),
+    ] {
+        // It runs, but only speaks the binary protocol.
+        assert_eq!(memcached(Error::Unsupported(String::new()), on_host).work.restart, [reason]);
+    }
+}

@@ -1,0 +1,60 @@
+//! Compiles a spec for the fleet that `up` runs on this machine.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use cachewright_compile::{Compiled, compile_layers};
+use cachewright_diagnostic::{Diagnostics, Level};
+use cachewright_model::spec::{Date, FileReader, Layers};
+use cachewright_model::{Model, spec};
+
+use super::deviation::deviations;
+use super::modules;
+use super::rewrite::check_confined;
+use crate::{Binaries, Deviation, LocalError, LocalFleet, VersionNote};
+
+pub struct LocalSpec {
+    pub compiled: Compiled,
+    /// The groups that run another version than they declare.
+    pub notes: Vec<VersionNote>,
+    /// The other differences from production.
+    pub deviations: Vec<Deviation>,
+}
+
+/// `model` and `findings` are what the spec at `path` compiles to. Fails if a kind of server is not installed.
+pub fn compile(
+    path: &Path,
+    reader: &dyn FileReader,
+    model: &Model,
+    findings: &Diagnostics,
+    fleet: &LocalFleet,
+    binaries: &Binaries,
+    today: Date,
+) -> Result<LocalSpec, LocalError> {
+    let notes = binaries.differences(model);
+    let missing: Vec<_> = notes.iter().filter(|note| note.found.is_none()).cloned().collect();
+    if !missing.is_empty() {
+        return Err(LocalError::NotInstalled(missing));
+    }
+    fleet.check_addresses(model)?;
+    let mut diagnostics = Diagnostics::default();
+    let mut layers: Layers = spec::load(path, reader, &mut diagnostics);
+    fleet.rewrite(&mut layers.root, model, binaries)?;
+    let compiled = compile_layers(layers, diagnostics, Some(reader), today, |_| ());
+    if let Some(local) = &compiled.model {
+        check_confined(local)?;
+    }
+    // Without its modules, a spec that uses their settings, commands or types has errors that it lacks in production.
+    let missing: BTreeSet<String> = model.deployments.iter().flat_map(modules::missing).collect();
+    if !missing.is_empty()
+        && compiled.diagnostics.iter().any(|found| {
+            found.level == Level::Error && !findings.iter().any(|known| known.rule == found.rule)
+        })
+    {
+        return Err(LocalError::MissingModules(missing.into_iter().collect()));
+    }
+    // Without a model, the diagnostics say why nothing can start.
+    let deviations =
+        compiled.model.as_ref().map(|local| deviations(model, findings, local)).unwrap_or_default();
+    Ok(LocalSpec { compiled, notes, deviations })
+}

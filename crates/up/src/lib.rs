@@ -1,0 +1,146 @@
+//! A spec's whole fleet on this machine, for `up`, `down` and `--local`. Everything that it has is in one directory.
+
+mod binaries;
+pub mod compile;
+mod credentials;
+mod deviation;
+mod error;
+mod modules;
+pub mod report;
+mod rewrite;
+
+use std::fs::{self, DirBuilder, File};
+use std::os::unix::fs::{DirBuilderExt, symlink};
+use std::path::{Path, PathBuf};
+
+use cachewright_apply::Error;
+use cachewright_apply::host::process::ProcessHost;
+use cachewright_apply::host::{Host, HostError, UnitLabel};
+use cachewright_files::write_atomic;
+use cachewright_live::{Address, KnownSecrets};
+use cachewright_model::{peers, spec};
+use cachewright_render::{Artifact, PYTHON_DIR, sha256_hex};
+
+pub use self::binaries::Binaries;
+pub(crate) use self::binaries::VersionNote;
+pub use self::deviation::Deviation;
+pub use self::error::LocalError;
+
+const DIR_VARIABLE: &str = "CACHEWRIGHT_LOCAL_DIR";
+/// In a fleet's directory, a symlink to its spec.
+const SPEC_LINK: &str = "spec";
+
+pub struct LocalFleet {
+    pub dir: PathBuf,
+    /// The canonical path of its spec.
+    pub spec: PathBuf,
+}
+
+impl LocalFleet {
+    /// The fleet of the spec at this path, whether it exists or not.
+    ///
+    /// Its directory has the spec's `name`. While another spec of that name runs there, a hash of the path is added.
+    pub fn new(name: &str, spec: &Path) -> Result<Self, LocalError> {
+        let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+        let state = || variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
+        let parent = variable(DIR_VARIABLE).or_else(|| Some(state()?.join("cachewright")));
+        let dir = parent.and_then(|parent| std::path::absolute(parent.join(name)).ok());
+        let dir =
+            dir.filter(|dir| dir.to_str().is_some_and(spec::is_plain_path)).ok_or(LocalError::NoUsableDir)?;
+
+        // Standard input has no path.
+        let spec = spec.canonicalize().unwrap_or_else(|_| spec.to_owned());
+        let hash = sha256_hex(spec.as_os_str().as_encoded_bytes());
+        let separate =
+            LocalFleet { dir: dir.with_file_name(format!("{name}@{}", &hash[..8])), spec: spec.clone() };
+        // A link to nothing does not count, or a spec that was renamed could no longer stop its servers.
+        let is_taken = dir.join(SPEC_LINK).canonicalize().is_ok_and(|owner| owner != spec);
+        Ok(if is_taken || separate.exists() { separate } else { LocalFleet { dir, spec } })
+    }
+
+    pub fn exists(&self) -> bool {
+        self.path("lock").exists()
+    }
+
+    /// Has a file for each secret.
+    pub fn secrets_dir(&self) -> PathBuf {
+        self.path("secrets")
+    }
+
+    /// Has the Python client of each user with keyspaces.
+    pub(crate) fn python_dir(&self) -> PathBuf {
+        self.path(PYTHON_DIR)
+    }
+
+    /// Replaces the Python clients.
+    pub fn write_clients(&self, files: &[Artifact]) -> Result<(), LocalError> {
+        // It may not exist yet.
+        let _ = fs::remove_dir_all(self.python_dir());
+        for file in files {
+            let path = self.path(&file.path);
+            credentials::create_dir(path.parent().unwrap_or(&self.dir))?;
+            write_atomic(&path, &file.bytes, file.mode)?;
+        }
+        Ok(())
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.dir.join(name)
+    }
+
+    /// Creates the fleet's directory if necessary. Other runs are refused until the result is dropped.
+    pub fn lock(&self) -> Result<File, Error> {
+        let open = DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&self.dir)
+            .and_then(|()| File::create(self.path("lock")));
+        let unusable = |error: std::io::Error| Error::unreachable(&self.dir.to_string_lossy(), &error.into());
+        let file = open.map_err(unusable)?;
+        file.try_lock().map_err(|_| Error::Locked("a process on this machine".to_owned()))?;
+        let link = self.path(SPEC_LINK);
+        if !link.exists() {
+            // It is missing, or leads nowhere.
+            let _ = fs::remove_file(&link);
+            symlink(&self.spec, link).map_err(unusable)?;
+        }
+        Ok(file)
+    }
+
+    pub fn host(&self, address: &str, known_secrets: &KnownSecrets) -> Box<dyn Host> {
+        Box::new(ProcessHost { dir: self.path("units").join(address), known_secrets: known_secrets.clone() })
+    }
+
+    /// Where its servers listen, also those whose host has left the spec.
+    pub fn installed_servers(&self) -> Vec<Address> {
+        let mut addresses = Vec::new();
+        for entry in fs::read_dir(self.path("units")).into_iter().flatten().flatten() {
+            let host = entry.file_name().to_string_lossy().into_owned();
+            // What cannot be read is not trusted, and `apply` then names it.
+            let units = self.host(&host, &KnownSecrets::default()).rendered_units().unwrap_or_default();
+            let ports =
+                units.iter().filter_map(|(_, text)| UnitLabel::parse(text)).flat_map(|label| label.ports);
+            addresses.extend(ports.map(|port| Address::from(peers::Address::new(&host, port))));
+        }
+        addresses
+    }
+
+    /// Kills all servers, deletes everything, and returns how many were running.
+    pub fn destroy(&self) -> Result<usize, HostError> {
+        let hosts = fs::read_dir(self.path("units"))
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| ProcessHost { dir: entry.path(), known_secrets: KnownSecrets::default() });
+        let count = hosts.map(|host| host.kill_all()).sum::<Result<usize, _>>()?;
+        for name in ["clients", "units", "files", "data", "secrets", "tls"] {
+            fs::remove_dir_all(self.path(name))
+                .or_else(|error| if self.path(name).exists() { Err(error) } else { Ok(()) })?;
+        }
+        fs::remove_file(self.path(SPEC_LINK))?;
+        fs::remove_file(self.path("lock"))?;
+        // It stays if the user has put something else there.
+        let _ = fs::remove_dir(&self.dir);
+        Ok(count)
+    }
+}

@@ -1,0 +1,69 @@
+//! The modules of a local fleet. A module is native code, so the user chooses its file, and never the spec.
+
+use std::path::PathBuf;
+
+use cachewright_model::Deployment;
+use cachewright_model::spec::DeclaredModule;
+use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
+use cachewright_model::spec::secrets::is_tuning;
+use cachewright_servers::catalog::module::canonical_name;
+
+/// The files of modules, separated as in `PATH`.
+pub(super) const MODULES_VARIABLE: &str = "CACHEWRIGHT_MODULES";
+
+/// The user's file for a module, which is recognized by its name.
+fn local_file(module: &DeclaredModule) -> Option<String> {
+    let paths: Vec<PathBuf> = std::env::split_paths(&std::env::var_os(MODULES_VARIABLE)?).collect();
+    let names = [module.name(), module.path().map(canonical_name)];
+    let mut files = paths
+        .into_iter()
+        .filter_map(|path| std::path::absolute(path).ok()?.into_os_string().into_string().ok());
+    files.find(|file| names.contains(&Some(canonical_name(file))))
+}
+
+/// Other arguments could name a library to load, or a file to write.
+fn has_harmless_args(module: &DeclaredModule) -> bool {
+    is_tuning(&module.args().map(|arg| arg.as_bytes().to_vec()).collect::<Vec<_>>())
+}
+
+/// The names of the declared modules for which the user has given no file.
+pub(super) fn missing(deployment: &Deployment) -> Vec<String> {
+    let modules = deployment.spec.declared_modules().iter().filter(|module| local_file(module).is_none());
+    modules.filter_map(|module| module.name()).map(str::to_owned).collect()
+}
+
+/// The names of the modules that run without their arguments.
+pub(super) fn without_args(deployment: &Deployment) -> Vec<String> {
+    let modules = deployment.spec.declared_modules().iter();
+    let modules = modules.filter(|module| local_file(module).is_some() && !has_harmless_args(module));
+    modules.filter_map(|module| module.name()).map(str::to_owned).collect()
+}
+
+/// Replaces the modules in the table of a deployment with those that the user has files for.
+pub(super) fn rewrite(group: &mut RawTable, deployment: &Deployment) {
+    let span = deployment.name.span;
+    let node = |value| RawNode { value, span };
+    let text = |text: &str| RawValue::Text(text.to_owned());
+    group.entries.remove("modules");
+    if let Some(build) = group.table_mut("build") {
+        build
+            .entries
+            .retain(|key, entry| key != "modules" || !matches!(entry.value.value, RawValue::List(_)));
+    }
+    let mut items = Vec::new();
+    for module in deployment.spec.declared_modules() {
+        let Some(path) = local_file(module) else { continue };
+        let mut item = RawTable::default();
+        item.set("path", text(&path), span);
+        if let Some(name) = &module.0.name {
+            item.set("name", text(name.value.name()), span);
+        }
+        if has_harmless_args(module) {
+            item.set("args", RawValue::List(module.args().map(text).map(node).collect()), span);
+        }
+        items.push(node(RawValue::Table(item)));
+    }
+    if !items.is_empty() {
+        group.set("modules", RawValue::List(items), span);
+    }
+}

@@ -1,0 +1,96 @@
+//! How to use the servers that `up` has started.
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use anstyle::Style;
+use cachewright_diagnostic::output::HumanOptions;
+use cachewright_diagnostic::output::terminal::TerminalText;
+use cachewright_live::declared_address;
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{AnyNode, Model, User, identifier};
+use cachewright_platforms::command_line;
+use cachewright_render::{URLS_FILE, client_binary};
+
+use crate::{Deviation, LocalFleet};
+
+/// What a rehearsal on this machine cannot show.
+pub fn differences(deviations: &[Deviation], options: HumanOptions) -> String {
+    let mut page = TerminalText::new(options);
+    page.line("");
+    page.line("This differs from production:");
+    let always = "all servers listen on loopback, run as your user, and have their own paths, passwords and certificates";
+    page.paragraph("  - ", always, Style::new());
+    for deviation in deviations {
+        page.paragraph("  - ", &deviation.to_string(), Style::new());
+    }
+    page.text
+}
+
+/// `model` is the rewritten one, whose paths need no quotes.
+pub fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: &Path) -> String {
+    let nodes: Vec<AnyNode<'_>> = AnyNode::all(model).collect();
+    let mut text = String::new();
+    // Writing to a String cannot fail.
+    for group in nodes.chunk_by(|a, b| a.group_dir() == b.group_dir()) {
+        let addresses: Vec<String> =
+            group.iter().map(|node| declared_address(model, node).to_string()).collect();
+        let _ = write!(text, "\n{}: {}\n", group[0].group_dir(), addresses.join(" "));
+        text.extend(client_command(model, &group[0], fleet).map(|command| format!("  {command}\n")));
+    }
+    text.extend(python_command(model, &nodes, fleet));
+    let _ = write!(
+        text,
+        "\nPasswords, logs and data are in {}.\nAdd `--local` to apply, failover, drift or analyze. `{}` deletes everything.\n",
+        fleet.dir.display(),
+        command_line("down", spec, [])
+    );
+    text
+}
+
+fn python_command(model: &Model, nodes: &[AnyNode<'_>], fleet: &LocalFleet) -> Option<String> {
+    let users: Vec<String> = model.applications().into_keys().map(identifier).collect();
+    let mut variables = format!("PYTHONPATH={}", fleet.python_dir().display());
+    // All local servers share one certificate.
+    let certificate = nodes
+        .iter()
+        .filter_map(AnyNode::tls)
+        .find_map(|tls| tls.cert_file.as_ref().zip(tls.key_file.as_ref()));
+    if let Some((cert, key)) = certificate {
+        let _ = write!(variables, " CACHE_TLS_CERT={} CACHE_TLS_KEY={}", cert.value, key.value);
+    }
+    let first = users.first()?;
+    Some(format!(
+        "\nPython clients for these servers: {}\n  set -a; . {}; set +a\n  {variables} python3 -i -c 'import {first}'\n",
+        users.join(" "),
+        fleet.python_dir().join(URLS_FILE).display()
+    ))
+}
+
+fn client_command(model: &Model, node: &AnyNode<'_>, fleet: &LocalFleet) -> Option<String> {
+    if node.deployment.is_memcached() {
+        return None;
+    }
+    let (admin, is_cluster) = (node.deployment.admin(), node.deployment.in_cluster());
+    let mut words = Vec::new();
+    if let Some(SecretRef::File(name) | SecretRef::Env(name)) =
+        admin.and_then(User::plain_password).or_else(|| node.setting("requirepass")?.secret())
+    {
+        words.push(format!("REDISCLI_AUTH=$(cat {})", fleet.secrets_dir().join(name).display()));
+    }
+    let (address, client) = (declared_address(model, node), client_binary(node.target().engine));
+    let beside = Path::new(&node.service().binary).with_file_name(client);
+    words.push(format!("{} -h {} -p {}", beside.display(), address.host, address.port));
+    if is_cluster {
+        words.push("-c".to_owned());
+    }
+    words.extend(admin.map(|admin| format!("--user {}", admin.name.value)));
+    if let Some(tls) = node.tls() {
+        let files =
+            [("--tls --cacert", &tls.ca_cert_file), ("--cert", &tls.cert_file), ("--key", &tls.key_file)];
+        words.extend(
+            files.into_iter().filter_map(|(option, path)| Some(format!("{option} {}", path.as_ref()?.value))),
+        );
+    }
+    Some(words.join(" "))
+}
