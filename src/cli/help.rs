@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use cachewright_servers::names::MAXMEMORY_POLICY;
 use clap::Command;
 
 /// A command, and examples of its arguments with what each does.
@@ -65,7 +66,7 @@ const GROUPS: &[(&str, &[Entry])] = &[
         ("explain", &[
             ("open-server", "a rule"),
             ("failover-abort-not-elected", "an error, or a whole log line"),
-            ("maxmemory-policy", "a setting, version by version"),
+            (MAXMEMORY_POLICY, "a setting, version by version"),
             ("@dangerous --version 7.2", "an ACL category"),
             ("sessions/cache-a1 maxmemory", "where a node's setting comes from"),
             ("sessions/cache-a1", "all settings of a node"),

@@ -6,8 +6,9 @@ use cachewright_live::{
     Reading, RequestError, SampledKey, ServerState,
 };
 use cachewright_model::peers::Endpoint;
-use cachewright_model::{AnyNode, Deployment, Keyspace, ServerConfig};
+use cachewright_model::{AnyNode, Deployment, Keyspace, ReadConfig, ServerConfig};
 use cachewright_render::client_binary;
+use cachewright_servers::names::MAXCLIENTS;
 use cachewright_servers::text::shell::quote;
 use time::OffsetDateTime;
 
@@ -251,7 +252,7 @@ impl MeasuredNode<'_> {
     pub(super) fn max_clients(&self) -> Option<f64> {
         // `INFO` only reports `maxclients` since 6.2, so fall back to `CONFIG GET`.
         let reported = self.info_number("maxclients").or(self.info_number("max_connections"));
-        reported.or_else(|| self.config()?.number::<u32>("maxclients").map(Into::into))
+        reported.or_else(|| self.config()?.number_as::<u32>(MAXCLIENTS).map(Into::into))
     }
 
     /// The number of keys in all databases, and of those with a TTL.

@@ -1,7 +1,10 @@
 //! Finds out which files in a data directory belong to a node. Other servers may use it too, or have directories in it.
 
-use cachewright_model::AnyNode;
+use cachewright_model::{AnyNode, ReadConfig};
 use cachewright_plan::DataFiles;
+use cachewright_servers::names::{
+    APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, DBFILENAME,
+};
 use cachewright_servers::text::conf::ConfDoc;
 
 use super::host::{Host, HostError};
@@ -45,7 +48,7 @@ impl DeclaredNode<'_> {
             Some((work_dir, _)) if work_dir.starts_with("cachewright-") => {
                 let Some(text) = self.read(&format!("{dir}/{working_file}")) else { return true };
                 let settings = ConfDoc::parse(text);
-                let line = settings.directives().filter(|(_, line)| line.has_name("dbfilename")).last();
+                let line = settings.directives().filter(|(_, line)| line.has_name(DBFILENAME)).last();
                 let snapshot = line.and_then(|(_, line)| line.args.first());
                 owns(&self.node, &snapshot.map_or("dump.rdb".into(), |name| name.to_string_lossy()))
             }
@@ -73,10 +76,10 @@ impl DeclaredNode<'_> {
     /// The replication offset of the snapshot that it will load. `None` with an AOF, which has none.
     pub(super) fn snapshot_offset(&self, host: &dyn Host, files: &DataFiles) -> Option<u64> {
         let config = self.node.config()?;
-        if config.bool_equals("appendonly", true) {
+        if config.bool_equals(APPENDONLY, true) {
             return None;
         }
-        replication_offset(&self.header(host, files, config.text("dbfilename")?)?)
+        replication_offset(&self.header(host, files, config.text(DBFILENAME)?)?)
     }
 
     fn header(&self, host: &dyn Host, files: &DataFiles, name: &str) -> Option<Vec<u8>> {
@@ -91,15 +94,14 @@ fn owns(node: &AnyNode<'_>, name: &str) -> bool {
     let setting = |name| node.config().and_then(|config| config.text(name));
     let spec = &node.deployment.spec;
     match name.split_once('/') {
-        Some((dir, file)) if Some(dir) == setting("appenddirname") => {
-            let is_own = setting("appendfilename").and_then(|own| file.strip_prefix(own));
+        Some((dir, file)) if Some(dir) == setting(APPENDDIRNAME) => {
+            let is_own = setting(APPENDFILENAME).and_then(|own| file.strip_prefix(own));
             !spec.shares_data_dir() || is_own.is_some_and(|rest| rest.starts_with('.'))
         }
         Some((dir, file)) => spec.work_dir("", node.node.port) == format!("/{dir}") && is_working_file(file),
         None if spec.shares_data_dir() => {
-            let is_cluster_file =
-                node.deployment.in_cluster() && setting("cluster-config-file") == Some(name);
-            is_cluster_file || [setting("dbfilename"), setting("appendfilename")].contains(&Some(name))
+            let is_cluster_file = node.deployment.in_cluster() && setting(CLUSTER_CONFIG_FILE) == Some(name);
+            is_cluster_file || [setting(DBFILENAME), setting(APPENDFILENAME)].contains(&Some(name))
         }
         // The server that wrote the data may have had other names for its files.
         None => name != SECRETS_FILE && !name.starts_with("users.acl"),

@@ -11,11 +11,15 @@ use cachewright_live::memcached::MemcachedClient;
 use cachewright_live::redis::RedisClient;
 use cachewright_model::peers::Address;
 use cachewright_model::users::password_hash;
-use cachewright_model::{AnyNode, Deployment, NodeKind, Topology};
+use cachewright_model::{AnyNode, Deployment, NodeKind, ReadConfig, Topology};
 use cachewright_plan::{
     Group, GroupKind, Member, ObservedNode, Operation, RestartReason, Status, Step, UnitState,
 };
 use cachewright_render::meet_address;
+use cachewright_servers::names::{
+    APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, DATABASES, DBFILENAME, DIR,
+    REPLICA_PRIORITY, SAVE,
+};
 use cachewright_servers::text::conf::write_directive;
 
 use super::fleet::{Fleet, in_parallel};
@@ -25,15 +29,8 @@ use super::node::DeclaredNode;
 /// How many nodes introduce themselves to a new one. The others learn of it by gossip, which takes seconds.
 const MAX_INTRODUCTIONS: usize = 16;
 /// The settings from which `start.sh` learns where the data of a server is.
-const DATA_SETTINGS: [&str; 7] = [
-    "appenddirname",
-    "appendfilename",
-    "appendonly",
-    "cluster-config-file",
-    "databases",
-    "dbfilename",
-    "save",
-];
+const DATA_SETTINGS: [&str; 7] =
+    [APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, DATABASES, DBFILENAME, SAVE];
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum StepError {
@@ -298,7 +295,7 @@ impl<'a> Fleet<'a> {
         self.send_and_save(
             &group.name,
             name,
-            vec![words(&["CONFIG", "SET", "replica-priority", &priority.to_string()])],
+            vec![words(&["CONFIG", "SET", REPLICA_PRIORITY, &priority.to_string()])],
         )
     }
 
@@ -341,8 +338,7 @@ impl<'a> Fleet<'a> {
         let primary_of = |group: &Group| self.replication_address(group, &group.primary()?.name).ok();
 
         // `data-dir-shared` was turned on or off.
-        let moves_working_file = server.config().and_then(|config| config.text("dir"))
-            == node.layout.data_dir
+        let moves_working_file = server.config().and_then(|config| config.text(DIR)) == node.layout.data_dir
             && server.config_file().and_then(|path| Some(path.rsplit_once('/')?.0))
                 != node.layout.work_dir.as_deref();
         // As in a takeover, the server must keep its role, and find the data files that it has now.

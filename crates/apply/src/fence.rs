@@ -16,7 +16,9 @@ use std::time::{Duration, SystemTime};
 use ::redis::Value;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, ConnectOptions, Timeouts};
+use cachewright_model::ReadConfig;
 use cachewright_plan::{Group, Member, Operation, Step};
+use cachewright_servers::names::CLUSTER_NODE_TIMEOUT;
 
 use super::execute::StepError;
 use super::fleet::Fleet;
@@ -236,7 +238,7 @@ impl Fleet<'_> {
     /// How long a primary must be silent before it is replaced: `cluster-node-timeout` or `down-after-milliseconds`.
     pub(super) fn failure_timeout(&self, group: &Group) -> Duration {
         let servers = self.observed.iter().filter(|server| group.is_cluster() && server.group == group.name);
-        let of_cluster = servers.filter_map(|server| server.config()?.number("cluster-node-timeout"));
+        let of_cluster = servers.filter_map(|server| server.config()?.number_as(CLUSTER_NODE_TIMEOUT));
         let of_sentinels = self.views(group).into_iter().filter_map(|(_, view)| view.down_after_milliseconds);
         let shortest = of_cluster.chain(of_sentinels).min();
         shortest.map_or(DEFAULT_FAILURE_TIMEOUT, Duration::from_millis).max(MIN_FAILURE_TIMEOUT)

@@ -11,8 +11,12 @@ use cachewright_diagnostic::pluralize;
 use cachewright_live::Link;
 use cachewright_live::contents::Contents;
 use cachewright_live::redis::RedisClient;
-use cachewright_model::{NoSecrets, ServerConfig};
+use cachewright_model::{NoSecrets, ReadConfig, ServerConfig};
 use cachewright_plan::{Group, Member, ObservedNode, Operation, RestartReason, Status};
+use cachewright_servers::names::{
+    APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_REPLICA_NO_FAILOVER, DBFILENAME, DIR, RDB_VERSION_CHECK,
+    REPLICA_PRIORITY,
+};
 
 use super::execute::{StepError, replaced_unit, words};
 use super::fleet::Fleet;
@@ -170,7 +174,7 @@ impl Fleet<'_> {
         // In its new directory, it must be the same member of the cluster. That file has the form of this reply, and the
         // old one may belong to another user.
         let nodes = self.client(&group.name, &member.name)?.query_strings(&["CLUSTER", "NODES"])?.concat();
-        let name = config.text("cluster-config-file").unwrap_or_else(|| "nodes.conf".to_owned());
+        let name = config.text(CLUSTER_CONFIG_FILE).unwrap_or_else(|| "nodes.conf".to_owned());
         let path = format!("{}/{name}", node.layout.data_dir.as_ref().ok_or_else(unknown)?);
         Ok(host.write_private(node.service(), &[HostFile { path, mode: 0o600, bytes: nodes.into_bytes() }])?)
     }
@@ -211,7 +215,7 @@ impl Fleet<'_> {
                 node.write_migration_note(host, &node.migration_note().replace(ON_TRIAL, ""))?;
             }
             let commands =
-                ["replica-priority", "cluster-replica-no-failover"].map(|name| node.reset_command(name));
+                [REPLICA_PRIORITY, CLUSTER_REPLICA_NO_FAILOVER].map(|name| node.reset_command(name));
             self.send_and_save_on(&mut replica, &group.name, name, commands.into_iter().flatten().collect())?;
         }
         node.is_verified.store(true, Ordering::Relaxed);
@@ -245,7 +249,7 @@ impl Fleet<'_> {
         let name = &node.node.id().0;
         let unknown = || StepError::UnknownDataFiles(name.clone());
         let config = self.observed(&group.name, name).and_then(ObservedNode::config).ok_or_else(unknown)?;
-        if config.boolean("appendonly") == Some(true) {
+        if config.boolean(APPENDONLY) == Some(true) {
             self.save(group, name, SaveKind::AppendOnlyFile)?;
         }
         // The old working file has passwords, and an old role that a later start must not take.
@@ -256,7 +260,7 @@ impl Fleet<'_> {
             .filter_map(|file| node.data_file(file))
             .collect();
         if config.saves_snapshots() == Some(false) {
-            let (dir, file) = config.text("dir").zip(config.text("dbfilename")).ok_or_else(unknown)?;
+            let (dir, file) = config.text(DIR).zip(config.text(DBFILENAME)).ok_or_else(unknown)?;
             old_files.push(format!("{dir}/{file}"));
         } else {
             self.save(group, name, SaveKind::Snapshot)?;
@@ -264,8 +268,7 @@ impl Fleet<'_> {
         let remove: Vec<&str> =
             ["rm", "-f", "--"].into_iter().chain(old_files.iter().map(String::as_str)).collect();
         host.run(node.service(), &remove)?;
-        let commands =
-            ["rdb-version-check", "cluster-replica-no-failover"].map(|name| node.reset_command(name));
+        let commands = [RDB_VERSION_CHECK, CLUSTER_REPLICA_NO_FAILOVER].map(|name| node.reset_command(name));
         node.renew_at_next_start(host)?;
         self.send_and_save(&group.name, name, commands.into_iter().flatten().collect())?;
         Ok(node.write_migration_note(host, "")?)

@@ -12,6 +12,7 @@ use cachewright_model::{AnyNode, Model, Service};
 use cachewright_plan::{DataFiles, OnHost, UnitState};
 use cachewright_render::{Artifact, NodeLayout, scripts, start_stamp};
 use cachewright_servers::catalog::{Engine, Release, Version, VersionRange};
+use cachewright_servers::names::{REPLICAOF, SLAVEOF};
 use cachewright_servers::text::conf::ConfDoc;
 
 use super::data_dir::is_working_file;
@@ -207,7 +208,7 @@ impl<'m> DeclaredNode<'m> {
         let working = ConfDoc::parse(working_file.unwrap_or_default());
         let role = working
             .directives()
-            .filter(|(_, line)| line.has_name("replicaof") || line.has_name("slaveof"))
+            .filter(|(_, line)| line.has_name(REPLICAOF) || line.has_name(SLAVEOF))
             .last();
         let has_value = |reference: &SecretRef| {
             let value = self.secrets.wanted.get(reference);

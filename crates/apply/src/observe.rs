@@ -16,6 +16,7 @@ use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, SecretSource, is_loopback};
 use cachewright_plan::{ObservedNode, OnHost, UnitState};
 use cachewright_render::NodeLayout;
+use cachewright_servers::names::{NAPI_IDS, REQUIREPASS};
 
 use super::Error;
 use super::fleet::{Fleet, in_parallel, related_groups};
@@ -119,8 +120,8 @@ impl Probe<'_> {
             // The stamp covers `napi-ids`.
             let runs_as_declared =
                 on_host.is_some_and(|host| host.unit == UnitState::Active && !host.has_old_stamp);
-            let without_napi_ids = self.without_napi_ids
-                || runs_as_declared && node.node.node.overrides.get("napi-ids").is_none();
+            let without_napi_ids =
+                self.without_napi_ids || runs_as_declared && node.node.node.overrides.get(NAPI_IDS).is_none();
             match ways {
                 Ok(ways) => Probe { without_napi_ids, ..self }.read(&node.node, ways, tunnel_host),
                 Err(error) => Ok((NodeState::Unknown(error.clone()), None)),
@@ -229,7 +230,7 @@ impl<'a> Fleet<'a> {
                     Err(error) => ObservedNode::new(model, node.node, NodeState::Unknown(error), Vec::new()),
                 };
             let password =
-                node.node.setting("requirepass").and_then(|setting| node.secrets.get(setting.secret()?));
+                node.node.setting(REQUIREPASS).and_then(|setting| node.secrets.get(setting.secret()?));
             server.accepts_requirepass = password.is_some_and(|password| accepts(&server.state, &password.0));
             server.is_verified = node.is_verified.load(Ordering::Relaxed);
             server.obstacles.clone_from(&node.obstacles);

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cachewright_change::Subject;
 use cachewright_plan::{Operation, Step};
+use cachewright_servers::names::APPENDONLY;
 
 use super::fleet::Fleet;
 use super::host::HostError;
@@ -59,7 +60,7 @@ impl Fleet<'_> {
                 server
                     .changes
                     .iter()
-                    .any(|change| matches!(&change.subject, Subject::Setting(name) if name == "appendonly"))
+                    .any(|change| matches!(&change.subject, Subject::Setting(name) if name == APPENDONLY))
             });
             // A trial start would only repeat a problem with the host or a missing secret.
             if found.is_empty() && !changes_aof && node.secret_references().len() == node.secrets.wanted.len()

@@ -7,7 +7,9 @@ use std::collections::BTreeSet;
 
 use cachewright_change::Risk;
 use cachewright_live::Masked;
+use cachewright_model::ReadConfig;
 use cachewright_plan::{Condition, Operation, Problem, Step};
+use cachewright_servers::names::LOGFILE;
 
 use super::execute::replaced_unit;
 use super::fleet::Fleet;
@@ -142,7 +144,7 @@ impl Fleet<'_> {
     /// ones to the second.
     fn log(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Masked {
         let unit_log = host.log(&node.layout.unit);
-        let path = match node.node.config().and_then(|config| config.text("logfile")) {
+        let path = match node.node.config().and_then(|config| config.text(LOGFILE)) {
             None | Some("") => return unit_log,
             Some(path) if path.starts_with('/') => path.to_owned(),
             Some(name) => format!("{}/{name}", node.layout.data_dir.as_deref().unwrap_or_default()),

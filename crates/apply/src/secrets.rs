@@ -12,6 +12,7 @@ use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Secret, SecretSource};
 use cachewright_render::start_script::passwords_in_start_vars;
+use cachewright_servers::names::REQUIREPASS;
 use cachewright_servers::text::conf::ConfDoc;
 use cachewright_servers::text::env_file::EnvFile;
 
@@ -76,7 +77,7 @@ impl NodeSecrets {
         }
         let own_file = |name| node.data_file(name).and_then(|path| node.read(&path)).unwrap_or_default();
         let working = ConfDoc::parse(own_file(node.layout.conf_file));
-        let password = working.directives().filter(|(_, line)| line.has_name("requirepass")).last();
+        let password = working.directives().filter(|(_, line)| line.has_name(REQUIREPASS)).last();
         let mut secrets = NodeSecrets {
             provided,
             is_file_provided: from_unit.secrets_file.is_some(),

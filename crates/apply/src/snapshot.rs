@@ -7,8 +7,9 @@ use std::time::{Duration, Instant};
 use cachewright_change::Risk;
 use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
-use cachewright_model::ServerConfig;
+use cachewright_model::{ReadConfig, ServerConfig};
 use cachewright_plan::{Group, Member, ObservedNode, Operation, Step};
+use cachewright_servers::names::{APPENDONLY, CLUSTER_CONFIG_FILE, DBFILENAME, DIR};
 use cachewright_servers::text::shell;
 use cachewright_servers::value::format_size_rounded;
 
@@ -70,13 +71,13 @@ impl Fleet<'_> {
         let server = self.observed(&group.name, name).ok_or_else(unknown)?;
         let config = server.config().ok_or_else(unknown)?;
         let setting = |name| config.text(name).ok_or_else(unknown);
-        let (dir, data_dir) = (node.snapshot_dir().ok_or_else(unknown)?, setting("dir")?);
-        let cluster_file = match config.text("cluster-config-file") {
+        let (dir, data_dir) = (node.snapshot_dir().ok_or_else(unknown)?, setting(DIR)?);
+        let cluster_file = match config.text(CLUSTER_CONFIG_FILE) {
             _ if !group.is_cluster() => String::new(),
             Some(name) => name,
             // Redis 6 does not report it. If the spec has another name than the server, the copy fails.
             None => {
-                let declared = node.node.config().and_then(|config| config.text("cluster-config-file"));
+                let declared = node.node.config().and_then(|config| config.text(CLUSTER_CONFIG_FILE));
                 declared.unwrap_or("nodes.conf").to_owned()
             }
         };
@@ -94,7 +95,7 @@ impl Fleet<'_> {
         self.save(group, name, SaveKind::Snapshot)?;
         // The new engine loads these files, and an AOF may have commands that it lacks.
         if group.member(name).is_some_and(|member| member.work.migrates)
-            && config.boolean("appendonly") == Some(true)
+            && config.boolean(APPENDONLY) == Some(true)
         {
             self.save(group, name, SaveKind::AppendOnlyFile)?;
         }
@@ -102,8 +103,7 @@ impl Fleet<'_> {
         node.renew_at_next_start(host)?;
         // A server without snapshots would load this one at every start, however old it is.
         let original = if config.saves_snapshots() == Some(false) { "remove" } else { "keep" };
-        let args =
-            ["sh", "-c", KEEP, "sh", &dir, &data_dir, &setting("dbfilename")?, original, &cluster_file];
+        let args = ["sh", "-c", KEEP, "sh", &dir, &data_dir, &setting(DBFILENAME)?, original, &cluster_file];
         host.run(node.service(), &args)?;
         let bytes = format!("#!/bin/sh\n{variables}\n{RESTORE_SCRIPT}").into_bytes();
         let script = HostFile { path: format!("{dir}/{RESTORE_FILE}"), mode: 0o600, bytes };
@@ -176,7 +176,7 @@ impl Fleet<'_> {
 }
 
 fn saves_nothing(config: &ServerConfig) -> bool {
-    config.saves_snapshots() == Some(false) && config.boolean("appendonly") == Some(false)
+    config.persists() == Some(false)
 }
 
 /// The free bytes, and the mount point.

@@ -1,8 +1,9 @@
 //! Finds the warnings of `check` that a change brings. Each node's files are installed with the warnings of that time.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Owner};
-use cachewright_model::sentinels_dir;
 use cachewright_model::users::replication_rules;
+use cachewright_model::{ReadConfig, sentinels_dir};
+use cachewright_servers::names::MASTERUSER;
 use cachewright_servers::text::acl::AclRule;
 
 use super::fleet::Fleet;
@@ -45,7 +46,7 @@ impl Fleet<'_> {
         let mut found: Vec<MissingRights> = Vec::new();
         for DeclaredNode { node, .. } in self.nodes.iter().filter(|node| node.is_selected) {
             let (deployment, target) = (node.deployment, node.target());
-            let name = node.config().and_then(|config| config.text("masteruser"));
+            let name = node.config().and_then(|config| config.text(MASTERUSER));
             let Some(user) = name.and_then(|name| deployment.user(name)) else { continue };
             let permissions = deployment.permissions(user);
             let mut rules = Vec::new();

@@ -2,6 +2,9 @@
 //! and users from here, so they have the same risks wherever the two configurations come from.
 
 use cachewright_model::{Differences, ModuleDifference, ServerConfig, compare};
+use cachewright_servers::names::{
+    REQUIREPASS, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE,
+};
 
 use super::hazards::Harm;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
@@ -10,7 +13,7 @@ use super::{settings, users};
 
 /// A running server checks each of the two files against the other one that it already has.
 const CERTIFICATES_AND_KEYS: [[&str; 2]; 2] =
-    [["tls-cert-file", "tls-key-file"], ["tls-client-cert-file", "tls-client-key-file"]];
+    [[TLS_CERT_FILE, TLS_KEY_FILE], [TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE]];
 
 /// What it takes to get from the old configuration to the new one, on a server of our own.
 pub fn changes(old: &ServerConfig, new: &ServerConfig) -> Vec<Change> {
@@ -34,7 +37,7 @@ pub fn from_differences(differences: Differences<'_>, old: &ServerConfig, new: &
     changes.extend(differences.modules.iter().map(module_change));
     // If `requirepass` differs, the password of the default user does too. Report it only once.
     let requirepass =
-        changes.iter_mut().find(|change| change.class.is_drift() && change.is_setting("requirepass"));
+        changes.iter_mut().find(|change| change.class.is_drift() && change.is_setting(REQUIREPASS));
     let requirepass_differs = requirepass.is_some();
     // With an ACL file, the setting has no risk of its own, but what replaces it may.
     if let Some(change) = requirepass

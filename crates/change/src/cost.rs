@@ -2,19 +2,23 @@
 //! replace this with their own cost.
 
 use cachewright_model::{
-    ConfigEntry, ConfigValue, NodeKind, ServerConfig, SettingDifference, SettingKey, ValueOrigin,
+    ConfigEntry, ConfigValue, NodeKind, ReadConfig, ServerConfig, SettingDifference, SettingKey, ValueOrigin,
 };
 use cachewright_servers::catalog::{directive, memcached, sentinel};
+use cachewright_servers::names::{
+    DENY_SCRIPTS_RECONFIG, DIR, HOT_LRU_PCT, HOT_MAX_FACTOR, KEY_MEMORY_HISTOGRAMS, LOGLEVEL, PORT,
+    TLS_CLUSTER, TLS_PORT, TLS_REPLICATION, WARM_LRU_PCT, WARM_MAX_FACTOR,
+};
 use cachewright_servers::value::Value;
 
 use super::types::{Action, ServerCommand};
 
 /// Settings that `CONFIG SET` accepts, but that `apply` only changes with a restart. A server at another port is another
 /// server to its peers, one with another directory must find its data there, and links use TLS on both ends or on none.
-const ONLY_WITH_RESTART: [&str; 5] = ["dir", "port", "tls-cluster", "tls-port", "tls-replication"];
+const ONLY_WITH_RESTART: [&str; 5] = [DIR, PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION];
 
 /// Settings that a running server can disable, but not enable ("cannot be enabled at runtime", Redis 8.10.2).
-const DISABLE_ONLY: [&str; 1] = ["key-memory-histograms"];
+const DISABLE_ONLY: [&str; 1] = [KEY_MEMORY_HISTOGRAMS];
 
 pub(super) fn action(difference: &SettingDifference, new: &ServerConfig) -> Action {
     let SettingDifference { key, old, new: wanted, .. } = difference;
@@ -49,10 +53,10 @@ fn sentinel_set(key: &SettingKey, wanted: &ConfigEntry, new: &ServerConfig) -> O
     let print = |value: &Value| Some(value.to_string());
     if let SettingKey::Setting(name) = key {
         let words = ["SENTINEL", "CONFIG", "SET", name];
-        return if name == "loglevel" { with_argument(&words, wanted, print) } else { None };
+        return if name == LOGLEVEL { with_argument(&words, wanted, print) } else { None };
     }
     let facts = sentinel::directive(new.target, key.name())?.at(new.target.versions.last)?;
-    let scripts = new.get(&SettingKey::sentinel(&new.target, "deny-scripts-reconfig", None));
+    let scripts = new.get(&SettingKey::sentinel(&new.target, DENY_SCRIPTS_RECONFIG, None));
     let denies_scripts = scripts.value.known() != Some(&Value::Bool(false));
     match key.primary() {
         // Each `SENTINEL SET` adds a renamed command to the others.
@@ -97,7 +101,7 @@ fn memcached_command(key: &SettingKey, wanted: &ConfigEntry, new: &ServerConfig)
     let command = memcached::option(key.name())?.at(new.target.versions.last)?.runtime?;
     Some(match command {
         "lru tune" => {
-            let names = ["hot_lru_pct", "warm_lru_pct", "hot_max_factor", "warm_max_factor"];
+            let names = [HOT_LRU_PCT, WARM_LRU_PCT, HOT_MAX_FACTOR, WARM_MAX_FACTOR];
             let values: Option<Vec<String>> =
                 names.into_iter().map(|name| Some(new.value(name)?.to_string())).collect();
             format!("{command} {}", values?.join(" "))

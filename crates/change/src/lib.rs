@@ -16,6 +16,8 @@ pub mod types;
 pub mod users;
 pub mod wording;
 
+use cachewright_servers::names::{MASTERAUTH, MASTERUSER, PRIMARYAUTH, PRIMARYUSER};
+
 pub use self::order::apply_rank;
 pub(crate) use self::secrets::SecretCache;
 pub use self::state::State;
@@ -25,4 +27,4 @@ pub use self::types::{
 };
 
 /// How replicas log in to their primary.
-pub const REPLICATION_LOGIN: [&str; 4] = ["masterauth", "masteruser", "primaryauth", "primaryuser"];
+pub const REPLICATION_LOGIN: [&str; 4] = [MASTERAUTH, MASTERUSER, PRIMARYAUTH, PRIMARYUSER];

@@ -6,10 +6,12 @@ use cachewright_live::ServerState;
 use cachewright_model::users::{Account, UserDifference, UsersOrigin};
 use cachewright_model::{
     AnyNode, ConfigEntry, ConfigValue, Deployment, Differences, Managed, Model, NOT_REPORTED, Property,
-    PropertyDifference, PropertyValue, SecretSource, ServerConfig, SettingKey, UnknownValue, ValueOrigin,
+    PropertyDifference, PropertyValue, ReadConfig, SecretSource, ServerConfig, SettingKey, UnknownValue,
+    ValueOrigin,
 };
 use cachewright_platforms::{Cost, backend};
 use cachewright_servers::catalog::managed::{Parameter, ParameterChange};
+use cachewright_servers::names::{APPENDFSYNC, APPENDONLY, CLUSTER_ENABLED, MAXMEMORY, REQUIREPASS, SAVE};
 
 use super::config;
 use super::hazards::{Harm, property_hazard};
@@ -17,7 +19,6 @@ use super::secrets::SecretCache;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use crate::running::serving;
 
-const REQUIREPASS: &str = "requirepass";
 pub const IN_NEW_CACHE: &str = "only in a new cache";
 
 /// A deployment on a managed service, with its configuration.
@@ -42,7 +43,7 @@ impl<'d> Cache<'d> {
         let node = AnyNode::new(deployment, deployment.nodes.first()?);
         let mut config = ServerConfig::from_managed(&node, deployment.target, secrets)?.on_last_version();
         // It is compared as the topology.
-        config.remove(&SettingKey::Setting("cluster-enabled".to_owned()));
+        config.remove(&SettingKey::Setting(CLUSTER_ENABLED.to_owned()));
         Some(Cache { deployment, managed: deployment.managed.as_ref()?, config })
     }
 
@@ -227,15 +228,15 @@ pub(super) fn compare_endpoint(
     let mut live = server.config.clone();
     let mut wanted = ServerConfig::from_node(model, node, live.target, secrets);
     // The service chooses the values for these, and reports them in its own way.
-    for name in [REQUIREPASS, "appendfsync", "maxmemory", "save"] {
+    for name in [REQUIREPASS, APPENDFSYNC, MAXMEMORY, SAVE] {
         if managed.parameters.iter().all(|parameter| parameter.name != name) {
             wanted.remove(&SettingKey::setting(&live.target, name));
         }
     }
     // No parameter sets it, but INFO shows it.
-    if let Some(value) = node.config().and_then(|config| config.value("appendonly")) {
-        let origin = ValueOrigin::Written(node.setting("appendonly").and_then(|setting| setting.value_span));
-        wanted.set(SettingKey::Setting("appendonly".to_owned()), vec![value.clone()], origin);
+    if let Some(value) = node.config().and_then(|config| config.value(APPENDONLY)) {
+        let origin = ValueOrigin::Written(node.setting(APPENDONLY).and_then(|setting| setting.value_span));
+        wanted.set(SettingKey::Setting(APPENDONLY.to_owned()), vec![value.clone()], origin);
     }
     live.users.reduce_to_shown(|account| account.permissions.enabled);
     wanted.users.reduce_to_shown(Account::can_log_in);

@@ -1,7 +1,8 @@
 //! The order in which the changes of one server can be made, and how they affect each other.
 
-use cachewright_model::{AnyNode, NodeKind, ServerConfig, Topology};
+use cachewright_model::{AnyNode, NodeKind, ReadConfig, ServerConfig, Topology};
 use cachewright_render::client_files;
+use cachewright_servers::names::{APPENDONLY, MAXCLIENTS, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION};
 
 use super::hazards::{ENABLE_AOF_FIRST, Harm};
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
@@ -11,7 +12,7 @@ use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 pub fn sort(changes: &mut Vec<Change>, [old_node, node]: [&AnyNode<'_>; 2], [old, new]: [&ServerConfig; 2]) {
     for change in &mut *changes {
         // A server refuses more clients than its open file limit allows. The unit raises that limit.
-        if change.is_setting("maxclients") && client_files(node) > client_files(old_node) {
+        if change.is_setting(MAXCLIENTS) && client_files(node) > client_files(old_node) {
             change.action = Some(Action::Restart);
             change.hazard.take_if(|hazard| hazard.risks.is_empty());
         }
@@ -21,8 +22,8 @@ pub fn sort(changes: &mut Vec<Change>, [old_node, node]: [&AnyNode<'_>; 2], [old
         }
     }
     let restarts = changes.iter().any(Change::needs_restart);
-    if restarts && new.boolean("appendonly") == Some(true) {
-        for change in changes.iter_mut().filter(|change| change.is_setting("appendonly")) {
+    if restarts && new.boolean(APPENDONLY) == Some(true) {
+        for change in changes.iter_mut().filter(|change| change.is_setting(APPENDONLY)) {
             change.note = Some(ENABLE_AOF_FIRST.to_owned());
         }
     }
@@ -76,4 +77,4 @@ fn restart_data_loss(node: &AnyNode<'_>, running: &ServerConfig) -> Option<Harm>
 
 /// Settings that must be applied after the others. TLS needs its files first. `appendonly` starts a child process, and while
 /// that runs, it holds the sockets, so `bind` fails.
-const APPLY_LAST: [&str; 4] = ["appendonly", "tls-cluster", "tls-port", "tls-replication"];
+const APPLY_LAST: [&str; 4] = [APPENDONLY, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION];

@@ -3,7 +3,11 @@
 use cachewright_model::peers::Address;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{
-    ConfigEntry, ConfigValue, ServerConfig, Service, SettingDifference, SettingKey, UnknownValue, ValueOrigin,
+    ConfigEntry, ConfigValue, ReadConfig, ServerConfig, Service, SettingDifference, SettingKey, UnknownValue,
+    ValueOrigin,
+};
+use cachewright_servers::names::{
+    ACLFILE, DIR, MAXCLIENTS, MONITOR, REPLICAOF, REQUIREPASS, TLS_AUTH_CLIENTS, TLS_PORT,
 };
 use cachewright_servers::value::Value;
 
@@ -17,9 +21,6 @@ use super::{REPLICATION_LOGIN, State, cost};
 /// The lowest default open file limit (macOS).
 const MIN_USUAL_FILE_LIMIT: u64 = 256;
 
-/// `sentinel monitor`, whose arguments are a host, a port and the quorum.
-const MONITOR: &str = "monitor";
-
 /// Empty if the difference is not for an operator to fix, or if other changes cover it.
 pub(super) fn changes(difference: &SettingDifference, old: &ServerConfig, new: &ServerConfig) -> Vec<Change> {
     let comparison = SettingComparison { difference, old, new };
@@ -28,7 +29,7 @@ pub(super) fn changes(difference: &SettingDifference, old: &ServerConfig, new: &
         Some(primary) if key.name() == MONITOR => comparison.monitor_changes(primary),
         // That a sentinel starts or stops monitoring a primary says it all.
         Some(primary) if !(monitors(old, primary) && monitors(new, primary)) => Vec::new(),
-        None if key.name() == "replicaof" && !comparison.is_edit_of_role() => Vec::new(),
+        None if key.name() == REPLICAOF && !comparison.is_edit_of_role() => Vec::new(),
         _ if comparison.is_running() && !difference.is_certain => {
             comparison.unreadable().into_iter().collect()
         }
@@ -98,16 +99,16 @@ impl SettingComparison<'_> {
         };
         let change = change.action(cost::action(self.difference, self.new)).with_span(new.origin.span());
         match key.name() {
-            "requirepass" => self.requirepass_change(change),
+            REQUIREPASS => self.requirepass_change(change),
             // So far, no client has needed a certificate.
-            "tls-auth-clients" if self.old.number::<u16>("tls-port") == Some(0) => Change { hazard: None, ..change },
-            "maxclients" if self.is_running() => lowered_maxclients(old, new, change),
-            "dir" if self.is_running() && new.origin.is_configured() => change.note(
+            TLS_AUTH_CLIENTS if self.old.number_as::<u16>(TLS_PORT) == Some(0) => Change { hazard: None, ..change },
+            MAXCLIENTS if self.is_running() => lowered_maxclients(old, new, change),
+            DIR if self.is_running() && new.origin.is_configured() => change.note(
                 "servers report the directory with symbolic links resolved: if this is a link to it, declare the \
                  directory itself",
             ),
             // It depends on the engine, the name and the port, so the user may not know that it changes.
-            "dir" if matches!(new.origin, ValueOrigin::Derived(..)) && change.hazard.is_some() => {
+            DIR if matches!(new.origin, ValueOrigin::Derived(..)) && change.hazard.is_some() => {
                 change.note("stop the server and move the old directory there, or keep it with `data-dir`")
             }
             name if REPLICATION_LOGIN.contains(&name) && !self.is_running() && change.hazard.is_none() => change
@@ -118,7 +119,7 @@ impl SettingComparison<'_> {
 
     fn requirepass_change(&self, mut change: Change) -> Change {
         // With an ACL file, that controls access.
-        let has_acl_file = self.new.text("aclfile").is_some();
+        let has_acl_file = self.new.text(ACLFILE).is_some();
         match (&self.difference.old.value, &self.difference.new.value) {
             // CONFIG SET would remove all passwords of the default user, and let everyone in.
             (_, ConfigValue::Unset) if has_acl_file => {

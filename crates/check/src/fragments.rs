@@ -7,6 +7,7 @@ use cachewright_diagnostic::{Diagnostic, Tag};
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_scan::format::{extension, file_name, mentions_server};
 use cachewright_scan::{ConfigKind, ExistingServer, Stack};
+use cachewright_servers::names::{BIND, PORT, REPLICAOF, SLAVEOF, UNIXSOCKET};
 
 /// Two short files of different servers can have no setting in common by chance.
 const MIN_SPLIT_FILES: usize = 3;
@@ -47,7 +48,7 @@ fn may_be_fragment(server: &ExistingServer) -> bool {
 fn has_only_variants(servers: &[ExistingServer]) -> bool {
     let mut files = servers.iter().filter(|server| may_be_fragment(server));
     files.clone().count() > 1
-        && files.all(|file| file.last_line(&["port", "bind", "unixsocket", "replicaof", "slaveof"]).is_none())
+        && files.all(|file| file.last_line(&[PORT, BIND, UNIXSOCKET, REPLICAOF, SLAVEOF]).is_none())
 }
 
 /// Whether each setting is in only one file, as with `network.conf`, `memory.conf` and `security.conf`.

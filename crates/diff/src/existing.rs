@@ -9,9 +9,10 @@ use cachewright_change::wording::HIDDEN_NAME;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use cachewright_diagnostic::{Sources, Span, Syntax};
 use cachewright_model::runtime::{Runtime, Workload};
-use cachewright_model::{AnyNode, Model, ServerConfig};
+use cachewright_model::{AnyNode, Model, ReadConfig, ServerConfig};
 use cachewright_scan::existing::{Fleet, FleetMember};
 use cachewright_scan::{ConfigKind, ExistingServer};
+use cachewright_servers::names::{APPENDONLY, REPLICAOF, USER};
 
 use super::nodes::{MatchKey, NodePairs};
 use super::runtime::{
@@ -112,7 +113,7 @@ fn server_changes(old: &Side<'_>, new: &Side<'_>, keeps_primary: bool) -> Vec<Ch
         // Before the name is hidden, because the span is found by it.
         change.span = new.span_of(change);
         adapt(change, old, new);
-        if keeps_primary && change.is_setting("replicaof") {
+        if keeps_primary && change.is_setting(REPLICAOF) {
             change.hazard = None;
         }
     }
@@ -151,7 +152,7 @@ fn adapt(change: &mut Change, old: &Side<'_>, new: &Side<'_>) {
         *syntax = new.sources().syntax(Some(new.server.start_span()));
     }
     // Nothing guards the next start of such a server, as start.sh does for ours.
-    if change.is_setting("appendonly") && new.config.boolean("appendonly") == Some(true) {
+    if change.is_setting(APPENDONLY) && new.config.boolean(APPENDONLY) == Some(true) {
         change.note = Some(ENABLE_AOF_FIRST.to_owned());
     }
     let is_hidden = match &change.subject {
@@ -244,7 +245,7 @@ impl<'m> Side<'m> {
     /// Where a user is named in its declarations. The spans are not resolved.
     fn user_spans(&self, name: &str) -> Vec<Span> {
         let mut spans = Vec::new();
-        for (source, line) in self.server.lines().filter(|(_, line)| line.has_name("user")) {
+        for (source, line) in self.server.lines().filter(|(_, line)| line.has_name(USER)) {
             let own = line.args.first().filter(|first| first.value == name.as_bytes());
             spans.extend(own.map(|own| Sources::span(source, own.span.range())));
         }

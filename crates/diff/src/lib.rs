@@ -29,6 +29,7 @@ use cachewright_model::{
 use cachewright_plan::ChangesByNode;
 use cachewright_render::Artifact;
 use cachewright_servers::catalog::Target;
+use cachewright_servers::names::{DIR, MONITOR};
 
 pub(crate) use self::existing::diff_existing;
 
@@ -209,7 +210,7 @@ impl<'a, 'm> ServerPair<'a, 'm> {
         for change in &mut changes {
             change.class = ChangeClass::Changed;
             // Each node then copies its data from a primary.
-            if migrates && change.is_setting("dir") {
+            if migrates && change.is_setting(DIR) {
                 change.hazard = None;
             }
             if let Subject::Default(name) = &change.subject {
@@ -228,7 +229,7 @@ impl<'a, 'm> ServerPair<'a, 'm> {
             let is_in_old_version = difference.old.value != ConfigValue::Unsupported;
             // The planner has a step of its own for a primary that no sentinel monitors yet.
             let is_new_primary =
-                difference.key.name() == "monitor" && difference.old.value == ConfigValue::Unset;
+                difference.key.name() == MONITOR && difference.old.value == ConfigValue::Unset;
             difference.is_certain
                 && is_in_old_version
                 && !is_new_primary

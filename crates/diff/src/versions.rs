@@ -6,8 +6,9 @@ use cachewright_change::hazards::{
 };
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 use cachewright_diagnostic::{Help, Literal, Suggestion, Syntax};
-use cachewright_model::{AnyNode, ConfigValue, NodeKind, ServerConfig, SettingKey};
+use cachewright_model::{AnyNode, ConfigValue, NodeKind, ReadConfig, ServerConfig, SettingKey};
 use cachewright_servers::catalog::{Engine, MinorVersion, Target, directive, minor, supported_minors};
+use cachewright_servers::names::APPENDDIRNAME;
 use cachewright_servers::value::{Defaults, Value};
 
 /// The change to another engine or version.
@@ -71,7 +72,7 @@ pub(super) fn can_migrate(node: &AnyNode<'_>) -> bool {
 
 /// Whether append-only files are in a directory, where older versions do not look for them.
 fn has_appendonlydir(target: &Target) -> bool {
-    directive(target, "appenddirname").is_some_and(|found| found.at(target.versions.first).is_some())
+    directive(target, APPENDDIRNAME).is_some_and(|found| found.at(target.versions.first).is_some())
 }
 
 /// The versions that load the data files of a minor: `redis 8.10 and later`.

@@ -5,53 +5,63 @@ use cachewright_change::{Action, Change, ChangeClass, ComparedValue, REPLICATION
 use cachewright_diagnostic::quoted_list;
 use cachewright_live::{ConnectionDetails, Discovery, FoundServer, NodeState, Observed};
 use cachewright_model::{
-    AnyNode, ConfigValue, NodeKind, ServerConfig, SettingDifference, UnknownScope, UnknownValue, compare,
+    AnyNode, ConfigValue, NodeKind, ReadConfig, ServerConfig, SettingDifference, UnknownScope, UnknownValue,
+    compare,
 };
 use cachewright_scan::ExistingServer;
 use cachewright_scan::existing::{Fleet, FleetMember};
+use cachewright_servers::names::{
+    ACLFILE, ANNOUNCE_IP, ANNOUNCE_PORT, APPENDDIRNAME, APPENDFILENAME, AVAILABILITY_ZONE, BIND,
+    BIND_SOURCE_ADDR, CLUSTER_ANNOUNCE_BUS_PORT, CLUSTER_ANNOUNCE_CLIENT_IPV4, CLUSTER_ANNOUNCE_CLIENT_IPV6,
+    CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_HUMAN_NODENAME, CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT,
+    CLUSTER_ANNOUNCE_TLS_PORT, CLUSTER_CONFIG_FILE, CLUSTER_PORT, DAEMONIZE, DBFILENAME, DIR, LISTEN,
+    LOGFILE, PIDFILE, PORT, REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT, REPLICA_PRIORITY, REPLICAOF,
+    SUPERVISED, SYSLOG_IDENT, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE,
+    TLS_PORT, UNIX_SOCKET, UNIXSOCKET,
+};
 
 use super::report::NodeLabel;
 
 /// Settings that say which node of a set this is, where it runs, or how it ranks in a failover.
 const SETTINGS_OF_ONE_NODE: [&str; 35] = [
-    "aclfile",
-    "announce-ip",
-    "announce-port",
-    "appenddirname",
-    "appendfilename",
-    "availability-zone",
-    "bind",
-    "bind-source-addr",
-    "cluster-announce-bus-port",
-    "cluster-announce-client-ipv4",
-    "cluster-announce-client-ipv6",
-    "cluster-announce-hostname",
-    "cluster-announce-human-nodename",
-    "cluster-announce-ip",
-    "cluster-announce-port",
-    "cluster-announce-tls-port",
-    "cluster-config-file",
-    "cluster-port",
-    "dbfilename",
-    "dir",
-    "listen",
-    "logfile",
-    "pidfile",
-    "port",
-    "replica-announce-ip",
-    "replica-announce-port",
-    "replica-priority",
-    "syslog-ident",
-    "tls-cert-file",
-    "tls-client-cert-file",
-    "tls-client-key-file",
-    "tls-key-file",
-    "tls-port",
-    "unix-socket",
-    "unixsocket",
+    ACLFILE,
+    ANNOUNCE_IP,
+    ANNOUNCE_PORT,
+    APPENDDIRNAME,
+    APPENDFILENAME,
+    AVAILABILITY_ZONE,
+    BIND,
+    BIND_SOURCE_ADDR,
+    CLUSTER_ANNOUNCE_BUS_PORT,
+    CLUSTER_ANNOUNCE_CLIENT_IPV4,
+    CLUSTER_ANNOUNCE_CLIENT_IPV6,
+    CLUSTER_ANNOUNCE_HOSTNAME,
+    CLUSTER_ANNOUNCE_HUMAN_NODENAME,
+    CLUSTER_ANNOUNCE_IP,
+    CLUSTER_ANNOUNCE_PORT,
+    CLUSTER_ANNOUNCE_TLS_PORT,
+    CLUSTER_CONFIG_FILE,
+    CLUSTER_PORT,
+    DBFILENAME,
+    DIR,
+    LISTEN,
+    LOGFILE,
+    PIDFILE,
+    PORT,
+    REPLICA_ANNOUNCE_IP,
+    REPLICA_ANNOUNCE_PORT,
+    REPLICA_PRIORITY,
+    SYSLOG_IDENT,
+    TLS_CERT_FILE,
+    TLS_CLIENT_CERT_FILE,
+    TLS_CLIENT_KEY_FILE,
+    TLS_KEY_FILE,
+    TLS_PORT,
+    UNIX_SOCKET,
+    UNIXSOCKET,
 ];
 /// The units of Debian and Red Hat pass these on the command line, whatever the file says.
-const SETTINGS_OF_UNITS: [&str; 2] = ["daemonize", "supervised"];
+const SETTINGS_OF_UNITS: [&str; 2] = [DAEMONIZE, SUPERVISED];
 /// Among how many nodes the most typical one is chosen. Each is compared with all the others.
 const MAX_CANDIDATES: usize = 5;
 
@@ -193,8 +203,7 @@ fn changes_from_file(found: &FoundServer, running: &ServerConfig, file: &FleetMe
             );
         }
         // A relative directory depends on where the server was started.
-        let is_relative_dir =
-            key.name() == "dir" && !wanted.text("dir").is_some_and(|dir| dir.starts_with('/'));
+        let is_relative_dir = key.name() == DIR && !wanted.text(DIR).is_some_and(|dir| dir.starts_with('/'));
         !is_unknown && !is_relative_dir
     });
     changes.extend(config::from_differences(differences, running, &wanted));
@@ -211,8 +220,8 @@ fn changes_from_file(found: &FoundServer, running: &ServerConfig, file: &FleetMe
 /// A failover changes roles, so this is expected, and has no fix.
 fn role_change(found: &FoundServer, file: &ServerConfig) -> Option<Change> {
     let NodeState::Server(state) = &found.state else { return None };
-    let is_replica_in_file = file.setting("replicaof").value.words().len() == 2
-        && file.value("replicaof") != Some(cachewright_servers::value::Value::ReplicaOf(None));
+    let is_replica_in_file = file.setting(REPLICAOF).value.words().len() == 2
+        && file.value(REPLICAOF) != Some(cachewright_servers::value::Value::ReplicaOf(None));
     if state.observed.is_cluster_enabled || state.observed.is_primary() != is_replica_in_file {
         return None;
     }

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use cachewright_servers::names::{KNOWN_REPLICA, KNOWN_SENTINEL, KNOWN_SLAVE, MYID};
+
 use crate::to_spec::ImportedInstance;
 
 /// Gives an address to each sentinel that others know, and to the servers whose files are in its directory.
@@ -25,7 +27,7 @@ fn address_of_sentinel(sentinel: &ImportedInstance<'_>, all: &[ImportedInstance<
         return None;
     }
     let mut hosts = BTreeSet::new();
-    for (_, args) in all.iter().flat_map(|other| other.server.sentinel_lines("known-sentinel")) {
+    for (_, args) in all.iter().flat_map(|other| other.server.sentinel_lines(KNOWN_SENTINEL)) {
         if let [_, host, _, known_id] = args
             && known_id.value == id
         {
@@ -36,7 +38,7 @@ fn address_of_sentinel(sentinel: &ImportedInstance<'_>, all: &[ImportedInstance<
 }
 
 fn own_id<'i>(sentinel: &'i ImportedInstance<'_>) -> Option<&'i [u8]> {
-    let (_, args) = sentinel.server.sentinel_lines("myid").last()?;
+    let (_, args) = sentinel.server.sentinel_lines(MYID).last()?;
     Some(&args.first()?.value)
 }
 
@@ -49,7 +51,7 @@ fn servers_beside(
     let dir = sentinel.server.path().parent();
     let mut found = Vec::new();
     for (_, args) in
-        ["known-replica", "known-slave"].into_iter().flat_map(|name| sentinel.server.sentinel_lines(name))
+        [KNOWN_REPLICA, KNOWN_SLAVE].into_iter().flat_map(|name| sentinel.server.sentinel_lines(name))
     {
         let [_, host, port] = args else { continue };
         let Ok(port) = port.to_string_lossy().parse() else { continue };

@@ -5,6 +5,9 @@ use cachewright_model::{SettingKey, ValueOrigin};
 use cachewright_scan::ConfigKind;
 use cachewright_scan::existing::absolute_dir;
 use cachewright_servers::catalog::Version;
+use cachewright_servers::names::{
+    ANNOUNCE_IP, BIND, CLUSTER_ANNOUNCE_IP, DIR, LISTEN, PORT, PROTECTED_MODE, REPLICA_ANNOUNCE_IP,
+};
 use cachewright_servers::value::Value;
 
 use crate::to_spec::ImportedInstance;
@@ -23,31 +26,31 @@ pub(super) fn make_explicit(instance: &mut ImportedInstance<'_>) {
     let mut implied = Vec::new();
     match server.kind {
         ConfigKind::Memcached => {
-            if has_hosts && is_unset("listen") && !may_have_addresses("listen") {
-                implied.push(("listen", Value::Text("*".into())));
+            if has_hosts && is_unset(LISTEN) && !may_have_addresses(LISTEN) {
+                implied.push((LISTEN, Value::Text("*".into())));
             }
-            if is_unset("port") {
-                implied.push(("port", Value::Integer(11211)));
+            if is_unset(PORT) {
+                implied.push((PORT, Value::Integer(11211)));
             }
         }
         ConfigKind::Sentinel => {
-            if is_unset("port") {
-                implied.push(("port", Value::Integer(26379)));
+            if is_unset(PORT) {
+                implied.push((PORT, Value::Integer(26379)));
             }
         }
         ConfigKind::Server | ConfigKind::Acl if !has_hosts => {
             // Only some images turn it off, but a platform may do so for all.
-            if is_unset("protected-mode") {
-                implied.push(("protected-mode", Value::Bool(true)));
+            if is_unset(PROTECTED_MODE) {
+                implied.push((PROTECTED_MODE, Value::Bool(true)));
             }
         }
         ConfigKind::Server | ConfigKind::Acl => {
             let dir = absolute_dir(server, &instance.config).filter(|dir| server.is_public(dir));
-            implied.extend(dir.map(|dir| ("dir", Value::Text(dir.into()))));
+            implied.extend(dir.map(|dir| (DIR, Value::Text(dir.into()))));
         }
     }
-    if has_hosts && !may_have_addresses("bind") {
-        implied.extend(default_bind(instance).map(|addresses| ("bind", addresses)));
+    if has_hosts && !may_have_addresses(BIND) {
+        implied.extend(default_bind(instance).map(|addresses| (BIND, addresses)));
     }
     let mut implied: Vec<(SettingKey, Value)> = implied
         .into_iter()
@@ -74,10 +77,10 @@ fn announced_address(instance: &ImportedInstance<'_>) -> Option<SettingKey> {
     match instance.server.kind {
         _ if instance.server.is_named_container() => None,
         ConfigKind::Server if instance.endpoint.cluster.is_some() => {
-            Some(SettingKey::setting(target, "cluster-announce-ip"))
+            Some(SettingKey::setting(target, CLUSTER_ANNOUNCE_IP))
         }
-        ConfigKind::Server => Some(SettingKey::setting(target, "replica-announce-ip")),
-        ConfigKind::Sentinel => Some(SettingKey::sentinel(target, "announce-ip", None)),
+        ConfigKind::Server => Some(SettingKey::setting(target, REPLICA_ANNOUNCE_IP)),
+        ConfigKind::Sentinel => Some(SettingKey::sentinel(target, ANNOUNCE_IP, None)),
         ConfigKind::Acl | ConfigKind::Memcached => None,
     }
 }
@@ -87,12 +90,12 @@ fn default_bind(instance: &ImportedInstance<'_>) -> Option<Value> {
     let version = instance.target.versions.first;
     let is_old = version < BIND_KEEPS_PROTECTED_MODE;
     // Old servers report a missing `bind` as an empty one.
-    let has_bind = instance.value("bind").is_some_and(|bind| !is_old || !bind.to_string().is_empty());
+    let has_bind = instance.value(BIND).is_some_and(|bind| !is_old || !bind.to_string().is_empty());
     if has_bind || instance.server.kind == ConfigKind::Memcached {
         return None;
     }
     let is_protected = instance.server.kind == ConfigKind::Server
-        && instance.value("protected-mode") != Some(&Value::Bool(false))
+        && instance.value(PROTECTED_MODE) != Some(&Value::Bool(false))
         && instance.config.users.get(DEFAULT_USER).is_none_or(|user| user.permissions.nopass);
     let addresses = match version {
         _ if is_old && is_protected => "127.0.0.1",

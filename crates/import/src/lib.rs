@@ -30,6 +30,7 @@ use cachewright_scan::existing::{
 };
 use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 use cachewright_servers::catalog::{Modules, Release, Target};
+use cachewright_servers::names::LOADMODULE;
 
 pub(crate) use self::lines::{LineOutcome, LineReport};
 pub use self::managed::import_caches;
@@ -227,7 +228,7 @@ fn target(
     let mut target = target_for_import(sources, server, release, today)
         .map_err(|release| ImportError::UnsupportedRelease { path: server.path().to_owned(), release })?;
     // `check` also allows for modules that a server may have, but does not use.
-    let loads_module = server.has_modules() || server.lines().any(|(_, line)| line.has_name("loadmodule"));
+    let loads_module = server.has_modules() || server.lines().any(|(_, line)| line.has_name(LOADMODULE));
     if server.kind != ConfigKind::Memcached && !loads_module {
         target.build.modules = Modules::NONE;
     }

@@ -5,19 +5,22 @@ use std::fmt;
 use cachewright_diagnostic::{Sources, Span};
 use cachewright_model::{Derivation, LineKey};
 use cachewright_scan::ExistingServer;
+use cachewright_servers::names::{
+    ACLFILE, AUTH_FILE, AUTH_USER, ENABLE_SASL, MASTERUSER, SENTINEL_USER, SSL_VERIFY_MODE, TLS_AUTH_CLIENTS,
+};
 
 use super::Severity;
 
 /// Besides users and secrets, the settings that decide who can log in, and as which user.
 const LOGIN_SETTINGS: [&str; 8] = [
-    "aclfile",
-    "masteruser",
-    "auth-user",
-    "sentinel-user",
-    "tls-auth-clients",
-    "enable-sasl",
-    "auth-file",
-    "ssl_verify_mode",
+    ACLFILE,
+    MASTERUSER,
+    AUTH_USER,
+    SENTINEL_USER,
+    TLS_AUTH_CLIENTS,
+    ENABLE_SASL,
+    AUTH_FILE,
+    SSL_VERIFY_MODE,
 ];
 
 /// Whether the setting or user decides who can log in.

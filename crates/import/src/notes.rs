@@ -7,9 +7,10 @@ use cachewright_compile::Compiled;
 use cachewright_diagnostic::{Level, Sources, Span, Tag, quoted_list};
 use cachewright_model::peers::Resolver;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{Setting, UnknownScope};
+use cachewright_model::{ReadConfig, Setting, UnknownScope};
 use cachewright_scan::existing::ImportedSecrets;
 use cachewright_scan::{ConfigKind, Stack};
+use cachewright_servers::names::{AUTH_FILE, DIR, ENABLE_SASL, RENAME_COMMAND, REQUIREPASS};
 
 use super::ImportedSpec;
 use super::lines::{LineOutcome, LineReport, Place};
@@ -157,7 +158,7 @@ pub(super) fn shared_variables(
     for (index, Rendered { node, .. }) in
         nodes.iter().filter(|(_, rendered)| rendered.node.deployment.is_server())
     {
-        if let Some(SecretRef::Env(name)) = node.setting("requirepass").and_then(Setting::secret) {
+        if let Some(SecretRef::Env(name)) = node.setting(REQUIREPASS).and_then(Setting::secret) {
             deployments.entry(name).or_default().insert(node.group_dir());
             if instances[*index].has_unidentified_source(name) {
                 ambiguous.insert(name.as_str());
@@ -230,7 +231,7 @@ pub(super) fn about_server(
     if let Some(dir) = instance.data_dir()
         && server.kind == ConfigKind::Server
         && !server.is_named_container()
-        && node.is_some_and(|node| node.config.text("dir").as_ref() != Some(&dir))
+        && node.is_some_and(|node| node.config.text(DIR).as_ref() != Some(&dir))
         && instances.iter().filter(|other| other.data_dir().as_ref() == Some(&dir)).count() > 1
     {
         add(
@@ -243,7 +244,7 @@ pub(super) fn about_server(
         add(severity, &message);
     }
     let is_expanded = |span| sources.line(sources.resolve(span)).contains('$');
-    if let Some(password) = instance.deployment.shared_settings.get("requirepass")
+    if let Some(password) = instance.deployment.shared_settings.get(REQUIREPASS)
         && password.secret().is_none()
         && password.value_span.is_some_and(is_expanded)
     {
@@ -252,16 +253,16 @@ pub(super) fn about_server(
             "its password variable is empty here, so the spec has no login: add one if you set it",
         );
     }
-    if instance.value("enable-sasl").is_some() {
+    if instance.value(ENABLE_SASL).is_some() {
         add(
             Severity::Unknown,
             "the spec requires a SASL login, but has no accounts: set them up on the host",
         );
     }
-    if instance.value("auth-file").is_some() {
+    if instance.value(AUTH_FILE).is_some() {
         add(Severity::Warning, "the spec refers to the `auth-file`, but does not create it");
     }
-    let renames = instance.config.setting("rename-command").value;
+    let renames = instance.config.setting(RENAME_COMMAND).value;
     if renames.lines().iter().any(|line| line.to_args().get(1).is_some_and(|name| !name.is_empty())) {
         add(Severity::Warning, "everyone who can read the spec knows the new names in `rename-command`");
     }

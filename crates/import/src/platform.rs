@@ -9,6 +9,12 @@ use cachewright_model::runtime::{NetworkMode, PortScope};
 use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, LineKey, is_loopback};
 use cachewright_scan::{ConfigKind, ExistingServer};
+use cachewright_servers::names::{
+    ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, ANNOUNCE_PORT, BIND, CLUSTER_ANNOUNCE_BUS_PORT,
+    CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT, CLUSTER_ANNOUNCE_TLS_PORT, DAEMON,
+    DAEMONIZE, DIR, LISTEN, LOGFILE, PIDFILE, PORT, REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT,
+    RESOLVE_HOSTNAMES, SSL_CHAIN_CERT, SUPERVISED, SYSLOG_ENABLED, TLS_CERT_FILE, USER,
+};
 use cachewright_servers::value::Value;
 
 use super::lines::LineOutcome;
@@ -17,26 +23,26 @@ use crate::to_spec::{ImportedInstance, SpecDraft};
 
 /// In a container, the spec decides how the server is reached and supervised. Old names and addresses would be wrong.
 const PROVIDED_SETTINGS: [&str; 20] = [
-    "announce-hostnames",
-    "announce-ip",
-    "announce-port",
-    "bind",
-    "cluster-announce-bus-port",
-    "cluster-announce-hostname",
-    "cluster-announce-ip",
-    "cluster-announce-port",
-    "cluster-announce-tls-port",
-    "daemon",
-    "daemonize",
-    "dir",
-    "listen",
-    "logfile",
-    "pidfile",
-    "replica-announce-ip",
-    "replica-announce-port",
-    "resolve-hostnames",
-    "supervised",
-    "syslog-enabled",
+    ANNOUNCE_HOSTNAMES,
+    ANNOUNCE_IP,
+    ANNOUNCE_PORT,
+    BIND,
+    CLUSTER_ANNOUNCE_BUS_PORT,
+    CLUSTER_ANNOUNCE_HOSTNAME,
+    CLUSTER_ANNOUNCE_IP,
+    CLUSTER_ANNOUNCE_PORT,
+    CLUSTER_ANNOUNCE_TLS_PORT,
+    DAEMON,
+    DAEMONIZE,
+    DIR,
+    LISTEN,
+    LOGFILE,
+    PIDFILE,
+    REPLICA_ANNOUNCE_IP,
+    REPLICA_ANNOUNCE_PORT,
+    RESOLVE_HOSTNAMES,
+    SUPERVISED,
+    SYSLOG_ENABLED,
 ];
 
 /// The keys of a pod that decide where it runs, or whether it can, and what replaces each.
@@ -138,7 +144,7 @@ pub(super) fn withhold_provided(instance: &mut ImportedInstance<'_>) {
         instance.lines.deciding.keys().filter(|key| provides(instance, key)).cloned().collect();
     for key in provided {
         // Addresses that could not be read may be narrower than the platform's, so they keep their own note.
-        let is_address = matches!(key.name(), "bind" | "listen");
+        let is_address = matches!(key.name(), BIND | LISTEN);
         if !(is_address && instance.withheld.contains_key(&key)) {
             instance.withheld.insert(key, LineOutcome::Provided);
         }
@@ -150,11 +156,9 @@ pub(super) fn provides(instance: &ImportedInstance<'_>, key: &LineKey) -> bool {
     let LineKey::Setting(setting) = key else { return false };
     instance.platform.has_containers()
         && match setting.name() {
-            "user" => instance.server.kind == ConfigKind::Memcached,
+            USER => instance.server.kind == ConfigKind::Memcached,
             // All containers of a cluster have the same port.
-            "port" => {
-                instance.endpoint.cluster.is_some() && instance.value("port") != Some(&Value::Integer(0))
-            }
+            PORT => instance.endpoint.cluster.is_some() && instance.value(PORT) != Some(&Value::Integer(0)),
             name => PROVIDED_SETTINGS.contains(&name),
         }
 }
@@ -197,7 +201,7 @@ pub(super) fn notes(instances: &[ImportedInstance<'_>], draft: &SpecDraft, sourc
             );
         }
         let has_certificate =
-            instance.value("tls-cert-file").is_some() || instance.value("ssl_chain_cert").is_some();
+            instance.value(TLS_CERT_FILE).is_some() || instance.value(SSL_CHAIN_CERT).is_some();
         if has_certificate {
             notes.push(Note::warning(
                 "the pods of the spec read certificates from its own Secret: to keep another, set `container.tls-secret`",

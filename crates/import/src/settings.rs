@@ -8,12 +8,16 @@ use cachewright_model::peers::Network;
 use cachewright_model::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
 use cachewright_model::{Derivation, LineKey, UnknownScope};
 use cachewright_scan::ConfigKind;
+use cachewright_servers::names::{
+    ACLFILE, CLUSTER_ENABLED, DIR, INCLUDE, MASTERAUTH, MASTERUSER, PRIMARYAUTH, PRIMARYUSER, REPLICAOF,
+    REQUIREPASS,
+};
 
 use super::rendered::Rendered;
 use crate::to_spec::{ImportedInstance, SpecDraft, same_value, set_path, set_path_with_span, user_record};
 
-const REPLICA_PASSWORD: [&str; 2] = ["masterauth", "primaryauth"];
-const REPLICA_USER: [&str; 2] = ["masteruser", "primaryuser"];
+const REPLICA_PASSWORD: [&str; 2] = [MASTERAUTH, PRIMARYAUTH];
+const REPLICA_USER: [&str; 2] = [MASTERUSER, PRIMARYUSER];
 
 /// The name of a node, and its settings.
 type NodeSettings = (String, RawTable);
@@ -86,18 +90,18 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
         }
         let Some(RawNode { mut value, span }) = instance.spec_value(key) else { continue };
         match key.name() {
-            "replicaof" => continue,
+            REPLICAOF => continue,
             // References to files stay only if we could not read them.
-            "aclfile" if instance.config.users.incomplete_reason().is_none() => {
+            ACLFILE if instance.config.users.incomplete_reason().is_none() => {
                 if let Some(path) = acl_file_to_keep(instance) {
-                    settings.set("aclfile", overriding(RawValue::Text(path), span), span);
+                    settings.set(ACLFILE, overriding(RawValue::Text(path), span), span);
                 }
                 continue;
             }
-            "include" if server.unknowns.iter().all(|unknown| unknown.scope != UnknownScope::AnySetting) => {
+            INCLUDE if server.unknowns.iter().all(|unknown| unknown.scope != UnknownScope::AnySetting) => {
                 continue;
             }
-            "dir" => {
+            DIR => {
                 // A sentinel has no data, and its usual `dir /tmp` is no place for its working file.
                 // Containers on the host's network become neighbors on one host, but each had a file system of its own.
                 if server.kind != ConfigKind::Sentinel
@@ -112,7 +116,7 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
         }
         // A spec can only change a derived setting with `{ override = … }`. A platform only has defaults.
         let is_derived = node.derivation(key).is_some_and(|from| from != Derivation::Platform);
-        if is_derived || key.name() == "cluster-enabled" {
+        if is_derived || key.name() == CLUSTER_ENABLED {
             value = overriding(value, span);
         }
         settings.set(key.name_in(&node.config.target), value, span);
@@ -202,7 +206,7 @@ fn share_replica_login(nodes: &mut [NodeSettings], primaries: &BTreeSet<String>,
     let mut logins =
         nodes.iter().filter(|(id, _)| !primaries.contains(id)).map(|(_, settings)| login(settings));
     let Some(shared) = logins.next() else { return };
-    let needs_login = has_users || nodes.iter().all(|(_, settings)| settings.get("requirepass").is_some());
+    let needs_login = has_users || nodes.iter().all(|(_, settings)| settings.get(REQUIREPASS).is_some());
     if !needs_login || !logins.all(|other| same_value(&other, &shared)) {
         return;
     }
@@ -216,10 +220,10 @@ fn share_replica_login(nodes: &mut [NodeSettings], primaries: &BTreeSet<String>,
 
 /// Removes `requirepass` and `masterauth` if they are equal on all nodes, and returns the password.
 fn take_replication_password(nodes: &mut [NodeSettings]) -> Option<RawValue> {
-    let password = nodes.first()?.1.get("requirepass")?.value.clone();
+    let password = nodes.first()?.1.get(REQUIREPASS)?.value.clone();
     let is_shared = nodes.iter().all(|(_, settings)| {
         let is_same = |name: &str| settings.get(name).is_some_and(|node| same_value(&node.value, &password));
-        is_same("requirepass")
+        is_same(REQUIREPASS)
             && REPLICA_PASSWORD.into_iter().any(is_same)
             && REPLICA_USER.iter().all(|name| settings.get(name).is_none())
     });
@@ -227,7 +231,7 @@ fn take_replication_password(nodes: &mut [NodeSettings]) -> Option<RawValue> {
         return None;
     }
     for (_, settings) in nodes {
-        settings.entries.retain(|key, _| key != "requirepass" && !REPLICA_PASSWORD.contains(&key.as_str()));
+        settings.entries.retain(|key, _| key != REQUIREPASS && !REPLICA_PASSWORD.contains(&key.as_str()));
     }
     Some(password)
 }

@@ -11,6 +11,9 @@ use cachewright_model::{
 };
 use cachewright_scan::ConfigKind;
 use cachewright_scan::server::source_span;
+use cachewright_servers::names::{
+    ACLFILE, DIR, INCLUDE, LOADMODULE, LOGFILE, MONITOR, REPLICAOF, REQUIREPASS,
+};
 use cachewright_servers::value::Value;
 
 use super::lines::{LineOutcome, LineReport, Place, is_login};
@@ -68,8 +71,8 @@ pub(super) fn compare(
             );
         }
         if instance.server.kind == ConfigKind::Memcached {
-            let key = LineKey::Setting(SettingKey::Setting("logfile".to_owned()));
-            for (source, line) in instance.server.lines().filter(|(_, line)| line.has_name("logfile")) {
+            let key = LineKey::Setting(SettingKey::Setting(LOGFILE.to_owned()));
+            for (source, line) in instance.server.lines().filter(|(_, line)| line.has_name(LOGFILE)) {
                 report(source_span(source, line.span()), Some(&key), LineOutcome::WrapperOnly);
             }
         }
@@ -94,7 +97,7 @@ fn translate_primaries(
     config: &mut ServerConfig,
     address_in_spec: impl Fn(&str, u16) -> Option<[String; 2]>,
 ) {
-    let entries = config.entries().filter(|(key, _)| matches!(key.name(), "replicaof" | "monitor"));
+    let entries = config.entries().filter(|(key, _)| matches!(key.name(), REPLICAOF | MONITOR));
     let entries: Vec<_> = entries.map(|(key, entry)| (key.clone(), entry.clone())).collect();
     for (key, entry) in entries {
         if entry.value.known().is_none_or(|value| *value == Value::ReplicaOf(None)) {
@@ -127,9 +130,9 @@ fn severity(
         // The containers of a spec are new ones anyway.
         (Some(key), LineOutcome::Rederived(_)) if !server.is_named_container() => match key.name() {
             // A relative directory may be the derived one, and a sentinel has no data.
-            "dir" => server.kind == ConfigKind::Server && instance.data_dir().is_some(),
+            DIR => server.kind == ConfigKind::Server && instance.data_dir().is_some(),
             // Its users are compared instead.
-            "aclfile" => false,
+            ACLFILE => false,
             _ => true,
         },
         _ => false,
@@ -151,13 +154,13 @@ fn skipped_outcome(line: &SkippedLine, sources: &Sources) -> LineOutcome {
 fn line_outcome(key: &LineKey, instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> LineOutcome {
     let derivation = if let LineKey::Setting(key) = key { node.derivation(key) } else { None };
     let is_equal = match key.name() {
-        "aclfile" if instance.server.live.is_some() && !instance.agrees_with(&node.config, key) => {
+        ACLFILE if instance.server.live.is_some() && !instance.agrees_with(&node.config, key) => {
             return LineOutcome::Rederived(Derivation::Users);
         }
         // The lines of the files that they name are compared instead.
-        "include" | "aclfile" if !node.has(key) => return LineOutcome::Redundant,
+        INCLUDE | ACLFILE if !node.has(key) => return LineOutcome::Redundant,
         // Declared users carry the password.
-        "requirepass" if node.node.deployment.is_server() && !node.node.deployment.users.is_empty() => {
+        REQUIREPASS if node.node.deployment.is_server() && !node.node.deployment.users.is_empty() => {
             let has_password = instance.agrees_with(&node.config, &LineKey::User(DEFAULT_USER.to_owned()));
             if has_password && instance.server.live.is_some() && !instance.agrees_with(&node.config, key) {
                 return LineOutcome::Rederived(Derivation::Users);
@@ -189,12 +192,12 @@ fn other_differences(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> Ve
     keys.extend(differences.users.iter().filter_map(|user| Some(LineKey::User(user.name()?.to_owned()))));
     if instance.platform.has_containers() {
         // It only holds the users.
-        keys.remove(&LineKey::Setting(SettingKey::Setting("aclfile".to_owned())));
+        keys.remove(&LineKey::Setting(SettingKey::Setting(ACLFILE.to_owned())));
     }
     keys.retain(|key| !instance.lines.deciding.contains_key(key));
     // A deployment has the modules of its primary on all nodes.
     let gains_module = differences.modules.iter().any(|module| module.old.is_none());
-    let loadmodule = LineKey::Setting(SettingKey::Setting("loadmodule".to_owned()));
+    let loadmodule = LineKey::Setting(SettingKey::Setting(LOADMODULE.to_owned()));
     let default_user = LineKey::User(DEFAULT_USER.to_owned());
     let outcome = |key: &LineKey| match key {
         _ if *key == default_user || !node.has(key) => LineOutcome::Different,

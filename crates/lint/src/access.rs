@@ -4,8 +4,11 @@ use std::net::IpAddr;
 
 use cachewright_diagnostic::Span;
 use cachewright_model::users::{AclSelector, DEFAULT_USER, Permissions};
-use cachewright_model::{Deployment, Model, Node, Origin, Setting, SettingValue, Settings, User};
+use cachewright_model::{Deployment, Model, Node, Origin, ReadConfig, Setting, SettingValue, Settings, User};
 use cachewright_servers::catalog::Version;
+use cachewright_servers::names::{
+    ACLFILE, BIND, PORT, PROTECTED_MODE, REQUIREPASS, TLS_AUTH_CLIENTS, TLS_PORT, USER,
+};
 use cachewright_servers::text::acl::{AclRule, write_rule};
 use cachewright_servers::value::Value;
 
@@ -31,15 +34,15 @@ pub(super) fn has_invalid_users(deployment: &Deployment) -> bool {
         "users",
         "config",
         "profiles",
-        "requirepass",
-        "aclfile",
-        "user",
+        REQUIREPASS,
+        ACLFILE,
+        USER,
     ])
 }
 
 /// Whether a setting that affects who gets in could not be read.
 pub(super) fn has_invalid_auth_settings(deployment: &Deployment) -> bool {
-    has_invalid_users(deployment) || deployment.has_invalid(&["bind", "protected-mode"])
+    has_invalid_users(deployment) || deployment.has_invalid(&[BIND, PROTECTED_MODE])
 }
 
 /// The default user, if users are declared or derived.
@@ -58,7 +61,7 @@ pub(super) fn password_step(deployment: &Deployment) -> &'static str {
     } else if deployment
         .nodes
         .iter()
-        .any(|node| deployment.config_for(node).text("aclfile").is_some_and(|path| !path.is_empty()))
+        .any(|node| deployment.config_for(node).text(ACLFILE).is_some_and(|path| !path.is_empty()))
     {
         "add `user default on >PASSWORD ~* &* +@all` to its ACL file, which overrides `requirepass`"
     } else {
@@ -81,7 +84,7 @@ pub(super) fn authentication(deployment: &Deployment, node: &Node) -> Authentica
     if has_unmanaged_users(deployment, node) {
         return Authentication::Unknown;
     }
-    match deployment.setting(node, "requirepass").filter(|setting| is_non_empty(setting)) {
+    match deployment.setting(node, REQUIREPASS).filter(|setting| is_non_empty(setting)) {
         Some(setting) => Authentication::Required(setting.origin.span().unwrap_or(node.span)),
         None => Authentication::NotRequired,
     }
@@ -94,7 +97,7 @@ pub(super) fn has_unmanaged_users(deployment: &Deployment, node: &Node) -> bool 
             .setting(node, name)
             .is_some_and(|setting| is_non_empty(setting) && !matches!(setting.origin, Origin::Derived(..)))
     };
-    is_explicit("aclfile") && !deployment.declares_users() || is_explicit("user")
+    is_explicit(ACLFILE) && !deployment.declares_users() || is_explicit(USER)
 }
 
 /// Whether the user needs no password. Passwords are written after `nopass`, and cancel it.
@@ -106,9 +109,9 @@ pub(super) fn is_passwordless(deployment: &Deployment, user: &User) -> bool {
 /// Whether protected mode refuses other hosts if no password is needed.
 pub(super) fn protected_mode_applies(deployment: &Deployment, node: &Node) -> bool {
     let value = |name| deployment.setting(node, name).map(|setting| &setting.value);
-    let off = value("protected-mode") == Some(&SettingValue::Value(Value::Bool(false)));
-    let bound = !matches!(value("bind"), None | Some(SettingValue::Value(Value::Addresses(_))))
-        || matches!(value("bind"), Some(SettingValue::Value(Value::Addresses(list))) if !list.is_empty());
+    let off = value(PROTECTED_MODE) == Some(&SettingValue::Value(Value::Bool(false)));
+    let bound = !matches!(value(BIND), None | Some(SettingValue::Value(Value::Addresses(_))))
+        || matches!(value(BIND), Some(SettingValue::Value(Value::Addresses(list))) if !list.is_empty());
     !off && (deployment.target.versions.first >= PROTECTED_MODE_IGNORES_BIND || !bound)
 }
 
@@ -152,14 +155,13 @@ pub(super) enum Reachability {
 pub(super) fn node_reachability(model: &Model, shared: &Settings, node: &Node) -> Option<Reachability> {
     let setting = |name| node.overrides.get(name).or_else(|| shared.get(name));
     // Without any TCP port, only its Unix socket is left.
-    let has_no_port =
-        setting("port").is_some_and(|port| port.value == SettingValue::Value(Value::Integer(0)));
-    if has_no_port && setting("tls-port").and_then(Setting::port).is_none() {
+    let has_no_port = setting(PORT).is_some_and(|port| port.value == SettingValue::Value(Value::Integer(0)));
+    if has_no_port && setting(TLS_PORT).and_then(Setting::port).is_none() {
         return Some(Reachability::Host);
     }
     let host = model.host(node.host).address.value.as_str();
     // A server without `bind` listens on all addresses.
-    let Some(bind) = setting("bind") else {
+    let Some(bind) = setting(BIND) else {
         return Some(address_reachability(host).max(Reachability::Network));
     };
     let SettingValue::Value(Value::Addresses(addresses)) = &bind.value else { return None };
@@ -222,10 +224,10 @@ pub(super) fn requires_client_certificate(deployment: &Deployment, node: &Node) 
         Some(SettingValue::Value(Value::Integer(number))) => Some(*number),
         _ => None,
     };
-    let plain = number("port") != Some(0);
-    let auth = deployment.setting(node, "tls-auth-clients").map(|setting| &setting.value);
+    let plain = number(PORT) != Some(0);
+    let auth = deployment.setting(node, TLS_AUTH_CLIENTS).map(|setting| &setting.value);
     let is_required = matches!(auth, None | Some(SettingValue::Value(Value::Enum("yes"))));
-    !plain && number("tls-port").is_some_and(|port| port != 0) && is_required
+    !plain && number(TLS_PORT).is_some_and(|port| port != 0) && is_required
 }
 
 /// A rule in the servers' syntax, without secrets.

@@ -11,6 +11,10 @@ use cachewright_servers::catalog::sentinel::{
     SentinelDirective, SentinelRepeat, SentinelScope, directive as sentinel_directive,
 };
 use cachewright_servers::catalog::{Directive, SpecialSyntax, Target, acl};
+use cachewright_servers::names::{
+    ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, ANNOUNCE_PORT, CURRENT_EPOCH, DENY_SCRIPTS_RECONFIG, MONITOR, MYID,
+    RESOLVE_HOSTNAMES, SENTINEL_PASS, SENTINEL_USER, USER,
+};
 use cachewright_servers::text::acl::read_conf_user;
 use cachewright_servers::text::conf::{Arg, ConfDirective, ConfDoc, ConfLineKind};
 use cachewright_servers::text::{ByteRange, SyntaxErrorKind};
@@ -260,14 +264,14 @@ impl<'d> Validator<'d> {
     fn validate_sentinel_lines(&mut self) -> Option<usize> {
         let queue = std::mem::take(&mut self.deferred_sentinel_lines);
         let resolved = queue.iter().any(|(_, line)| {
-            matches!(line.args.as_slice(), [name, yes] if lowercase(name) == "resolve-hostnames" && lowercase(yes) == "yes")
+            matches!(line.args.as_slice(), [name, yes] if lowercase(name) == RESOLVE_HOSTNAMES && lowercase(yes) == "yes")
         });
         let names = if resolved { HostnamePolicy::Resolved } else { HostnamePolicy::AddressesOnly };
         let target = self.target;
         let rank = |line: &ConfDirective| {
             let name = line.args.first().map(lowercase).unwrap_or_default();
             match sentinel_directive(target, &name) {
-                _ if name == "monitor" => 1,
+                _ if name == MONITOR => 1,
                 Some(directive) if PRE_MONITOR_DIRECTIVES.contains(&directive.name) => 0,
                 _ => 2,
             }
@@ -291,15 +295,15 @@ impl<'d> Validator<'d> {
 
 /// The directives that Sentinel reads before its primaries (preMonitorCfgName in sentinel.c of 7.0.15).
 const PRE_MONITOR_DIRECTIVES: [&str; 9] = [
-    "announce-ip",
-    "announce-port",
-    "deny-scripts-reconfig",
-    "sentinel-user",
-    "sentinel-pass",
-    "current-epoch",
-    "myid",
-    "resolve-hostnames",
-    "announce-hostnames",
+    ANNOUNCE_IP,
+    ANNOUNCE_PORT,
+    DENY_SCRIPTS_RECONFIG,
+    SENTINEL_USER,
+    SENTINEL_PASS,
+    CURRENT_EPOCH,
+    MYID,
+    RESOLVE_HOSTNAMES,
+    ANNOUNCE_HOSTNAMES,
 ];
 
 fn validate_sentinel_line(
@@ -352,7 +356,7 @@ fn settings(doc: &ConfDoc, target: &Target) -> FileSettings {
     let mut settings = FileSettings::default();
     for (_, line) in doc.directives() {
         let Some(directive) = catalog::directive(target, &line.lowercase_name()) else { continue };
-        settings.has_user_lines |= line.has_name("user");
+        settings.has_user_lines |= line.has_name(USER);
         let Some(facts) = directive.revisions_in(target.versions).last() else { continue };
         let args = line.args.iter().map(|arg| arg.value.as_slice()).collect();
         lines.entry(facts.name).or_insert_with(|| (directive, Vec::new())).1.push(args);

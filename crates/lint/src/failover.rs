@@ -7,6 +7,7 @@ use cachewright_diagnostic::{Span, Suggestion};
 use cachewright_model::failover::{can_be_promoted, replication_groups};
 use cachewright_model::spec::Survives;
 use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Monitor, Node, Topology};
+use cachewright_servers::names::{MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE};
 
 use super::nodes::{matching_nodes, sentinel_set};
 
@@ -139,9 +140,9 @@ pub(super) fn possible_primaries(deployment: &Deployment) -> Vec<(&Node, usize)>
 
 /// How many replicas a node needs to accept writes; `None` if it needs none.
 pub(super) fn min_replicas_to_write(server: &EffectiveConfig<'_>) -> Option<i128> {
-    let required = server.configured_integer("min-replicas-to-write").filter(|number| *number > 0)?;
+    let required = server.configured_integer(MIN_REPLICAS_TO_WRITE).filter(|number| *number > 0)?;
     // `min-replicas-max-lag 0` also disables the requirement (`refreshGoodSlavesCount` in replication.c).
-    (server.configured_integer("min-replicas-max-lag") != Some(0)).then_some(required)
+    (server.configured_integer(MIN_REPLICAS_MAX_LAG) != Some(0)).then_some(required)
 }
 
 /// Whether any node of a deployment needs replicas to accept writes.

@@ -3,6 +3,9 @@
 use cachewright_diagnostic::Span;
 use cachewright_model::{Deployment, HostId, Model, Node, Setting};
 use cachewright_servers::catalog::memcached::{OptionFacts, option};
+use cachewright_servers::names::{
+    AUTH_FILE, ENABLE_SASL, ENABLE_SSL, LISTEN, PORT, SSL_VERIFY_MODE, UNIX_SOCKET,
+};
 use cachewright_servers::value::NO_TLS_PREFIX;
 
 use super::access::{Reachability, address_reachability};
@@ -97,26 +100,26 @@ impl<'m> MemcachedServer<'m> {
     }
 
     fn listens_on_tcp(&self) -> bool {
-        self.lacks("unix-socket") && !self.is_unknown(&["listen"])
+        self.lacks(UNIX_SOCKET) && !self.is_unknown(&[LISTEN])
     }
 
     /// `None` if it listens on a Unix socket, or if its addresses have their own ports.
     pub(super) fn only_tcp_port(&self) -> Option<u16> {
         let has_one = self.listens_on_tcp()
-            && !self.is_unknown(&["port"])
+            && !self.is_unknown(&[PORT])
             && self.listen_entries().all(|entry| strip_port(entry) == entry);
         has_one.then_some(self.node.port)
     }
 
     /// Whether clients need a login or a certificate. `None` if that is unknown.
     pub(super) fn requires_authentication(&self) -> Option<bool> {
-        if self.is_unknown(&["enable-sasl", "auth-file", "enable-ssl", "ssl_verify_mode"]) {
+        if self.is_unknown(&[ENABLE_SASL, AUTH_FILE, ENABLE_SSL, SSL_VERIFY_MODE]) {
             return None;
         }
-        let logins = ["enable-sasl", "auth-file"].iter().any(|name| self.option(name).is_some());
+        let logins = [ENABLE_SASL, AUTH_FILE].iter().any(|name| self.option(name).is_some());
         // With `ssl_verify_mode` 0, no client certificate is requested, and with 1 it is optional.
-        let verified = self.explicit_number("ssl_verify_mode").is_some_and(|(mode, _)| mode > 1);
-        Some(logins || (self.option("enable-ssl").is_some() && verified && !self.is_reachable_without_tls()))
+        let verified = self.explicit_number(SSL_VERIFY_MODE).is_some_and(|(mode, _)| mode > 1);
+        Some(logins || (self.option(ENABLE_SSL).is_some() && verified && !self.is_reachable_without_tls()))
     }
 
     /// Whether other hosts can reach an address without TLS.
@@ -127,7 +130,7 @@ impl<'m> MemcachedServer<'m> {
 
     /// The addresses that it listens on, without ports and brackets.
     pub(super) fn addresses(&self) -> impl Iterator<Item = &'m str> {
-        let default = if self.lacks("listen") { Some("*") } else { None };
+        let default = if self.lacks(LISTEN) { Some("*") } else { None };
         self.listen_entries()
             .map(|address| strip_port(address.strip_prefix(NO_TLS_PREFIX).unwrap_or(address)))
             .chain(default)
@@ -135,7 +138,7 @@ impl<'m> MemcachedServer<'m> {
 
     /// The addresses that it listens on, as written.
     fn listen_entries(&self) -> impl Iterator<Item = &'m str> {
-        let listen = self.option("listen").into_iter().flat_map(Setting::lines);
+        let listen = self.option(LISTEN).into_iter().flat_map(Setting::lines);
         let lists = listen.flatten();
         lists.flat_map(|list| list.split([',', ';'])).map(str::trim)
     }

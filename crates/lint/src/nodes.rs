@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Span, Spanned, quoted_list};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Node, Shard, Topology};
+use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Node, ReadConfig, Shard, Topology};
+use cachewright_servers::names::CLUSTER_ENABLED;
 use cachewright_servers::text::sysctl::to_dotted_name;
 use cachewright_servers::value::{StartupError, file_rules, tls_startup_error};
 
@@ -73,7 +74,7 @@ pub(super) fn describe_nodes(nodes: &[EffectiveConfig<'_>]) -> String {
 pub(super) fn is_cluster_enabled(deployment: &Deployment) -> bool {
     // Rules ask this for each node, so it must not go through all of them.
     deployment.in_cluster()
-        || deployment.configs().next().is_some_and(|server| server.bool_equals("cluster-enabled", true))
+        || deployment.configs().next().is_some_and(|server| server.bool_equals(CLUSTER_ENABLED, true))
 }
 
 /// The declared purpose, if it is one whose data cannot be recomputed: a store or a queue.

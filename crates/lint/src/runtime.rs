@@ -5,7 +5,10 @@ use std::path::PathBuf;
 
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_model::runtime::{Mount, PortScope, PublishedPort, Runtime};
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{
+    BIND, DAEMON, DAEMONIZE, DIR, LISTEN, MAXMEMORY, MEMORY_LIMIT, PORT, REPLICAOF, REQUIREPASS, TLS_PORT,
+};
 use cachewright_servers::value::Value;
 
 use super::access::{
@@ -101,22 +104,22 @@ impl<'m> HostedServer<'m> {
             Program::Memcached(memcached) => {
                 return Some(Listeners { plain: Some(memcached.only_tcp_port()?), tls: None });
             }
-            Program::Redis(config) | Program::Sentinel(config) => (enabled(config.number("port")?), config),
+            Program::Redis(config) | Program::Sentinel(config) => (enabled(config.number(PORT)?), config),
         };
-        Some(Listeners { plain, tls: enabled(config.number("tls-port")?) })
+        Some(Listeners { plain, tls: enabled(config.number(TLS_PORT)?) })
     }
 
     /// The `bind` or `listen` setting, if it only has loopback addresses.
     pub(super) fn loopback_bind(&self) -> Option<Span> {
         let (reach, span) = match self.program {
             Program::Redis(config) | Program::Sentinel(config) => {
-                config.value("bind")?;
+                config.value(BIND)?;
                 (
                     node_reachability(self.model, &config.deployment.shared_settings, config.node),
-                    config.span("bind"),
+                    config.span(BIND),
                 )
             }
-            Program::Memcached(memcached) => (memcached.reachability(self.model), self.written_at("listen")),
+            Program::Memcached(memcached) => (memcached.reachability(self.model), self.written_at(LISTEN)),
         };
         if reach == Some(Reachability::Host) { span } else { None }
     }
@@ -150,35 +153,35 @@ impl<'m> HostedServer<'m> {
                 }
             }
             Program::Sentinel(config) => {
-                if self.runtime.declares_default_user || config.deployment.has_invalid(&["requirepass"]) {
+                if self.runtime.declares_default_user || config.deployment.has_invalid(&[REQUIREPASS]) {
                     return None;
                 }
-                Some(config.setting("requirepass").is_some_and(is_non_empty))
+                Some(config.setting(REQUIREPASS).is_some_and(is_non_empty))
             }
         }
     }
 
     pub(super) fn is_replica(&self) -> bool {
-        matches!(self.redis().and_then(|config| config.value("replicaof")), Some(Value::ReplicaOf(Some(_))))
+        matches!(self.redis().and_then(|config| config.value(REPLICAOF)), Some(Value::ReplicaOf(Some(_))))
     }
 
     /// The setting that makes it fork into the background.
     pub(super) fn daemonize_span(&self) -> Option<Span> {
         match self.config() {
-            Some(config) if config.bool_equals("daemonize", true) => config.span("daemonize"),
+            Some(config) if config.bool_equals(DAEMONIZE, true) => config.span(DAEMONIZE),
             Some(_) => None,
-            None => self.written_at("daemon"),
+            None => self.written_at(DAEMON),
         }
     }
 
     /// `maxmemory` or memcached's `-m` in bytes, if the user sets it.
     pub(super) fn max_memory(&self) -> Option<Spanned<u64>> {
         if let Program::Memcached(memcached) = self.program {
-            let (megabytes, span) = memcached.explicit_number("memory-limit")?;
+            let (megabytes, span) = memcached.explicit_number(MEMORY_LIMIT)?;
             return Some(Spanned::new(u64::try_from(megabytes).ok()?.checked_mul(1 << 20)?, span));
         }
-        let bytes = self.redis()?.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
-        Some(Spanned::new(bytes, self.written_at("maxmemory")?))
+        let bytes = self.redis()?.bytes(MAXMEMORY).filter(|bytes| *bytes > 0)?;
+        Some(Spanned::new(bytes, self.written_at(MAXMEMORY)?))
     }
 
     /// The absolute path of `dir`. `None` if it, or what is mounted there, is unknown.
@@ -187,7 +190,7 @@ impl<'m> HostedServer<'m> {
             return None;
         }
         let config = self.redis()?;
-        let dir = if self.is_unset("dir") { "." } else { config.text("dir")? };
+        let dir = if self.is_unset(DIR) { "." } else { config.text(DIR)? };
         let path: PathBuf =
             self.runtime.working_dir.clone().unwrap_or_default().join(dir).components().collect();
         // `components` does not resolve `..`, so such a path cannot be compared with mount points.

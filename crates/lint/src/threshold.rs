@@ -1,7 +1,7 @@
 //! The common form of rules that compare one setting with a fixed value.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Rule};
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
 
 use super::nodes::{describe_nodes, group_by_span};
 

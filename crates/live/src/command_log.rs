@@ -10,6 +10,7 @@ use ::redis::{Arg, Pipeline};
 use cachewright_diagnostic::MASK;
 use cachewright_diagnostic::output::table::truncate;
 use cachewright_model::spec::secrets::{is_secret_directive, mentions_secret};
+use cachewright_servers::names::{RENAME_COMMAND, REPLICAOF, SLAVEOF};
 use tracing::Level;
 
 use crate::{Address, ConnectOptions, HELLO_CHANNEL};
@@ -103,8 +104,7 @@ impl Drop for CommandLog {
 fn describe(words: &[String]) -> String {
     let lowercase: Vec<String> = words.iter().map(|word| word.to_ascii_lowercase()).collect();
     let lowercase: Vec<&str> = lowercase.iter().map(String::as_str).collect();
-    let is_secret =
-        |name: &str| is_secret_directive(name) || mentions_secret(name) || name == "rename-command";
+    let is_secret = |name: &str| is_secret_directive(name) || mentions_secret(name) || name == RENAME_COMMAND;
     let shown = match lowercase.as_slice() {
         ["config", "set", name, _]
         | ["sentinel", "set", _, name, _]
@@ -116,8 +116,8 @@ fn describe(words: &[String]) -> String {
         ["sentinel", "set" | "config", ..] => 4,
         ["config", "set", ..] | ["acl", "setuser" | "deluser", ..] | ["migrate", ..] => 3,
         [
-            "client" | "cluster" | "command" | "config" | "failover" | "info" | "pubsub" | "replicaof"
-            | "scan" | "select" | "sentinel" | "slaveof" | "slowlog" | "wait",
+            "client" | "cluster" | "command" | "config" | "failover" | "info" | "pubsub" | REPLICAOF | "scan"
+            | "select" | "sentinel" | SLAVEOF | "slowlog" | "wait",
             ..,
         ]
         | ["publish", HELLO_CHANNEL, _] => words.len(),

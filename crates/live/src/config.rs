@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use cachewright_model::ServerConfig;
 use cachewright_model::users::Users;
 use cachewright_servers::catalog::{Target, sentinel};
+use cachewright_servers::names::{
+    APPENDONLY, CLUSTER_ENABLED, HZ, MAXCLIENTS, MAXMEMORY, MAXMEMORY_POLICY, PORT, REPL_BACKLOG_SIZE, SAVE,
+};
 
 use super::query::RequestError;
 use super::{Identity, Observed};
@@ -16,17 +19,17 @@ type TextRows = BTreeMap<String, String>;
 
 /// Fields of INFO, and the settings whose values they show.
 const SETTINGS_IN_INFO: [(&str, &str); 7] = [
-    ("aof_enabled", "appendonly"),
-    ("cluster_enabled", "cluster-enabled"),
-    ("configured_hz", "hz"),
-    ("maxclients", "maxclients"),
-    ("maxmemory", "maxmemory"),
-    ("maxmemory_policy", "maxmemory-policy"),
-    ("repl_backlog_size", "repl-backlog-size"),
+    ("aof_enabled", APPENDONLY),
+    ("cluster_enabled", CLUSTER_ENABLED),
+    ("configured_hz", HZ),
+    (MAXCLIENTS, MAXCLIENTS),
+    (MAXMEMORY, MAXMEMORY),
+    ("maxmemory_policy", MAXMEMORY_POLICY),
+    ("repl_backlog_size", REPL_BACKLOG_SIZE),
 ];
 
 /// Every server has these, so one that does not list them hides settings.
-const BASIC_SETTINGS: [&str; 3] = ["maxmemory", "port", "save"];
+const BASIC_SETTINGS: [&str; 3] = [MAXMEMORY, PORT, SAVE];
 
 /// Rows of memcached's `stats` with the same values as rows of `stats settings`.
 const SETTINGS_IN_STATS: [(&str, &str); 3] =

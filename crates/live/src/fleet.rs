@@ -7,6 +7,9 @@ use std::sync::Arc;
 use cachewright_diagnostic::Spanned;
 use cachewright_model::spec::TlsSpec;
 use cachewright_model::{AnyNode, Model, Node, NodeKind, SecretSource, ServerConfig, Setting, SettingValue};
+use cachewright_servers::names::{
+    ENABLE_SASL, ENABLE_SSL, PROTOCOL, RENAME_COMMAND, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY,
+};
 use cachewright_servers::secret::Secret;
 use cachewright_servers::value::Value;
 use futures_util::future::join_all;
@@ -172,7 +175,7 @@ pub fn connect_options(
             login: route.login.as_ref().and_then(|source| source.resolve_credentials(access)),
             // Verify the certificate against the server's address, not the tunnel's.
             tls: clients.get(node)?.map(|client| client.with_default_name(&route.address.host)),
-            renamed_commands: renamed_commands(node.setting("rename-command")),
+            renamed_commands: renamed_commands(node.setting(RENAME_COMMAND)),
             known_secrets: KnownSecrets::default(),
         })
     };
@@ -228,10 +231,10 @@ pub async fn observe_node(
 }
 
 fn require_ascii_protocol(node: &Node) -> Result<(), Error> {
-    if node.overrides.get("enable-sasl").is_some() {
+    if node.overrides.get(ENABLE_SASL).is_some() {
         return Err(Error::Unsupported("it only accepts SASL logins, in the binary protocol".to_owned()));
     }
-    match node.overrides.get("protocol").and_then(|option| option.first_arg()) {
+    match node.overrides.get(PROTOCOL).and_then(|option| option.first_arg()) {
         Some("binary") => Err(Error::Unsupported("it only speaks the binary protocol".to_owned())),
         _ => Ok(()),
     }
@@ -322,11 +325,11 @@ impl<'m> DeclaredTls<'m> {
 
     fn from_memcached(node: &'m Node) -> Option<Self> {
         let value = |name| node.overrides.get(name).and_then(|option| option.first_arg());
-        node.overrides.get("enable-ssl").map(|_| DeclaredTls {
+        node.overrides.get(ENABLE_SSL).map(|_| DeclaredTls {
             server_name: None,
-            ca_cert_file: value("ssl_ca_cert"),
-            certificate: value("ssl_chain_cert"),
-            key: value("ssl_key"),
+            ca_cert_file: value(SSL_CA_CERT),
+            certificate: value(SSL_CHAIN_CERT),
+            key: value(SSL_KEY),
         })
     }
 }

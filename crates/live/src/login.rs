@@ -4,6 +4,7 @@ use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Deployment, Login, Node, NodeKind, Setting, SettingValue, User};
 use cachewright_servers::catalog::sentinel::behaviour;
+use cachewright_servers::names::REQUIREPASS;
 
 use super::fleet::{FleetAccess, LoginOverride};
 use super::query::Credentials;
@@ -119,7 +120,7 @@ fn sentinel_login(
     if !use_default_user && let Some(observer) = &sentinel_set.observer {
         return Some(LoginSource::from_observer(observer, access));
     }
-    let reference = secret(sentinel_set.setting(sentinel, "requirepass"))?;
+    let reference = secret(sentinel_set.setting(sentinel, REQUIREPASS))?;
     Some(LoginSource::from_spec(None, reference, access))
 }
 
@@ -128,7 +129,7 @@ fn password_of<'d>(deployment: &'d Deployment, node: &'d Node, name: &str) -> Op
     match user.and_then(User::plain_password) {
         Some(password) => Some(password),
         // `requirepass` is the password of the default user, and of no other.
-        None if name == DEFAULT_USER => secret(deployment.setting(node, "requirepass")),
+        None if name == DEFAULT_USER => secret(deployment.setting(node, REQUIREPASS)),
         None => None,
     }
 }

@@ -1,5 +1,8 @@
 //! Finds out from INFO and the settings why a server refuses writes.
 
+use cachewright_model::ReadConfig;
+use cachewright_servers::names::{DIR, MAXMEMORY, MIN_REPLICAS_TO_WRITE, STOP_WRITES_ON_BGSAVE_ERROR};
+
 use crate::{Observed, ServerState};
 
 /// Each error with which a server refuses writes, with its reason and what to do.
@@ -10,11 +13,11 @@ pub fn refused_writes(reported: &ServerState) -> Vec<(&'static str, String, Stri
         return Vec::new();
     }
     let config = &reported.config;
-    let dir = config.text("dir").map_or_else(|| "its data directory".to_owned(), |dir| format!("`{dir}`"));
+    let dir = config.text(DIR).map_or_else(|| "its data directory".to_owned(), |dir| format!("`{dir}`"));
     let disk_advice = || format!("check its log, and whether {dir} has free space and is writable");
     let mut errors = Vec::new();
     let stops_writes =
-        config.boolean("stop-writes-on-bgsave-error") == Some(true) && config.saves_snapshots() == Some(true);
+        config.boolean(STOP_WRITES_ON_BGSAVE_ERROR) == Some(true) && config.saves_snapshots() == Some(true);
     if stops_writes && observed.persistence.has_failed_snapshot {
         let fix = format!("{}; writes are accepted again after a successful `BGSAVE`", disk_advice());
         errors.push(("MISCONF", "its last snapshot failed".to_owned(), fix));
@@ -23,7 +26,7 @@ pub fn refused_writes(reported: &ServerState) -> Vec<(&'static str, String, Stri
         errors.push(("MISCONF", "it cannot write its append-only file".to_owned(), disk_advice()));
     }
     let replicas =
-        (observed.counters.integer("min_slaves_good_slaves"), config.number("min-replicas-to-write"));
+        (observed.counters.integer("min_slaves_good_slaves"), config.number_as(MIN_REPLICAS_TO_WRITE));
     if let (Some(linked), Some(wanted)) = replicas
         && linked < wanted
     {
@@ -45,7 +48,7 @@ pub fn refused_writes(reported: &ServerState) -> Vec<(&'static str, String, Stri
 /// Whether the memory is full, calculated as the server does before a write (`getMaxmemoryState` in evict.c).
 fn is_full(observed: &Observed) -> bool {
     let number = |name| observed.counters.integer(name);
-    let limit = number("maxmemory").filter(|limit| *limit > 0);
+    let limit = number(MAXMEMORY).filter(|limit| *limit > 0);
     let used = number("used_memory").zip(number("mem_not_counted_for_evict"));
     limit.zip(used).is_some_and(|(limit, (used, not_counted))| used.saturating_sub(not_counted) > limit)
 }

@@ -2,11 +2,13 @@
 
 use cachewright_diagnostic::{Owner, Spanned, closest_match};
 use cachewright_servers::catalog::Target;
+use cachewright_servers::names::TLS_PORT;
 
 use super::effective_config::EffectiveConfig;
 use super::service::Service;
 use super::settings::Setting;
 use super::topology::{Deployment, HostId, Model, Node, NodeId, NodeKind};
+use crate::ReadConfig;
 use crate::spec::{ContainerSpec, Platform, TlsSpec};
 
 /// A node of any kind, with the deployment that contains it.
@@ -103,6 +105,11 @@ impl<'m> AnyNode<'m> {
         if self.deployment.is_memcached() { None } else { Some(self.deployment.config_for(self.node)) }
     }
 
+    /// [`ReadConfig::saves_data`], for a node of any kind.
+    pub fn saves_data(&self) -> bool {
+        self.config().is_some_and(|config| config.saves_data())
+    }
+
     /// The ports that it accepts clients on, starting with [`Node::port`].
     pub fn ports(&self) -> Vec<u16> {
         let tls = Some(self.client_port()).filter(|port| *port != self.node.port);
@@ -140,7 +147,7 @@ impl<'m> AnyNode<'m> {
 
     /// The port to connect to: the one for TLS, if it has one.
     pub fn client_port(&self) -> u16 {
-        self.tls().and(self.setting("tls-port")).and_then(Setting::port).unwrap_or(self.node.port)
+        self.tls().and(self.setting(TLS_PORT)).and_then(Setting::port).unwrap_or(self.node.port)
     }
 
     /// The TLS table of its deployment or sentinel set, if it uses TLS.

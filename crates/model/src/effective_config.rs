@@ -3,13 +3,12 @@
 
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_servers::catalog::{Directive, directive};
-use cachewright_servers::value::{Defaults, FileValues, OutputLimits, SavePoint, Value};
+use cachewright_servers::names::{CLIENT_OUTPUT_BUFFER_LIMIT, MAXMEMORY, MAXMEMORY_POLICY, USER};
+use cachewright_servers::value::{Defaults, FileValues, OutputLimits, Value};
 
+use crate::read_config::catalog_value;
 use crate::server_config::default_value;
-use crate::{Deployment, Node, Setting, SettingValue};
-
-/// The directive that [`EffectiveConfig::output_limits`] reads.
-pub const OUTPUT_LIMITS: &str = "client-output-buffer-limit";
+use crate::{Deployment, Node, NodeKind, ReadConfig, Setting, SettingValue};
 
 /// These read the directives of redis.conf, so they are for servers and sentinels.
 impl Deployment {
@@ -47,11 +46,11 @@ impl Deployment {
 
     /// The first `maxmemory-policy` that starts with `prefix`, among the servers with a memory limit.
     pub fn find_eviction_policy(&self, prefix: &str) -> Option<Spanned<&'static str>> {
-        self.configs().filter(|server| server.number("maxmemory").is_some_and(|limit| limit > 0)).find_map(
+        self.configs().filter(|server| server.number(MAXMEMORY).is_some_and(|limit| limit > 0)).find_map(
             |server| {
                 let policy =
-                    server.enum_value("maxmemory-policy").filter(|policy| policy.starts_with(prefix))?;
-                Some(Spanned::new(policy, server.setting_or_node_span("maxmemory-policy")))
+                    server.enum_value(MAXMEMORY_POLICY).filter(|policy| policy.starts_with(prefix))?;
+                Some(Spanned::new(policy, server.setting_or_node_span(MAXMEMORY_POLICY)))
             },
         )
     }
@@ -100,10 +99,38 @@ impl<'m> EffectiveConfig<'m> {
         self.setting(name)?.value_span
     }
 
+    /// The effective `client-output-buffer-limit`. Client classes that the spec does not set keep their defaults.
+    pub fn output_limits(&self) -> Option<OutputLimits> {
+        let limits = |value: &Value| match value {
+            Value::OutputLimits(limits) => Some(**limits),
+            _ => None,
+        };
+        let set = ReadConfig::value(self, CLIENT_OUTPUT_BUFFER_LIMIT).and_then(limits)?;
+        let default = self.defaults.get(directive(self.deployment.target, CLIENT_OUTPUT_BUFFER_LIMIT)?);
+        Some(default.and_then(limits).map_or(set, |default| set.or(default)))
+    }
+
+    /// An explicit or derived integer. Ignores the server's default.
+    pub fn configured_integer(&self, name: &str) -> Option<i128> {
+        match self.setting(name)?.value {
+            SettingValue::Value(Value::Integer(number)) => Some(number),
+            _ => None,
+        }
+    }
+}
+
+impl<'m> ReadConfig for EffectiveConfig<'m> {
+    type Value = &'m Value;
+    type Text = &'m str;
+
+    fn kind(&self) -> NodeKind {
+        self.deployment.kind
+    }
+
     /// The value in effect: set in the spec, derived, or the server's default. `None` if it is invalid, may have been
     /// dropped by a parse error, is a secret or a list of lines, if the version does not have the directive, or if the
     /// default differs between the versions.
-    pub fn value(&self, name: &str) -> Option<&'m Value> {
+    fn value(&self, name: &str) -> Option<&'m Value> {
         let (directive, canonical) = self.deployment.lookup_directive(name)?;
         if self.deployment.has_invalid(&[canonical, "config", "profiles"]) {
             return None;
@@ -119,85 +146,8 @@ impl<'m> EffectiveConfig<'m> {
         }
     }
 
-    pub fn boolean(&self, name: &str) -> Option<bool> {
-        self.value(name)?.as_bool()
-    }
-
-    /// The effective `client-output-buffer-limit`. Client classes that the spec does not set keep their defaults.
-    pub fn output_limits(&self) -> Option<OutputLimits> {
-        let limits = |value: &Value| match value {
-            Value::OutputLimits(limits) => Some(**limits),
-            _ => None,
-        };
-        let set = self.value(OUTPUT_LIMITS).and_then(limits)?;
-        let default = self.defaults.get(directive(self.deployment.target, OUTPUT_LIMITS)?);
-        Some(default.and_then(limits).map_or(set, |default| set.or(default)))
-    }
-
-    /// Whether a boolean directive is known to equal `on`. False if its value is unknown.
-    pub fn bool_equals(&self, name: &str, on: bool) -> bool {
-        self.value(name) == Some(&Value::Bool(on))
-    }
-
-    /// An integer or a memory size.
-    pub fn number(&self, name: &str) -> Option<i128> {
-        self.value(name)?.as_number()
-    }
-
-    /// An explicit or derived integer. Ignores the server's default.
-    pub fn configured_integer(&self, name: &str) -> Option<i128> {
-        match self.setting(name)?.value {
-            SettingValue::Value(Value::Integer(number)) => Some(number),
-            _ => None,
-        }
-    }
-
-    pub fn bytes(&self, name: &str) -> Option<u64> {
-        self.value(name)?.as_byte_count()
-    }
-
-    /// The value of an enum directive.
-    pub fn enum_value(&self, name: &str) -> Option<&'static str> {
-        self.value(name)?.as_enum()
-    }
-
-    /// A string value; `None` if it is empty.
-    pub fn text(&self, name: &str) -> Option<&'m str> {
-        match self.value(name)? {
-            Value::Text(text) => std::str::from_utf8(text).ok().filter(|text| !text.is_empty()),
-            _ => None,
-        }
-    }
-
-    /// Whether an enum directive equals `word`, or a directive with several flags includes it.
-    pub fn has_flag(&self, name: &str, word: &str) -> bool {
-        match self.value(name) {
-            Some(Value::Enum(value)) => *value == word,
-            Some(Value::Flags(words)) => words.contains(&word),
-            _ => false,
-        }
-    }
-
-    pub fn save_points(&self) -> Option<&'m [SavePoint]> {
-        match self.value("save")? {
-            Value::Save(points) => Some(points.as_slice()),
-            _ => None,
-        }
-    }
-
-    pub fn saves_snapshots(&self) -> bool {
-        self.save_points().is_some_and(|points| !points.is_empty())
-    }
-
-    /// Whether AOF or RDB snapshots are enabled; `None` if unknown.
-    pub fn persists(&self) -> Option<bool> {
-        let aof = *self.value("appendonly")? == Value::Bool(true);
-        Some(aof || !self.save_points()?.is_empty())
-    }
-
-    /// Whether RDB snapshots are enabled and AOF is not.
-    pub fn is_rdb_only(&self) -> bool {
-        self.bool_equals("appendonly", false) && self.saves_snapshots()
+    fn text(&self, name: &str) -> Option<&'m str> {
+        catalog_value(self, name)?.as_text()
     }
 }
 
@@ -211,6 +161,6 @@ impl FileValues for EffectiveConfig<'_> {
     }
 
     fn has_user_lines(&self) -> bool {
-        self.setting("user").is_some()
+        self.setting(USER).is_some()
     }
 }

@@ -4,6 +4,7 @@ use cachewright_diagnostic::{Span, Spanned};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::sentinel::{SentinelFacts, SentinelScope};
 use cachewright_servers::catalog::{Engine, VersionRange, memcached, sentinel};
+use cachewright_servers::names::{AUTH_PASS, AUTH_USER, MONITOR, REPLICAOF};
 
 use super::lower::last_known_version;
 use super::{AnyNode, Deployment, Model, Monitor, Node, NodeKind, Setting, Topology};
@@ -118,7 +119,7 @@ impl<'m> Explainer<'m> {
             .at(last_known_version(target))
             .ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
         let AnyNode { deployment, node } = self.node;
-        let source = if deployment.is_server() && directive.name == "replicaof" {
+        let source = if deployment.is_server() && directive.name == REPLICAOF {
             let primary = initial_primary(deployment).filter(|primary| primary.id != node.id);
             SettingSource::ReplicaOf(primary.map(|primary| self.replication_address(deployment, primary)))
         } else {
@@ -188,13 +189,13 @@ impl<'m> Explainer<'m> {
             _ if deployment.invalid_settings.contains(name) => {
                 SettingSource::Invalid(monitor.settings.dropped_at(name))
             }
-            ("monitor", _) => {
+            (MONITOR, _) => {
                 let node = initial_primary(deployment)?;
                 let primary = Spanned::new(self.replication_address(deployment, node), node.span);
                 SettingSource::Monitor { primary, quorum: monitor.quorum }
             }
-            ("auth-user", Some(login)) => SettingSource::AuthUser(login.user.as_ref()?),
-            ("auth-pass", Some(login)) => SettingSource::AuthPass(&login.password),
+            (AUTH_USER, Some(login)) => SettingSource::AuthUser(login.user.as_ref()?),
+            (AUTH_PASS, Some(login)) => SettingSource::AuthPass(&login.password),
             _ => SettingSource::Unset { default: Some(facts.default?) },
         };
         Some(Explanation {

@@ -1,6 +1,8 @@
 //! Which nodes replicate from which, and which of them can take over.
 
-use crate::{Deployment, Node, Topology};
+use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY};
+
+use crate::{Deployment, Node, ReadConfig, Topology};
 
 /// The fewest primaries of a cluster that still have a majority when one fails.
 pub const MIN_PRIMARIES: usize = 3;
@@ -23,9 +25,9 @@ pub fn replication_groups(deployment: &Deployment) -> Vec<(usize, Vec<usize>)> {
 pub fn can_be_promoted(deployment: &Deployment, node: &Node) -> bool {
     match &deployment.topology {
         Topology::Cluster { .. } => {
-            !deployment.config_for(node).bool_equals("cluster-replica-no-failover", true)
+            !deployment.config_for(node).bool_equals(CLUSTER_REPLICA_NO_FAILOVER, true)
         }
-        _ => deployment.config_for(node).configured_integer("replica-priority") != Some(0),
+        _ => deployment.config_for(node).configured_integer(REPLICA_PRIORITY) != Some(0),
     }
 }
 

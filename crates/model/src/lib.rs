@@ -98,6 +98,7 @@ pub mod parallel;
 pub mod peers;
 pub mod placement;
 mod platform;
+mod read_config;
 pub mod runtime;
 mod secret;
 mod server_config;
@@ -115,7 +116,7 @@ pub use self::any_node::{AnyNode, NodeLookupError};
 pub use self::artifacts::{CustomArtifact, CustomTemplates};
 pub use self::checked::Checked;
 pub use self::checksum::sha256_hex;
-pub use self::effective_config::{EffectiveConfig, OUTPUT_LIMITS};
+pub use self::effective_config::EffectiveConfig;
 pub use self::explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, SettingSource};
 pub use self::keyspace::{Application, Grant, Keyspace, Tag, identifier, url_variable};
 pub use self::knowledge::Knowledge;
@@ -132,6 +133,7 @@ pub use self::managed::{
 pub use self::origin::{Derivation, Origin};
 pub use self::placement::slots::SLOT_COUNT;
 pub use self::platform::{Advice, Capabilities};
+pub use self::read_config::ReadConfig;
 pub use self::secret::{NoSecrets, Secret, SecretSource};
 pub use self::server_config::{
     ConfigEntry, ConfigValue, Differences, Module, ModuleDifference, NOT_REPORTED, PropertyDifference,

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use cachewright_diagnostic::{Owner, Span, Spanned};
 use cachewright_servers::catalog::{Target, acl};
+use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, REPLICAOF, REQUIREPASS, TLS_PORT};
 use cachewright_servers::text::acl::AclRule;
 use cachewright_servers::value::Value;
 
@@ -198,7 +199,7 @@ const ADMIN_COMMANDS: [(&str, Option<&str>); 7] = [
     ("config", Some("set")),
     ("info", None),
     ("migrate", None),
-    ("replicaof", None),
+    (REPLICAOF, None),
 ];
 
 /// What the nodes of a deployment are.
@@ -369,7 +370,7 @@ impl Deployment {
             return Some((login.user.as_ref().map(|user| user.value.as_str()), Some(&login.password.value)));
         }
         if self.users.is_empty() {
-            return Some((None, self.shared_settings.get("requirepass").and_then(Setting::secret)));
+            return Some((None, self.shared_settings.get(REQUIREPASS).and_then(Setting::secret)));
         }
         let fits = |user: &&User| {
             let permissions = self.permissions(user);
@@ -408,7 +409,7 @@ impl Deployment {
 
     /// Whether new users can use all channels: from `acl-pubsub-default`, or the default of the oldest target version.
     pub fn allows_all_channels_by_default(&self) -> bool {
-        let configured = self.shared_settings.get("acl-pubsub-default").map(|setting| &setting.value);
+        let configured = self.shared_settings.get(ACL_PUBSUB_DEFAULT).map(|setting| &setting.value);
         if let Some(SettingValue::Value(Value::Enum(word))) = configured {
             return *word == "allchannels";
         }
@@ -419,7 +420,7 @@ impl Deployment {
     /// The port that replicas and sentinels connect to: the TLS port if replication uses TLS.
     pub fn replication_port(&self, node: &Node) -> u16 {
         let tls = self.tls.filter(|tls| tls.replication);
-        tls.and_then(|_| self.setting(node, "tls-port")?.port()).unwrap_or(node.port)
+        tls.and_then(|_| self.setting(node, TLS_PORT)?.port()).unwrap_or(node.port)
     }
 
     /// The nodes of a cluster by shard, each primary before its replicas. Empty for other topologies.

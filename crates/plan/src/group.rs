@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use cachewright_live::{Contender, Link, Role, choose_primary};
 use cachewright_model::peers::Address;
-use cachewright_model::{AnyNode, Model, Shard, Slots, Topology, sentinels_dir};
+use cachewright_model::{AnyNode, Model, ReadConfig, Shard, Slots, Topology, sentinels_dir};
+use cachewright_servers::names::{MIN_REPLICAS_TO_WRITE, REPLICA_PRIORITY};
 
 use super::DataFiles;
 use super::work::Work;
@@ -211,8 +212,8 @@ impl Member {
         Member {
             name: node.id().to_string(),
             is_declared: true,
-            wanted_priority: number("replica-priority").unwrap_or_default(),
-            min_replicas: number("min-replicas-to-write").unwrap_or_default(),
+            wanted_priority: number(REPLICA_PRIORITY).unwrap_or_default(),
+            min_replicas: number(MIN_REPLICAS_TO_WRITE).unwrap_or_default(),
             ..Member::default()
         }
     }

@@ -5,13 +5,14 @@
 //! rolling restart goes on as usual. `apply` returns the replicas to the old engine if one fails.
 
 use cachewright_live::Link;
+use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, RDB_VERSION_CHECK};
 
 use super::group::{Group, Member, Status};
 use super::step::{Blocker, Operation, Phase};
 use super::{Planner, Unpredictable};
 
 /// The settings that differ from the spec until the migration ends. `replica-priority` has steps of its own.
-pub(super) const MIGRATION_SETTINGS: [&str; 2] = ["cluster-replica-no-failover", "rdb-version-check"];
+pub(super) const MIGRATION_SETTINGS: [&str; 2] = [CLUSTER_REPLICA_NO_FAILOVER, RDB_VERSION_CHECK];
 
 const ON_TRIAL: &str =
     "until its keys are compared, it cannot be promoted. If they differ, it returns to its old engine";

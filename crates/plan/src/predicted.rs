@@ -8,10 +8,11 @@ use cachewright_live::{Link, Role};
 use cachewright_model::{AnyNode, Model, Slots};
 use cachewright_render::{NodeLayout, client_files, start_stamp};
 use cachewright_servers::catalog::Version;
+use cachewright_servers::names::DIR;
 
 use super::group::{ClusterState, Data, Group, Member, PeerView, SentinelView, Status, Watcher};
 use super::step::Blocker;
-use super::work::{Circumstances, RestartReason, Work, saves_data};
+use super::work::{Circumstances, RestartReason, Work};
 use super::{Goal, Operation, Step, plan};
 
 /// The first version with `FAILOVER`.
@@ -160,14 +161,14 @@ impl<'m> Specs<'m> {
             restart,
             lacks_open_files: client_files(old) < client_files(node),
             accepts_requirepass: false,
-            loads_data: old.deployment.has_replicas() || saves_data(old),
+            loads_data: old.deployment.has_replicas() || old.saves_data(),
             is_migrating: false,
         };
         let entry = edits.get(&node.name());
         let mut changes = entry.map(|changes| changes.to_vec()).unwrap_or_default();
         // A migration copies the data to the new directory.
         if from.engine != to.engine && node.deployment.has_replicas() {
-            changes.retain(|change| !change.is_setting("dir"));
+            changes.retain(|change| !change.is_setting(DIR));
         }
         let work = Work { needs_install: entry.is_some(), ..Work::new(self.new, node, &changes, known) };
         let mut member = Member {
@@ -179,8 +180,8 @@ impl<'m> Specs<'m> {
         };
         member.keeps_data_dir = old_layout.data_dir == layout.data_dir;
         member.data.survives_restart = member.keeps_data_dir
-            && saves_data(node)
-            && (saves_data(old) || member.work.changes_persistence());
+            && node.saves_data()
+            && (old.saves_data() || member.work.changes_persistence());
         member
     }
 

@@ -9,12 +9,16 @@ use cachewright_change::{
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, NodeKind, Topology};
 use cachewright_servers::catalog::Release;
+use cachewright_servers::names::{
+    APPENDONLY, CLUSTER_ENABLED, MAXCLIENTS, REPLICA_PRIORITY, REQUIREPASS, SAVE, TLS_CLUSTER,
+    TLS_REPLICATION,
+};
 
 use super::migration::MIGRATION_SETTINGS;
 use super::step::{Blocker, Phase, Warning};
 use super::takeover::Rival;
 
-const PERSISTENCE: [&str; 2] = ["appendonly", "save"];
+const PERSISTENCE: [&str; 2] = [APPENDONLY, SAVE];
 
 /// What a node needs in order to match the spec.
 #[derive(Debug, Clone, Default)]
@@ -124,7 +128,7 @@ impl Work {
         let is_internal_user =
             matches!(subject, Subject::User(name) if internal_users(model, node).any(|user| user == name));
         let is_default_user =
-            matches!(subject, Subject::User(name) if name == DEFAULT_USER) || setting == "requirepass";
+            matches!(subject, Subject::User(name) if name == DEFAULT_USER) || setting == REQUIREPASS;
         let is_derived = node
             .deployment
             .users
@@ -145,20 +149,20 @@ impl Work {
         let phase = match (subject, &change.hazard) {
             (Subject::User(_), None) if !only_loses => Phase::Grant,
             (Subject::User(_), _) => Phase::Revoke,
-            _ if setting == "requirepass" => Phase::Revoke,
+            _ if setting == REQUIREPASS => Phase::Revoke,
             _ => Phase::Configure,
         };
 
         let needs_restart = match (node.kind(), setting) {
             // The planner has steps of its own for these.
-            (_, "replica-priority") => return,
+            (_, REPLICA_PRIORITY) => return,
             (NodeKind::Sentinel, _)
                 if commands.iter().any(|command| command.is(&["SENTINEL", "MONITOR"])) =>
             {
                 return;
             }
-            (NodeKind::Server, "cluster-enabled") => return self.blockers.push(Blocker::ClusterMode),
-            (NodeKind::Server, "tls-cluster" | "tls-replication")
+            (NodeKind::Server, CLUSTER_ENABLED) => return self.blockers.push(Blocker::ClusterMode),
+            (NodeKind::Server, TLS_CLUSTER | TLS_REPLICATION)
                 if node.deployment.nodes.len() > 1
                     && is_used_between_nodes(&node.deployment.topology, setting) =>
             {
@@ -168,7 +172,7 @@ impl Work {
             (NodeKind::Sentinel, _) => true,
             // The server refuses more clients than its limit of open files allows, and only a restart raises
             // that.
-            (_, "maxclients") if known.lacks_open_files => true,
+            (_, MAXCLIENTS) if known.lacks_open_files => true,
             _ => commands.is_empty(),
         };
         if needs_restart {
@@ -181,7 +185,7 @@ impl Work {
             _ => None,
         };
         let is_internal_login =
-            is_internal_user || setting == "requirepass" || REPLICATION_LOGIN.contains(&setting);
+            is_internal_user || setting == REQUIREPASS || REPLICATION_LOGIN.contains(&setting);
         let is_new_login = change.live == ComparedValue::Absent || change.wanted.is_secret();
         // A rolling restart needs these first: restarted servers use the new logins with those that still
         // run, and they load only what was saved before the restart.
@@ -201,7 +205,7 @@ impl Work {
         };
         // `CONFIG SET requirepass` drops the old password at once. Accept both until all peers use the new
         // one.
-        if setting == "requirepass" && change.live.is_secret() && !known.accepts_requirepass {
+        if setting == REQUIREPASS && change.live.is_secret() && !known.accepts_requirepass {
             self.updates.extend(update.as_additional_password());
         }
         self.updates.push(update);
@@ -297,22 +301,11 @@ impl Update {
     }
 }
 
-/// Whether the settings in the spec keep the keys across a clean restart.
-pub(super) fn saves_data(node: &AnyNode<'_>) -> bool {
-    if !node.deployment.is_server() {
-        return false;
-    }
-    node.config().is_some_and(|config| {
-        config.saves_snapshots() && !config.has_flag("shutdown-on-sigterm", "nosave")
-            || config.bool_equals("appendonly", true)
-    })
-}
-
 fn is_used_between_nodes(topology: &Topology, setting: &str) -> bool {
     match topology {
         Topology::Standalone => false,
         Topology::Cluster { .. } => true,
-        Topology::Replicated { .. } | Topology::Sentinel { .. } => setting == "tls-replication",
+        Topology::Replicated { .. } | Topology::Sentinel { .. } => setting == TLS_REPLICATION,
     }
 }
 

@@ -2,6 +2,10 @@
 
 use cachewright_model::{Deployment, Node, SettingValue};
 use cachewright_servers::catalog::Engine;
+use cachewright_servers::names::{
+    CLUSTER_ANNOUNCE_BUS_PORT, CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT, CLUSTER_ANNOUNCE_TLS_PORT,
+    CLUSTER_PORT, TLS_PORT,
+};
 use cachewright_servers::value::BUS_PORT_OFFSET;
 
 pub const fn client_binary(engine: Engine) -> &'static str {
@@ -32,7 +36,7 @@ pub(super) fn first_arg_text(value: &SettingValue) -> Option<String> {
 /// On a node with a plaintext and a TLS port, the one that replication does not use.
 pub(super) fn non_replication_port(deployment: &Deployment, node: &Node) -> Option<u16> {
     let replication_port = deployment.replication_port(node);
-    let ports = [Some(node.port), port_setting(deployment, node, "tls-port")];
+    let ports = [Some(node.port), port_setting(deployment, node, TLS_PORT)];
     ports.into_iter().flatten().find(|port| *port != replication_port)
 }
 
@@ -57,14 +61,14 @@ impl MeetAddress {
 pub fn meet_address(deployment: &Deployment, node: &Node) -> MeetAddress {
     let setting = |name| port_setting(deployment, node, name);
     let tls = deployment.tls.is_some_and(|tls| tls.cluster_bus);
-    let listening = if tls { setting("tls-port").unwrap_or(node.port) } else { node.port };
-    let announced = setting(if tls { "cluster-announce-tls-port" } else { "cluster-announce-port" });
+    let listening = if tls { setting(TLS_PORT).unwrap_or(node.port) } else { node.port };
+    let announced = setting(if tls { CLUSTER_ANNOUNCE_TLS_PORT } else { CLUSTER_ANNOUNCE_PORT });
     let port = announced.unwrap_or(listening);
-    let bus = setting("cluster-announce-bus-port")
-        .or_else(|| setting("cluster-port"))
+    let bus = setting(CLUSTER_ANNOUNCE_BUS_PORT)
+        .or_else(|| setting(CLUSTER_PORT))
         .or_else(|| listening.checked_add(BUS_PORT_OFFSET));
     MeetAddress {
-        address: text_setting(deployment, node, "cluster-announce-ip"),
+        address: text_setting(deployment, node, CLUSTER_ANNOUNCE_IP),
         port,
         bus_port: bus.filter(|bus| port.checked_add(BUS_PORT_OFFSET) != Some(*bus)),
     }

@@ -1,7 +1,8 @@
 //! Files for other tools: Prometheus, Grafana, and coding assistants.
 
 use cachewright_model::spec::{McpSpec, SecretRef};
-use cachewright_model::{AnyNode, Deployment, Model, NodeKind};
+use cachewright_model::{AnyNode, Deployment, Model, NodeKind, ReadConfig};
+use cachewright_servers::names::{MAXCLIENTS, MAXMEMORY_POLICY, MIN_REPLICAS_MAX_LAG};
 use serde_json::{Value, json};
 
 use super::renderer::Renderer;
@@ -68,8 +69,7 @@ fn scrape_target(model: &Model, node: &AnyNode<'_>) -> Value {
 fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
     let nodes = || deployment.configs();
     let has_policy = |prefix| {
-        nodes()
-            .any(|node| node.enum_value("maxmemory-policy").is_some_and(|policy| policy.starts_with(prefix)))
+        nodes().any(|node| node.enum_value(MAXMEMORY_POLICY).is_some_and(|policy| policy.starts_with(prefix)))
     };
     let min_positive = |name| {
         nodes().filter_map(|node| i64::try_from(node.number(name)?).ok()).filter(|number| *number > 0).min()
@@ -90,8 +90,8 @@ fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
         "evicts_only_expiring": has_policy("volatile"),
         "persists": nodes().any(|node| node.persists() == Some(true)),
         "cluster": deployment.in_cluster(),
-        "max_clients": min_positive("maxclients").unwrap_or(DEFAULT_MAX_CLIENTS),
-        "max_lag": min_positive("min-replicas-max-lag").unwrap_or(DEFAULT_MAX_LAG_SECONDS),
+        "max_clients": min_positive(MAXCLIENTS).unwrap_or(DEFAULT_MAX_CLIENTS),
+        "max_lag": min_positive(MIN_REPLICAS_MAX_LAG).unwrap_or(DEFAULT_MAX_LAG_SECONDS),
         "replicas": replicas,
         "sentinels": sentinels,
     })

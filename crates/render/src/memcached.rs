@@ -3,6 +3,7 @@
 use cachewright_model::{Deployment, Node};
 use cachewright_servers::catalog::memcached as catalog;
 use cachewright_servers::catalog::memcached::{OptionSyntax, OptionValue};
+use cachewright_servers::names::EXTENDED;
 use cachewright_servers::text::argv::{write_lines, write_option, write_sub_options};
 
 use super::artifact::{InstallPolicy, WORLD_READABLE_MODE};
@@ -53,8 +54,8 @@ pub fn arguments(node: &Node) -> Result<Vec<String>, RenderErrorKind> {
     }
     if !extended.is_empty() {
         let joined = write_sub_options(&extended)
-            .map_err(|cause| RenderErrorKind::unrepresentable("extended", cause))?;
-        args.push(long_option("extended", Some(&joined))?);
+            .map_err(|cause| RenderErrorKind::unrepresentable(EXTENDED, cause))?;
+        args.push(long_option(EXTENDED, Some(&joined))?);
     }
     Ok(args)
 }

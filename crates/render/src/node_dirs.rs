@@ -1,7 +1,12 @@
 //! The directories that a node writes to, and the paths that it must be able to read.
 
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Model, Node, Service, Setting, SettingValue};
+use cachewright_model::{
+    AnyNode, Deployment, EffectiveConfig, Model, Node, ReadConfig, Service, Setting, SettingValue,
+};
+use cachewright_servers::names::{
+    ACLFILE, CLUSTER_CONFIG_FILE, DIR, EXT_PATH, LOGFILE, MEMORY_FILE, PIDFILE, UNIX_SOCKET, UNIXSOCKET,
+};
 use cachewright_servers::text::Unrepresentable;
 use cachewright_servers::value::Value;
 
@@ -10,7 +15,7 @@ use super::unit_dirs::{DataDir, UnitDirs, parent};
 /// Fails if systemd cannot read one of the paths.
 pub fn node_dirs(model: &Model, node: &AnyNode<'_>) -> Result<UnitDirs, Unrepresentable> {
     let Some(config) = node.config() else { return memcached_dirs(node.deployment, node.node) };
-    let path = config.text("dir").unwrap_or("/");
+    let path = config.text(DIR).unwrap_or("/");
     let data =
         if node.deployment.spec.shares_data_dir() { DataDir::Shared(path) } else { DataDir::Own(path) };
     UnitDirs::new(Some(data), writable_dirs(&config), readable_paths(model, node))
@@ -26,8 +31,8 @@ fn memcached_dirs(deployment: &Deployment, node: &Node) -> Result<UnitDirs, Unre
 /// Directories that memcached writes to. `ext_path` has the form `PATH:SIZE[:…]`.
 fn memcached_written_dirs(node: &Node) -> Vec<String> {
     let files = node.overrides.arguments().filter_map(|(name, value)| match name {
-        "pidfile" | "unix-socket" | "memory-file" => value,
-        "ext_path" => value?.split(':').next(),
+        PIDFILE | UNIX_SOCKET | MEMORY_FILE => value,
+        EXT_PATH => value?.split(':').next(),
         _ => None,
     });
     files.map(parent).collect()
@@ -35,7 +40,7 @@ fn memcached_written_dirs(node: &Node) -> Vec<String> {
 
 /// The directories that it writes to, apart from its data directory.
 fn writable_dirs(server: &EffectiveConfig<'_>) -> Vec<String> {
-    let files = ["logfile", "pidfile", "unixsocket", "aclfile", "cluster-config-file"];
+    let files = [LOGFILE, PIDFILE, UNIXSOCKET, ACLFILE, CLUSTER_CONFIG_FILE];
     files.iter().filter_map(|name| server.text(name)).map(parent).collect()
 }
 

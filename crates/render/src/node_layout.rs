@@ -3,8 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_model::{AnyNode, EffectiveConfig, Model, NodeKind, Service, Setting};
+use cachewright_model::{AnyNode, EffectiveConfig, Model, NodeKind, ReadConfig, Service, Setting};
 use cachewright_servers::catalog::memcached;
+use cachewright_servers::names::{
+    AUTH_FILE, DAEMONIZE, DIR, ENABLE_SASL, INCLUDE, LOADMODULE, LOGFILE, MAXCLIENTS, NAPI_IDS, PROTOCOL,
+    SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, SUPERVISED, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE,
+    TLS_CLIENT_KEY_FILE, TLS_DH_PARAMS_FILE, TLS_KEY_FILE,
+};
 use cachewright_servers::text::Unrepresentable;
 
 use super::bytes::sha256_hex;
@@ -15,17 +20,17 @@ use super::unit_dirs::{UnitDirs, normalize};
 
 /// The settings that name a file which must exist at start.
 const FILE_SETTINGS: [&str; 11] = [
-    "auth-file",
-    "include",
-    "ssl_ca_cert",
-    "ssl_chain_cert",
-    "ssl_key",
-    "tls-ca-cert-file",
-    "tls-cert-file",
-    "tls-client-cert-file",
-    "tls-client-key-file",
-    "tls-dh-params-file",
-    "tls-key-file",
+    AUTH_FILE,
+    INCLUDE,
+    SSL_CA_CERT,
+    SSL_CHAIN_CERT,
+    SSL_KEY,
+    TLS_CA_CERT_FILE,
+    TLS_CERT_FILE,
+    TLS_CLIENT_CERT_FILE,
+    TLS_CLIENT_KEY_FILE,
+    TLS_DH_PARAMS_FILE,
+    TLS_KEY_FILE,
 ];
 const STAMP_DIGITS: usize = 16;
 
@@ -60,7 +65,7 @@ impl NodeLayout {
             None => node.setting(name)?.first_arg(),
         };
         // The modules of a container are in its image, and must not be mounted from outside.
-        let modules = match node.setting("loadmodule") {
+        let modules = match node.setting(LOADMODULE) {
             Some(setting) if node.platform().has_hosts() => setting.value.values(),
             _ => Vec::new(),
         };
@@ -70,7 +75,7 @@ impl NodeLayout {
             .collect();
         let files = FILE_SETTINGS.into_iter().filter_map(path).chain(modules.iter().map(String::as_str));
         // systemd starts services in `/`.
-        let data_dir = config.map(|config| normalize("/", config.text("dir").unwrap_or("/")));
+        let data_dir = config.map(|config| normalize("/", config.text(DIR).unwrap_or("/")));
         NodeLayout {
             unit: unit_name(&kind, node.group_name(), node.node.port),
             install_dir: format!("{}/{}", node.service().install_dir, node.id()),
@@ -122,7 +127,7 @@ pub fn start_stamp(model: &Model, node: &AnyNode<'_>) -> String {
         }
         NodeKind::Memcached => {
             // With these, `stats settings` may be unavailable.
-            let has_stats = ["auth-file", "enable-sasl", "napi-ids", "protocol"]
+            let has_stats = [AUTH_FILE, ENABLE_SASL, NAPI_IDS, PROTOCOL]
                 .iter()
                 .all(|name| node.overrides.get(name).is_none());
             let is_live = |setting: &&Setting| {
@@ -138,13 +143,13 @@ pub fn start_stamp(model: &Model, node: &AnyNode<'_>) -> String {
 
 /// The open files that a server needs for `maxclients`.
 pub fn client_files(node: &AnyNode<'_>) -> u64 {
-    let clients = node.config().and_then(|config| number_setting(&config, "maxclients")).unwrap_or_default();
+    let clients = node.config().and_then(|config| number_setting(&config, MAXCLIENTS)).unwrap_or_default();
     (clients + Service::RESERVED_FDS).max(Service::MIN_OPEN_FILES)
 }
 
 /// Under systemd, these are sockets, which cannot be opened by name.
 pub(super) fn logs_to_standard_stream(config: &EffectiveConfig<'_>) -> bool {
-    matches!(config.text("logfile"), Some("/dev/stdout" | "/dev/stderr" | "/proc/self/fd/1" | "/dev/fd/1"))
+    matches!(config.text(LOGFILE), Some("/dev/stdout" | "/dev/stderr" | "/proc/self/fd/1" | "/dev/fd/1"))
 }
 
 /// The port makes the name unique on its host.
@@ -160,10 +165,10 @@ pub fn number_setting(server: &EffectiveConfig<'_>, name: &str) -> Option<u64> {
 /// `Type=`. A server notifies systemd only if it is configured and built to, and then does not daemonize
 /// (`redisIsSupervised` and `main` in server.c).
 pub fn service_type(server: &EffectiveConfig<'_>) -> &'static str {
-    let supervised = server.has_flag("supervised", "systemd") || server.has_flag("supervised", "auto");
+    let supervised = server.has_flag(SUPERVISED, "systemd") || server.has_flag(SUPERVISED, "auto");
     if supervised && server.deployment.target.build.systemd {
         "notify"
-    } else if server.bool_equals("daemonize", true) {
+    } else if server.bool_equals(DAEMONIZE, true) {
         "forking"
     } else {
         "exec"

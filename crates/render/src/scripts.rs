@@ -3,7 +3,7 @@
 //! An output has each script once, in [`DIR`]. On a host or in a container, they are beside the files of the node.
 
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Model, NodeKind, Topology};
+use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig, Topology};
 
 use super::artifact::{Artifact, InstallPolicy, SCRIPT_MODE, WORLD_READABLE_MODE};
 use super::node_dirs::secrets;

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::{Deployment, Monitor, Node, Topology};
+use cachewright_servers::names::{AUTH_PASS, AUTH_USER, MONITOR};
 use serde::Serialize;
 
 use super::artifact::{GROUP_READABLE_MODE, InstallPolicy, SecretSlot};
@@ -138,7 +139,7 @@ fn monitor_section(
         let address = renderer.model.host(node.host).address.value.as_str();
         let (port, quorum) =
             (deployment.replication_port(node).to_string(), monitor.quorum.value.to_string());
-        lines.push_args(&["monitor", name, address, &port, &quorum])?;
+        lines.push_args(&[MONITOR, name, address, &port, &quorum])?;
     }
     for setting in monitor.settings.list() {
         lines.push_setting(renderer.secret_resolver, setting, Some(name))?;
@@ -146,13 +147,13 @@ fn monitor_section(
     // Settings of the deployment override the credentials of the sentinel set.
     let is_overridden = |option: &str| monitor.settings.get(option).is_some();
     if let Some(login) = &set.auth {
-        if !is_overridden("auth-user")
+        if !is_overridden(AUTH_USER)
             && let Some(user) = &login.user
         {
-            lines.push_args(&["auth-user", name, &user.value])?;
+            lines.push_args(&[AUTH_USER, name, &user.value])?;
         }
-        if !is_overridden("auth-pass") {
-            lines.push_secret(renderer.secret_resolver, &["auth-pass", name], &login.password.value)?;
+        if !is_overridden(AUTH_PASS) {
+            lines.push_secret(renderer.secret_resolver, &[AUTH_PASS, name], &login.password.value)?;
         }
     }
     Ok((MonitorSection { deployment: comment_text(&deployment.name), directives: lines.text }, lines.secrets))

@@ -4,6 +4,7 @@ use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{Deployment, Origin, Secret, Setting, SettingValue, Settings};
 use cachewright_servers::catalog::{Engine, SettingOwner, Target, Version};
+use cachewright_servers::names::REQUIREPASS;
 use cachewright_servers::text::Unrepresentable;
 use cachewright_servers::text::conf::survives_unescaped;
 use cachewright_servers::text::sentinel::survives_rewrite;
@@ -101,7 +102,7 @@ impl RewriteQuoting {
     /// Fails if a rewrite would corrupt the secret.
     fn check_survives_rewrite(self, name: &str, secret: &Secret) -> Result<(), Unrepresentable> {
         match self {
-            RewriteQuoting::UnquotedRequirepass if name == "requirepass" => survives_rewrite(&secret.0),
+            RewriteQuoting::UnquotedRequirepass if name == REQUIREPASS => survives_rewrite(&secret.0),
             RewriteQuoting::Correct | RewriteQuoting::UnquotedRequirepass => Ok(()),
             RewriteQuoting::Unescaped => survives_unescaped(&secret.0),
         }

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Deployment, Node, Shard, Topology, User};
+use cachewright_model::{AnyNode, Deployment, Node, ReadConfig, Shard, Topology, User};
 use cachewright_servers::catalog::directive;
+use cachewright_servers::names::{ACLFILE, APPENDDIRNAME, DIR, REPLICA_ANNOUNCE_IP, REQUIREPASS, SAVE};
 use cachewright_servers::text::Unrepresentable;
 use cachewright_servers::text::shell::quote;
 
@@ -127,7 +128,7 @@ fn secret_row(slot: &SecretSlot, rewrite: RewriteQuoting) -> String {
     let (form, target) = match (&slot.location, rewrite) {
         (SecretLocation::User(name), _) => ("password", name.clone()),
         (SecretLocation::UserHash(name), _) => ("hash", name.clone()),
-        (SecretLocation::Directive(name), RewriteQuoting::UnquotedRequirepass) if name == "requirepass" => {
+        (SecretLocation::Directive(name), RewriteQuoting::UnquotedRequirepass) if name == REQUIREPASS => {
             ("bare", name.clone())
         }
         (SecretLocation::Directive(name), RewriteQuoting::Unescaped) => ("unescaped", name.clone()),
@@ -146,7 +147,7 @@ pub fn passwords_in_start_vars(text: &str) -> Vec<(&str, SecretRef)> {
         let row = line.strip_prefix("secrets='").and_then(|row| row.strip_suffix('\'')).unwrap_or(line);
         let (user, source) = match row.splitn(3, "  ").collect::<Vec<_>>()[..] {
             ["password", user, source] => (user, source.to_owned()),
-            ["quoted" | "unescaped" | "bare", "requirepass", source] => (DEFAULT_USER, source.to_owned()),
+            ["quoted" | "unescaped" | "bare", REQUIREPASS, source] => (DEFAULT_USER, source.to_owned()),
             _ => continue,
         };
         passwords.push((
@@ -220,9 +221,9 @@ fn server_variables(renderer: &Renderer<'_>, deployment: &Deployment, node: &Nod
     };
     vec![
         ("deployment", deployment.name.value.clone()),
-        ("data", setting("dir")),
-        ("work", deployment.spec.work_dir(&setting("dir"), node.port)),
-        ("users", if deployment.users.is_empty() { String::new() } else { setting("aclfile") }),
+        ("data", setting(DIR)),
+        ("work", deployment.spec.work_dir(&setting(DIR), node.port)),
+        ("users", if deployment.users.is_empty() { String::new() } else { setting(ACLFILE) }),
         (
             "follows",
             follows.map(|primary| replication_address(renderer, deployment, primary)).unwrap_or_default(),
@@ -233,8 +234,8 @@ fn server_variables(renderer: &Renderer<'_>, deployment: &Deployment, node: &Nod
         ("accepts_loss", flag(kind == "replicated" && deployment.is_cache())),
         ("moves", if primary.is_some() { port_moves(renderer, [deployment]) } else { String::new() }),
         // With a configuration file, Redis 6.0 has no default save points.
-        ("default_save", facts("save").and_then(|save| save.default).unwrap_or_default().to_owned()),
-        ("aof_is_one_file", flag(facts("appenddirname").is_none())),
+        ("default_save", facts(SAVE).and_then(|save| save.default).unwrap_or_default().to_owned()),
+        ("aof_is_one_file", flag(facts(APPENDDIRNAME).is_none())),
         ("kind", kind.to_owned()),
     ]
 }
@@ -245,9 +246,9 @@ fn sentinel_variables(renderer: &Renderer<'_>, set: &Deployment, sentinel: &Node
     };
     let monitored = renderer.model.monitored_deployments(set).map(|(deployment, ..)| deployment);
     vec![
-        ("data", path("dir")),
-        ("work", path("dir")),
-        ("users", if set.users.is_empty() { String::new() } else { path("aclfile") }),
+        ("data", path(DIR)),
+        ("work", path(DIR)),
+        ("users", if set.users.is_empty() { String::new() } else { path(ACLFILE) }),
         ("moves", port_moves(renderer, monitored)),
         ("kind", "sentinel".to_owned()),
     ]
@@ -260,7 +261,7 @@ fn port_moves<'d>(renderer: &Renderer<'_>, deployments: impl IntoIterator<Item =
     for deployment in deployments {
         for node in &deployment.nodes {
             let host = renderer.model.host(node.host).address.value.as_str();
-            let announced = text_setting(deployment, node, "replica-announce-ip");
+            let announced = text_setting(deployment, node, REPLICA_ANNOUNCE_IP);
             let announced = announced.as_deref().filter(|address| *address != host);
             for address in std::iter::once(host).chain(announced) {
                 let (old, new) = (non_replication_port(deployment, node), deployment.replication_port(node));

@@ -6,6 +6,10 @@ use cachewright_diagnostic::closest_match;
 use cachewright_files::is_majority;
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::Engine;
+use cachewright_servers::names::{
+    APPENDFSYNC, APPENDONLY, CLUSTER_ENABLED, DBFILENAME, MAXMEMORY, MONITOR, PROTECTED_MODE, REPLICAOF,
+    REQUIREPASS, SAVE, SLAVEOF, USER,
+};
 use cachewright_servers::text::code_lines;
 
 use super::format::{extension, file_name, first_word, mentions_server};
@@ -14,15 +18,15 @@ use super::format::{extension, file_name, first_word, mentions_server};
 const SYSCONFIG_VARIABLES: [&str; 5] = ["PORT", "USER", "MAXCONN", "CACHESIZE", "OPTIONS"];
 /// Directives that no other program has, by their beginning.
 const DISTINCTIVE_PREFIXES: [&str; 10] = [
-    "maxmemory",
-    "appendonly",
-    "appendfsync",
-    "requirepass",
-    "replicaof",
-    "slaveof",
-    "dbfilename",
-    "cluster-enabled",
-    "protected-mode",
+    MAXMEMORY,
+    APPENDONLY,
+    APPENDFSYNC,
+    REQUIREPASS,
+    REPLICAOF,
+    SLAVEOF,
+    DBFILENAME,
+    CLUSTER_ENABLED,
+    PROTECTED_MODE,
     "sentinel monitor",
 ];
 /// Looking for typos is slow, so the file of another program is rejected after this many lines.
@@ -59,12 +63,12 @@ impl ConfigKind {
         }
         let is_named = |line: &str, name: &str| first_word(line).eq_ignore_ascii_case(name);
         let is_monitor =
-            |line: &str| is_named(line, "sentinel") && line.split_whitespace().nth(1) == Some("monitor");
+            |line: &str| is_named(line, "sentinel") && line.split_whitespace().nth(1) == Some(MONITOR);
         let suggests_sentinel = name.contains("sentinel") || lines().any(|line| line.trim() == "port 26379");
         let options = lines().filter(|line| is_sysconfig_line(line) || line.starts_with('-')).count();
         Some(if options > 0 && 2 * options >= lines().count() {
             ConfigKind::Memcached
-        } else if !is_conf && lines().all(|line| is_named(line, "user")) || extension(path) == "acl" {
+        } else if !is_conf && lines().all(|line| is_named(line, USER)) || extension(path) == "acl" {
             ConfigKind::Acl
         } else if lines().any(is_monitor) || suggests_sentinel && !lines().any(is_data_setting) {
             ConfigKind::Sentinel
@@ -116,7 +120,7 @@ pub fn is_setting_name(name: &str) -> bool {
 }
 
 fn is_data_setting(line: &str) -> bool {
-    ["replicaof", "slaveof", "appendonly", "maxmemory", "save"].contains(&first_word(line))
+    [REPLICAOF, SLAVEOF, APPENDONLY, MAXMEMORY, SAVE].contains(&first_word(line))
 }
 
 fn is_sysconfig_line(line: &str) -> bool {
@@ -133,12 +137,12 @@ fn is_config_line(line: &str) -> bool {
     // `port = 1`, `port: 1` and `user nginx;` are other formats.
     if name.contains(['=', ':', '['])
         || value.trim_start().starts_with('=')
-        || value.ends_with([';', '{']) && name != "requirepass"
+        || value.ends_with([';', '{']) && name != REQUIREPASS
     {
         return false;
     }
     let known_names = ENGINES.into_iter().flat_map(catalog::directives).map(|directive| directive.name);
-    is_directive(name) || closest_match(name, known_names.chain(["sentinel", "user"])).is_some()
+    is_directive(name) || closest_match(name, known_names.chain(["sentinel", USER])).is_some()
 }
 
 #[cfg(test)]

@@ -8,8 +8,9 @@ use cachewright_live::{
     Role, SetMember, missing_commands,
 };
 use cachewright_model::peers::{self, Endpoint};
-use cachewright_model::{Unknown, UnknownScope};
+use cachewright_model::{ReadConfig, Unknown, UnknownScope};
 use cachewright_servers::catalog::Target;
+use cachewright_servers::names::{PORT, RENAME_COMMAND, REPLICAOF};
 
 use crate::{ExistingServer, Stack, server_from_state};
 
@@ -140,13 +141,13 @@ fn mark_second_primaries(servers: &mut [ExistingServer]) {
         let port = primary
             .live
             .as_ref()
-            .map(|live| live.reported.config.number("port").filter(|port| *port != 0).unwrap_or(live.port));
+            .map(|live| live.reported.config.number_as(PORT).filter(|port| *port != 0).unwrap_or(live.port));
         let address = primary.addresses.first().zip(port).map(|(host, port)| peers::Address::new(host, port));
         let server = &mut servers[index];
         let reason = format!(
             "it acts as a primary, but its sentinels also know {name}, which counts as the primary: compare their data"
         );
-        let scope = UnknownScope::Setting("replicaof".to_owned());
+        let scope = UnknownScope::Setting(REPLICAOF.to_owned());
         server.unknowns.push(Unknown::new(scope, server.declaration.span, reason));
         if let Some(live) = &mut server.live {
             live.actual_primary = address;
@@ -164,5 +165,5 @@ fn renamed_commands(server: &ConnectOptions, target: &Target, span: Span) -> Opt
         ),
         Err(error) => format!("cannot tell whether it has `rename-command` lines: COMMAND INFO: {error}"),
     };
-    Some(Unknown::new(UnknownScope::Setting("rename-command".to_owned()), span, reason))
+    Some(Unknown::new(UnknownScope::Setting(RENAME_COMMAND.to_owned()), span, reason))
 }

@@ -3,6 +3,7 @@
 use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources, Span};
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::memcached;
+use cachewright_servers::names::{INCLUDE, USER};
 use cachewright_servers::text::conf::{Arg, ConfDirective, ConfDoc};
 
 use super::conceal::passwords::is_password;
@@ -53,13 +54,13 @@ impl ExistingServer {
         let name = line.setting_name();
         // A placeholder is a valid password, but not a valid hash.
         let is_valid_password = |index, arg: &Arg| {
-            is_password(&name, index, arg) && (name != "user" || arg.value.starts_with(b">"))
+            is_password(&name, index, arg) && (name != USER || arg.value.starts_with(b">"))
         };
         let mut args = line.args.iter().enumerate().filter(|(index, arg)| !is_valid_password(*index, arg));
         let variable = find(&line.name).or_else(|| args.find_map(|(_, arg)| find(arg)))?;
         let setting = match self.kind {
             ConfigKind::Memcached => memcached_option(&line.name.to_string_lossy()).map(str::to_owned),
-            _ if name == "include" || name.contains("${") => None,
+            _ if name == INCLUDE || name.contains("${") => None,
             _ => Some(name),
         };
         let shown = variable.trim_matches(['$', '{', '}', '"']);

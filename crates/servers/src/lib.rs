@@ -28,6 +28,7 @@
 //! - [`value`]: parses arguments as the servers do, including their quirks.
 //! - [`text`]: lossless readers and writers for redis.conf, ACL files, command lines, units and other formats.
 //! - [`secret`]: the type that keeps a password out of `Debug` output.
+//! - [`names`]: a constant for the name of each setting.
 //! - [`errors`]: finds the page that explains an error reply or a log line.
 //!
 //! # Facts are data
@@ -47,6 +48,7 @@
 
 pub mod catalog;
 pub mod errors;
+pub mod names;
 pub mod secret;
 pub mod text;
 pub mod value;

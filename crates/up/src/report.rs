@@ -11,6 +11,7 @@ use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Model, User, identifier};
 use cachewright_platforms::command_line;
 use cachewright_render::{URLS_FILE, client_binary};
+use cachewright_servers::names::REQUIREPASS;
 
 use crate::{Deviation, LocalFleet};
 
@@ -74,7 +75,7 @@ fn client_command(model: &Model, node: &AnyNode<'_>, fleet: &LocalFleet) -> Opti
     let (admin, is_cluster) = (node.deployment.admin(), node.deployment.in_cluster());
     let mut words = Vec::new();
     if let Some(SecretRef::File(name) | SecretRef::Env(name)) =
-        admin.and_then(User::plain_password).or_else(|| node.setting("requirepass")?.secret())
+        admin.and_then(User::plain_password).or_else(|| node.setting(REQUIREPASS)?.secret())
     {
         words.push(format!("REDISCLI_AUTH=$(cat {})", fleet.secrets_dir().join(name).display()));
     }

@@ -11,6 +11,13 @@ use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_model::{AnyNode, Model, Origin, Topology, is_loopback};
 use cachewright_render::{NodeLayout, sha256_hex};
 use cachewright_servers::catalog::VersionRange;
+use cachewright_servers::names::{
+    ACLFILE, AUTH_FILE, BIND, BIND_SOURCE_ADDR, CLUSTER_CONFIG_FILE, DAEMON, DAEMONIZE, DIR,
+    ENABLE_LARGEPAGES, ENABLE_SASL, INCLUDE, LISTEN, LOADMODULE, LOCK_MEMORY, LOGFILE, MAXMEMORY,
+    MEMORY_FILE, MEMORY_LIMIT, NAPI_IDS, OOM_SCORE_ADJ, PIDFILE, REPLICAOF, SLAVEOF, SUPERVISED,
+    TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE,
+    TLS_DH_PARAMS_FILE, TLS_KEY_FILE, UNIX_SOCKET, UNIXSOCKET, UNIXSOCKETGROUP, USER,
+};
 use cachewright_servers::value::parse_size;
 
 use super::binaries::Binaries;
@@ -20,35 +27,35 @@ use super::{LocalError, LocalFleet, modules};
 
 /// Settings that name an address, a file, a program or a processor of the real host, or that need root.
 const HOST_SETTINGS: [&str; 29] = [
-    "aclfile",
-    "auth-file",
-    "bind",
-    "bind-source-addr",
-    "cluster-config-file",
-    "daemon",
-    "daemonize",
-    "dir",
-    "enable-largepages",
-    "enable-sasl",
-    "include",
-    "listen",
-    "loadmodule",
-    "lock-memory",
-    "logfile",
-    "memory-file",
-    "napi-ids",
-    "oom-score-adj",
-    "pidfile",
-    "replicaof",
+    ACLFILE,
+    AUTH_FILE,
+    BIND,
+    BIND_SOURCE_ADDR,
+    CLUSTER_CONFIG_FILE,
+    DAEMON,
+    DAEMONIZE,
+    DIR,
+    ENABLE_LARGEPAGES,
+    ENABLE_SASL,
+    INCLUDE,
+    LISTEN,
+    LOADMODULE,
+    LOCK_MEMORY,
+    LOGFILE,
+    MEMORY_FILE,
+    NAPI_IDS,
+    OOM_SCORE_ADJ,
+    PIDFILE,
+    REPLICAOF,
     "sentinel",
-    "slaveof",
-    "supervised",
-    "tls-ca-cert-dir",
-    "tls-dh-params-file",
-    "unix-socket",
-    "unixsocket",
-    "unixsocketgroup",
-    "user",
+    SLAVEOF,
+    SUPERVISED,
+    TLS_CA_CERT_DIR,
+    TLS_DH_PARAMS_FILE,
+    UNIX_SOCKET,
+    UNIXSOCKET,
+    UNIXSOCKETGROUP,
+    USER,
 ];
 /// Parts of the names of more such settings.
 const HOST_SETTING_PARTS: [&str; 8] =
@@ -323,13 +330,11 @@ impl Rewriter<'_> {
                 _ => None,
             };
             *value = match (name.as_str(), number) {
-                ("maxmemory", Some(bytes)) => text(small(bytes).next_multiple_of(1024)),
-                ("memory-limit", Some(megabytes)) => {
-                    text(small(megabytes.saturating_mul(MEGABYTE)) / MEGABYTE)
-                }
-                ("tls-cert-file" | "tls-client-cert-file" | "ssl-chain-cert", _) => self.tls_file(CERT_FILE),
-                ("tls-key-file" | "tls-client-key-file" | "ssl-key", _) => self.tls_file(KEY_FILE),
-                ("tls-ca-cert-file" | "ssl-ca-cert", _) => self.tls_file(CA_FILE),
+                (MAXMEMORY, Some(bytes)) => text(small(bytes).next_multiple_of(1024)),
+                (MEMORY_LIMIT, Some(megabytes)) => text(small(megabytes.saturating_mul(MEGABYTE)) / MEGABYTE),
+                (TLS_CERT_FILE | TLS_CLIENT_CERT_FILE | "ssl-chain-cert", _) => self.tls_file(CERT_FILE),
+                (TLS_KEY_FILE | TLS_CLIENT_KEY_FILE | "ssl-key", _) => self.tls_file(KEY_FILE),
+                (TLS_CA_CERT_FILE | "ssl-ca-cert", _) => self.tls_file(CA_FILE),
                 _ => continue,
             };
         }

@@ -3,6 +3,8 @@
 use std::path::Path;
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_model::ReadConfig;
+use cachewright_servers::names::{DBFILENAME, DIR};
 
 use super::rule;
 use crate::MeasuredNode;
@@ -17,7 +19,7 @@ const SYSTEM_FILES: [&str; 6] =
 const CODE_EXTENSIONS: [&str; 4] = ["php", "phtml", "jsp", "so"];
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let (dir, name) = (node.config()?.text("dir")?, node.config()?.text("dbfilename")?);
+    let (dir, name) = (node.config()?.text(DIR)?, node.config()?.text(DBFILENAME)?);
     let (dir, name) = (Path::new(&dir), name.as_str());
     let path = dir.join(name);
     is_suspicious(dir, name).then(|| {

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_model::SettingValue;
+use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 
 use super::{ceil_megabytes, rule};
 use crate::MeasuredNode;
@@ -24,17 +25,17 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         node.eviction_policy()
     );
     let declared =
-        node.spec_node.and_then(|declared| declared.setting("maxmemory-policy")).and_then(|policy| {
+        node.spec_node.and_then(|declared| declared.setting(MAXMEMORY_POLICY)).and_then(|policy| {
             if let SettingValue::Value(value) = &policy.value { value.as_enum() } else { None }
         });
     if let Some(policy) = declared.filter(|policy| *policy != node.eviction_policy()) {
         let help = format!("the spec says {policy}: `drift` shows how to get there");
-        return Some(node.diagnostic_at_setting(RULE, "maxmemory-policy", title).help(help));
+        return Some(node.diagnostic_at_setting(RULE, MAXMEMORY_POLICY, title).help(help));
     }
-    let setting = if node.is_cache() { "maxmemory-policy" } else { "maxmemory" };
+    let setting = if node.is_cache() { MAXMEMORY_POLICY } else { MAXMEMORY };
     let diagnostic = node.diagnostic_at_setting(RULE, setting, title).suggest(
         "raise the limit if the hosts have the memory",
-        "maxmemory",
+        MAXMEMORY,
         format!("{}mb", ceil_megabytes(HEADROOM * used)),
     );
     Some(if node.is_cache() {

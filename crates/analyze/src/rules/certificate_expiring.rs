@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_live::{EXPIRY_WARNING_DAYS, valid_until};
+use cachewright_servers::names::TLS_CERT_FILE;
 
 use super::rule;
 use crate::MeasuredNode;
@@ -13,7 +14,6 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     ((until - node.now).whole_days() < EXPIRY_WARNING_DAYS).then(|| {
         let title =
             format!("its certificate is valid until {}: after that, clients cannot connect", until.date());
-        node.diagnostic_at_setting(RULE, "tls-cert-file", title)
-            .help("renew it, and make the server reload it")
+        node.diagnostic_at_setting(RULE, TLS_CERT_FILE, title).help("renew it, and make the server reload it")
     })
 }

@@ -1,6 +1,7 @@
 //! Detects a server close to its connection limit. Cluster bus connections count towards it.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_servers::names::{CONN_LIMIT, MAXCLIENTS};
 
 use super::rule;
 use crate::MeasuredNode;
@@ -14,7 +15,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let help = "find out which clients hold the connections; see `cachewright explain max-clients`";
     let (clients, limit) =
         (node.clients()? + node.info_number("cluster_connections").unwrap_or(0.0), node.max_clients()?);
-    let setting = if node.is_memcached() { "conn-limit" } else { "maxclients" };
+    let setting = if node.is_memcached() { CONN_LIMIT } else { MAXCLIENTS };
     (clients >= NEARLY_FULL * limit).then(|| {
         let title = format!("{clients} of {limit} connections are in use: new clients will be refused");
         node.diagnostic_at_setting(RULE, setting, title).help(help)

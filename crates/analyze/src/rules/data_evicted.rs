@@ -1,6 +1,7 @@
 //! Detects evictions in a deployment whose data cannot be computed again.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_servers::names::MAXMEMORY_POLICY;
 
 use super::rule;
 use crate::MeasuredNode;
@@ -24,6 +25,6 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
             node.eviction_policy()
         );
         let help = "raise `maxmemory` if the host has the memory; with `noeviction`, writes fail instead";
-        node.diagnostic_at_setting(RULE, "maxmemory-policy", title).help(help)
+        node.diagnostic_at_setting(RULE, MAXMEMORY_POLICY, title).help(help)
     })
 }

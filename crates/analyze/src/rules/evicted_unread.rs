@@ -1,6 +1,7 @@
 //! Detects a memcached that evicts most items before anyone reads them.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_servers::names::MEMORY_LIMIT;
 
 use super::{ceil_megabytes, rule};
 use crate::MeasuredNode;
@@ -19,6 +20,6 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     (evicted >= MIN_EVICTIONS && unread > MAX_UNREAD_FRACTION * evicted).then(|| {
         let title = format!("{:.0}% of the evicted items were never read", 100.0 * unread / evicted);
         let help = "stop caching what is not read again, or add memory if the hosts have it";
-        node.diagnostic_at_setting(RULE, "memory-limit", title).suggest(help, "memory-limit", new_limit)
+        node.diagnostic_at_setting(RULE, MEMORY_LIMIT, title).suggest(help, MEMORY_LIMIT, new_limit)
     })
 }

@@ -1,6 +1,8 @@
 //! Detects a resident set much larger than the data, unless active defragmentation is already on.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_model::ReadConfig;
+use cachewright_servers::names::ACTIVEDEFRAG;
 use cachewright_servers::value::format_bytes;
 
 use super::{MB, rule};
@@ -17,12 +19,12 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (resident, used) = (node.info_number("used_memory_rss")?, node.info_number("used_memory")?);
     if resident < MIN_RATIO * used
         || resident - used < MIN_WASTED_BYTES
-        || node.config().and_then(|config| config.boolean("activedefrag")) == Some(true)
+        || node.config().and_then(|config| config.boolean(ACTIVEDEFRAG)) == Some(true)
     {
         return None;
     }
     let title = format!("the process holds {} for {} of data", format_bytes(resident), format_bytes(used));
     // INFO does not show whether a build supports defragmentation, and one that does not fails to start with it.
     let help = "try `CONFIG SET activedefrag yes`; only if the server accepts it, make it permanent";
-    Some(node.diagnostic_at_setting(RULE, "activedefrag", title).suggest(help, "activedefrag", true))
+    Some(node.diagnostic_at_setting(RULE, ACTIVEDEFRAG, title).suggest(help, ACTIVEDEFRAG, true))
 }

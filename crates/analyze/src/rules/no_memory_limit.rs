@@ -1,6 +1,7 @@
 //! Detects a server without `maxmemory`, which grows until the kernel kills it.
 
 use cachewright_diagnostic::{Diagnostic, Help};
+use cachewright_servers::names::MAXMEMORY;
 
 use super::{ceil_megabytes, rule};
 use crate::MeasuredNode;
@@ -21,7 +22,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         return None;
     }
     let title = "it has no `maxmemory`: if its data keeps growing, the kernel kills it";
-    let diagnostic = node.diagnostic_at_setting(RULE, "maxmemory", title);
+    let diagnostic = node.diagnostic_at_setting(RULE, MAXMEMORY, title);
     let limit = node.info_number("total_system_memory").unwrap_or(0.0) * SHARE_OF_MACHINE;
     if node.spec_node.is_some() || limit < MIN_HEADROOM * node.info_number("used_memory_peak")? {
         return Some(
@@ -30,6 +31,6 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     }
     let help = "set one, also in its file: writes then fail when it is reached. This is half of its machine; take less if \
                 it shares that, or runs in a container";
-    let command = node.command(&["CONFIG", "SET", "maxmemory", &format!("{}mb", ceil_megabytes(limit))]);
+    let command = node.command(&["CONFIG", "SET", MAXMEMORY, &format!("{}mb", ceil_megabytes(limit))]);
     Some(diagnostic.help(Help::with_commands(help, command)))
 }

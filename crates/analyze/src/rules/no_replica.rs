@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Help};
 use cachewright_live::ClusterNode;
+use cachewright_servers::names::CLUSTER_REPLICA_NO_FAILOVER;
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
@@ -28,7 +29,7 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
         let title = "its replicas have `cluster-replica-no-failover`: if it fails, nothing takes over";
         let replica = listed.iter().find_map(|replica| set.with_cluster_id(replica));
         let command = replica
-            .and_then(|replica| replica.command(&["CONFIG", "SET", "cluster-replica-no-failover", "no"]));
+            .and_then(|replica| replica.command(&["CONFIG", "SET", CLUSTER_REPLICA_NO_FAILOVER, "no"]));
         let help = Help::with_commands("unless that is intended, turn it off, also in their files", command);
         return Some(node.diagnostic(RULE, title).help(help));
     }

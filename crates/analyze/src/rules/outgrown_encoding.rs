@@ -2,6 +2,8 @@
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_live::KeyType;
+use cachewright_model::ReadConfig;
+use cachewright_servers::names::{HASH_MAX_ZIPLIST_ENTRIES, ZSET_MAX_ZIPLIST_ENTRIES};
 
 use super::rule;
 use crate::MeasuredNode;
@@ -20,8 +22,8 @@ const MAX_LIMIT_TO_DOUBLE: u32 = 512;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let kinds = [
-        (KeyType::Hash, "hashes", "hash-max-ziplist-entries"),
-        (KeyType::Zset, "sorted sets", "zset-max-ziplist-entries"),
+        (KeyType::Hash, "hashes", HASH_MAX_ZIPLIST_ENTRIES),
+        (KeyType::Zset, "sorted sets", ZSET_MAX_ZIPLIST_ENTRIES),
     ];
     kinds.into_iter().find_map(|(kind, plural, old_name)| {
         let sizes = |encodings: [&'static str; 2]| {
@@ -33,7 +35,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         let largest = compact().reduce(f64::max)?;
         let names = [old_name.replace("ziplist", "listpack"), old_name.to_owned()];
         let (name, limit) =
-            names.iter().find_map(|name| Some((name, node.config()?.number::<u32>(name)?)))?;
+            names.iter().find_map(|name| Some((name, node.config()?.number_as::<u32>(name)?)))?;
         let outgrown = sizes(["hashtable", "skiplist"])
             .filter(|bytes| OUTGROWN_SIZE_RATIO.contains(&(bytes / largest)))
             .filter(|bytes| *bytes >= MIN_BYTES_PER_ELEMENT * f64::from(limit))

@@ -3,6 +3,8 @@
 use cachewright_diagnostic::output::messages::list_nodes;
 use cachewright_diagnostic::{Diagnostic, Help};
 use cachewright_live::{Address, Observed};
+use cachewright_model::ReadConfig;
+use cachewright_servers::names::{CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT};
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
@@ -20,9 +22,9 @@ fn check_node_table(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
         let Address { host, port, .. } = &peer.connection.address;
         moves.push(format!("{} (it has {})", peer.connection.address, Address::from(listed.address())));
         let config = peer.config()?;
-        is_announced |= config.text("cluster-announce-ip").is_some_and(|announced| announced != *host)
+        is_announced |= config.text(CLUSTER_ANNOUNCE_IP).is_some_and(|announced| announced != *host)
             || config
-                .number::<u16>("cluster-announce-port")
+                .number_as::<u16>(CLUSTER_ANNOUNCE_PORT)
                 .is_some_and(|announced| ![0, *port].contains(&announced));
         let bus_port = peer.observed()?.cluster_nodes()?.myself().bus_port?;
         commands.extend(node.command(&["CLUSTER", "MEET", host, &port.to_string(), &bus_port.to_string()]));

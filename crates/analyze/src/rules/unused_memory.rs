@@ -1,6 +1,7 @@
 //! Detects a primary whose peak memory use is far below `maxmemory`.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_servers::names::MAXMEMORY;
 use cachewright_servers::value::format_bytes;
 
 use super::{MB, ceil_megabytes, rule};
@@ -29,9 +30,9 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
                 format!("in {days} days, it used at most {} of {}", format_bytes(peak), format_bytes(limit));
             let help =
                 "lower the limit, unless you expect growth or another node with this setting needs more";
-            node.diagnostic_at_setting(RULE, "maxmemory", title).suggest(
+            node.diagnostic_at_setting(RULE, MAXMEMORY, title).suggest(
                 help,
-                "maxmemory",
+                MAXMEMORY,
                 format!("{}mb", ceil_megabytes((HEADROOM * peak).max(MIN_SUGGESTION))),
             )
         })

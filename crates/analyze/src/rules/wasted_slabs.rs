@@ -1,6 +1,7 @@
 //! Detects memcached memory that is lost to chunk rounding, or stuck in slab classes that do not need it.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_servers::names::{SLAB_AUTOMOVE, SLAB_GROWTH_FACTOR};
 use cachewright_servers::value::format_bytes;
 
 use super::rule;
@@ -22,17 +23,17 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     if rounding >= threshold {
         let title =
             format!("{} are lost because items are smaller than their chunks", format_bytes(rounding));
-        return Some(node.diagnostic_at_setting(RULE, "slab-growth-factor", title).suggest(
+        return Some(node.diagnostic_at_setting(RULE, SLAB_GROWTH_FACTOR, title).suggest(
             "use finer chunk sizes from the next restart, which empties the cache",
-            "slab-growth-factor",
+            SLAB_GROWTH_FACTOR,
             "1.15",
         ));
     }
     (free >= threshold && node.rate_per_second("evictions")? > 0.0).then(|| {
         let title = format!("it evicts items while {} are free in slabs for other sizes", format_bytes(free));
-        node.diagnostic_at_setting(RULE, "slab_automove", title).suggest(
+        node.diagnostic_at_setting(RULE, SLAB_AUTOMOVE, title).suggest(
             "if this lasts, let it move pages between slabs",
-            "slab_automove",
+            SLAB_AUTOMOVE,
             1,
         )
     })

@@ -2,6 +2,25 @@
 //! drop connections or allow unauthorized access.
 
 use cachewright_model::{ConfigValue, NodeKind, Service, SettingKey};
+use cachewright_servers::names::{
+    APPENDDIRNAME, APPENDFILENAME, APPENDFSYNC, APPENDONLY, AUTH_PASS, AUTH_USER, BIND, BIND_SOURCE_ADDR,
+    BUSY_REPLY_THRESHOLD, CLIENT_OUTPUT_BUFFER_LIMIT, CLIENT_QUERY_BUFFER_LIMIT,
+    CLUSTER_ALLOW_PUBSUBSHARD_WHEN_DOWN, CLUSTER_ALLOW_READS_WHEN_DOWN, CLUSTER_ANNOUNCE_BUS_PORT,
+    CLUSTER_ANNOUNCE_CLIENT_IPV4, CLUSTER_ANNOUNCE_CLIENT_IPV6, CLUSTER_ANNOUNCE_CLIENT_PORT,
+    CLUSTER_ANNOUNCE_CLIENT_TLS_PORT, CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT,
+    CLUSTER_ANNOUNCE_TLS_PORT, CLUSTER_BUS_PORT_PROTECTED_MODE, CLUSTER_LINK_SENDBUF_LIMIT,
+    CLUSTER_NODE_TIMEOUT, CLUSTER_PREFERRED_ENDPOINT_TYPE, CLUSTER_REQUIRE_FULL_COVERAGE, DATABASES,
+    DBFILENAME, DIR, ENABLE_SSL, IMPORT_MODE, LISTEN, LUA_ENABLE_INSECURE_API, MAXCLIENTS, MAXMEMORY,
+    MAXMEMORY_CLIENTS, MAXMEMORY_POLICY, MEMORY_LIMIT, MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE,
+    NO_APPENDFSYNC_ON_REWRITE, NOTIFY_KEYSPACE_EVENTS, PORT, PROPAGATION_ERROR_BEHAVIOR, PROTECTED_MODE,
+    PROTO_MAX_BULK_LEN, RDB_DEL_SYNC_FILES, RDMA_BIND, RDMA_PORT, RENAME_COMMAND, REPL_TIMEOUT,
+    REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT, REPLICA_ANNOUNCED, REPLICA_FULL_SYNC_BUFFER_LIMIT,
+    REPLICA_IGNORE_DISK_WRITE_ERRORS, REPLICA_IGNORE_MAXMEMORY, REPLICA_READ_ONLY, REPLICA_SERVE_STALE_DATA,
+    REPLICAOF, REQUIREPASS, SAVE, SENTINEL_PASS, SHUTDOWN_ON_SIGINT, SHUTDOWN_ON_SIGTERM, SHUTDOWN_TIMEOUT,
+    STOP_WRITES_ON_BGSAVE_ERROR, TIMEOUT, TLS_AUTH_CLIENTS, TLS_AUTH_CLIENTS_USER, TLS_CA_CERT_DIR,
+    TLS_CA_CERT_FILE, TLS_CIPHERS, TLS_CIPHERSUITES, TLS_CLUSTER, TLS_PORT, TLS_PROTOCOLS, TLS_REPLICATION,
+    UDP_PORT,
+};
 use cachewright_servers::value::Value;
 
 use super::{NEW_ADDRESS, NO_PASSWORD, NO_TLS, NO_TLS_RISKS};
@@ -38,8 +57,7 @@ pub fn setting_hazard(
 }
 
 /// The settings that decide which data a server loads at startup.
-pub const DATA_SETTINGS: [&str; 6] =
-    ["appendonly", "appenddirname", "appendfilename", "databases", "dbfilename", "dir"];
+pub const DATA_SETTINGS: [&str; 6] = [APPENDONLY, APPENDDIRNAME, APPENDFILENAME, DATABASES, DBFILENAME, DIR];
 
 const MORE_ADDRESSES: &str = "the server listens on more addresses; check who can reach them";
 
@@ -152,32 +170,32 @@ fn keeps_all_events(old: &ConfigValue, new: &ConfigValue) -> bool {
 
 const MEMCACHED_HAZARDS: &[RiskyChange] = &[
     RiskyChange {
-        settings: &["memory-limit"],
+        settings: &[MEMORY_LIMIT],
         is_safe: limit_not_lowered,
         risks: &[Risk::Eviction],
         warning: "if more memory is in use, items are evicted; compare `bytes` in `stats`",
     },
     RiskyChange {
-        settings: &["listen"],
+        settings: &[LISTEN],
         is_safe: |old, new| !adds_addresses(old, new),
         risks: &[Risk::Exposure],
         warning: MORE_ADDRESSES,
     },
-    RiskyChange { settings: &["enable-ssl"], is_safe: changes_to_yes, risks: NO_TLS_RISKS, warning: NO_TLS },
+    RiskyChange { settings: &[ENABLE_SSL], is_safe: changes_to_yes, risks: NO_TLS_RISKS, warning: NO_TLS },
     RiskyChange {
-        settings: &["enable-ssl"],
+        settings: &[ENABLE_SSL],
         is_safe: never_safe,
         risks: &[Risk::Lockout],
         warning: "clients without TLS can no longer connect; see who is connected",
     },
     RiskyChange {
-        settings: &["udp-port"],
+        settings: &[UDP_PORT],
         is_safe: |old, new| !was_closed(old, new),
         risks: &[Risk::Exposure],
         warning: "UDP has no login, and attackers use it to amplify traffic; check who can reach the port",
     },
     RiskyChange {
-        settings: &["listen", "port", "udp-port"],
+        settings: &[LISTEN, PORT, UDP_PORT],
         is_safe: was_closed,
         risks: &[Risk::Lockout],
         warning: NEW_ADDRESS,
@@ -186,13 +204,13 @@ const MEMCACHED_HAZARDS: &[RiskyChange] = &[
 
 const SENTINEL_HAZARDS: &[RiskyChange] = &[
     RiskyChange {
-        settings: &["sentinel-pass"],
+        settings: &[SENTINEL_PASS],
         is_safe: changes_to_non_empty,
         risks: &[],
         warning: "sentinels that require a password then refuse this one; check their ACL LIST",
     },
     RiskyChange {
-        settings: &["auth-pass", "auth-user"],
+        settings: &[AUTH_PASS, AUTH_USER],
         is_safe: never_safe,
         risks: &[],
         warning: "sentinels that cannot log in consider a healthy primary down. Let the servers accept both passwords \
@@ -202,75 +220,75 @@ const SENTINEL_HAZARDS: &[RiskyChange] = &[
 
 const HAZARDS: &[RiskyChange] = &[
     RiskyChange {
-        settings: &["maxmemory"],
+        settings: &[MAXMEMORY],
         is_safe: limit_not_lowered,
         risks: &[Risk::Eviction],
         warning: "if more memory is in use, the server evicts keys or refuses writes at once; compare `used_memory` in \
                   INFO memory",
     },
     RiskyChange {
-        settings: &["maxmemory"],
+        settings: &[MAXMEMORY],
         is_safe: |_, new| number(new) != Some(0),
         risks: &[Risk::Downtime],
         warning: "without a limit, the server grows until the host has no memory left; check how much is free",
     },
     RiskyChange {
-        settings: &["maxmemory-policy"],
+        settings: &[MAXMEMORY_POLICY],
         is_safe: evicts_same_keys,
         risks: &[Risk::Eviction],
         warning: "at its memory limit, the server would evict other keys than before, or refuse writes; compare \
                   `used_memory` and `maxmemory` in INFO memory",
     },
     RiskyChange {
-        settings: &["replica-ignore-maxmemory"],
+        settings: &[REPLICA_IGNORE_MAXMEMORY],
         is_safe: changes_to_yes,
         risks: &[Risk::Eviction],
         warning: "a replica above its memory limit evicts keys that its primary has; compare `used_memory` and \
                   `maxmemory` in INFO memory",
     },
     RiskyChange {
-        settings: &["maxclients"],
+        settings: &[MAXCLIENTS],
         is_safe: limit_not_lowered,
         risks: &[Risk::Lockout],
         warning: "if more clients are connected, new ones are refused; compare `connected_clients` in INFO clients",
     },
     RiskyChange {
-        settings: &["maxclients"],
+        settings: &[MAXCLIENTS],
         is_safe: |_, new| fits_min_file_limit(new),
         risks: &[],
         warning: "the server refuses this if its limit of open files is too low: `Max open files` in /proc/PID/limits must \
                   be 32 more. If it is lower, roll out the rendered unit, which raises it, and restart the server instead",
     },
     RiskyChange {
-        settings: &["timeout"],
+        settings: &[TIMEOUT],
         is_safe: limit_not_lowered,
         risks: &[Risk::Lockout],
         warning: "clients that are idle for longer are disconnected; see `idle` in CLIENT LIST",
     },
     RiskyChange {
-        settings: &["maxmemory-clients", "client-query-buffer-limit", "proto-max-bulk-len"],
+        settings: &[MAXMEMORY_CLIENTS, CLIENT_QUERY_BUFFER_LIMIT, PROTO_MAX_BULK_LEN],
         is_safe: limit_not_lowered,
         risks: &[Risk::Lockout],
         warning: "clients that need more are disconnected; see `tot-mem` in CLIENT LIST",
     },
     RiskyChange {
-        settings: &["client-output-buffer-limit"],
+        settings: &[CLIENT_OUTPUT_BUFFER_LIMIT],
         is_safe: never_safe,
         risks: &[Risk::Lockout],
         warning: "clients and replicas with more waiting output are disconnected; see `omem` in CLIENT LIST",
     },
     RiskyChange {
-        settings: &["busy-reply-threshold"],
+        settings: &[BUSY_REPLY_THRESHOLD],
         is_safe: limit_not_lowered,
         risks: &[],
         warning: "clients get BUSY errors sooner while a script runs; see how long scripts take",
     },
     RiskyChange {
         settings: &[
-            "repl-timeout",
-            "cluster-node-timeout",
-            "cluster-link-sendbuf-limit",
-            "replica-full-sync-buffer-limit",
+            REPL_TIMEOUT,
+            CLUSTER_NODE_TIMEOUT,
+            CLUSTER_LINK_SENDBUF_LIMIT,
+            REPLICA_FULL_SYNC_BUFFER_LIMIT,
         ],
         is_safe: limit_not_lowered,
         risks: &[Risk::Downtime],
@@ -278,80 +296,80 @@ const HAZARDS: &[RiskyChange] = &[
                   no sync is under way",
     },
     RiskyChange {
-        settings: &["appendonly"],
+        settings: &[APPENDONLY],
         is_safe: changes_to_yes,
         risks: &[Risk::DataLoss],
         warning: "writes are no longer logged, so a crash loses all since the last RDB file; make sure that `save` is set, and \
                   run BGSAVE",
     },
     RiskyChange {
-        settings: &["appendfsync"],
+        settings: &[APPENDFSYNC],
         is_safe: is_as_durable,
         risks: &[Risk::DataLoss],
         warning: "a crash loses more of the last writes; make sure that the application can do without them",
     },
     RiskyChange {
-        settings: &["no-appendfsync-on-rewrite"],
+        settings: &[NO_APPENDFSYNC_ON_REWRITE],
         is_safe: changes_to_no,
         risks: &[Risk::DataLoss],
         warning: "a crash while the append-only file is rewritten loses more of the last writes; make sure that the \
                   application can do without them",
     },
     RiskyChange {
-        settings: &["save"],
+        settings: &[SAVE],
         is_safe: changes_to_non_empty,
         risks: &[Risk::DataLoss],
         warning: "no RDB file is written any more, not even when the server stops; make sure that `aof_enabled` is 1 in INFO \
                   persistence, or that the data may be lost",
     },
     RiskyChange {
-        settings: &["shutdown-on-sigint", "shutdown-on-sigterm", "shutdown-timeout"],
+        settings: &[SHUTDOWN_ON_SIGINT, SHUTDOWN_ON_SIGTERM, SHUTDOWN_TIMEOUT],
         is_safe: never_safe,
         risks: &[Risk::DataLoss],
         warning: "this decides whether the next stop saves the data and waits for the replicas; make sure that no one is \
                   about to stop the server",
     },
     RiskyChange {
-        settings: &["replicaof"],
+        settings: &[REPLICAOF],
         is_safe: |_, new| new.known() == Some(&Value::ReplicaOf(None)),
         risks: &[Risk::DataLoss],
         warning: "the server and its replicas drop their data for a copy of the new primary's; make sure that this has \
                   all of it",
     },
     RiskyChange {
-        settings: &["replicaof"],
+        settings: &[REPLICAOF],
         is_safe: never_safe,
         risks: &[],
         warning: "the server stops following its primary, and both accept writes; make sure that clients use only one",
     },
     RiskyChange {
-        settings: &["rdb-del-sync-files"],
+        settings: &[RDB_DEL_SYNC_FILES],
         is_safe: changes_to_no,
         risks: &[Risk::DataLoss],
         warning: "a server that saves nothing deletes its RDB file after the next sync; make sure that the file is not needed",
     },
     RiskyChange {
-        settings: &["dir", "dbfilename", "appendfilename", "appenddirname"],
+        settings: &[DIR, DBFILENAME, APPENDFILENAME, APPENDDIRNAME],
         is_safe: never_safe,
         risks: &[Risk::DataLoss],
         warning: "the next start looks for the data in the new place, and begins empty if there are none; see \
                   `cachewright explain rollout#data-files`",
     },
     RiskyChange {
-        settings: &["databases"],
+        settings: &[DATABASES],
         is_safe: limit_not_lowered,
         risks: &[Risk::DataLoss],
         warning: "a server with keys in a database above the limit does not start; see INFO keyspace",
     },
     RiskyChange {
-        settings: &["min-replicas-to-write", "min-replicas-max-lag"],
+        settings: &[MIN_REPLICAS_TO_WRITE, MIN_REPLICAS_MAX_LAG],
         is_safe: never_safe,
         risks: &[Risk::Downtime],
         warning: "a stricter check refuses writes while too few replicas are in step, a weaker one lets a failover lose \
                   more; see the replicas' `lag` in INFO replication",
     },
     RiskyChange {
-        settings: &["replica-read-only"],
+        settings: &[REPLICA_READ_ONLY],
         is_safe: never_safe,
         risks: &[Risk::Lockout],
         warning: "clients that write to a replica get errors, or lose what they write at the next sync; see who connects \
@@ -359,94 +377,94 @@ const HAZARDS: &[RiskyChange] = &[
     },
     RiskyChange {
         settings: &[
-            "cluster-allow-pubsubshard-when-down",
-            "cluster-allow-reads-when-down",
-            "replica-ignore-disk-write-errors",
-            "replica-serve-stale-data",
+            CLUSTER_ALLOW_PUBSUBSHARD_WHEN_DOWN,
+            CLUSTER_ALLOW_READS_WHEN_DOWN,
+            REPLICA_IGNORE_DISK_WRITE_ERRORS,
+            REPLICA_SERVE_STALE_DATA,
         ],
         is_safe: changes_to_yes,
         risks: &[Risk::Downtime],
         warning: "clients get errors while a link, the cluster or the disk has a problem; make sure that all of them work",
     },
     RiskyChange {
-        settings: &["cluster-require-full-coverage", "stop-writes-on-bgsave-error"],
+        settings: &[CLUSTER_REQUIRE_FULL_COVERAGE, STOP_WRITES_ON_BGSAVE_ERROR],
         is_safe: changes_to_no,
         risks: &[Risk::Downtime],
         warning: "clients get errors while slots are not served or the last save failed; see `cluster_state` in CLUSTER \
                   INFO and `rdb_last_bgsave_status` in INFO persistence",
     },
     RiskyChange {
-        settings: &["propagation-error-behavior"],
+        settings: &[PROPAGATION_ERROR_BEHAVIOR],
         is_safe: |_, new| keyword(new) == Some("ignore"),
         risks: &[Risk::Downtime],
         warning: "the server stops when a command from its primary fails; make sure that none does",
     },
     RiskyChange {
-        settings: &["bind"],
+        settings: &[BIND],
         is_safe: |old, new| !adds_addresses(old, new),
         risks: &[Risk::Exposure],
         warning: MORE_ADDRESSES,
     },
-    RiskyChange { settings: &["tls-port"], is_safe: stays_open, risks: NO_TLS_RISKS, warning: NO_TLS },
+    RiskyChange { settings: &[TLS_PORT], is_safe: stays_open, risks: NO_TLS_RISKS, warning: NO_TLS },
     RiskyChange {
-        settings: &["port"],
+        settings: &[PORT],
         is_safe: |old, new| !was_closed(old, new),
         risks: &[Risk::Exposure],
         warning: "clients can then connect without TLS or a certificate; check who can reach the port",
     },
     RiskyChange {
-        settings: &["bind", "bind-source-addr", "port", "rdma-bind", "rdma-port", "tls-port"],
+        settings: &[BIND, BIND_SOURCE_ADDR, PORT, RDMA_BIND, RDMA_PORT, TLS_PORT],
         is_safe: |old, new| was_closed(old, new) || has_same_addresses(old, new),
         risks: &[Risk::Lockout],
         warning: NEW_ADDRESS,
     },
     RiskyChange {
         settings: &[
-            "cluster-announce-bus-port",
-            "cluster-announce-client-ipv4",
-            "cluster-announce-client-ipv6",
-            "cluster-announce-client-port",
-            "cluster-announce-client-tls-port",
-            "cluster-announce-hostname",
-            "cluster-announce-ip",
-            "cluster-announce-port",
-            "cluster-announce-tls-port",
-            "cluster-preferred-endpoint-type",
-            "replica-announce-ip",
-            "replica-announce-port",
-            "replica-announced",
+            CLUSTER_ANNOUNCE_BUS_PORT,
+            CLUSTER_ANNOUNCE_CLIENT_IPV4,
+            CLUSTER_ANNOUNCE_CLIENT_IPV6,
+            CLUSTER_ANNOUNCE_CLIENT_PORT,
+            CLUSTER_ANNOUNCE_CLIENT_TLS_PORT,
+            CLUSTER_ANNOUNCE_HOSTNAME,
+            CLUSTER_ANNOUNCE_IP,
+            CLUSTER_ANNOUNCE_PORT,
+            CLUSTER_ANNOUNCE_TLS_PORT,
+            CLUSTER_PREFERRED_ENDPOINT_TYPE,
+            REPLICA_ANNOUNCE_IP,
+            REPLICA_ANNOUNCE_PORT,
+            REPLICA_ANNOUNCED,
         ],
         is_safe: never_safe,
         risks: &[Risk::Lockout],
         warning: "clients and servers are sent to another address; make sure that they reach it",
     },
     RiskyChange {
-        settings: &["protected-mode"],
+        settings: &[PROTECTED_MODE],
         is_safe: changes_to_no,
         risks: &[Risk::Lockout],
         warning: "without passwords, other hosts are then refused; check ACL LIST",
     },
     RiskyChange {
-        settings: &["protected-mode"],
+        settings: &[PROTECTED_MODE],
         is_safe: changes_to_yes,
         risks: &[Risk::Exposure],
         warning: "without passwords, anyone who reaches the port then gets in; check ACL LIST",
     },
     RiskyChange {
-        settings: &["cluster-bus-port-protected-mode"],
+        settings: &[CLUSTER_BUS_PORT_PROTECTED_MODE],
         is_safe: changes_to_yes,
         risks: &[Risk::Exposure],
         warning: "without TLS on the bus, anyone who reaches its port can join the cluster and change all data; make sure \
                   that a firewall lets only the nodes in",
     },
     RiskyChange {
-        settings: &["requirepass"],
+        settings: &[REQUIREPASS],
         is_safe: changes_to_non_empty,
         risks: &[Risk::Exposure],
         warning: NO_PASSWORD,
     },
     RiskyChange {
-        settings: &["requirepass"],
+        settings: &[REQUIREPASS],
         is_safe: never_safe,
         risks: &[Risk::Lockout],
         warning: "clients that log in with the current password can no longer connect; make sure that all clients have \
@@ -459,39 +477,39 @@ const HAZARDS: &[RiskyChange] = &[
         warning: "a primary that asks for a login then refuses this server; see its ACL LIST",
     },
     RiskyChange {
-        settings: &["tls-auth-clients"],
+        settings: &[TLS_AUTH_CLIENTS],
         is_safe: |old, _| keyword(old) != Some("yes"),
         risks: &[Risk::Exposure],
         warning: "clients without a certificate can then connect; make sure that all users have a password",
     },
     RiskyChange {
         settings: &[
-            "tls-auth-clients",
-            "tls-auth-clients-user",
-            "tls-ca-cert-dir",
-            "tls-ca-cert-file",
-            "tls-ciphers",
-            "tls-ciphersuites",
-            "tls-protocols",
+            TLS_AUTH_CLIENTS,
+            TLS_AUTH_CLIENTS_USER,
+            TLS_CA_CERT_DIR,
+            TLS_CA_CERT_FILE,
+            TLS_CIPHERS,
+            TLS_CIPHERSUITES,
+            TLS_PROTOCOLS,
         ],
         is_safe: never_safe,
         risks: &[Risk::Lockout],
         warning: "clients and servers that connect now may be refused, or others let in; see what they support",
     },
     RiskyChange {
-        settings: &["tls-cluster", "tls-replication"],
+        settings: &[TLS_CLUSTER, TLS_REPLICATION],
         is_safe: changes_to_yes,
         risks: &[Risk::Exposure, Risk::Downtime],
         warning: "links break until all servers have changed, and then carry passwords and data in plain text",
     },
     RiskyChange {
-        settings: &["tls-cluster", "tls-replication"],
+        settings: &[TLS_CLUSTER, TLS_REPLICATION],
         is_safe: never_safe,
         risks: &[Risk::Downtime],
         warning: "links break until all servers have changed; follow `cachewright explain rollout#moving-to-tls`",
     },
     RiskyChange {
-        settings: &["rename-command"],
+        settings: &[RENAME_COMMAND],
         is_safe: never_safe,
         risks: &[],
         // The AOF contains commands under their old names (`loadSingleAppendOnlyFile`, aof.c).
@@ -499,13 +517,13 @@ const HAZARDS: &[RiskyChange] = &[
                   `appendonly yes`, run BGREWRITEAOF right before the restart",
     },
     RiskyChange {
-        settings: &["notify-keyspace-events"],
+        settings: &[NOTIFY_KEYSPACE_EVENTS],
         is_safe: keeps_all_events,
         risks: &[],
         warning: "clients that subscribe to events may no longer get them; see `psub` in CLIENT LIST",
     },
     RiskyChange {
-        settings: &["import-mode", "lua-enable-insecure-api"],
+        settings: &[IMPORT_MODE, LUA_ENABLE_INSECURE_API],
         is_safe: never_safe,
         risks: &[],
         warning: "an import or scripts may depend on the current value; make sure that none does",

@@ -3,6 +3,7 @@
 use cachewright_diagnostic::Spanned;
 use cachewright_live::{EXPIRY_WARNING_DAYS, PeerCertificate, valid_until};
 use cachewright_model::spec::TlsSpec;
+use cachewright_servers::names::TLS_CERT_FILE;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use time::{Date, OffsetDateTime};
@@ -28,7 +29,7 @@ pub(super) fn compare(
     // command.
     let reload = |path: &str| {
         if supports_config_set {
-            Action::command(["CONFIG", "SET", "tls-cert-file", path])
+            Action::command(["CONFIG", "SET", TLS_CERT_FILE, path])
         } else {
             Action::Restart
         }

@@ -4,6 +4,7 @@ use cachewright_diagnostic::Span;
 use cachewright_live::Identity;
 use cachewright_model::{AnyNode, Model, NodeKind, ServerConfig};
 use cachewright_servers::catalog::{Target, VersionRange};
+use cachewright_servers::names::CLUSTER_ANNOUNCE_IP;
 
 use crate::config;
 use crate::secrets::SecretCache;
@@ -33,7 +34,7 @@ pub(super) fn compare(
     changes.extend(config::changes(running, &ServerConfig::from_node(model, node, target, secrets)));
     // container.sh sets it at each start.
     if node.platform().has_containers() {
-        changes.retain(|change| !change.is_setting("cluster-announce-ip"));
+        changes.retain(|change| !change.is_setting(CLUSTER_ANNOUNCE_IP));
     }
     if let Some(reason) = running.hidden_reason() {
         let reason = match node.kind() {

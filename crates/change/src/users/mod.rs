@@ -10,6 +10,7 @@ use cachewright_model::users::{
 };
 use cachewright_model::{AnyNode, NoSecrets, SettingValue};
 use cachewright_servers::catalog::Release;
+use cachewright_servers::names::ACL_PUBSUB_DEFAULT;
 
 pub(crate) use self::wording::describe_edit;
 use self::wording::{describe_live, display_rules, prevention};
@@ -56,7 +57,7 @@ pub(super) fn changes(
 
 /// What happens to the users in the spec if their node goes from one release to another, and reads the same rules there.
 pub fn upgrade_changes(node: &AnyNode<'_>, releases: [Release; 2]) -> Vec<Change> {
-    let channels = match node.setting("acl-pubsub-default").map(|setting| &setting.value) {
+    let channels = match node.setting(ACL_PUBSUB_DEFAULT).map(|setting| &setting.value) {
         Some(SettingValue::Value(value)) => Some(value),
         _ => None,
     };

@@ -12,6 +12,7 @@ use cachewright_render::{Artifact, conf_file_name};
 use cachewright_scan::{read_edited, read_rendered};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::Engine;
+use cachewright_servers::names::APPENDONLY;
 use cachewright_servers::text::conf::ConfDoc;
 use cachewright_servers::value::{Value, parse_config_get};
 use similar::{ChangeTag, TextDiff};
@@ -166,7 +167,7 @@ fn restart_warning(setting: &str, old: Value, new: Value) -> Option<String> {
     if old == new {
         return None;
     }
-    if setting == "appendonly" && new == Value::Bool(true) {
+    if setting == APPENDONLY && new == Value::Bool(true) {
         return Some(ENABLE_AOF_FIRST.to_owned());
     }
     let (key, [old, new]) = (SettingKey::Setting(setting.to_owned()), [old, new].map(ConfigValue::Known));

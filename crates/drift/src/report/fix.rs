@@ -11,6 +11,7 @@ use cachewright_model::users::{DEFAULT_USER, evaluate_rules};
 use cachewright_model::{NodeKind, SettingValue, User};
 use cachewright_render::client_binary;
 use cachewright_servers::catalog::Target;
+use cachewright_servers::names::{RENAME_COMMAND, REQUIREPASS};
 use cachewright_servers::text::shell::quote;
 
 use super::DriftReport;
@@ -157,7 +158,7 @@ fn redis_cli_command(
         words.push("-x".to_owned());
     }
     let (first, rest) = command.args.split_first()?;
-    let names = renamed_commands(node.setting("rename-command"));
+    let names = renamed_commands(node.setting(RENAME_COMMAND));
     words.push(names.get(&first.to_ascii_lowercase()).unwrap_or(first).clone());
     words.extend_from_slice(rest);
     let words: Option<Vec<_>> = words.iter().map(|word| quote(word).ok()).collect();
@@ -210,7 +211,7 @@ fn choose_login(
         return Some(CommandLogin { user: user.clone(), password: None });
     }
     if users.is_empty() {
-        let password = match report.node.setting("requirepass").map(|setting| &setting.value) {
+        let password = match report.node.setting(REQUIREPASS).map(|setting| &setting.value) {
             Some(SettingValue::Secret(reference)) => Some(reference.clone()),
             _ => None,
         };

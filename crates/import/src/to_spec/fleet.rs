@@ -11,6 +11,7 @@ use cachewright_model::spec::{Platform, TopologyKind, is_name, sanitize_name};
 use cachewright_scan::ConfigKind;
 use cachewright_scan::server::names::deployment_name;
 use cachewright_servers::catalog::{Engine, Modules, Target, minor};
+use cachewright_servers::names::{AUTH_PASS, AUTH_USER, MAXMEMORY};
 use cachewright_servers::value::{Value, format_size};
 
 use super::groups::{ServerGroup, group_sentinels, group_servers};
@@ -132,7 +133,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
         if group.unimported_primary.is_none()
             && let Some(password) = sentinel.proven_password(name, &self.instances[*group.members.first()?])
         {
-            monitor.settings.set("auth-pass", password.value, password.span);
+            monitor.settings.set(AUTH_PASS, password.value, password.span);
         }
         Some(monitor)
     }
@@ -199,7 +200,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
         }
         let Some(bytes) = claim.bytes else { return };
         // A save writes the new file before it removes the old one, so `check` refuses a smaller volume.
-        let is_too_small = |pod: &ImportedInstance<'_>| matches!(pod.value("maxmemory"), Some(Value::Bytes(limit)) if bytes < limit.saturating_mul(2));
+        let is_too_small = |pod: &ImportedInstance<'_>| matches!(pod.value(MAXMEMORY), Some(Value::Bytes(limit)) if bytes < limit.saturating_mul(2));
         if pods.clone().any(is_too_small) {
             self.draft.assumptions.push(format!(
                 "the volumes of `{}` cannot hold two copies of its data: the spec has the default size",
@@ -620,10 +621,10 @@ impl<'i> SkeletonBuilder<'i, '_> {
 /// The password for a set's `auth`, which applies to every primary. A user there would get derived permissions instead
 /// of its own.
 fn shared_password(monitors: &[MonitoredPrimary]) -> Option<&RawValue> {
-    let password = &monitors.first()?.settings.get("auth-pass")?.value;
+    let password = &monitors.first()?.settings.get(AUTH_PASS)?.value;
     let is_shared = monitors.iter().map(|monitor| &monitor.settings).all(|settings| {
-        settings.get("auth-user").is_none()
-            && settings.get("auth-pass").is_some_and(|other| same_value(&other.value, password))
+        settings.get(AUTH_USER).is_none()
+            && settings.get(AUTH_PASS).is_some_and(|other| same_value(&other.value, password))
     });
     (is_shared && matches!(password, RawValue::Table(_))).then_some(password)
 }

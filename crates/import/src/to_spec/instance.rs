@@ -10,11 +10,16 @@ use cachewright_model::spec::Platform;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_model::users::compare_users;
 use cachewright_model::{
-    ConfigValue, Deployment, LineKey, ReadLines, Refusal, ServerConfig, SettingKey, User,
+    ConfigValue, Deployment, LineKey, ReadConfig, ReadLines, Refusal, ServerConfig, SettingKey, User,
 };
 use cachewright_scan::existing::{ImportedSecrets, Lowered, Restriction, read_server, restrict};
 use cachewright_scan::{ConfigKind, ExistingServer};
 use cachewright_servers::catalog::Target;
+use cachewright_servers::names::{
+    DIR, KNOWN_REPLICA, KNOWN_SLAVE, LOADMODULE, MONITOR, PORT, REQUIREPASS, TLS_AUTH_CLIENTS,
+    TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE, TLS_KEY_FILE_PASS, TLS_PORT,
+    TLS_REPLICATION,
+};
 use cachewright_servers::value::Value;
 
 use super::modules::module_image;
@@ -142,7 +147,7 @@ impl<'s> ImportedInstance<'s> {
     pub(crate) fn agrees_with(&self, other: &ServerConfig, key: &LineKey) -> bool {
         match key {
             // The spec also has lines for the modules that the image loads, and its own order.
-            LineKey::Setting(key) if key.name() == "loadmodule" => {
+            LineKey::Setting(key) if key.name() == LOADMODULE => {
                 let differences = cachewright_model::compare(&self.config, other).modules;
                 differences.iter().all(|module| module.old.as_ref().is_none_or(|old| old.is_bundled))
             }
@@ -157,7 +162,7 @@ impl<'s> ImportedInstance<'s> {
     pub(super) fn monitor(&self, name: &str) -> MonitoredPrimary {
         let (mut settings, mut quorum) = (RawTable::default(), None);
         for (key, entry) in self.config.entries().filter(|(key, _)| key.primary() == Some(name)) {
-            if key.name() == "monitor" {
+            if key.name() == MONITOR {
                 quorum = entry.value.words().get(2).and_then(|quorum| quorum.parse().ok());
             } else if let Some(RawNode { value, span }) = self.spec_value(key) {
                 settings.set(key.name_in(&self.target), value, span);
@@ -173,7 +178,7 @@ impl<'s> ImportedInstance<'s> {
             return replicas.map(|replica| (replica.host.clone(), replica.port)).collect();
         }
         let lines =
-            ["known-replica", "known-slave"].into_iter().flat_map(|name| self.server.sentinel_lines(name));
+            [KNOWN_REPLICA, KNOWN_SLAVE].into_iter().flat_map(|name| self.server.sentinel_lines(name));
         let replicas = lines.filter_map(|(_, args)| match args {
             [name, host, port] if name.to_string_lossy() == primary => {
                 Some((host.to_string_lossy().into_owned(), port.to_string_lossy().parse().ok()?))
@@ -186,35 +191,35 @@ impl<'s> ImportedInstance<'s> {
     /// The spec's `tls` table. `None` if TLS is off, or the certificate or key is missing.
     pub(super) fn tls(&self, has_peers: bool) -> Option<RawTable> {
         const KEYS: [(&str, &str); 6] = [
-            ("tls-cert-file", "cert-file"),
-            ("tls-key-file", "key-file"),
-            ("tls-key-file-pass", "key-file-password"),
-            ("tls-ca-cert-file", "ca-cert-file"),
-            ("tls-ca-cert-dir", "ca-cert-dir"),
-            ("tls-auth-clients", "auth-clients"),
+            (TLS_CERT_FILE, "cert-file"),
+            (TLS_KEY_FILE, "key-file"),
+            (TLS_KEY_FILE_PASS, "key-file-password"),
+            (TLS_CA_CERT_FILE, "ca-cert-file"),
+            (TLS_CA_CERT_DIR, "ca-cert-dir"),
+            (TLS_AUTH_CLIENTS, "auth-clients"),
         ];
         let number = |name| i64::try_from(self.value(name)?.as_number()?).ok();
-        let tls_port = number("tls-port").filter(|port| *port != 0)?;
+        let tls_port = number(TLS_PORT).filter(|port| *port != 0)?;
         let mut tls = RawTable::default();
         for (name, key) in KEYS {
             let Some(node) = self.spec_value(&SettingKey::setting(&self.target, name)) else { continue };
             let value = match (name, self.value(name)) {
-                ("tls-auth-clients", Some(Value::Enum("yes"))) => RawValue::Text("required".to_owned()),
+                (TLS_AUTH_CLIENTS, Some(Value::Enum("yes"))) => RawValue::Text("required".to_owned()),
                 _ => node.value,
             };
             if value != RawValue::Text(String::new()) {
                 tls.set(key, value, Span::default());
             }
         }
-        if number("port") != Some(0) {
+        if number(PORT) != Some(0) {
             tls.set("port", RawValue::Integer(tls_port), Span::default());
         }
         let is_on = |name| self.value(name) == Some(&Value::Bool(true));
         if has_peers {
-            tls.set("replication", RawValue::Bool(is_on("tls-replication")), Span::default());
+            tls.set("replication", RawValue::Bool(is_on(TLS_REPLICATION)), Span::default());
         }
         if self.endpoint.cluster.is_some() {
-            tls.set("cluster-bus", RawValue::Bool(is_on("tls-cluster")), Span::default());
+            tls.set("cluster-bus", RawValue::Bool(is_on(TLS_CLUSTER)), Span::default());
         }
         let complete = tls.get("cert-file").is_some() && tls.get("key-file").is_some();
         complete.then_some(tls)
@@ -222,7 +227,7 @@ impl<'s> ImportedInstance<'s> {
 
     /// Its data directory, if a line has it as an absolute path.
     pub(crate) fn data_dir(&self) -> Option<String> {
-        self.value("dir").map(Value::to_string).filter(|dir| dir.starts_with('/'))
+        self.value(DIR).map(Value::to_string).filter(|dir| dir.starts_with('/'))
     }
 
     /// The port under which its machine publishes it on all addresses, which is the only way that a spec has.
@@ -244,7 +249,7 @@ impl<'s> ImportedInstance<'s> {
         if !monitored.primary.is_reachable() || !primary.deployment.users.is_empty() {
             return None;
         }
-        let key = SettingKey::setting(&primary.target, "requirepass");
+        let key = SettingKey::setting(&primary.target, REQUIREPASS);
         primary.spec_value(&key).filter(|password| matches!(password.value, RawValue::Table(_)))
     }
 
@@ -253,7 +258,7 @@ impl<'s> ImportedInstance<'s> {
         self.endpoint.monitored.iter().any(|(name, address)| {
             let Some(index) = resolver.resolve(&self.endpoint, address) else { return true };
             let primary = &instances[index];
-            let has_login = primary.config.setting("requirepass").value != ConfigValue::Unset
+            let has_login = primary.config.setting(REQUIREPASS).value != ConfigValue::Unset
                 || !primary.deployment.users.is_empty();
             has_login && self.proven_password(name, primary).is_none()
         })
@@ -269,10 +274,10 @@ impl<'s> ImportedInstance<'s> {
 
 /// `port 0` disables plain TCP, and the TLS port is then the server's.
 fn port(config: &ServerConfig) -> u16 {
-    let open = |config: &ServerConfig, name| config.number::<u16>(name).filter(|port| *port != 0);
+    let open = |config: &ServerConfig, name| config.number_as::<u16>(name).filter(|port| *port != 0);
     let own =
-        if config.number::<u16>("port") == Some(0) { open(config, "tls-port") } else { open(config, "port") };
-    own.or_else(|| open(&ServerConfig::new(config.kind, config.target), "port")).unwrap_or(6379)
+        if config.number_as::<u16>(PORT) == Some(0) { open(config, TLS_PORT) } else { open(config, PORT) };
+    own.or_else(|| open(&ServerConfig::new(config.kind, config.target), PORT)).unwrap_or(6379)
 }
 
 fn withheld(

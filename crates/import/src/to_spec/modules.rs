@@ -7,6 +7,7 @@ use cachewright_model::{Module, SettingKey};
 use cachewright_scan::ExistingServer;
 use cachewright_servers::catalog::image::{ImageReference, official_image};
 use cachewright_servers::catalog::{Feature, module};
+use cachewright_servers::names::LOADMODULE;
 
 use super::instance::ImportedInstance;
 use super::tables::text_node;
@@ -23,7 +24,7 @@ pub(super) fn module_image(server: &ExistingServer, sources: &Sources) -> Option
 impl ImportedInstance<'_> {
     /// The items of `modules`. Those with arguments that the spec must not have are left out, and the comparison reports them.
     pub(super) fn module_items(&self) -> Vec<RawNode> {
-        let key = SettingKey::setting(&self.target, "loadmodule");
+        let key = SettingKey::setting(&self.target, LOADMODULE);
         let (bundled, mut own): (Vec<_>, Vec<_>) =
             self.config.known_modules().into_iter().flatten().partition(|(_, module)| module.is_bundled);
         // A module may need one that is loaded before it.

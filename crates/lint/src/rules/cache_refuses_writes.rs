@@ -2,7 +2,8 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, Model, Node, Origin};
+use cachewright_model::{Deployment, Model, Node, Origin, ReadConfig};
+use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 
 use crate::rule;
 
@@ -18,7 +19,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let Some(first) = refusing.first() else { continue };
         let name = &deployment.name.value;
         let title = format!("the cache `{name}` refuses writes when it is full: it evicts nothing");
-        let origin = deployment.config_for(first).setting("maxmemory-policy").map(|setting| setting.origin);
+        let origin = deployment.config_for(first).setting(MAXMEMORY_POLICY).map(|setting| setting.origin);
         let mut diagnostic = match origin.and_then(Origin::span) {
             Some(policy) => {
                 Diagnostic::new(RULE, policy, title).related(purpose.span, "declared as a cache here")
@@ -32,8 +33,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         }
         diagnostics.push(
             diagnostic
-                .suggest("evict the least recently used keys", "maxmemory-policy", "allkeys-lru")
-                .suggest("or, if a few keys stay popular", "maxmemory-policy", "allkeys-lfu")
+                .suggest("evict the least recently used keys", MAXMEMORY_POLICY, "allkeys-lru")
+                .suggest("or, if a few keys stay popular", MAXMEMORY_POLICY, "allkeys-lfu")
                 .note("clients then get \"OOM command not allowed when used memory > 'maxmemory'\"")
                 .owned_by(name),
         );
@@ -42,8 +43,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Whether a node is limited and evicts nothing. `unlimited-memory` reports nodes without a limit.
 fn never_evicts<'m>(servers: &'m Deployment, node: &'m Node) -> bool {
-    let limited = servers.config_for(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
-    limited && servers.config_for(node).enum_value("maxmemory-policy") == Some("noeviction")
+    let limited = servers.config_for(node).bytes(MAXMEMORY).is_some_and(|bytes| bytes > 0);
+    limited && servers.config_for(node).enum_value(MAXMEMORY_POLICY) == Some("noeviction")
 }
 
 #[cfg(test)]

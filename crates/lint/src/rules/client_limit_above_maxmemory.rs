@@ -1,7 +1,8 @@
 //! Detects a `maxmemory-clients` that is never reached, because `maxmemory` is reached first.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_CLIENTS};
 use cachewright_servers::value::{Value, format_size_rounded};
 
 use crate::nodes::group_by_span;
@@ -26,7 +27,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             diagnostics.push(
                 Diagnostic::new(RULE, span, title)
                     .related(
-                        server.setting_or_node_span("maxmemory"),
+                        server.setting_or_node_span(MAXMEMORY),
                         "client buffers count towards this limit",
                     )
                     .help("write the share of it that clients may use, such as `\"5%\"`")
@@ -40,13 +41,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// If the client limit is not below `maxmemory`, returns (formatted client limit, `maxmemory`, span of the client
 /// limit).
 fn excessive_client_limit(server: &EffectiveConfig<'_>) -> Option<(String, u64, Span)> {
-    let memory = server.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
-    let clients = match server.value("maxmemory-clients")? {
+    let memory = server.bytes(MAXMEMORY).filter(|bytes| *bytes > 0)?;
+    let clients = match server.value(MAXMEMORY_CLIENTS)? {
         Value::Bytes(clients) if *clients >= memory => format_size_rounded(*clients),
         Value::Percent(100) => "100%".to_owned(),
         _ => return None,
     };
-    Some((clients, memory, server.setting_or_node_span("maxmemory-clients")))
+    Some((clients, memory, server.setting_or_node_span(MAXMEMORY_CLIENTS)))
 }
 
 #[cfg(test)]

@@ -2,7 +2,12 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::runtime::Runtime;
-use cachewright_model::{Deployment, EffectiveConfig, Model, Node, Origin, Topology, is_loopback};
+use cachewright_model::{
+    Deployment, EffectiveConfig, Model, Node, Origin, ReadConfig, Topology, is_loopback,
+};
+use cachewright_servers::names::{
+    BIND, CLUSTER_ANNOUNCE_IP, PROTECTED_MODE, REPLICA_ANNOUNCE_IP, REQUIREPASS, UNIXSOCKET,
+};
 
 use super::ignored_variable::{may_be_lost, password_help};
 use super::peers_locked_out::refusing_peers;
@@ -34,7 +39,7 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         // Without `bind`, the operator expects the server to be local, unless it is in a container.
         // A spec says the same with the server's default on a host that only has a loopback address.
         let is_local = |bind| model.host(node.host).is_loopback() && deployment.is_default(bind);
-        let is_meant_for_others = deployment.setting(node, "bind").is_some_and(|bind| !is_local(bind))
+        let is_meant_for_others = deployment.setting(node, BIND).is_some_and(|bind| !is_local(bind))
             || deployment.platform().has_containers()
             || announces_remote_address(deployment.config_for(node));
         listens && is_meant_for_others && refuses_other_hosts(deployment, node)
@@ -52,7 +57,7 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         }
     };
     // A line written by hand is the best place to point at.
-    let explicit_span = ["protected-mode", "bind"].into_iter().find_map(|directive| {
+    let explicit_span = [PROTECTED_MODE, BIND].into_iter().find_map(|directive| {
         match deployment.setting(node, directive)?.origin {
             Origin::Derived(..) => None,
             origin => origin.span(),
@@ -78,22 +83,22 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
 /// Whether it tells clients, peers or sentinels to connect to it from elsewhere.
 fn announces_remote_address(server: EffectiveConfig<'_>) -> bool {
     let mut addresses =
-        ["cluster-announce-ip", "replica-announce-ip"].into_iter().filter_map(|name| server.text(name));
+        [CLUSTER_ANNOUNCE_IP, REPLICA_ANNOUNCE_IP].into_iter().filter_map(|name| server.text(name));
     addresses.any(|address| !is_loopback(address))
 }
 
 fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let (config, port) = (server.redis()?, server.published_port());
     let has_remote_clients =
-        port.is_some() || (server.runtime.is_alone_on_network() && server.is_unset("unixsocket"));
+        port.is_some() || (server.runtime.is_alone_on_network() && server.is_unset(UNIXSOCKET));
     let refuses = !server.requires_login()? && refuses_other_hosts(config.deployment, config.node);
-    let has_other_finding = server.loopback_bind().is_some() || may_be_lost(server, "requirepass");
+    let has_other_finding = server.loopback_bind().is_some() || may_be_lost(server, REQUIREPASS);
     if !has_remote_clients || !refuses || has_other_finding {
         return None;
     }
 
     // Other images may be built with another default.
-    let span = server.written_at("protected-mode").or(server.runtime.image.map(|image| image.span))?;
+    let span = server.written_at(PROTECTED_MODE).or(server.runtime.image.map(|image| image.span))?;
     let title = format!(
         "{server} refuses clients outside its container: protected mode is on, and it has no password"
     );

@@ -2,6 +2,10 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, builtin};
 use cachewright_model::{Deployment, Model, Node};
+use cachewright_servers::names::{
+    ACLFILE, BIND, CLUSTER_ENABLED, CLUSTER_PORT, PORT, REPLICAOF, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION,
+    UNIXSOCKET, USER,
+};
 use cachewright_servers::value::StartupError;
 
 use crate::nodes::startup_errors;
@@ -50,25 +54,25 @@ fn contradiction(problem: StartupError) -> Option<Contradiction> {
         | StartupError::TlsWithoutCa
         | StartupError::DuplicatePort { .. } => None,
         StartupError::TlsNotBuilt => simple(
-            &["tls-port", "tls-replication", "tls-cluster"],
+            &[TLS_PORT, TLS_REPLICATION, TLS_CLUSTER],
             "uses TLS, but is built without it",
             "declare a build with TLS (`build = { tls = true }`), or remove the directive",
             "Failed finding TLS support.",
         ),
         StartupError::ReplicaofInCluster => simple(
-            &["replicaof", "cluster-enabled"],
+            &[REPLICAOF, CLUSTER_ENABLED],
             "has `replicaof`, which cluster nodes refuse",
             "remove `replicaof`: in a cluster, replicas follow the primary of their shard",
             "replicaof directive not allowed in cluster mode",
         ),
         StartupError::UsersAndAclFile => simple(
-            &["user", "aclfile"],
+            &[USER, ACLFILE],
             "has users both in its configuration and in an ACL file",
             "declare them under `users`: the ACL file follows from there",
             "Configuring Redis with users defined in redis.conf and at the same setting an ACL file path is invalid",
         ),
         StartupError::ClusterBusPortTooHigh { port, max } => Some(Contradiction {
-            directives: &["port", "tls-port", "cluster-port", "tls-cluster"],
+            directives: &[PORT, TLS_PORT, CLUSTER_PORT, TLS_CLUSTER],
             description: format!(
                 "is a cluster node on port {port}, but its bus port, 10000 higher, would exceed 65535"
             ),
@@ -78,13 +82,13 @@ fn contradiction(problem: StartupError) -> Option<Contradiction> {
             server_error: "Redis port number too high.",
         }),
         StartupError::ListensNowhere => simple(
-            &["port", "tls-port", "bind", "unixsocket"],
+            &[PORT, TLS_PORT, BIND, UNIXSOCKET],
             "does not listen anywhere: it has no port, TLS port or Unix socket, or no address",
             "give it a port and an address, or a `unixsocket`",
             "Configured to not listen anywhere, exiting.",
         ),
         StartupError::ClusterWithoutAddress => simple(
-            &["bind", "cluster-enabled"],
+            &[BIND, CLUSTER_ENABLED],
             "is a cluster node without an address to listen on",
             "remove `bind`, or give it an address",
             "No bind address is configured, but it is required for the Cluster bus.",

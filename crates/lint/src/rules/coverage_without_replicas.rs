@@ -3,7 +3,8 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::failover::replication_groups;
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, Model, Topology};
+use cachewright_model::{Deployment, Model, ReadConfig, Topology};
+use cachewright_servers::names::CLUSTER_REQUIRE_FULL_COVERAGE;
 
 use crate::failover::{FaultTolerance, fault_tolerance};
 use crate::rule;
@@ -17,7 +18,6 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
-    const SETTING: &str = "cluster-require-full-coverage";
     let Topology::Cluster { shards } = &deployment.topology else { return None };
     let is_cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
     let has_no_replicas =
@@ -27,13 +27,19 @@ fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
     if !is_cache
         || !has_no_replicas
         || declares_survives
-        || deployment.has_invalid(&[SETTING, "config", "profiles"])
+        || deployment.has_invalid(&[CLUSTER_REQUIRE_FULL_COVERAGE, "config", "profiles"])
     {
         return None;
     }
-    let node =
-        deployment.nodes.iter().find(|node| deployment.config_for(node).boolean(SETTING) == Some(true))?;
-    let span = match deployment.config_for(node).setting(SETTING).and_then(|setting| setting.origin.span()) {
+    let node = deployment
+        .nodes
+        .iter()
+        .find(|node| deployment.config_for(node).boolean(CLUSTER_REQUIRE_FULL_COVERAGE) == Some(true))?;
+    let span = match deployment
+        .config_for(node)
+        .setting(CLUSTER_REQUIRE_FULL_COVERAGE)
+        .and_then(|setting| setting.origin.span())
+    {
         Some(setting_span) => setting_span,
         None => deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span),
     };
@@ -41,7 +47,7 @@ fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
     let title = format!("one failed server of `{name}` stops all of them: its shards have no replicas");
     Some(
         Diagnostic::new(RULE, span, title)
-            .suggest("let the other servers keep answering", SETTING, false)
+            .suggest("let the other servers keep answering", CLUSTER_REQUIRE_FULL_COVERAGE, false)
             .help("or give each shard a replica with `replicas = 1`")
             .note("until it is back, the others answer \"CLUSTERDOWN The cluster is down\"")
             .owned_by(name),

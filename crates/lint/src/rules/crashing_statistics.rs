@@ -3,6 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
 use cachewright_servers::catalog::Version;
+use cachewright_servers::names::NAPI_IDS;
 
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -15,7 +16,7 @@ const FIXED_IN: Version = Version::new(1, 6, 40);
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let versions = server.deployment.target.versions;
-        let Some((_, span)) = server.explicit_number("napi-ids").filter(|(ids, _)| *ids > 0) else {
+        let Some((_, span)) = server.explicit_number(NAPI_IDS).filter(|(ids, _)| *ids > 0) else {
             continue;
         };
         if versions.first >= FIXED_IN {

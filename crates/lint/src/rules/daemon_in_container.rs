@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
+use cachewright_servers::names::DAEMONIZE;
 
 use crate::rule;
 use crate::runtime::HostedServer;
@@ -22,12 +23,9 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
         format!("the container of {server} exits right after it starts: the server goes into the background");
     let diagnostic = Diagnostic::new(RULE, span, title).note("a container ends when its main process does");
     Some(match server.config() {
-        Some(config) => diagnostic.suggest_at(
-            config.value_span("daemonize"),
-            "keep it in the foreground",
-            "daemonize",
-            false,
-        ),
+        Some(config) => {
+            diagnostic.suggest_at(config.value_span(DAEMONIZE), "keep it in the foreground", DAEMONIZE, false)
+        }
         None => diagnostic.help("remove `-d`"),
     })
 }

@@ -1,7 +1,8 @@
 //! Detects stores and queues with neither snapshots nor an append-only file.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Deployment, EffectiveConfig, Model};
+use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{APPENDONLY, SAVE};
 
 use crate::nodes::{describe_nodes, durable_purpose, replica_sets};
 use crate::rule;
@@ -20,7 +21,7 @@ fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
     let groups = replica_sets(deployment).into_iter().filter(|group| group.iter().all(unsaved));
     let nodes: Vec<EffectiveConfig<'_>> = groups.flatten().collect();
     let first = nodes.first()?;
-    let span = first.span("save").or_else(|| first.span("appendonly"));
+    let span = first.span(SAVE).or_else(|| first.span(APPENDONLY));
     let title =
         format!("{} saves nothing, but is declared as a {}", describe_nodes(&nodes), purpose.value.name());
     let mut diagnostic = Diagnostic::new(RULE, span.unwrap_or(purpose.span), title)

@@ -2,32 +2,33 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::spec::Disk;
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::REPL_DISKLESS_SYNC;
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
 rule!("disk-backed-sync", group: Durability, level: Warning, enabled: ByDefault, needs: Intent & Hosts);
 
-const SETTING: &str = "repl-diskless-sync";
-
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers().filter(|deployment| deployment.has_replicas()) {
         let Some(disk) = deployment.spec.disk.filter(|disk| disk.value == Disk::Slow) else { continue };
         let through_disk = |server: &EffectiveConfig<'_>| -> Option<Span> {
-            server.bool_equals(SETTING, false).then(|| server.span(SETTING).unwrap_or(disk.span))
+            server
+                .bool_equals(REPL_DISKLESS_SYNC, false)
+                .then(|| server.span(REPL_DISKLESS_SYNC).unwrap_or(disk.span))
         };
         for (setting_span, nodes) in group_by_span(deployment, through_disk) {
             let title = format!("full syncs of {} go through a slow disk", describe_nodes(&nodes));
             let mut diagnostic = Diagnostic::new(RULE, setting_span, title).suggest(
                 "send the data straight to the replicas",
-                SETTING,
+                REPL_DISKLESS_SYNC,
                 true,
             );
-            if let Some(span) = nodes.first().and_then(|server| server.value_span(SETTING)) {
+            if let Some(span) = nodes.first().and_then(|server| server.value_span(REPL_DISKLESS_SYNC)) {
                 diagnostic = diagnostic.related(disk.span, "the disk is slow").unsafe_fix(span, "true");
             } else {
-                diagnostic = diagnostic.note(format!("`{SETTING}` is off by default before 7.0"));
+                diagnostic = diagnostic.note(format!("`{REPL_DISKLESS_SYNC}` is off by default before 7.0"));
             }
             diagnostics.push(diagnostic.owned_by(&deployment.name));
         }

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
 use cachewright_model::{HostId, Model};
+use cachewright_servers::names::LOCK_MEMORY;
 
 use crate::memcached::MemcachedServer;
 use crate::nodes::{ServersByMachine, deployment_names, kernel_setting};
@@ -28,7 +29,7 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
     };
     let servers = machines.on_host(host).iter().filter(|server| server.deployment.is_server());
     let mut names = deployment_names(servers);
-    let unlocked = MemcachedServer::on_machine(model, host).filter(|server| server.lacks("lock-memory"));
+    let unlocked = MemcachedServer::on_machine(model, host).filter(|server| server.lacks(LOCK_MEMORY));
     names.extend(unlocked.map(|server| server.deployment_name()));
     names.sort_unstable();
     names.dedup();

@@ -1,20 +1,23 @@
 //! Detects replicas of durable data that flush it before a full sync has succeeded.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::REPL_DISKLESS_LOAD;
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::rule;
 
 rule!("emptied-replica", group: Durability, level: Warning, enabled: ByDefault, needs: Intent);
 
-const SETTING: &str = "repl-diskless-load";
-
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers().filter(|deployment| deployment.has_replicas()) {
         let Some(purpose) = durable_purpose(deployment) else { continue };
         let violation_span = |server: &EffectiveConfig<'_>| -> Option<Span> {
-            if server.has_flag(SETTING, "flush-before-load") { server.span(SETTING) } else { None }
+            if server.has_flag(REPL_DISKLESS_LOAD, "flush-before-load") {
+                server.span(REPL_DISKLESS_LOAD)
+            } else {
+                None
+            }
         };
         for (span, nodes) in group_by_span(deployment, violation_span) {
             let title =
@@ -22,9 +25,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             let diagnostic = Diagnostic::new(RULE, span, title)
                 .related(purpose.span, "the purpose is set here")
                 .suggest_at(
-                    nodes[0].value_span(SETTING),
+                    nodes[0].value_span(REPL_DISKLESS_LOAD),
                     "load from the network only if there is nothing to lose",
-                    SETTING,
+                    REPL_DISKLESS_LOAD,
                     "on-empty-db",
                 )
                 .note("if the primary dies during a full sync, no server has all the data");

@@ -1,14 +1,14 @@
 //! Detects an append-only file that is never rewritten, and so fills the disk.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{APPENDONLY, AUTO_AOF_REWRITE_PERCENTAGE};
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
 rule!("endless-aof", group: Durability, level: Warning, enabled: ByDefault, needs: Settings);
 
-const SETTING: &str = "auto-aof-rewrite-percentage";
 const SECONDS_PER_DAY: f64 = 86_400.0;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
@@ -19,9 +19,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 describe_nodes(&nodes)
             );
             let mut diagnostic = Diagnostic::new(RULE, span, title).suggest_at(
-                nodes[0].value_span(SETTING),
+                nodes[0].value_span(AUTO_AOF_REWRITE_PERCENTAGE),
                 "unless something else sends BGREWRITEAOF regularly, use the default",
-                SETTING,
+                AUTO_AOF_REWRITE_PERCENTAGE,
                 100,
             );
             if let Some(rate) = deployment.write_rate_per_primary() {
@@ -38,8 +38,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Where a server with an append-only file turns off its rewrites.
 fn disabled_rewrite_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let is_never_rewritten = server.bool_equals("appendonly", true) && server.number(SETTING) == Some(0);
-    if is_never_rewritten { server.span(SETTING) } else { None }
+    let is_never_rewritten =
+        server.bool_equals(APPENDONLY, true) && server.number(AUTO_AOF_REWRITE_PERCENTAGE) == Some(0);
+    if is_never_rewritten { server.span(AUTO_AOF_REWRITE_PERCENTAGE) } else { None }
 }
 
 #[cfg(test)]

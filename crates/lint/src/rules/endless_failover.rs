@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Help};
 use cachewright_model::{Deployment, Model, Monitor};
+use cachewright_servers::names::{FAILOVER_TIMEOUT, PARALLEL_SYNCS};
 
 use crate::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
 use crate::rule;
@@ -26,13 +27,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn check_timeout(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
     let name = &deployment.name.value;
-    let (number, span) = numeric_sentinel_setting(monitor, "failover-timeout")
-        .filter(|(number, _)| *number < MIN_TIMEOUT_MS)?;
+    let (number, span) =
+        numeric_sentinel_setting(monitor, FAILOVER_TIMEOUT).filter(|(number, _)| *number < MIN_TIMEOUT_MS)?;
     let title =
         format!("failovers of `{name}` time out after {number} milliseconds: `failover-timeout` is {number}");
     // A value below 600 (ten minutes in seconds) was probably meant as seconds instead of milliseconds.
     let seconds = if (1..600).contains(&number) { number } else { 60 };
-    let suggestion = sentinel_suggestion(monitor, "failover-timeout", i128::from(seconds) * 1000);
+    let suggestion = sentinel_suggestion(monitor, FAILOVER_TIMEOUT, i128::from(seconds) * 1000);
     Some(
         Diagnostic::new(RULE, span, title)
             .help(Help::new(format!("wait {seconds} seconds"), suggestion))
@@ -44,9 +45,9 @@ fn check_timeout(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnosti
 fn check_parallel_syncs(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let (number, span) =
-        numeric_sentinel_setting(monitor, "parallel-syncs").filter(|(number, _)| *number < 1)?;
-    let timeout = numeric_sentinel_setting(monitor, "failover-timeout")
-        .map_or(DEFAULT_TIMEOUT_MS, |(number, _)| number);
+        numeric_sentinel_setting(monitor, PARALLEL_SYNCS).filter(|(number, _)| *number < 1)?;
+    let timeout =
+        numeric_sentinel_setting(monitor, FAILOVER_TIMEOUT).map_or(DEFAULT_TIMEOUT_MS, |(number, _)| number);
     let title = format!(
         "after a failover, replicas of `{name}` wait {} seconds for the new primary: `parallel-syncs` is {number}",
         timeout / 1000
@@ -55,7 +56,7 @@ fn check_parallel_syncs(deployment: &Deployment, monitor: &Monitor) -> Option<Di
         Diagnostic::new(RULE, span, title)
             .help(Help::new(
                 "sync one replica at a time, the default",
-                sentinel_suggestion(monitor, "parallel-syncs", 1),
+                sentinel_suggestion(monitor, PARALLEL_SYNCS, 1),
             ))
             .note("at the end of `failover-timeout`, all of them sync with the new primary at once")
             .owned_by(name),

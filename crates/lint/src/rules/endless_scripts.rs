@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::Diagnostics;
 use cachewright_model::Model;
+use cachewright_servers::names::BUSY_REPLY_THRESHOLD;
 
 use crate::rule;
 use crate::threshold::{Condition, Threshold};
@@ -11,7 +12,7 @@ rule!("endless-scripts", group: Operations, level: Warning, enabled: ByDefault, 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
-        setting: "busy-reply-threshold",
+        setting: BUSY_REPLY_THRESHOLD,
         fails_if: Condition::Equals(0),
         title: |servers, _| format!("a runaway script on {servers} cannot be stopped"),
         help: "use the default",

@@ -4,7 +4,11 @@ use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::runtime::{Mount, Runtime, Storage};
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{
+    ACLFILE, APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_ENABLED, DBFILENAME,
+    LOGFILE, PIDFILE, REPLICAOF, SAVE, TLS_CERT_FILE, UNIXSOCKET,
+};
 
 use crate::rule;
 use crate::runtime::HostedServer;
@@ -12,10 +16,9 @@ use crate::runtime::HostedServer;
 rule!("ephemeral-data", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
 
 /// Directives whose files explain a volume.
-const OTHER_FILES: [&str; 6] =
-    ["logfile", "unixsocket", "aclfile", "tls-cert-file", "cluster-config-file", "pidfile"];
+const OTHER_FILES: [&str; 6] = [LOGFILE, UNIXSOCKET, ACLFILE, TLS_CERT_FILE, CLUSTER_CONFIG_FILE, PIDFILE];
 /// Directives that name data files, which can be mounted one by one.
-const DATA_FILES: [&str; 3] = ["appenddirname", "appendfilename", "dbfilename"];
+const DATA_FILES: [&str; 3] = [APPENDDIRNAME, APPENDFILENAME, DBFILENAME];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
@@ -79,14 +82,14 @@ fn is_for_data(mount: &Mount, runtime: &Runtime, config: &EffectiveConfig<'_>) -
 /// The option which shows that the user wants to keep the data. Files often start as a copy of a sample, and the cluster
 /// tutorial has `appendonly yes`, so those do not count. Neither do replicas, which sync again.
 fn requested_persistence(server: &HostedServer<'_>, config: &EffectiveConfig<'_>) -> Option<Span> {
-    let is_standalone = config.bool_equals("cluster-enabled", false) && server.is_unset("replicaof");
+    let is_standalone = config.bool_equals(CLUSTER_ENABLED, false) && server.is_unset(REPLICAOF);
     if !is_standalone || server.runtime.config_file.is_some() || server.runtime.is_in_disposable_stack {
         return None;
     }
-    if config.bool_equals("appendonly", true)
-        && let Some(span) = server.written_at("appendonly")
+    if config.bool_equals(APPENDONLY, true)
+        && let Some(span) = server.written_at(APPENDONLY)
     {
         return Some(span);
     }
-    if config.saves_snapshots() { server.written_at("save") } else { None }
+    if config.saves_snapshots() == Some(true) { server.written_at(SAVE) } else { None }
 }

@@ -2,7 +2,8 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, Model, Node};
+use cachewright_model::{Deployment, Model, Node, ReadConfig};
+use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 
 use crate::rule;
 
@@ -16,7 +17,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let mut reported: Vec<Span> = Vec::new();
         for node in &deployment.nodes {
             let Some(policy) = evicting_policy(deployment, node, purpose.value) else { continue };
-            let span = deployment.config_for(node).setting_or_node_span("maxmemory-policy");
+            let span = deployment.config_for(node).setting_or_node_span(MAXMEMORY_POLICY);
             if reported.contains(&span) {
                 continue;
             }
@@ -29,7 +30,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                     .related(purpose.span, format!("declared as a {kind} here"))
                     .suggest(
                         "refuse writes when the server is full, so that clients notice",
-                        "maxmemory-policy",
+                        MAXMEMORY_POLICY,
                         "noeviction",
                     )
                     .note("no client gets an error: only the counter `evicted_keys` grows")
@@ -41,8 +42,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The policy of a node that deletes keys that must stay. `unlimited-memory` reports nodes without a limit.
 fn evicting_policy<'m>(servers: &'m Deployment, node: &'m Node, purpose: Purpose) -> Option<&'static str> {
-    let has_maxmemory = servers.config_for(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
-    servers.config_for(node).enum_value("maxmemory-policy").filter(|policy| {
+    let has_maxmemory = servers.config_for(node).bytes(MAXMEMORY).is_some_and(|bytes| bytes > 0);
+    servers.config_for(node).enum_value(MAXMEMORY_POLICY).filter(|policy| {
         has_maxmemory
             && (policy.starts_with("allkeys-") || purpose == Purpose::Queue && *policy != "noeviction")
     })

@@ -3,6 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
 use cachewright_model::spec::Purpose;
+use cachewright_servers::names::DISABLE_EVICTIONS;
 
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -12,7 +13,7 @@ rule!("evictions-disabled", group: Memcached, level: Warning, enabled: ByDefault
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let purpose = server.deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache);
-        let (Some(purpose), Some(option)) = (purpose, server.option("disable-evictions")) else { continue };
+        let (Some(purpose), Some(option)) = (purpose, server.option(DISABLE_EVICTIONS)) else { continue };
         let title = format!("the cache `{}` refuses new items when it is full", server.deployment_name());
         diagnostics.push(
             Diagnostic::new(RULE, server.span(option), title)

@@ -1,14 +1,13 @@
 //! Detects stores and queues that rely on snapshots, but keep accepting writes when a snapshot fails.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::STOP_WRITES_ON_BGSAVE_ERROR;
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::rule;
 
 rule!("failed-snapshot-ignored", group: Durability, level: Warning, enabled: ByDefault, needs: Intent);
-
-const SETTING: &str = "stop-writes-on-bgsave-error";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
@@ -18,9 +17,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             let diagnostic = Diagnostic::new(RULE, span, title)
                 .related(purpose.span, "the purpose is set here")
                 .suggest_at(
-                    nodes[0].value_span(SETTING),
+                    nodes[0].value_span(STOP_WRITES_ON_BGSAVE_ERROR),
                     "use an append-only file, or stop writes when a snapshot fails",
-                    SETTING,
+                    STOP_WRITES_ON_BGSAVE_ERROR,
                     true,
                 )
                 .note("a crash then loses everything since the last successful snapshot");
@@ -31,8 +30,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of `stop-writes-on-bgsave-error no`, if RDB snapshots are the server's only persistence.
 fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let ignores_failures = server.is_rdb_only() && server.bool_equals(SETTING, false);
-    if ignores_failures { server.span(SETTING) } else { None }
+    let ignores_failures = server.is_rdb_only() && server.bool_equals(STOP_WRITES_ON_BGSAVE_ERROR, false);
+    if ignores_failures { server.span(STOP_WRITES_ON_BGSAVE_ERROR) } else { None }
 }
 
 #[cfg(test)]

@@ -2,14 +2,13 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{SAVE, STOP_WRITES_ON_BGSAVE_ERROR};
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
 rule!("failed-snapshot-stops-cache", group: Durability, level: Warning, enabled: ByDefault, needs: Intent);
-
-const SETTING: &str = "stop-writes-on-bgsave-error";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
@@ -17,13 +16,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         };
         for (span, nodes) in group_by_span(deployment, |server| violation_span(server, purpose.span)) {
-            let by_default = nodes.iter().all(|server| server.span("save").is_none());
+            let by_default = nodes.iter().all(|server| server.span(SAVE).is_none());
             let title = format!(
                 "a failed snapshot stops writes to {}, which is only a cache",
                 describe_nodes(&nodes)
             );
             let mut diagnostic = Diagnostic::new(RULE, span, title)
-                .help(format!("write `{SETTING} = false`, or `save = []` if it may start empty"))
+                .help(format!(
+                    "write `{STOP_WRITES_ON_BGSAVE_ERROR} = false`, or `save = []` if it may start empty"
+                ))
                 .note("after a full disk or a refused fork, every write fails with \"MISCONF …\"");
             if span != purpose.span {
                 diagnostic = diagnostic.related(purpose.span, "declared as a cache here");
@@ -40,9 +41,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// The span of `save` (or else of `purpose`), if the server takes snapshots and leaves `stop-writes-on-bgsave-error` at
 /// its default of `yes`. An explicit `yes` in the spec is taken as deliberate, and is not reported.
 fn violation_span(server: &EffectiveConfig<'_>, purpose: Span) -> Option<Span> {
-    let saves = server.save_points().is_some_and(|points| !points.is_empty());
-    let stops = server.setting(SETTING).is_none() && server.bool_equals(SETTING, true);
-    (saves && stops).then(|| server.span("save").unwrap_or(purpose))
+    let saves = server.saves_snapshots() == Some(true);
+    let stops = server.setting(STOP_WRITES_ON_BGSAVE_ERROR).is_none()
+        && server.bool_equals(STOP_WRITES_ON_BGSAVE_ERROR, true);
+    (saves && stops).then(|| server.span(SAVE).unwrap_or(purpose))
 }
 
 #[cfg(test)]

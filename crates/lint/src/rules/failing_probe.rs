@@ -3,6 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
 use cachewright_model::runtime::{Probe, ProbeAction, Runtime};
+use cachewright_servers::names::PORT;
 
 use crate::rule;
 use crate::runtime::{HostedServer, Listeners};
@@ -15,7 +16,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     // The port may be in a variable or file that the server never reads, which another rule reports.
-    if super::ignored_variable::may_be_lost(server, "port") {
+    if super::ignored_variable::may_be_lost(server, PORT) {
         return None;
     }
     let listeners = server.listeners()?;

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
+use cachewright_servers::names::{HASHPOWER, MEMORY_LIMIT, NO_HASHEXPAND};
 
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -15,14 +16,13 @@ const MAX_BYTES_PER_BUCKET: i64 = 16 << 10;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some(option) = server.option("no_hashexpand") else { continue };
-        if server.is_unknown(&["hashpower"]) {
+        let Some(option) = server.option(NO_HASHEXPAND) else { continue };
+        if server.is_unknown(&[HASHPOWER]) {
             continue;
         }
         let power =
-            server.effective_number("hashpower").filter(|power| *power > 0).unwrap_or(DEFAULT_HASHPOWER);
-        let Some(limit) =
-            server.effective_number("memory-limit").and_then(|limit| limit.checked_mul(1 << 20))
+            server.effective_number(HASHPOWER).filter(|power| *power > 0).unwrap_or(DEFAULT_HASHPOWER);
+        let Some(limit) = server.effective_number(MEMORY_LIMIT).and_then(|limit| limit.checked_mul(1 << 20))
         else {
             continue;
         };

@@ -2,19 +2,19 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
 use cachewright_model::failover::replication_groups;
-use cachewright_model::{Deployment, Model, Node};
+use cachewright_model::{Deployment, Model, Node, ReadConfig};
+use cachewright_servers::names::{REPL_PING_REPLICA_PERIOD, REPL_TIMEOUT};
 
 use crate::rule;
 
 rule!("flapping-replication", group: Topology, level: Error, enabled: ByDefault, needs: Roles);
 
-const PING_PERIOD: &str = "repl-ping-replica-period";
-const TIMEOUT: &str = "repl-timeout";
-
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
         let replicates = replication_groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
-        if replicates && !deployment.has_invalid(&[PING_PERIOD, TIMEOUT, "config", "profiles"]) {
+        if replicates
+            && !deployment.has_invalid(&[REPL_PING_REPLICA_PERIOD, REPL_TIMEOUT, "config", "profiles"])
+        {
             diagnostics.extend(check_servers(deployment));
         }
     }
@@ -27,8 +27,8 @@ fn check_servers(servers: &Deployment) -> Option<Diagnostic> {
         nodes.filter_map(move |node| Some((servers.config_for(node).number(name)?, node)))
     };
     // With equal numbers, `max_by_key` returns the last node, and `min_by_key` the first.
-    let (ping, primary) = numbers(PING_PERIOD).max_by_key(|(number, _)| *number)?;
-    let (timeout, replica) = numbers(TIMEOUT).min_by_key(|(number, _)| *number)?;
+    let (ping, primary) = numbers(REPL_PING_REPLICA_PERIOD).max_by_key(|(number, _)| *number)?;
+    let (timeout, replica) = numbers(REPL_TIMEOUT).min_by_key(|(number, _)| *number)?;
     if ping < timeout {
         return None;
     }
@@ -38,15 +38,15 @@ fn check_servers(servers: &Deployment) -> Option<Diagnostic> {
         )
     } else {
         format!(
-            "one late ping breaks replication of {servers}: `{TIMEOUT}` and `{PING_PERIOD}` are both {ping} seconds"
+            "one late ping breaks replication of {servers}: `{REPL_TIMEOUT}` and `{REPL_PING_REPLICA_PERIOD}` are both {ping} seconds"
         )
     };
     let is_set =
         |node: &Node, name| node.overrides.get(name).or_else(|| servers.shared_settings.get(name)).is_some();
-    let (node, name, other, other_name) = if is_set(primary, PING_PERIOD) {
-        (primary, PING_PERIOD, replica, TIMEOUT)
+    let (node, name, other, other_name) = if is_set(primary, REPL_PING_REPLICA_PERIOD) {
+        (primary, REPL_PING_REPLICA_PERIOD, replica, REPL_TIMEOUT)
     } else {
-        (replica, TIMEOUT, primary, PING_PERIOD)
+        (replica, REPL_TIMEOUT, primary, REPL_PING_REPLICA_PERIOD)
     };
     let mut diagnostic = Diagnostic::new(RULE, servers.config_for(node).setting_or_node_span(name), title);
     if is_set(other, other_name) {
@@ -63,7 +63,9 @@ fn check_servers(servers: &Deployment) -> Option<Diagnostic> {
     }
     Some(
         diagnostic
-            .help(format!("keep `{PING_PERIOD}` well below `{TIMEOUT}`; the defaults are 10 and 60"))
+            .help(format!(
+                "keep `{REPL_PING_REPLICA_PERIOD}` well below `{REPL_TIMEOUT}`; the defaults are 10 and 60"
+            ))
             .note(
                 "the replica disconnects (\"MASTER timeout: no data nor PING received...\") and syncs again",
             )

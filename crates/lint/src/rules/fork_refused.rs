@@ -1,7 +1,7 @@
 //! Detects a `vm.overcommit_memory` with which the kernel may reject the fork for a snapshot or a full sync.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
-use cachewright_model::{HostId, Model};
+use cachewright_model::{HostId, Model, ReadConfig};
 
 use crate::nodes::{ServersByMachine, deployment_names, kernel_setting};
 use crate::rule;

@@ -3,6 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
 use cachewright_model::spec::Disk;
+use cachewright_servers::names::APPENDFSYNC;
 
 use super::slow_fsync::fsync_always_span;
 use crate::nodes::{describe_nodes, group_by_span};
@@ -21,9 +22,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             diagnostics.push(
                 Diagnostic::new(RULE, span, title)
                     .suggest_at(
-                        nodes[0].value_span("appendfsync"),
+                        nodes[0].value_span(APPENDFSYNC),
                         "sync once a second, which loses that much if the machine crashes",
-                        "appendfsync",
+                        APPENDFSYNC,
                         "everysec",
                     )
                     .owned_by(&deployment.name),

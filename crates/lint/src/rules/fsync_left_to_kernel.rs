@@ -1,7 +1,8 @@
 //! Detects stores and queues whose append-only file is not synced, either at all or during rewrites.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Span};
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{APPENDFSYNC, APPENDONLY, NO_APPENDFSYNC_ON_REWRITE};
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::rule;
@@ -12,11 +13,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
         let Some(purpose) = durable_purpose(deployment) else { continue };
         for (span, nodes) in group_by_span(deployment, disabled_fsync_span) {
-            let never_syncs = nodes.iter().all(|server| server.has_flag("appendfsync", "no"));
+            let never_syncs = nodes.iter().all(|server| server.has_flag(APPENDFSYNC, "no"));
             let (name, when, default_value) = if never_syncs {
-                ("appendfsync", "", Literal::from("everysec"))
+                (APPENDFSYNC, "", Literal::from("everysec"))
             } else {
-                ("no-appendfsync-on-rewrite", " during a snapshot or rewrite", Literal::from(false))
+                (NO_APPENDFSYNC_ON_REWRITE, " during a snapshot or rewrite", Literal::from(false))
             };
             let title = format!(
                 "a crash of the machine{when} loses about 30 seconds of writes to {}",
@@ -33,12 +34,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of `appendfsync no` or `no-appendfsync-on-rewrite yes`, if the server has an append-only file.
 fn disabled_fsync_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    if !server.bool_equals("appendonly", true) {
+    if !server.bool_equals(APPENDONLY, true) {
         None
-    } else if server.has_flag("appendfsync", "no") {
-        server.span("appendfsync")
-    } else if server.bool_equals("no-appendfsync-on-rewrite", true) {
-        server.span("no-appendfsync-on-rewrite")
+    } else if server.has_flag(APPENDFSYNC, "no") {
+        server.span(APPENDFSYNC)
+    } else if server.bool_equals(NO_APPENDFSYNC_ON_REWRITE, true) {
+        server.span(NO_APPENDFSYNC_ON_REWRITE)
     } else {
         None
     }

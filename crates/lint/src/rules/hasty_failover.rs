@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Span, Suggestion};
 use cachewright_model::{Model, Monitor};
+use cachewright_servers::names::{CLUSTER_NODE_TIMEOUT, DOWN_AFTER_MILLISECONDS};
 
 use crate::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
 use crate::rule;
@@ -15,19 +16,23 @@ const MIN_DOWN_AFTER_MS: i128 = 1000;
 const MIN_NODE_TIMEOUT_MS: i128 = 500;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    const DOWN_AFTER: &str = "down-after-milliseconds";
-    const NODE_TIMEOUT: &str = "cluster-node-timeout";
     for (deployment, monitor, _) in monitored_deployments(model) {
-        if let Some((timeout_ms, span)) = numeric_sentinel_setting(monitor, DOWN_AFTER) {
+        if let Some((timeout_ms, span)) = numeric_sentinel_setting(monitor, DOWN_AFTER_MILLISECONDS) {
             let name = &deployment.name.value;
-            diagnostics.extend(check_timeout(DOWN_AFTER, name, i128::from(timeout_ms), Some(monitor), span));
+            diagnostics.extend(check_timeout(
+                DOWN_AFTER_MILLISECONDS,
+                name,
+                i128::from(timeout_ms),
+                Some(monitor),
+                span,
+            ));
         }
     }
     for servers in model.clusters() {
         let timeout = |node| {
             Some((
-                servers.config_for(node).configured_integer(NODE_TIMEOUT)?,
-                servers.config_for(node).setting_or_node_span(NODE_TIMEOUT),
+                servers.config_for(node).configured_integer(CLUSTER_NODE_TIMEOUT)?,
+                servers.config_for(node).setting_or_node_span(CLUSTER_NODE_TIMEOUT),
             ))
         };
         let mut found: Vec<Diagnostic> = servers
@@ -35,7 +40,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             .iter()
             .filter_map(timeout)
             .filter_map(|(timeout_ms, span)| {
-                check_timeout(NODE_TIMEOUT, &servers.name.value, timeout_ms, None, span)
+                check_timeout(CLUSTER_NODE_TIMEOUT, &servers.name.value, timeout_ms, None, span)
             })
             .collect();
         found.dedup();

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::Diagnostics;
 use cachewright_model::Model;
+use cachewright_servers::names::HZ;
 
 use crate::rule;
 use crate::threshold::{Condition, Threshold};
@@ -14,7 +15,7 @@ const MAX_HZ: i128 = 100;
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
-        setting: "hz",
+        setting: HZ,
         fails_if: Condition::Above(MAX_HZ),
         title: |servers, hz| format!("{servers} runs its background tasks {hz} times a second"),
         help: "use the default",

@@ -2,7 +2,8 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, quoted_list};
 use cachewright_model::spec::HugePages;
-use cachewright_model::{HostId, Model};
+use cachewright_model::{HostId, Model, ReadConfig};
+use cachewright_servers::names::DISABLE_THP;
 
 use crate::nodes::{ServersByMachine, deployment_names};
 use crate::rule;
@@ -10,7 +11,7 @@ use crate::rule;
 rule!("huge-pages", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts);
 
 /// Since 6.2, this setting makes a server disable transparent huge pages for its own process.
-const SETTING: &str = "disable-thp";
+const SETTING: &str = DISABLE_THP;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let machines = ServersByMachine::new(model);

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::Diagnostics;
 use cachewright_model::Model;
+use cachewright_servers::names::TIMEOUT;
 
 use crate::rule;
 use crate::threshold::{Condition, Threshold};
@@ -11,7 +12,7 @@ rule!("idle-clients-cut", group: Opinion, level: Warning, enabled: OptIn, needs:
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
-        setting: "timeout",
+        setting: TIMEOUT,
         fails_if: Condition::Above(0),
         title: |servers, seconds| format!("{servers} disconnects clients after {seconds} idle seconds"),
         help: "use the default, and let `tcp-keepalive` find dead connections",

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::{Deployment, Model, Node, Origin, Setting, User};
+use cachewright_servers::names::{ACLFILE, REQUIREPASS};
 
 use crate::access::{default_user, has_invalid_users, is_non_empty};
 use crate::rule;
@@ -15,7 +16,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
-    let password = deployment.setting(node, "requirepass").filter(|setting| is_non_empty(setting))?;
+    let password = deployment.setting(node, REQUIREPASS).filter(|setting| is_non_empty(setting))?;
     let span = password.origin.span().unwrap_or(node.span);
     let name = &deployment.name.value;
     // One secret for both is the usual way to keep tools that read `requirepass` working, and they rotate together.
@@ -25,7 +26,7 @@ fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     }
     let is_explicit =
         |setting: &&Setting| !matches!(setting.origin, Origin::Derived(..)) && is_non_empty(setting);
-    if let Some(file) = deployment.setting(node, "aclfile").filter(is_explicit) {
+    if let Some(file) = deployment.setting(node, ACLFILE).filter(is_explicit) {
         let title = format!("`requirepass` of `{name}` has no effect: the default user comes from `aclfile`");
         let diagnostic = Diagnostic::new(RULE, span, title)
                 .related(file.origin.span().unwrap_or(node.span), "the users are in this file")
@@ -46,7 +47,7 @@ fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     // password, so that password does take effect.
     let inherits_password = user.derived_from.is_some()
         && !deployment.declares_users()
-        && deployment.shared_settings.get("requirepass").is_some_and(|shared| shared.value == password.value);
+        && deployment.shared_settings.get(REQUIREPASS).is_some_and(|shared| shared.value == password.value);
     if inherits_password || matches!(password.origin, Origin::Derived(..)) {
         return None;
     }

@@ -2,6 +2,9 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
 use cachewright_model::Model;
+use cachewright_servers::names::{
+    APPENDONLY, MAXMEMORY, MAXMEMORY_POLICY, RENAME_COMMAND, REPLICAOF, REQUIREPASS,
+};
 
 use crate::rule;
 use crate::runtime::{HostedServer, Program};
@@ -10,12 +13,12 @@ rule!("ignored-variable", group: Settings, level: Warning, enabled: ByDefault, n
 
 /// The names that people expect to work after `REDIS_` or `VALKEY_`, by directive. `None` stands for any directive.
 const VARIABLES: [(Option<&str>, &[&str]); 7] = [
-    (Some("requirepass"), &["PASSWORD", "PASSWORD_FILE", "PASS", "REQUIREPASS", "HOST_PASSWORD"]),
-    (Some("maxmemory"), &["MAXMEMORY", "MAX_MEMORY"]),
-    (Some("maxmemory-policy"), &["MAXMEMORY_POLICY", "MAX_MEMORY_POLICY"]),
-    (Some("appendonly"), &["APPENDONLY", "AOF_ENABLED"]),
-    (Some("replicaof"), &["MASTER_HOST", "PRIMARY_HOST"]),
-    (Some("rename-command"), &["DISABLE_COMMANDS"]),
+    (Some(REQUIREPASS), &["PASSWORD", "PASSWORD_FILE", "PASS", "REQUIREPASS", "HOST_PASSWORD"]),
+    (Some(MAXMEMORY), &["MAXMEMORY", "MAX_MEMORY"]),
+    (Some(MAXMEMORY_POLICY), &["MAXMEMORY_POLICY", "MAX_MEMORY_POLICY"]),
+    (Some(APPENDONLY), &["APPENDONLY", "AOF_ENABLED"]),
+    (Some(REPLICAOF), &["MASTER_HOST", "PRIMARY_HOST"]),
+    (Some(RENAME_COMMAND), &["DISABLE_COMMANDS"]),
     (None, &["ARGS", "EXTRA_FLAGS"]),
 ];
 
@@ -24,11 +27,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     // `open-server` reports the password of a server that others can reach.
     let is_open = super::open_server::public_entry(&server).is_some();
     let mut ignored =
-        ignored_variables(&server).filter(|(_, directive)| !is_open || *directive != Some("requirepass"));
+        ignored_variables(&server).filter(|(_, directive)| !is_open || *directive != Some(REQUIREPASS));
     let Some((variable, directive)) = ignored.next() else { return };
     let name = &variable.value;
     let (effect, help) = match directive {
-        Some("requirepass") => (", so it has no password", password_help(&server)),
+        Some(REQUIREPASS) => (", so it has no password", password_help(&server)),
         Some(directive) => {
             ("", format!("set `{directive}` in its command or configuration file, or remove the variable"))
         }
@@ -41,7 +44,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         diagnostic = diagnostic.related(other.span, "also ignored");
     }
     if ignored_variables(&server)
-        .any(|(_, directive)| matches!(directive, None | Some("appendonly" | "replicaof")))
+        .any(|(_, directive)| matches!(directive, None | Some(APPENDONLY | REPLICAOF)))
     {
         diagnostic = diagnostic
             .note("back up its data first: a restart that turns on `appendonly` or `replicaof` discards it");
@@ -58,9 +61,9 @@ fn ignored_variables<'m>(
         let suffix = variable.strip_prefix("REDIS_").or_else(|| variable.strip_prefix("VALKEY_"))?;
         let (directive, _) = *VARIABLES.iter().find(|(_, suffixes)| suffixes.contains(&suffix))?;
         let is_missing = match directive {
-            Some("requirepass") => server.requires_login() == Some(false),
+            Some(REQUIREPASS) => server.requires_login() == Some(false),
             // A primary often shares the variables of its replicas.
-            Some("replicaof") if server.runtime.flags_variable.is_some() => false,
+            Some(REPLICAOF) if server.runtime.flags_variable.is_some() => false,
             Some(directive) => server.is_unset(directive),
             None => true,
         };
@@ -70,7 +73,7 @@ fn ignored_variables<'m>(
 
 pub(super) fn ignored_password<'m>(server: &HostedServer<'m>) -> Option<&'m Spanned<String>> {
     ignored_variables(server)
-        .find(|(_, directive)| *directive == Some("requirepass"))
+        .find(|(_, directive)| *directive == Some(REQUIREPASS))
         .map(|(variable, _)| variable)
 }
 

@@ -3,6 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, pluralize};
 use cachewright_model::runtime::{NetworkMode, PortScope};
 use cachewright_model::{Deployment, Model, Node, Topology};
+use cachewright_servers::names::MIN_REPLICAS_TO_WRITE;
 
 use crate::failover::{min_replicas_to_write, possible_primaries, requires_replicas_to_write};
 use crate::rule;
@@ -23,7 +24,7 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for (node, replica_count) in possible_primaries(deployment) {
-        let span = deployment.config_for(node).setting_or_node_span(SETTING);
+        let span = deployment.config_for(node).setting_or_node_span(MIN_REPLICAS_TO_WRITE);
         let required = min_replicas_to_write(&deployment.config_for(node))
             .and_then(|required| usize::try_from(required).ok());
         let Some(required) =
@@ -33,13 +34,13 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {
         };
         reported.push(span);
         let name = &deployment.name.value;
-        let subject = if node.overrides.get(SETTING).is_some() && node.id.0 != *name {
+        let subject = if node.overrides.get(MIN_REPLICAS_TO_WRITE).is_some() && node.id.0 != *name {
             format!("`{}` of `{name}`", node.id)
         } else {
             format!("`{name}`")
         };
         let title = format!(
-            "{subject} refuses all writes: `{SETTING}` is {required}, but {}",
+            "{subject} refuses all writes: `{MIN_REPLICAS_TO_WRITE}` is {required}, but {}",
             describe_replicas(deployment, replica_count)
         );
         let help = match replica_count {
@@ -68,8 +69,6 @@ fn is_reachable_from_other_hosts(model: &Model, node: &Node) -> bool {
             || runtime.ports.iter().any(|port| port.scope >= PortScope::Restricted)
     })
 }
-
-const SETTING: &str = "min-replicas-to-write";
 
 /// Describes the replica count for a message, such as "each primary has 2 replicas".
 pub(super) fn describe_replicas(deployment: &Deployment, replica_count: usize) -> String {

@@ -5,7 +5,11 @@ use std::collections::BTreeSet;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Span};
 use cachewright_model::peers::{Link, LinkKind};
 use cachewright_model::spec::TlsSpec;
-use cachewright_model::{Deployment, Model, Monitor, Tls, Topology};
+use cachewright_model::{Deployment, Model, Monitor, ReadConfig, Tls, Topology};
+use cachewright_servers::names::{
+    PORT, TLS_AUTH_CLIENTS, TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE,
+    TLS_PORT, TLS_REPLICATION,
+};
 use cachewright_servers::value::StartupError;
 
 use super::peers_locked_out::broken_link;
@@ -28,27 +32,27 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// Reports a server or sentinel that uses TLS where its peer does not, or the other way round.
 fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
     let (client, server) = (link.client.config, link.server.config);
-    let switch = if matches!(link.kind, LinkKind::Cluster) { "tls-cluster" } else { "tls-replication" };
+    let switch = if matches!(link.kind, LinkKind::Cluster) { TLS_CLUSTER } else { TLS_REPLICATION };
     let uses_tls = client.boolean(switch)?;
     let port = match link.written_port {
         Some(port) => i128::from(port),
         // It learns the port at run time, but there is only one.
-        None if server.number("port")? == 0 => server.number("tls-port").filter(|port| *port != 0)?,
+        None if server.number(PORT)? == 0 => server.number(TLS_PORT).filter(|port| *port != 0)?,
         None => return None,
     };
-    if uses_tls && Some(port) == server.number("port") {
+    if uses_tls && Some(port) == server.number(PORT) {
         return Some(
             broken_link(RULE, link, link.span, "it connects to a plain-text port with TLS")
                 .related(client.setting_or_node_span(switch), "this turns on TLS")
                 .help(format!("give {} a `tls-port`, and connect to that", link.server)),
         );
     }
-    if uses_tls || Some(port) != server.number("tls-port") {
+    if uses_tls || Some(port) != server.number(TLS_PORT) {
         return None;
     }
     Some(
         broken_link(RULE, link, link.span, "it connects to a TLS port without TLS")
-            .related(server.setting_or_node_span("tls-port"), "the TLS port")
+            .related(server.setting_or_node_span(TLS_PORT), "the TLS port")
             .suggest("give it a certificate, and connect with TLS", switch, true),
     )
 }
@@ -98,16 +102,16 @@ fn certificate_span(table: Span, tls: &TlsSpec) -> Span {
 
 /// Reports a missing certificate, key or CA, without which the server does not start.
 fn check_certificates(servers: &Deployment) -> Diagnostics {
-    const ENABLING_SETTINGS: [&str; 3] = ["tls-port", "tls-replication", "tls-cluster"];
+    const ENABLING_SETTINGS: [&str; 3] = [TLS_PORT, TLS_REPLICATION, TLS_CLUSTER];
     const TLS_SETTINGS: [&str; 8] = [
-        "tls-port",
-        "tls-replication",
-        "tls-cluster",
-        "tls-auth-clients",
-        "tls-cert-file",
-        "tls-key-file",
-        "tls-ca-cert-file",
-        "tls-ca-cert-dir",
+        TLS_PORT,
+        TLS_REPLICATION,
+        TLS_CLUSTER,
+        TLS_AUTH_CLIENTS,
+        TLS_CERT_FILE,
+        TLS_KEY_FILE,
+        TLS_CA_CERT_FILE,
+        TLS_CA_CERT_DIR,
     ];
     let mut diagnostics = Diagnostics::default();
     if servers.has_invalid(&TLS_SETTINGS) {
@@ -179,7 +183,7 @@ fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
 /// Reports a deployment in which `tls-replication` or `tls-cluster` is on for some nodes and off for others.
 fn check_nodes_agree(servers: &Deployment) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
-    let switches = ["tls-replication", "tls-cluster"];
+    let switches = [TLS_REPLICATION, TLS_CLUSTER];
     for name in switches.into_iter().filter(|name| !servers.has_invalid(&[name])) {
         let tls_node = servers.nodes.iter().find(|node| servers.config_for(node).bool_equals(name, true));
         let plaintext_node =

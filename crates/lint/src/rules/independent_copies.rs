@@ -1,8 +1,9 @@
 //! Detects copies of a standalone server behind one name.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
 use cachewright_model::runtime::Workload;
+use cachewright_model::{Model, ReadConfig};
+use cachewright_servers::names::{CLUSTER_ENABLED, REPLICAOF};
 
 use crate::rule;
 use crate::runtime::HostedServer;
@@ -23,8 +24,8 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
         }
         _ => runtime.is_on_one_machine(),
     };
-    let is_standalone = server.redis()?.bool_equals("cluster-enabled", false) && server.is_unset("replicaof");
-    if !has_one_name || !is_standalone || super::ignored_variable::may_be_lost(server, "replicaof") {
+    let is_standalone = server.redis()?.bool_equals(CLUSTER_ENABLED, false) && server.is_unset(REPLICAOF);
+    if !has_one_name || !is_standalone || super::ignored_variable::may_be_lost(server, REPLICAOF) {
         return None;
     }
     let title = format!("the {} copies of {server} share a name, but not their data", copies.value);

@@ -3,6 +3,9 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Suggestion};
 use cachewright_model::{Deployment, Model, Origin, Setting, SettingValue};
 use cachewright_servers::catalog::{DirectiveGroup, SettingOwner, directive};
+use cachewright_servers::names::{
+    CLUSTER_DATABASES, CLUSTER_ENABLED, CLUSTER_REPLICA_NO_FAILOVER, DATABASES, REPLICA_PRIORITY,
+};
 use cachewright_servers::value::Value;
 
 use crate::nodes::is_cluster_enabled;
@@ -12,7 +15,7 @@ rule!("ineffective-setting", group: Topology, level: Warning, enabled: ByDefault
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
-        if deployment.has_invalid(&["cluster-enabled"]) {
+        if deployment.has_invalid(&[CLUSTER_ENABLED]) {
             continue;
         }
         let per_node = deployment.nodes.iter().flat_map(|node| node.overrides.list());
@@ -54,39 +57,39 @@ fn check_setting(servers: &Deployment, setting: &Setting) -> Option<NoEffect> {
     if !is_cluster_enabled(servers) {
         let is_cluster_setting =
             directive.group == DirectiveGroup::Cluster && directive.owner == SettingOwner::Operator;
-        return (is_cluster_setting && directive.name != "cluster-enabled").then_some(NoEffect {
+        return (is_cluster_setting && directive.name != CLUSTER_ENABLED).then_some(NoEffect {
             reason: "it is not a cluster",
             help: match directive.name {
-                "cluster-replica-no-failover" => Some(Help::new(
+                CLUSTER_REPLICA_NO_FAILOVER => Some(Help::new(
                     "use the setting that Sentinel reads",
-                    Suggestion::set("replica-priority", 0),
+                    Suggestion::set(REPLICA_PRIORITY, 0),
                 )),
-                "cluster-databases" => Some("write `databases` instead".into()),
+                CLUSTER_DATABASES => Some("write `databases` instead".into()),
                 _ => None,
             },
             note: None,
         });
     }
     match directive.name {
-        "replica-priority" => Some(NoEffect {
+        REPLICA_PRIORITY => Some(NoEffect {
             reason: "only Sentinel reads it",
             help: Some(Help::new(
                 "remove it, or keep the node from being promoted",
-                Suggestion::set("cluster-replica-no-failover", true),
+                Suggestion::set(CLUSTER_REPLICA_NO_FAILOVER, true),
             )),
             note: Some("a cluster promotes the replica with the newest data, even one with priority 0"),
         }),
-        "databases" => check_databases(servers, setting),
+        DATABASES => check_databases(servers, setting),
         _ => None,
     }
 }
 
 fn check_databases(servers: &Deployment, setting: &Setting) -> Option<NoEffect> {
     let SettingValue::Value(Value::Integer(number)) = setting.value else { return None };
-    if number <= 1 || super::many_databases::reports_database_count(servers, "databases", number) {
+    if number <= 1 || super::many_databases::reports_database_count(servers, DATABASES, number) {
         return None;
     }
-    let has_cluster_databases = directive(servers.target, "cluster-databases")
+    let has_cluster_databases = directive(servers.target, CLUSTER_DATABASES)
         .is_some_and(|definition| definition.at(servers.target.versions.first).is_some());
     Some(if has_cluster_databases {
         NoEffect {

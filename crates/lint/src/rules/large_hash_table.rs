@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
+use cachewright_servers::names::{HASHPOWER, MEMORY_LIMIT};
 use cachewright_servers::value::format_size_rounded;
 
 use crate::memcached::MemcachedServer;
@@ -13,10 +14,10 @@ const BUCKET_BYTES: u64 = 8;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((power, span)) = server.explicit_number("hashpower") else { continue };
+        let Some((power, span)) = server.explicit_number(HASHPOWER) else { continue };
         let table = u32::try_from(power).ok().and_then(|power| BUCKET_BYTES.checked_shl(power));
         let limit = server
-            .effective_number("memory-limit")
+            .effective_number(MEMORY_LIMIT)
             .and_then(|limit| u64::try_from(limit).ok())
             .map(|limit| limit << 20);
         let (Some(table), Some(limit)) = (table, limit.filter(|limit| *limit > 0)) else { continue };

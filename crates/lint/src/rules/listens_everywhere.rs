@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::{Model, Setting, SettingValue};
+use cachewright_servers::names::BIND;
 use cachewright_servers::value::Value;
 
 use crate::rule;
@@ -18,7 +19,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             _ => false,
         };
         let mut nodes = deployment.nodes.iter();
-        let bind = nodes.find_map(|node| deployment.setting(node, "bind").filter(has_wildcard));
+        let bind = nodes.find_map(|node| deployment.setting(node, BIND).filter(has_wildcard));
         let Some(span) = bind.and_then(|setting| setting.origin.span()) else { continue };
         let name = &deployment.name.value;
         let title = format!("`{name}` listens on all addresses of its hosts");

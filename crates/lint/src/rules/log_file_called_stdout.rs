@@ -1,7 +1,8 @@
 //! Detects `logfile stdout`, which creates a file of that name instead of logging to standard output.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::LOGFILE;
 use cachewright_servers::value::Value;
 
 use crate::nodes::{describe_nodes, group_by_span};
@@ -9,15 +10,13 @@ use crate::rule;
 
 rule!("log-file-called-stdout", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
-const SETTING: &str = "logfile";
-
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in model.servers_and_sentinels() {
         for (span, nodes) in group_by_span(servers, stream_logfile_span) {
             let title =
                 format!("the log of {} goes to a file named after a standard stream", describe_nodes(&nodes));
             let diagnostic = Diagnostic::new(RULE, span, title)
-                .suggest_at(nodes[0].value_span(SETTING), "log to standard output, the default", SETTING, "")
+                .suggest_at(nodes[0].value_span(LOGFILE), "log to standard output, the default", LOGFILE, "")
                 .note("the file is in the data folder and never rotated, and the journal stays empty");
             diagnostics.push(diagnostic.owned_by(servers.owner()));
         }
@@ -26,9 +25,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of a `logfile` that is the name of a standard stream.
 pub(super) fn stream_logfile_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let Some(Value::Text(text)) = server.value(SETTING) else { return None };
+    let Some(Value::Text(text)) = server.value(LOGFILE) else { return None };
     let is_stream = [&b"stdout"[..], b"stderr"].iter().any(|name| text.eq_ignore_ascii_case(name));
-    if is_stream { server.span(SETTING) } else { None }
+    if is_stream { server.span(LOGFILE) } else { None }
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
+use cachewright_servers::names::VERBOSE;
 
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -10,7 +11,7 @@ rule!("logs-every-command", group: Memcached, level: Warning, enabled: ByDefault
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((_, span)) = server.explicit_number("verbose").filter(|(level, _)| *level > 1) else {
+        let Some((_, span)) = server.explicit_number(VERBOSE).filter(|(level, _)| *level > 1) else {
             continue;
         };
         let title = format!("`{}` logs every command with its key", server.deployment_name());

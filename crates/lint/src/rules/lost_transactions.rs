@@ -2,8 +2,9 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{Deployment, Model, User};
+use cachewright_model::{Deployment, Model, ReadConfig, User};
 use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::names::APPENDONLY;
 
 use crate::access::has_invalid_users;
 use crate::rule;
@@ -27,8 +28,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
-    let aof =
-        deployment.configs().find(|server| server.bool_equals("appendonly", true))?.span("appendonly")?;
+    let aof = deployment.configs().find(|server| server.bool_equals(APPENDONLY, true))?.span(APPENDONLY)?;
     let default = deployment.user(DEFAULT_USER).filter(|user| user.rules_valid)?;
     let replay = &deployment.permissions(default).root;
     let writes_more = |user: &&User| {

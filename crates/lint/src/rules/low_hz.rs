@@ -1,15 +1,14 @@
 //! Detects an `hz` so low that one cycle of deleting expired keys blocks clients noticeably.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{ACTIVE_EXPIRE_EFFORT, HZ};
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
 rule!("low-hz", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
-const SETTING: &str = "hz";
-const EFFORT: &str = "active-expire-effort";
 /// The longest active expiry cycle that is not reported. `hz = 5` gives this with the default `active-expire-effort`.
 const MAX_CYCLE_MS: i128 = 50;
 
@@ -17,15 +16,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
         for (span, nodes) in group_by_span(deployment, violation_span) {
             let Some(first) = nodes.first() else { continue };
-            let (Some(hz), Some(cycle_ms)) = (first.number(SETTING), expire_cycle_ms(first)) else {
+            let (Some(hz), Some(cycle_ms)) = (first.number(HZ), expire_cycle_ms(first)) else {
                 continue;
             };
             let title = format!(
-                "with `{SETTING}` at {hz}, deleting expired keys can block all clients of {} for {cycle_ms} ms",
+                "with `{HZ}` at {hz}, deleting expired keys can block all clients of {} for {cycle_ms} ms",
                 describe_nodes(&nodes)
             );
             let diagnostic = Diagnostic::new(RULE, span, title)
-                .suggest_at(first.value_span(SETTING), "use the default", SETTING, 10)
+                .suggest_at(first.value_span(HZ), "use the default", HZ, 10)
                 .note("deleting may take a quarter of each second, split into `hz` slices");
             diagnostics.push(diagnostic.owned_by(&deployment.name));
         }
@@ -34,13 +33,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of an `hz` that makes expiry cycles too long.
 fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    if expire_cycle_ms(server)? > MAX_CYCLE_MS { server.span(SETTING) } else { None }
+    if expire_cycle_ms(server)? > MAX_CYCLE_MS { server.span(HZ) } else { None }
 }
 
 /// Milliseconds that one cycle of deleting expired keys may take: 25% of `1 / hz` seconds, plus 2% for each step of
 /// `active-expire-effort` (`activeExpireCycle` in expire.c).
 fn expire_cycle_ms(server: &EffectiveConfig<'_>) -> Option<i128> {
-    let (hz, effort) = (server.number(SETTING)?, server.number(EFFORT)?);
+    let (hz, effort) = (server.number(HZ)?, server.number(ACTIVE_EXPIRE_EFFORT)?);
     (hz > 0).then(|| 10 * (25 + 2 * (effort - 1)) / hz)
 }
 

@@ -4,6 +4,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::{Deployment, EffectiveConfig, Model};
 use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::names::{CLUSTER_DATABASES, DATABASES};
 use cachewright_servers::value::{Value, runtime_value};
 
 use crate::nodes::{group_by_span, is_cluster_enabled};
@@ -29,19 +30,19 @@ fn limits(servers: &Deployment) -> [DatabaseLimit; 2] {
         servers.target.engine == Engine::Valkey && servers.target.versions.first >= Version::new(9, 0, 0);
     let databases = if allocates_lazily {
         DatabaseLimit {
-            name: "databases",
+            name: DATABASES,
             threshold: LAZY_ALLOCATION_THRESHOLD,
             note: "each empty one takes 8 bytes, and the server keeps scanning all of them: ten million take a tenth of a CPU on an idle Valkey 9.1",
         }
     } else {
         DatabaseLimit {
-            name: "databases",
+            name: DATABASES,
             threshold: THRESHOLD,
             note: "each empty one takes 0.5 to 4 kB: a million take 0.5 GB on Redis 7.0, and 3.7 GB and a startup time of 12 seconds on Redis 8.0",
         }
     };
     let in_cluster = DatabaseLimit {
-        name: "cluster-databases",
+        name: CLUSTER_DATABASES,
         threshold: THRESHOLD,
         note: "the server scans all of them before it responds: a million take 26 seconds on Valkey 9.1",
     };
@@ -61,7 +62,7 @@ pub(super) fn reports_database_count(servers: &Deployment, name: &str, number: i
     // `cluster-databases` means nothing outside a cluster, and some versions force `databases` to 1 in a cluster.
     let effective =
         runtime_value(name, &Value::Integer(number), is_cluster_enabled(servers), &servers.target);
-    let ignored = name == "cluster-databases" && !is_cluster_enabled(servers);
+    let ignored = name == CLUSTER_DATABASES && !is_cluster_enabled(servers);
     let threshold = limits(servers).into_iter().find(|limit| limit.name == name).map(|limit| limit.threshold);
     !ignored && effective == Value::Integer(number) && threshold.is_some_and(|threshold| number >= threshold)
 }

@@ -2,7 +2,8 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::sizing::footprint::shards;
-use cachewright_model::{Deployment, EffectiveConfig, Model};
+use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{MAXMEMORY, REPL_BACKLOG_SIZE};
 use cachewright_servers::value::format_size_rounded;
 
 use crate::nodes::{is_cluster_enabled, matching_nodes};
@@ -28,7 +29,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let mut reported: Vec<Span> = Vec::new();
         for shard in shards(deployment) {
             for server in shard.iter().map(|node| deployment.config_for(node)) {
-                let span = server.setting_or_node_span("maxmemory");
+                let span = server.setting_or_node_span(MAXMEMORY);
                 if reported.contains(&span) {
                     continue;
                 }
@@ -50,10 +51,10 @@ struct MemoryShortfall {
 }
 
 fn shortfall(server: &EffectiveConfig<'_>, has_replicas: bool) -> Option<MemoryShortfall> {
-    let limit = server.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
+    let limit = server.bytes(MAXMEMORY).filter(|bytes| *bytes > 0)?;
     let baseline =
         if is_cluster_enabled(server.deployment) { CLUSTER_BASELINE_BYTES } else { BASELINE_BYTES };
-    let backlog = if has_replicas { server.bytes("repl-backlog-size").unwrap_or(0) } else { 0 };
+    let backlog = if has_replicas { server.bytes(REPL_BACKLOG_SIZE).unwrap_or(0) } else { 0 };
     (limit < baseline.saturating_add(backlog)).then_some(MemoryShortfall { limit, baseline, backlog })
 }
 
@@ -65,7 +66,7 @@ fn shortfall_diagnostic(
     let MemoryShortfall { limit, baseline, backlog } = shortfall(server, has_replicas)?;
     let needed = baseline.saturating_add(backlog);
     let name = &deployment.name.value;
-    let span = server.setting_or_node_span("maxmemory");
+    let span = server.setting_or_node_span(MAXMEMORY);
     let reason = if limit < baseline {
         "an empty server uses more".to_owned()
     } else {
@@ -77,7 +78,7 @@ fn shortfall_diagnostic(
     let title = format!("`maxmemory` of `{name}` is {}, but {reason}", format_size(limit));
     let mut diagnostic = Diagnostic::new(RULE, span, title);
     if limit >= baseline
-        && let Some(backlog_span) = server.span("repl-backlog-size")
+        && let Some(backlog_span) = server.span(REPL_BACKLOG_SIZE)
     {
         diagnostic = diagnostic.related(backlog_span, "the backlog");
     }

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
+use cachewright_servers::names::LISTEN;
 
 use crate::access::Reachability;
 use crate::memcached::MemcachedServer;
@@ -21,7 +22,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             "`{}` needs no login and listens on every network of its hosts",
             server.deployment_name()
         );
-        let span = server.option("listen").map_or(server.node.span, |listen| server.span(listen));
+        let span = server.option(LISTEN).map_or(server.node.span, |listen| server.span(listen));
         diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .related(host.address.span, "without the line, it only listens here and on loopback")

@@ -2,6 +2,9 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
+use cachewright_servers::names::{
+    MEMORY_LIMIT, NO_MODERN, SLAB_CHUNK_MAX, SLAB_GROWTH_FACTOR, SLAB_MIN_SIZE, SLAB_SIZES,
+};
 
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -15,7 +18,7 @@ const MAX_SLAB_CLASSES: i64 = 63;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((megabytes, span)) = server.explicit_number("memory-limit") else { continue };
+        let Some((megabytes, span)) = server.explicit_number(MEMORY_LIMIT) else { continue };
         let Some(classes) = slab_class_count(&server).filter(|classes| (1..*classes).contains(&megabytes))
         else {
             continue;
@@ -35,18 +38,18 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The number of slab classes that memcached creates at startup (`slabs_init` in slabs.c).
 fn slab_class_count(server: &MemcachedServer<'_>) -> Option<i64> {
-    if !server.lacks("slab_sizes")
-        || !server.lacks("slab_chunk_max")
-        || server.is_unknown(&["slab-growth-factor", "no_modern"])
+    if !server.lacks(SLAB_SIZES)
+        || !server.lacks(SLAB_CHUNK_MAX)
+        || server.is_unknown(&[SLAB_GROWTH_FACTOR, NO_MODERN])
     {
         return None;
     }
-    let factor: f64 = match server.option("slab-growth-factor") {
+    let factor: f64 = match server.option(SLAB_GROWTH_FACTOR) {
         Some(option) => option.first_arg()?.parse().ok()?,
-        None => server.facts("slab-growth-factor")?.default?.parse().ok()?,
+        None => server.facts(SLAB_GROWTH_FACTOR)?.default?.parse().ok()?,
     };
-    let min_size = i32::try_from(server.effective_number("slab-min-size")?).ok()?;
-    let max_chunk_size = if server.option("no_modern").is_some() { 1024.0 * 1024.0 } else { 512.0 * 1024.0 };
+    let min_size = i32::try_from(server.effective_number(SLAB_MIN_SIZE)?).ok()?;
+    let max_chunk_size = if server.option(NO_MODERN).is_some() { 1024.0 * 1024.0 } else { 512.0 * 1024.0 };
     let (mut size, mut classes) = (ITEM_HEADER_BYTES + f64::from(min_size), 1);
     while classes < MAX_SLAB_CLASSES && size < max_chunk_size / factor {
         size = (size / 8.0).ceil() * 8.0 * factor;

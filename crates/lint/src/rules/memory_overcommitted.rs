@@ -3,6 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Rule, quoted_list};
 use cachewright_model::Model;
 use cachewright_model::sizing::footprint::{Footprint, MemoryUse, PROCESS_BYTES, footprints};
+use cachewright_servers::names::{MAXMEMORY, MEMORY_LIMIT};
 use cachewright_servers::value::format_size_rounded;
 
 use crate::rule;
@@ -126,8 +127,8 @@ pub(super) fn suggest_max_memory(
 ) -> Diagnostic {
     let megabytes = ((limit.saturating_sub(PROCESS_BYTES) >> 20) * 3 / 4).max(2);
     match server.config() {
-        Some(_) => diagnostic.suggest(help, "maxmemory", format!("{megabytes}mb")),
-        None => diagnostic.suggest(help, "memory-limit", i128::from(megabytes)),
+        Some(_) => diagnostic.suggest(help, MAXMEMORY, format!("{megabytes}mb")),
+        None => diagnostic.suggest(help, MEMORY_LIMIT, i128::from(megabytes)),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::{Deployment, Model};
+use cachewright_servers::names::{MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE};
 
 use crate::rule;
 
@@ -14,18 +15,26 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_deployment(servers: &Deployment) -> Option<Diagnostic> {
-    const MIN_REPLICAS: &str = "min-replicas-to-write";
-    const MAX_LAG: &str = "min-replicas-max-lag";
-    let requires_replicas =
-        |node| servers.config_for(node).configured_integer(MIN_REPLICAS).is_some_and(|count| count > 0);
+    let requires_replicas = |node| {
+        servers.config_for(node).configured_integer(MIN_REPLICAS_TO_WRITE).is_some_and(|count| count > 0)
+    };
     let node = servers.nodes.iter().find(|node| {
-        requires_replicas(*node) && servers.config_for(node).configured_integer(MAX_LAG) == Some(0)
+        requires_replicas(*node)
+            && servers.config_for(node).configured_integer(MIN_REPLICAS_MAX_LAG) == Some(0)
     })?;
-    let title = format!("`{MIN_REPLICAS}` of {servers} has no effect: `{MAX_LAG}` is 0");
+    let title =
+        format!("`{MIN_REPLICAS_TO_WRITE}` of {servers} has no effect: `{MIN_REPLICAS_MAX_LAG}` is 0");
     Some(
-        Diagnostic::new(RULE, servers.config_for(node).setting_or_node_span(MAX_LAG), title)
-            .related(servers.config_for(node).setting_or_node_span(MIN_REPLICAS), "this has no effect")
-            .suggest(format!("remove `{MIN_REPLICAS}`, or use the default"), MAX_LAG, 10)
+        Diagnostic::new(RULE, servers.config_for(node).setting_or_node_span(MIN_REPLICAS_MAX_LAG), title)
+            .related(
+                servers.config_for(node).setting_or_node_span(MIN_REPLICAS_TO_WRITE),
+                "this has no effect",
+            )
+            .suggest(
+                format!("remove `{MIN_REPLICAS_TO_WRITE}`, or use the default"),
+                MIN_REPLICAS_MAX_LAG,
+                10,
+            )
             .note("a lag of 0 disables the check: the primary accepts writes without any replica")
             .owned_by(servers.owner()),
     )

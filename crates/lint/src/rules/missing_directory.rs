@@ -1,7 +1,8 @@
 //! Detects a path from a Linux package, such as /var/log/redis, in an image that does not have it.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
+use cachewright_model::{Model, ReadConfig};
+use cachewright_servers::names::LOGFILE;
 
 use crate::rule;
 use crate::runtime::HostedServer;
@@ -17,7 +18,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let title = format!("{server} does not start: its image has no directory {}", dir.display());
         let diagnostic = Diagnostic::new(RULE, config.setting_or_node_span(directive), title);
         diagnostics.push(match *directive {
-            "logfile" => {
+            LOGFILE => {
                 diagnostic.suggest_at(config.value_span(directive), "log to standard output", directive, "")
             }
             _ => diagnostic.help("mount a volume there, or use a directory that exists"),

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::Diagnostics;
 use cachewright_model::Model;
+use cachewright_servers::names::CRASH_LOG_ENABLED;
 
 use crate::rule;
 use crate::threshold::{Condition, Threshold};
@@ -11,7 +12,7 @@ rule!("no-crash-report", group: Opinion, level: Warning, enabled: OptIn, needs: 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
-        setting: "crash-log-enabled",
+        setting: CRASH_LOG_ENABLED,
         fails_if: Condition::Off,
         title: |servers, _| format!("{servers} writes no report when it crashes"),
         help: "use the default",

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
+use cachewright_servers::names::{CONN_LIMIT, THREADS};
 
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -15,8 +16,8 @@ const BASE_FDS: i64 = 3;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let limit = server.explicit_number("conn-limit");
-        let (Some((limit, span)), Some(threads)) = (limit, server.effective_number("threads")) else {
+        let limit = server.explicit_number(CONN_LIMIT);
+        let (Some((limit, span)), Some(threads)) = (limit, server.effective_number(THREADS)) else {
             continue;
         };
         let needed = threads.saturating_mul(FDS_PER_WORKER).saturating_add(BASE_FDS);
@@ -30,7 +31,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let mut diagnostic = Diagnostic::new(RULE, span, title)
             .help("write that number plus the most clients you expect; 1024 is the default")
             .note("memcached does not start: \"Too many open files\"");
-        if let Some(option) = server.option("threads") {
+        if let Some(option) = server.option(THREADS) {
             diagnostic = diagnostic.related(server.span(option), "the workers");
         }
         diagnostics.push(diagnostic.owned_by(server.deployment_name()));

@@ -1,7 +1,8 @@
 //! Detects servers with neither TCP keepalive nor an idle timeout, which keep dead connections forever.
 
 use cachewright_diagnostic::Diagnostics;
-use cachewright_model::Model;
+use cachewright_model::{Model, ReadConfig};
+use cachewright_servers::names::{BIND, TCP_KEEPALIVE, TIMEOUT};
 
 use crate::access::{Reachability, node_reachability};
 use crate::rule;
@@ -12,7 +13,7 @@ rule!("no-keepalive", group: Operations, level: Warning, enabled: ByDefault, nee
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
-        setting: "tcp-keepalive",
+        setting: TCP_KEEPALIVE,
         fails_if: Condition::Equals(0),
         title: |servers, _| format!("{servers} never closes the connections of clients that are gone"),
         help: "use the default",
@@ -23,7 +24,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         // The kernel closes the connections of local clients.
         let local_only = node_reachability(model, &server.deployment.shared_settings, server.node)
             == Some(Reachability::Host);
-        server.number("timeout") == Some(0) && !local_only && !server.deployment.has_invalid(&["bind"])
+        server.number(TIMEOUT) == Some(0) && !local_only && !server.deployment.has_invalid(&[BIND])
     });
 }
 

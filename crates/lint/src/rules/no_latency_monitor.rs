@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::Diagnostics;
 use cachewright_model::Model;
+use cachewright_servers::names::LATENCY_MONITOR_THRESHOLD;
 
 use crate::rule;
 use crate::threshold::{Condition, Threshold};
@@ -11,7 +12,7 @@ rule!("no-latency-monitor", group: Opinion, level: Warning, enabled: OptIn, need
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
-        setting: "latency-monitor-threshold",
+        setting: LATENCY_MONITOR_THRESHOLD,
         fails_if: Condition::Equals(0),
         title: |servers, _| format!("{servers} does not record what slowed it down"),
         help: "record events of 100 milliseconds or more",

@@ -3,6 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
 use cachewright_model::failover::{can_be_promoted, replication_groups};
 use cachewright_model::{Deployment, Model, Node, Topology};
+use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY};
 
 use crate::failover::{FaultTolerance, fault_tolerance};
 use crate::rule;
@@ -11,7 +12,7 @@ rule!("no-promotable-replica", group: Topology, level: Warning, enabled: ByDefau
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
-        let inputs = ["replica-priority", "cluster-replica-no-failover", "config", "profiles"];
+        let inputs = [REPLICA_PRIORITY, CLUSTER_REPLICA_NO_FAILOVER, "config", "profiles"];
         // Deployments that declare `survives` are left to the rule `does-not-survive`.
         let declares_survives = fault_tolerance(deployment) != FaultTolerance::Undeclared;
         if !deployment.all_nodes_resolved || declares_survives || deployment.has_invalid(&inputs) {
@@ -59,7 +60,7 @@ fn check_sentinel(deployment: &Deployment) -> Option<Diagnostic> {
         _ => format!("no replica of `{name}` is ever promoted: their `replica-priority` is 0"),
     };
     Some(
-        Diagnostic::new(RULE, deployment.config_for(first).setting_or_node_span("replica-priority"), title)
+        Diagnostic::new(RULE, deployment.config_for(first).setting_or_node_span(REPLICA_PRIORITY), title)
             .help("give a replica on another host a `replica-priority` above 0; 100 is the default")
             .note("the sentinels log \"-failover-abort-no-good-slave\" and retry until the primary is back")
             .owned_by(name),
@@ -84,7 +85,7 @@ fn check_cluster(deployment: &Deployment) -> Option<Diagnostic> {
     Some(
         Diagnostic::new(
             RULE,
-            deployment.config_for(first).setting_or_node_span("cluster-replica-no-failover"),
+            deployment.config_for(first).setting_or_node_span(CLUSTER_REPLICA_NO_FAILOVER),
             title,
         )
         .help("remove it from a replica of each shard")

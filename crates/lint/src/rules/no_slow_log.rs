@@ -1,7 +1,8 @@
 //! Detects a slow log that is disabled, keeps no entries, or records every command.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{SLOWLOG_LOG_SLOWER_THAN, SLOWLOG_MAX_LEN};
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
@@ -10,8 +11,7 @@ rule!("no-slow-log", group: Operations, level: Warning, enabled: ByDefault, need
 
 /// The execution time, in microseconds, from which a command is logged. Valkey 8.1 calls this setting
 /// `commandlog-execution-slower-than`.
-const THRESHOLD: &str = "slowlog-log-slower-than";
-const LENGTH: &str = "slowlog-max-len";
+const THRESHOLD: &str = SLOWLOG_LOG_SLOWER_THAN;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
@@ -28,7 +28,7 @@ fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     if logs_all_or_nothing && let Some(span) = server.span(THRESHOLD) {
         return Some(span);
     }
-    if server.number(LENGTH) == Some(0) { server.span(LENGTH) } else { None }
+    if server.number(SLOWLOG_MAX_LEN) == Some(0) { server.span(SLOWLOG_MAX_LEN) } else { None }
 }
 
 fn diagnostic(span: Span, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
@@ -41,7 +41,7 @@ fn diagnostic(span: Span, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
             10_000,
         ),
         micros if micros < 0 => (THRESHOLD, format!("the slow log of {subject} is off"), 10_000),
-        _ => (LENGTH, format!("the slow log of {subject} keeps no entries"), 128),
+        _ => (SLOWLOG_MAX_LEN, format!("the slow log of {subject} keeps no entries"), 128),
     };
     let setting = server.setting(name)?;
     let diagnostic = Diagnostic::new(RULE, span, title)

@@ -1,8 +1,9 @@
 //! Detects a `volatile-*` eviction policy when no ACL user is allowed to set a TTL.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, EffectiveConfig, Model};
+use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig};
 use cachewright_servers::catalog::Modules;
+use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 
 use crate::access::{default_user, has_invalid_users, has_unmanaged_users};
 use crate::nodes::{describe_nodes, group_by_span};
@@ -10,7 +11,6 @@ use crate::rule;
 
 rule!("nothing-expires", group: Memory, level: Warning, enabled: ByDefault, needs: Settings & Users);
 
-const POLICY: &str = "maxmemory-policy";
 /// Commands that set the TTL of a key.
 const TTL_COMMANDS: [&str; 10] = [
     "set",
@@ -35,7 +35,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         }
         for (span, nodes) in group_by_span(deployment, volatile_policy_span) {
-            let Some(policy) = nodes.first().and_then(|server| server.enum_value(POLICY)) else {
+            let Some(policy) = nodes.first().and_then(|server| server.enum_value(MAXMEMORY_POLICY)) else {
                 continue;
             };
             let title = format!(
@@ -55,9 +55,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of a policy that only evicts keys with a TTL, if the server has a limit.
 fn volatile_policy_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let has_maxmemory = server.number("maxmemory").is_some_and(|bytes| bytes > 0);
-    let policy = server.enum_value(POLICY)?;
-    if has_maxmemory && policy.starts_with("volatile-") { server.span(POLICY) } else { None }
+    let has_maxmemory = server.number(MAXMEMORY).is_some_and(|bytes| bytes > 0);
+    let policy = server.enum_value(MAXMEMORY_POLICY)?;
+    if has_maxmemory && policy.starts_with("volatile-") { server.span(MAXMEMORY_POLICY) } else { None }
 }
 
 /// Whether some user might be able to set a TTL. Assumes so with modules or users defined outside `users`.

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::{Model, Origin};
+use cachewright_servers::names::LISTEN;
 
 use crate::access::Reachability;
 use crate::memcached::MemcachedServer;
@@ -21,7 +22,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         }
         reported.push(name.span);
-        let listen = server.option("listen").map(|option| option.origin);
+        let listen = server.option(LISTEN).map(|option| option.origin);
         let address = listen.and_then(Origin::span).unwrap_or(server.node.span);
         diagnostics.push(
             Diagnostic::new(

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Owner};
 use cachewright_model::{Model, Node, Origin, Setting};
+use cachewright_servers::names::{ACLFILE, REQUIREPASS, USER};
 
 use crate::access::{Reachability, node_reachability};
 use crate::rule;
@@ -9,7 +10,7 @@ use crate::rule;
 rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Settings & Users);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    const AUTH_DIRECTIVES: [&str; 3] = ["requirepass", "user", "aclfile"];
+    const AUTH_DIRECTIVES: [&str; 3] = [REQUIREPASS, USER, ACLFILE];
     for sentinel_set in model.sentinel_sets() {
         if sentinel_set.tls.is_some()
             || AUTH_DIRECTIVES.iter().any(|name| sentinel_set.invalid_settings.contains(*name))

@@ -3,7 +3,8 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
 use cachewright_model::runtime::{NetworkMode, PortScope, Runtime};
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{Deployment, Model, Node};
+use cachewright_model::{Deployment, Model, Node, ReadConfig};
+use cachewright_servers::names::{PORT, PROTECTED_MODE, TLS_AUTH_CLIENTS, TLS_PORT};
 
 use super::ignored_variable::{ignored_password, password_help};
 use crate::access::{
@@ -47,9 +48,8 @@ fn check_published(deployment: &Deployment, login_help: &str) -> Option<Diagnost
 }
 
 fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
-    let is_tls_known = !["port", "tls-port", "tls-auth-clients"]
-        .iter()
-        .any(|name| deployment.invalid_settings.contains(*name));
+    let is_tls_known =
+        ![PORT, TLS_PORT, TLS_AUTH_CLIENTS].iter().any(|name| deployment.invalid_settings.contains(*name));
     let harmless = default_user(deployment).is_some_and(|user| is_harmless(deployment.permissions(user)));
     // The spec asks for TLS, but the build lacks it. Once that is fixed, the server might require client certificates.
     let tls_unsupported = deployment.spec.tls.is_some() && deployment.tls.is_none();
@@ -112,8 +112,7 @@ fn why_unprotected(deployment: &Deployment, node: &Node) -> (Span, &'static str,
         );
     }
     if protected_mode_disabled(deployment, node)
-        && let Some(span) =
-            deployment.setting(node, "protected-mode").and_then(|setting| setting.origin.span())
+        && let Some(span) = deployment.setting(node, PROTECTED_MODE).and_then(|setting| setting.origin.span())
     {
         return (
             span,
@@ -132,7 +131,7 @@ fn protected_mode_disabled(deployment: &Deployment, node: &Node) -> bool {
     use cachewright_model::SettingValue;
     use cachewright_servers::value::Value;
 
-    let value = deployment.setting(node, "protected-mode").map(|setting| &setting.value);
+    let value = deployment.setting(node, PROTECTED_MODE).map(|setting| &setting.value);
     value == Some(&SettingValue::Value(Value::Bool(false)))
 }
 
@@ -141,7 +140,7 @@ pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<(Span, &'static 
     let admits_anyone = match server.program {
         Program::Redis(config) => check_deployment(server.model, config.deployment).is_some(),
         Program::Sentinel(config) => {
-            server.listeners()?.plain.is_some() && config.bool_equals("protected-mode", false)
+            server.listeners()?.plain.is_some() && config.bool_equals(PROTECTED_MODE, false)
         }
         Program::Memcached(_) => true,
     };
@@ -155,7 +154,7 @@ pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<(Span, &'static 
         }
         return Some((network.span, "it listens on the host's network", "listen on 127.0.0.1 only"));
     }
-    let needs_certificate = server.config().is_some_and(|config| config.has_flag("tls-auth-clients", "yes"));
+    let needs_certificate = server.config().is_some_and(|config| config.has_flag(TLS_AUTH_CLIENTS, "yes"));
     let port =
         server.public_port().filter(|port| !needs_certificate || listeners.tls != Some(port.target))?;
     let advice = server.runtime.platform.advice();

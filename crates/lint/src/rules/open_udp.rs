@@ -3,6 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
 use cachewright_model::Model;
 use cachewright_model::runtime::{NetworkMode, PortScope, Runtime};
+use cachewright_servers::names::UDP_PORT;
 
 use crate::access::Reachability;
 use crate::memcached::MemcachedServer;
@@ -22,14 +23,14 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     // The containers that we render publish no port.
     for server in MemcachedServer::all(model).filter(|server| !server.deployment.platform().has_containers())
     {
-        let Some((port, span)) = server.explicit_number("udp-port").filter(|(port, _)| *port > 0) else {
+        let Some((port, span)) = server.explicit_number(UDP_PORT).filter(|(port, _)| *port > 0) else {
             continue;
         };
         let Some(reach) = server.reachability(model).filter(|reach| *reach > Reachability::Host) else {
             continue;
         };
         // With a conflicting option memcached does not start, which `contradictory-settings` reports.
-        let conflicts = server.facts("udp-port").map_or(&[][..], |facts| facts.conflicts);
+        let conflicts = server.facts(UDP_PORT).map_or(&[][..], |facts| facts.conflicts);
         if conflicts.iter().any(|other| server.option(other).is_some()) {
             continue;
         }

@@ -7,6 +7,7 @@ use cachewright_model::peers::{Link, LinkKind, PeerCredentials};
 use cachewright_model::users::{DEFAULT_USER, Permissions};
 use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, SLAVEOF};
 use cachewright_servers::text::acl::AclRule;
 
 use super::undone_rule;
@@ -31,7 +32,7 @@ const SENTINEL_COMMANDS: [RequiredCommand; 8] = [
     ("publish", None),
     ("subscribe", None),
     ("exec", None),
-    ("slaveof", None),
+    (SLAVEOF, None),
     ("client", Some("kill")),
     ("config", Some("rewrite")),
 ];
@@ -69,7 +70,7 @@ impl<'m> PeerLogin<'m> {
         let (server, node) = (link.server.config.deployment, link.server.config.node);
         if has_invalid_users(server)
             || has_unmanaged_users(server, node)
-            || link.server.is_unknown("acl-pubsub-default")
+            || link.server.is_unknown(ACL_PUBSUB_DEFAULT)
         {
             return None;
         }

@@ -7,6 +7,7 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Level, Rule, 
 use cachewright_model::peers::{Link, LinkEnd, LinkKind, PeerCredentials, Route};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Model, Origin, Topology};
+use cachewright_servers::names::{MASTERAUTH, PROTECTED_MODE, REQUIREPASS};
 
 use crate::access::{
     Authentication, authentication, default_user, has_invalid_auth_settings, is_passwordless,
@@ -100,7 +101,7 @@ fn refusal(model: &Model, link: &Link<'_>) -> Option<Refusal> {
     if link.route == Route::MayBeLoopback || !is_protected(&link.server) {
         return None;
     }
-    if model.knowledge.known.has(Fact::ProtectedMode) || link.server.config.span("protected-mode").is_some() {
+    if model.knowledge.known.has(Fact::ProtectedMode) || link.server.config.span(PROTECTED_MODE).is_some() {
         return Some(Refusal::Certain);
     }
     let server = link.server.peer()?;
@@ -114,7 +115,7 @@ fn refusal(model: &Model, link: &Link<'_>) -> Option<Refusal> {
 fn check_protected_mode(model: &Model, link: &Link<'_>) -> Option<Diagnostic> {
     let refusal = refusal(model, link)?;
     let deployment = link.server.config.deployment;
-    let span = match link.server.config.setting("protected-mode").map(|setting| setting.origin) {
+    let span = match link.server.config.setting(PROTECTED_MODE).map(|setting| setting.origin) {
         _ if refusal == Refusal::ByDefault => None,
         None | Some(Origin::Derived(..)) => deployment.spec.topology.map(|topology| topology.span),
         Some(origin) => origin.span(),
@@ -183,7 +184,7 @@ fn missing_password(link: &Link<'_>, cause: Span) -> Diagnostic {
     let (cause, label) = if is_default_off {
         (cause, "with users declared, the default user is off")
     } else {
-        (server.config.span("requirepass").unwrap_or(cause), "this requires a login")
+        (server.config.span(REQUIREPASS).unwrap_or(cause), "this requires a login")
     };
     let sentinels = &link.client.declaration().value;
     let spec_help = match link.kind {
@@ -206,7 +207,7 @@ fn password_directive(link: &Link<'_>) -> String {
         (LinkKind::Voting { .. }, _) => "sentinel sentinel-pass".to_owned(),
         (LinkKind::Replication | LinkKind::Monitoring(_), Some(variable)) => variable.to_owned(),
         (LinkKind::Monitoring(monitor), None) => format!("sentinel auth-pass {}", monitor.master_name),
-        _ => "masterauth".to_owned(),
+        _ => MASTERAUTH.to_owned(),
     }
 }
 
@@ -216,7 +217,7 @@ fn accepted_passwords(server: LinkEnd<'_>, name: &str) -> Option<Vec<Span>> {
     match deployment.user(name) {
         Some(user) if is_passwordless(deployment, user) => None,
         Some(user) => Some(user.passwords.iter().map(|password| password.span).collect()),
-        None if name == DEFAULT_USER => Some(vec![server.config.value_span("requirepass")?]),
+        None if name == DEFAULT_USER => Some(vec![server.config.value_span(REQUIREPASS)?]),
         None => None,
     }
 }

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
 use cachewright_model::peers::{Link, LinkKind, Route};
+use cachewright_model::{Model, ReadConfig};
+use cachewright_servers::names::{PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION};
 
 use crate::rule;
 
@@ -26,10 +27,10 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
         LinkKind::Cluster => true,
         LinkKind::FutureReplication | LinkKind::Monitoring(_) | LinkKind::Voting { .. } => return None,
     };
-    let switch = if is_bus { "tls-cluster" } else { "tls-replication" };
-    let tls_port = server.config.number("tls-port").filter(|port| *port != 0)?;
+    let switch = if is_bus { TLS_CLUSTER } else { TLS_REPLICATION };
+    let tls_port = server.config.number(TLS_PORT).filter(|port| *port != 0)?;
     // Without a plain-text port, the servers cannot connect to each other at all, which other rules report.
-    let plain_port = server.config.number("port").filter(|port| *port != 0)?;
+    let plain_port = server.config.number(PORT).filter(|port| *port != 0)?;
     let is_plain = link.written_port.is_none_or(|port| i128::from(port) == plain_port)
         && client.config.bool_equals(switch, false);
     if !is_plain || link.route != Route::BetweenMachines {
@@ -59,7 +60,7 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
                 }
                 None => format!("turn on `{switch}` on all nodes"),
             };
-            let tls_line = server.config.setting_or_node_span("tls-port");
+            let tls_line = server.config.setting_or_node_span(TLS_PORT);
             match (client.config.span(switch), link.kind) {
                 // The finding about the bus is at the link's own line.
                 (None, LinkKind::LikelyReplication) => Diagnostic::new(RULE, tls_line, title).help(help),

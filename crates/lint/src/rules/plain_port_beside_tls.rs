@@ -1,7 +1,8 @@
 //! Detects a plain-text port that stays open next to the TLS port.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{PORT, TLS_PORT};
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
@@ -11,7 +12,7 @@ rule!("plain-port-beside-tls", group: Opinion, level: Warning, enabled: OptIn, n
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let has_both = |server: &EffectiveConfig<'_>| {
         let is_open = |name| server.number(name).is_some_and(|port| port != 0);
-        if is_open("tls-port") && is_open("port") { server.span("tls-port") } else { None }
+        if is_open(TLS_PORT) && is_open(PORT) { server.span(TLS_PORT) } else { None }
     };
     for deployment in model.servers() {
         for (span, nodes) in group_by_span(deployment, has_both) {

@@ -1,7 +1,8 @@
 //! Detects servers on a public address: Redis and Valkey without TLS, and memcached without authentication.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned};
-use cachewright_model::{Deployment, Model, Node, SettingValue};
+use cachewright_model::{Deployment, Model, Node, ReadConfig, SettingValue};
+use cachewright_servers::names::{BIND, LISTEN, PORT};
 use cachewright_servers::value::Value;
 
 use crate::access::{
@@ -25,9 +26,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let tls_unsupported = deployment.spec.tls.is_some() && deployment.tls.is_none();
     let port_and_tls_are_valid =
-        !deployment.invalid_settings.iter().any(|name| name == "port" || name.starts_with("tls"));
+        !deployment.invalid_settings.iter().any(|name| name == PORT || name.starts_with("tls"));
     let node = deployment.nodes.iter().find(|node| {
-        let port = deployment.setting(node, "port").map(|setting| &setting.value);
+        let port = deployment.setting(node, PORT).map(|setting| &setting.value);
         let has_plaintext_port = port != Some(&SettingValue::Value(Value::Integer(0)));
         // A server without a password is either in protected mode or reported by `open-server`.
         let requires_auth = || authentication(deployment, node) != Authentication::NotRequired;
@@ -40,14 +41,14 @@ fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     }
     let name = &deployment.name.value;
     let config = deployment.config_for(node);
-    let bound: Vec<_> = match config.value("bind") {
+    let bound: Vec<_> = match config.value(BIND) {
         Some(Value::Addresses(addresses)) => {
             addresses.iter().map(|bytes| String::from_utf8_lossy(bytes)).collect()
         }
         _ => Vec::new(),
     };
     let bound = bound.iter().map(|address| address.trim_start_matches('-'));
-    let address = public_address(model, node, bound, config.span("bind"))?;
+    let address = public_address(model, node, bound, config.span(BIND))?;
     let title = format!("`{name}` uses plain text on the internet: `{}` is a public address", address.value);
     Some(
         Diagnostic::new(RULE, address.span, title)
@@ -64,7 +65,7 @@ fn check_memcached(model: &Model, deployment: &Deployment) -> Option<Diagnostic>
     let mut open = servers.filter(|server| server.requires_authentication() == Some(false));
     let server = open.find(|server| server.reachability(model) == Some(Reachability::Internet))?;
     let (name, node) = (&deployment.name.value, server.node);
-    let listen = server.option("listen").map(|listen| server.span(listen));
+    let listen = server.option(LISTEN).map(|listen| server.span(listen));
     let address = public_address(model, node, server.addresses(), listen)?;
     let title = format!("`{name}` is open to the internet without a login");
     let mut diagnostic = Diagnostic::new(RULE, address.span, title)

@@ -1,7 +1,8 @@
 //! Detects client connection pools that together can exceed `maxclients`.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
+use cachewright_model::{Model, ReadConfig};
+use cachewright_servers::names::MAXCLIENTS;
 
 use crate::rule;
 
@@ -28,7 +29,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let needed: i128 =
             pools.iter().map(|(_, processes, size)| i128::from(processes.saturating_mul(*size))).sum();
         let non_pool_connections = RESERVED_CONNECTIONS + i128::from(deployment.cluster_bus_connections());
-        let lowest = deployment.configs().filter_map(|node| node.number("maxclients")).min();
+        let lowest = deployment.configs().filter_map(|node| node.number(MAXCLIENTS)).min();
         if let Some(limit) = lowest.filter(|limit| needed + non_pool_connections > *limit) {
             let title = format!(
                 "pools can open {needed} connections to `{}`, and `maxclients` is {limit}",

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, builtin, quoted_list};
 use cachewright_model::peers::{Network, Peer};
 use cachewright_model::runtime::{PortScope, PublishedPort};
-use cachewright_model::{Deployment, HostId, Model, Node};
+use cachewright_model::{Deployment, HostId, Model, Node, ReadConfig};
+use cachewright_servers::names::{CLUSTER_PORT, PORT, TLS_CLUSTER, TLS_PORT, UDP_PORT};
 use cachewright_servers::value::BUS_PORT_OFFSET;
 
 use crate::rule;
@@ -104,7 +105,7 @@ fn check_published(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn server_claims<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node) -> Vec<PortClaim<'m>> {
-    if servers.has_invalid(&["port", "tls-port", "tls-cluster", "cluster-port"]) {
+    if servers.has_invalid(&[PORT, TLS_PORT, TLS_CLUSTER, CLUSTER_PORT]) {
         return Vec::new();
     }
     let claim = |purpose, port, name| PortClaim {
@@ -118,18 +119,18 @@ fn server_claims<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node) 
         purpose,
     };
     let clients = if servers.is_server() { PortUse::Clients } else { PortUse::Sentinel };
-    let port = servers.config_for(node).configured_integer("port").unwrap_or(i128::from(node.port));
-    let tls_port = servers.config_for(node).configured_integer("tls-port").unwrap_or(0);
-    let mut claims = vec![claim(clients, port, "port"), claim(PortUse::Tls, tls_port, "tls-port")];
+    let port = servers.config_for(node).configured_integer(PORT).unwrap_or(i128::from(node.port));
+    let tls_port = servers.config_for(node).configured_integer(TLS_PORT).unwrap_or(0);
+    let mut claims = vec![claim(clients, port, "port"), claim(PortUse::Tls, tls_port, TLS_PORT)];
     if servers.in_cluster() {
-        let (base, name) = if servers.config_for(node).bool_equals("tls-cluster", true) {
-            (tls_port, "tls-port")
+        let (base, name) = if servers.config_for(node).bool_equals(TLS_CLUSTER, true) {
+            (tls_port, TLS_PORT)
         } else {
             (port, "port")
         };
         claims.push(
-            match servers.config_for(node).configured_integer("cluster-port").filter(|port| *port != 0) {
-                Some(explicit) => claim(PortUse::ExplicitBus, explicit, "cluster-port"),
+            match servers.config_for(node).configured_integer(CLUSTER_PORT).filter(|port| *port != 0) {
+                Some(explicit) => claim(PortUse::ExplicitBus, explicit, CLUSTER_PORT),
                 None => {
                     claim(PortUse::Bus, if base == 0 { 0 } else { base + i128::from(BUS_PORT_OFFSET) }, name)
                 }
@@ -141,7 +142,7 @@ fn server_claims<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node) 
 }
 
 fn memcached_claims<'m>(model: &'m Model, memcached: &'m Deployment, node: &'m Node) -> Vec<PortClaim<'m>> {
-    if memcached.invalid_settings.iter().any(|name| matches!(name.as_str(), "port" | "udp-port")) {
+    if memcached.invalid_settings.iter().any(|name| matches!(name.as_str(), PORT | UDP_PORT)) {
         return Vec::new();
     }
     let number =
@@ -158,7 +159,7 @@ fn memcached_claims<'m>(model: &'m Model, memcached: &'m Deployment, node: &'m N
     };
     let tcp = claim(PortUse::Clients, i128::from(node.port), "port");
     // UDP is off by default (memcached.c, since 1.5.6).
-    let udp = claim(PortUse::Udp, number("udp-port").unwrap_or(0), "udp-port");
+    let udp = claim(PortUse::Udp, number(UDP_PORT).unwrap_or(0), UDP_PORT);
     [tcp, udp].into_iter().filter(|claim| claim.port != 0).collect()
 }
 

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
-use cachewright_model::Model;
 use cachewright_model::runtime::Runtime;
+use cachewright_model::{Model, ReadConfig};
+use cachewright_servers::names::{APPENDONLY, LOGFILE, UNIXSOCKET};
 
 use crate::rule;
 use crate::runtime::{HostedServer, Program};
@@ -14,7 +15,7 @@ rule!("read-only-storage", group: Durability, level: Error, enabled: ByDefault, 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let Some(server) = HostedServer::new(model) else { return };
     if server.runtime.has_known_mounts() {
-        let output = || ["logfile", "unixsocket"].into_iter().find_map(|name| check_output(&server, name));
+        let output = || [LOGFILE, UNIXSOCKET].into_iter().find_map(|name| check_output(&server, name));
         diagnostics.extend(check_sentinel_file(&server).or_else(|| check_data_dir(&server)).or_else(output));
     }
 }
@@ -43,8 +44,8 @@ fn check_sentinel_file(server: &HostedServer<'_>) -> Option<Diagnostic> {
 
 fn check_data_dir(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let (config, dir) = (server.redis()?, server.data_dir()?);
-    let writes_at_start = config.bool_equals("appendonly", true);
-    if !writes_at_start && !config.saves_snapshots() {
+    let writes_at_start = config.bool_equals(APPENDONLY, true);
+    if !writes_at_start && config.saves_snapshots() != Some(true) {
         return None;
     }
     let title = format!("{server} cannot save its data: {} is read-only", dir.display());

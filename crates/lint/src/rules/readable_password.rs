@@ -4,6 +4,7 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::{DEFAULT_USER, evaluate_rules, replication_rules};
 use cachewright_model::{Deployment, Login, Model, Origin, Setting, SettingValue, Topology, User};
+use cachewright_servers::names::{MASTERAUTH, PRIMARYAUTH, REQUIREPASS};
 
 use crate::access::has_invalid_users;
 use crate::rule;
@@ -11,7 +12,7 @@ use crate::rule;
 rule!("readable-password", group: Security, level: Warning, enabled: ByDefault, needs: Intent);
 
 /// The settings that hold a user's password. `primaryauth` is Valkey's name for `masterauth`.
-const PASSWORD_DIRECTIVES: [&str; 3] = ["masterauth", "primaryauth", "requirepass"];
+const PASSWORD_DIRECTIVES: [&str; 3] = [MASTERAUTH, PRIMARYAUTH, REQUIREPASS];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
@@ -57,7 +58,7 @@ fn diagnostic(
 ) -> Option<Diagnostic> {
     let user = &user.name.value;
     let title = format!("the observer can read the password of `{user}`, which allows more than replication");
-    let explicit = setting.name == "requirepass" && !matches!(setting.origin, Origin::Derived(..));
+    let explicit = setting.name == REQUIREPASS && !matches!(setting.origin, Origin::Derived(..));
     let help = if explicit && user == DEFAULT_USER {
         "declare the user `default` with this password instead: servers then store only its hash"
     } else if deployment.platform().has_containers()

@@ -4,6 +4,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::{EffectiveConfig, Model, SettingValue};
 use cachewright_servers::catalog::Version;
+use cachewright_servers::names::{INCLUDE, LOADMODULE, LOGFILE};
 use cachewright_servers::value::Value;
 
 use super::log_file_called_stdout::stream_logfile_span;
@@ -12,23 +13,20 @@ use crate::rule;
 
 rule!("relative-path", group: Operations, level: Warning, enabled: ByDefault, needs: Rendered);
 
-/// `unseen-include` does not report relative paths, because this rule does.
-const INCLUDE: &str = "include";
-const LOG: &str = "logfile";
-
 /// Since this version, the path of the log file is relative to the data directory.
 const LOG_IN_DATA_DIR_SINCE: Version = Version::new(7, 0, 0);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in model.servers_and_sentinels() {
-        let mut names = vec![INCLUDE, "loadmodule"];
+        // `unseen-include` does not report relative paths, because this rule does.
+        let mut names = vec![INCLUDE, LOADMODULE];
         if servers.target.versions.first < LOG_IN_DATA_DIR_SINCE {
-            names.push(LOG);
+            names.push(LOGFILE);
         }
         for name in names {
             let relative = |server: &EffectiveConfig<'_>| -> Option<Span> {
                 // `log-file-called-stdout` reports this one.
-                if name == LOG && stream_logfile_span(server).is_some() {
+                if name == LOGFILE && stream_logfile_span(server).is_some() {
                     return None;
                 }
                 if first_relative_path(server, name).is_some() { server.span(name) } else { None }
@@ -47,14 +45,14 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn diagnostic(name: &str, path: &str, subject: &str, span: Span) -> Diagnostic {
     const IN_WORKING_DIR: &str = "in the folder it is started in, which is `/` for the rendered unit";
     let title = match name {
-        LOG => format!("{subject} opens its log `{path}` {IN_WORKING_DIR}"),
+        LOGFILE => format!("{subject} opens its log `{path}` {IN_WORKING_DIR}"),
         INCLUDE => format!("{subject} looks for `{path}` {IN_WORKING_DIR}"),
         _ if path.contains('/') => format!("{subject} looks for `{path}` in its data folder"),
         _ => format!("{subject} looks for `{path}` in the system's library folders"),
     };
     let diagnostic = Diagnostic::new(RULE, span, title).help("write the absolute path, starting with `/`");
     match name {
-        LOG => {
+        LOGFILE => {
             diagnostic.note("Redis 6 does not start if it cannot write there (\"Can't open the log file\")")
         }
         INCLUDE => diagnostic

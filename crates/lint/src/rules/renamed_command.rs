@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
+use cachewright_servers::names::RENAME_COMMAND;
 
 use crate::rule;
 
@@ -10,7 +11,7 @@ rule!("renamed-command", group: Opinion, level: Warning, enabled: OptIn, needs: 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers().filter(|deployment| deployment.declares_users()) {
         let mut nodes = deployment.nodes.iter();
-        let setting = nodes.find_map(|node| deployment.setting(node, "rename-command"));
+        let setting = nodes.find_map(|node| deployment.setting(node, RENAME_COMMAND));
         let Some(span) = setting.and_then(|setting| setting.origin.span()) else { continue };
         let name = &deployment.name.value;
         let title = format!("`{name}` renames commands for everyone instead of denying them to some users");

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Span, quoted_list};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind};
 use cachewright_model::{EffectiveConfig, Model, Monitor, Setting, SettingValue};
+use cachewright_servers::names::RENAME_COMMAND;
 use cachewright_servers::value::Value;
 
 use crate::rule;
@@ -12,7 +13,7 @@ use crate::rule;
 rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, needs: Links);
 
 /// Sentinel's per-primary directive has the same name.
-const SETTING: &str = "rename-command";
+const SETTING: &str = RENAME_COMMAND;
 /// Commands of the replication handshake (`syncWithMaster` in replication.c). With credentials, it also uses `AUTH`.
 const REPLICA_COMMANDS: [&str; 3] = ["PING", "REPLCONF", "PSYNC"];
 const AUTH_COMMAND: &str = "AUTH";

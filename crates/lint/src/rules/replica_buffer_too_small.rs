@@ -4,7 +4,8 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
 use cachewright_model::sizing::footprint::{
     SAVE_BYTES_PER_SECOND, SHARED_BUFFERS_SINCE, shards, uses_dual_channel_sync, written_during_save,
 };
-use cachewright_model::{Deployment, Model, Node, OUTPUT_LIMITS};
+use cachewright_model::{Deployment, Model, Node, ReadConfig};
+use cachewright_servers::names::{CLIENT_OUTPUT_BUFFER_LIMIT, MAXMEMORY, REPL_BACKLOG_SIZE};
 use cachewright_servers::value::{BufferLimit, format_size_rounded};
 
 use crate::rule;
@@ -22,7 +23,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         }
         let mut reported: Vec<Span> = Vec::new();
         for node in shards.iter().filter(|shard| shard.len() > 1).filter_map(|shard| shard.first()) {
-            let span = deployment.config_for(node).setting_or_node_span(OUTPUT_LIMITS);
+            let span = deployment.config_for(node).setting_or_node_span(CLIENT_OUTPUT_BUFFER_LIMIT);
             if reported.contains(&span) {
                 continue;
             }
@@ -39,7 +40,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// Reports a hard limit for replica output buffers that is below `repl-backlog-size`. This only matters before 7.0.
 fn check_limit_holds_backlog<'m>(deployment: &'m Deployment, node: &'m Node) -> Option<Diagnostic> {
     let limit = deployment.config_for(node).output_limits()?.replica?;
-    let backlog = deployment.config_for(node).bytes("repl-backlog-size")?;
+    let backlog = deployment.config_for(node).bytes(REPL_BACKLOG_SIZE)?;
     if deployment.target.versions.first >= SHARED_BUFFERS_SINCE || limit.hard == 0 || limit.hard >= backlog {
         return None;
     }
@@ -50,8 +51,8 @@ fn check_limit_holds_backlog<'m>(deployment: &'m Deployment, node: &'m Node) -> 
         format_size_rounded(limit.hard)
     );
     let (limit_span, backlog_span) = (
-        deployment.config_for(node).setting_or_node_span(OUTPUT_LIMITS),
-        deployment.config_for(node).setting_or_node_span("repl-backlog-size"),
+        deployment.config_for(node).setting_or_node_span(CLIENT_OUTPUT_BUFFER_LIMIT),
+        deployment.config_for(node).setting_or_node_span(REPL_BACKLOG_SIZE),
     );
     let mut diagnostic = Diagnostic::new(RULE, limit_span, title);
     if limit_span != backlog_span {
@@ -68,12 +69,12 @@ fn check_limit_holds_backlog<'m>(deployment: &'m Deployment, node: &'m Node) -> 
 /// Reports a replica output buffer limit that cannot hold the writes that arrive during a full sync.
 fn check_limit_holds_sync_writes<'m>(deployment: &'m Deployment, node: &'m Node) -> Option<Diagnostic> {
     let Spanned { value: rate, span: rate_span } = deployment.write_rate_per_primary()?;
-    let dataset_bytes = deployment.config_for(node).bytes("maxmemory").filter(|bytes| *bytes > 0)?;
+    let dataset_bytes = deployment.config_for(node).bytes(MAXMEMORY).filter(|bytes| *bytes > 0)?;
     if uses_dual_channel_sync(deployment, node) {
         return None;
     }
     let limit = deployment.config_for(node).output_limits()?.replica?;
-    let backlog = deployment.config_for(node).bytes("repl-backlog-size")?;
+    let backlog = deployment.config_for(node).bytes(REPL_BACKLOG_SIZE)?;
     let has_shared_buffers = deployment.target.versions.first >= SHARED_BUFFERS_SINCE;
     let hard = if has_shared_buffers && limit.hard > 0 { limit.hard.max(backlog) } else { limit.hard };
     let written = written_during_save(rate, dataset_bytes);
@@ -83,14 +84,16 @@ fn check_limit_holds_sync_writes<'m>(deployment: &'m Deployment, node: &'m Node)
         "`{name}` receives {} of writes during a full sync, but a replica's buffer only holds {capacity}",
         format_size_rounded(written)
     );
-    let limit_span =
-        deployment.config_for(node).setting(OUTPUT_LIMITS).and_then(|setting| setting.origin.span());
+    let limit_span = deployment
+        .config_for(node)
+        .setting(CLIENT_OUTPUT_BUFFER_LIMIT)
+        .and_then(|setting| setting.origin.span());
     let mut diagnostic = Diagnostic::new(RULE, limit_span.unwrap_or(rate_span), title);
     if limit_span.is_some() {
         diagnostic = diagnostic.related(rate_span, "the write rate is set here");
     }
     if let Some(span) =
-        deployment.config_for(node).setting("maxmemory").and_then(|setting| setting.origin.span())
+        deployment.config_for(node).setting(MAXMEMORY).and_then(|setting| setting.origin.span())
     {
         diagnostic = diagnostic.related(span, "the data to send");
     }

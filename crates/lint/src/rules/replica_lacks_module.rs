@@ -6,6 +6,7 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
 use cachewright_model::Model;
 use cachewright_model::peers::LinkEnd;
 use cachewright_servers::catalog::module::canonical_name;
+use cachewright_servers::names::LOADMODULE;
 
 use crate::rule;
 
@@ -17,12 +18,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let (replica, primary) = (link.client, link.server);
         let Some((own, needed)) = modules(&replica).zip(modules(&primary)) else { continue };
         let missing: Vec<&str> = needed.difference(&own).map(String::as_str).collect();
-        let span = replica.config.setting_or_node_span("loadmodule");
+        let span = replica.config.setting_or_node_span(LOADMODULE);
         if missing.is_empty() || !reported.insert(span) {
             continue;
         }
         let is_in_image = primary.runtime().is_some_and(|runtime| runtime.image.is_some())
-            && primary.config.span("loadmodule").is_none();
+            && primary.config.span(LOADMODULE).is_none();
         let help = if is_in_image {
             "give both the same image, and start both the same way: an image only loads its modules if its own script starts the server"
         } else {
@@ -33,7 +34,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             span,
             format!("{replica} lacks modules that {primary} loads: {}", quoted_list(&missing)),
         )
-        .related(primary.config.setting_or_node_span("loadmodule"), "this server loads them")
+        .related(primary.config.setting_or_node_span(LOADMODULE), "this server loads them")
         .help(help)
         .note("as a replica, it drops their writes without an error, and exits at its next full sync");
         diagnostic.owner = replica.owner();
@@ -47,10 +48,10 @@ fn modules(server: &LinkEnd<'_>) -> Option<BTreeSet<String>> {
     if server.peer().is_some() {
         return deployment.existing_modules.clone();
     }
-    if server.is_unknown("loadmodule") {
+    if server.is_unknown(LOADMODULE) {
         return None;
     }
-    let lines = server.config.setting("loadmodule").map(|setting| setting.value.values()).unwrap_or_default();
+    let lines = server.config.setting(LOADMODULE).map(|setting| setting.value.values()).unwrap_or_default();
     let paths = lines.iter().filter_map(|line| line.to_args().into_iter().next());
     Some(paths.map(|path| canonical_name(&String::from_utf8_lossy(&path)).to_owned()).collect())
 }

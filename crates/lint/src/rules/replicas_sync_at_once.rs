@@ -2,7 +2,8 @@
 //! data.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, pluralize};
-use cachewright_model::{Deployment, Model, Monitor};
+use cachewright_model::{Deployment, Model, Monitor, ReadConfig};
+use cachewright_servers::names::{PARALLEL_SYNCS, REPLICA_SERVE_STALE_DATA};
 
 use crate::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
 use crate::rule;
@@ -16,13 +17,14 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_deployment(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
-    const SERVE_STALE: &str = "replica-serve-stale-data";
-    let (syncs, span) = numeric_sentinel_setting(monitor, "parallel-syncs")?;
+    let (syncs, span) = numeric_sentinel_setting(monitor, PARALLEL_SYNCS)?;
     let syncs = usize::try_from(syncs).ok()?;
     // The primary is gone, and one replica is promoted.
     let remaining = deployment.nodes.len().saturating_sub(2);
-    let refuse_stale_reads =
-        deployment.nodes.iter().all(|node| deployment.config_for(node).boolean(SERVE_STALE) == Some(false));
+    let refuse_stale_reads = deployment
+        .nodes
+        .iter()
+        .all(|node| deployment.config_for(node).boolean(REPLICA_SERVE_STALE_DATA) == Some(false));
     if remaining < 2 || syncs < remaining || !refuse_stale_reads || !deployment.all_nodes_resolved {
         return None;
     }
@@ -34,12 +36,12 @@ fn check_deployment(deployment: &Deployment, monitor: &Monitor) -> Option<Diagno
     Some(
         Diagnostic::new(RULE, span, title)
             .related(
-                deployment.config_for(node).setting_or_node_span(SERVE_STALE),
+                deployment.config_for(node).setting_or_node_span(REPLICA_SERVE_STALE_DATA),
                 "they refuse queries until they have caught up",
             )
             .help(Help::new(
                 "sync one replica at a time, the default",
-                sentinel_suggestion(monitor, "parallel-syncs", 1),
+                sentinel_suggestion(monitor, PARALLEL_SYNCS, 1),
             ))
             .note(format!("of {}, one is promoted", pluralize(remaining + 1, "replica")))
             .owned_by(name),

@@ -4,6 +4,7 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
 use cachewright_model::users::Permissions;
 use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::catalog::acl;
+use cachewright_servers::names::{REPLICAOF, SLAVEOF};
 use cachewright_servers::text::acl::AclRule;
 
 use crate::access::{abbreviated_quoted_list, format_acl_rule, has_invalid_users};
@@ -18,8 +19,8 @@ const GLOBAL_COMMANDS: [(&str, Option<&str>); 13] = [
     ("swapdb", None),
     ("acl", Some("setuser")),
     ("config", Some("set")),
-    ("replicaof", None),
-    ("slaveof", None),
+    (REPLICAOF, None),
+    (SLAVEOF, None),
     ("psync", None),
     ("sync", None),
     ("monitor", None),

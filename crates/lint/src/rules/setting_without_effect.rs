@@ -4,8 +4,12 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, EffectiveConfig, Model, Setting};
+use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, Setting};
 use cachewright_servers::catalog::{DirectiveGroup, ValueKind};
+use cachewright_servers::names::{
+    ACTIVEDEFRAG, IO_THREADS, IO_THREADS_DO_READS, LFU_DECAY_TIME, LFU_LOG_FACTOR, MAXMEMORY,
+    MAXMEMORY_CLIENTS, MAXMEMORY_EVICTION_TENACITY, MAXMEMORY_POLICY, MAXMEMORY_SAMPLES,
+};
 use cachewright_servers::value::Value;
 
 use super::unlimited_memory::lacks_required_limit;
@@ -14,7 +18,7 @@ use crate::rule;
 rule!("setting-without-effect", group: Settings, level: Warning, enabled: ByDefault, needs: Settings & SelfManaged);
 
 /// The directives that enable the features which the dependent settings tune.
-const PREREQUISITES: [&str; 4] = ["maxmemory", "maxmemory-policy", "io-threads", "activedefrag"];
+const PREREQUISITES: [&str; 4] = [MAXMEMORY, MAXMEMORY_POLICY, IO_THREADS, ACTIVEDEFRAG];
 
 /// A setting that depends on another directive.
 struct DependentSetting<'m> {
@@ -122,22 +126,22 @@ const NO_DEFRAG: UnmetPrerequisite =
 /// Whether another rule already reports the unmet prerequisite `name`.
 fn is_reported_elsewhere(deployment: &Deployment, server: &EffectiveConfig<'_>, name: &str) -> bool {
     let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
-    let refuses_writes = cache && server.has_flag("maxmemory-policy", "noeviction");
+    let refuses_writes = cache && server.has_flag(MAXMEMORY_POLICY, "noeviction");
     match name {
-        "maxmemory" => lacks_required_limit(deployment, server),
-        "maxmemory-policy" => refuses_writes,
+        MAXMEMORY => lacks_required_limit(deployment, server),
+        MAXMEMORY_POLICY => refuses_writes,
         _ => false,
     }
 }
 
 /// Settings that may depend on another one, besides those of defragmentation.
 const DEPENDENT_SETTINGS: [&str; 6] = [
-    "lfu-log-factor",
-    "lfu-decay-time",
-    "maxmemory-samples",
-    "maxmemory-eviction-tenacity",
-    "maxmemory-clients",
-    "io-threads-do-reads",
+    LFU_LOG_FACTOR,
+    LFU_DECAY_TIME,
+    MAXMEMORY_SAMPLES,
+    MAXMEMORY_EVICTION_TENACITY,
+    MAXMEMORY_CLIENTS,
+    IO_THREADS_DO_READS,
 ];
 
 #[derive(Clone, Copy)]
@@ -148,8 +152,8 @@ struct Eviction {
 
 fn eviction(server: &EffectiveConfig<'_>) -> Option<Eviction> {
     Some(Eviction {
-        policy: server.enum_value("maxmemory-policy")?,
-        has_maxmemory: server.bytes("maxmemory")? > 0,
+        policy: server.enum_value(MAXMEMORY_POLICY)?,
+        has_maxmemory: server.bytes(MAXMEMORY)? > 0,
     })
 }
 
@@ -163,27 +167,25 @@ fn prerequisite(
         Some(Prerequisite { name, unmet: (!is_met).then_some(unmet) })
     };
     match directive.name {
-        "lfu-log-factor" | "lfu-decay-time" => {
-            requires("maxmemory-policy", policy.ends_with("-lfu"), NOT_LFU)
+        LFU_LOG_FACTOR | LFU_DECAY_TIME => requires(MAXMEMORY_POLICY, policy.ends_with("-lfu"), NOT_LFU),
+        MAXMEMORY_SAMPLES | MAXMEMORY_EVICTION_TENACITY if !has_maxmemory => {
+            requires(MAXMEMORY, false, NO_LIMIT)
         }
-        "maxmemory-samples" | "maxmemory-eviction-tenacity" if !has_maxmemory => {
-            requires("maxmemory", false, NO_LIMIT)
-        }
-        "maxmemory-samples" => {
+        MAXMEMORY_SAMPLES => {
             let compares = ["-lru", "-lfu", "-ttl"].iter().any(|end| policy.ends_with(end));
-            requires("maxmemory-policy", compares, NO_SAMPLING)
+            requires(MAXMEMORY_POLICY, compares, NO_SAMPLING)
         }
-        "maxmemory-eviction-tenacity" => requires("maxmemory-policy", policy != "noeviction", EVICTS_NOTHING),
-        "maxmemory-clients" => {
-            let is_percentage = matches!(server.value("maxmemory-clients"), Some(Value::Percent(_)));
-            requires("maxmemory", has_maxmemory || !is_percentage, NO_LIMIT)
+        MAXMEMORY_EVICTION_TENACITY => requires(MAXMEMORY_POLICY, policy != "noeviction", EVICTS_NOTHING),
+        MAXMEMORY_CLIENTS => {
+            let is_percentage = matches!(server.value(MAXMEMORY_CLIENTS), Some(Value::Percent(_)));
+            requires(MAXMEMORY, has_maxmemory || !is_percentage, NO_LIMIT)
         }
-        "io-threads-do-reads" if is_effective_in_version(server, setting) => {
-            let reads = server.bool_equals("io-threads-do-reads", true);
-            requires("io-threads", !reads || server.number("io-threads")? > 1, NO_THREADS)
+        IO_THREADS_DO_READS if is_effective_in_version(server, setting) => {
+            let reads = server.bool_equals(IO_THREADS_DO_READS, true);
+            requires(IO_THREADS, !reads || server.number(IO_THREADS)? > 1, NO_THREADS)
         }
         name if name.starts_with("active-defrag-") => {
-            requires("activedefrag", server.bool_equals("activedefrag", true), NO_DEFRAG)
+            requires(ACTIVEDEFRAG, server.bool_equals(ACTIVEDEFRAG, true), NO_DEFRAG)
         }
         _ => None,
     }

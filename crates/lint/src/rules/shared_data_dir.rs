@@ -4,8 +4,12 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Owner, Span, quoted_list};
-use cachewright_model::{Deployment, Model, Node, SettingValue};
+use cachewright_model::{Deployment, Model, Node, ReadConfig, SettingValue};
 use cachewright_servers::catalog::Version;
+use cachewright_servers::names::{
+    ACLFILE, APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_ENABLED, DBFILENAME,
+    DIR, PORT, TLS_PORT,
+};
 use cachewright_servers::value::Value;
 
 use crate::nodes::filesystem_id;
@@ -15,14 +19,14 @@ rule!("shared-data-dir", group: Topology, level: Error, enabled: Always, needs: 
 
 /// The directives that decide which files a server writes.
 const FILE_DIRECTIVES: [&str; 8] = [
-    "dir",
-    "dbfilename",
-    "appendonly",
-    "appenddirname",
-    "appendfilename",
-    "cluster-config-file",
-    "aclfile",
-    "cluster-enabled",
+    DIR,
+    DBFILENAME,
+    APPENDONLY,
+    APPENDDIRNAME,
+    APPENDFILENAME,
+    CLUSTER_CONFIG_FILE,
+    ACLFILE,
+    CLUSTER_ENABLED,
 ];
 
 /// The only file that a sentinel writes.
@@ -72,7 +76,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn data_dir_claim<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node) -> Option<DataDirClaim<'m>> {
-    let dir = normalize_path(text(servers, node, "dir")?);
+    let dir = normalize_path(text(servers, node, DIR)?);
     let (machine, address) = (filesystem_id(model, node.host), model.machine_address(node.host));
     // Unless we start the server, a relative path depends on where it starts, and `/data` is a container's own volume.
     let is_certain = model.knowledge.known.has(Fact::Rendered)
@@ -88,18 +92,18 @@ fn files(server: &DataDirClaim<'_>) -> Vec<String> {
     }
     let name =
         |name, default: &str| text(servers, node, name).map_or_else(|| default.to_owned(), Cow::into_owned);
-    let mut files = vec![name("dbfilename", "dump.rdb")];
-    if servers.config_for(node).bool_equals("appendonly", true) {
+    let mut files = vec![name(DBFILENAME, "dump.rdb")];
+    if servers.config_for(node).bool_equals(APPENDONLY, true) {
         // Before 7.0, the append-only file is a single file in the data directory (aof.c).
         let is_multi_part = servers.target.versions.first >= Version::new(7, 0, 0);
-        let file = name("appendfilename", "appendonly.aof");
-        let aof_dir = name("appenddirname", "appendonlydir");
+        let file = name(APPENDFILENAME, "appendonly.aof");
+        let aof_dir = name(APPENDDIRNAME, "appendonlydir");
         files.push(if is_multi_part { format!("{aof_dir}/{file}") } else { file });
     }
     if servers.in_cluster() {
-        files.push(name("cluster-config-file", "nodes.conf"));
+        files.push(name(CLUSTER_CONFIG_FILE, "nodes.conf"));
     }
-    if let Some(path) = text(servers, node, "aclfile") {
+    if let Some(path) = text(servers, node, ACLFILE) {
         let path = normalize_path(path);
         files.extend(path.strip_prefix(&format!("{dir}/")).map(str::to_owned));
     }
@@ -134,7 +138,7 @@ fn claims_conflict(model: &Model, a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) ->
     // addresses simulate different machines.
     let uses_default_dir = |server: &DataDirClaim<'_>| dir_span(server) == server.servers.name.span;
     let ports = |server: &DataDirClaim<'_>| {
-        ["port", "tls-port"]
+        [PORT, TLS_PORT]
             .map(|name| server.servers.config_for(server.node).configured_integer(name).unwrap_or(0))
     };
     let is_exempt =
@@ -164,7 +168,7 @@ fn is_sentinel_and_server(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
 }
 
 fn dir_span(server: &DataDirClaim<'_>) -> Span {
-    server.servers.config_for(server.node).setting_or_node_span("dir")
+    server.servers.config_for(server.node).setting_or_node_span(DIR)
 }
 
 /// A warning, because a flag may override `dir`.
@@ -258,13 +262,13 @@ mod tests {
     }
 
     const ONE_HOST: &str = "a = { address = \"127.0.0.1\" }";
-    const DIR: &str = "data-dir = \"/srv\"";
+    const DATA_DIR: &str = "data-dir = \"/srv\"";
 
     #[test]
     fn paths_are_compared_in_their_shortest_form() {
-        assert_eq!(two_deployments(ONE_HOST, DIR, "data-dir = \"/srv/./\""), SHARED);
-        assert_eq!(two_deployments(ONE_HOST, DIR, "data-dir = \"/srv/t\""), NONE);
-        assert_eq!(two_deployments(ONE_HOST, DIR, ""), NONE);
+        assert_eq!(two_deployments(ONE_HOST, DATA_DIR, "data-dir = \"/srv/./\""), SHARED);
+        assert_eq!(two_deployments(ONE_HOST, DATA_DIR, "data-dir = \"/srv/t\""), NONE);
+        assert_eq!(two_deployments(ONE_HOST, DATA_DIR, ""), NONE);
         assert_eq!(two_deployments(ONE_HOST, "", "data-dir = \"/var/lib/redis/s-6379\""), SHARED);
     }
 
@@ -290,24 +294,33 @@ mod tests {
     #[test]
     fn machines_are_identified_by_address() {
         let (same, other) = ("\nb = { address = \"127.0.0.1\" }", "\nb = { address = \"127.0.0.2\" }");
-        assert_eq!(two_deployments(&format!("{ONE_HOST}{same}"), DIR, DIR), SHARED);
+        assert_eq!(two_deployments(&format!("{ONE_HOST}{same}"), DATA_DIR, DATA_DIR), SHARED);
         assert_eq!(
-            two_deployments(&format!("{ONE_HOST}{other}"), DIR, DIR),
+            two_deployments(&format!("{ONE_HOST}{other}"), DATA_DIR, DATA_DIR),
             SHARED,
             "loopback addresses have one disk"
         );
         let hosts = "a = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }";
-        assert!(!two_deployments(hosts, DIR, DIR).contains(&SHARED[0]));
+        assert!(!two_deployments(hosts, DATA_DIR, DATA_DIR).contains(&SHARED[0]));
     }
 
     #[test]
     fn files_with_different_names_do_not_clash_in_a_directory_that_is_declared_as_shared() {
-        let (shared, name) = (format!("{DIR}\ndata-dir-shared = true"), "\nconfig.dbfilename = \"s.rdb\"");
+        let (shared, name) =
+            (format!("{DATA_DIR}\ndata-dir-shared = true"), "\nconfig.dbfilename = \"s.rdb\"");
         let named = format!("{shared}{name}");
         assert_eq!(two_deployments(ONE_HOST, &named, &shared), NONE);
         assert_eq!(two_deployments(ONE_HOST, &shared, &shared), SHARED);
-        assert_eq!(two_deployments(ONE_HOST, &format!("{DIR}{name}"), DIR), SHARED, "one working file");
-        assert_eq!(two_deployments(ONE_HOST, &named, DIR), SHARED, "the other takes every file for its own");
+        assert_eq!(
+            two_deployments(ONE_HOST, &format!("{DATA_DIR}{name}"), DATA_DIR),
+            SHARED,
+            "one working file"
+        );
+        assert_eq!(
+            two_deployments(ONE_HOST, &named, DATA_DIR),
+            SHARED,
+            "the other takes every file for its own"
+        );
         let aof = "\nconfig.appendonly = true";
         let with_aof = format!("{named}{aof}");
         assert_eq!(two_deployments(ONE_HOST, &with_aof, &shared), NONE, "only one has an append-only file");
@@ -330,7 +343,7 @@ mod tests {
             )
         };
         assert_eq!(cluster(""), NONE);
-        assert_eq!(cluster(DIR), NONE, "each has its own folder in it");
+        assert_eq!(cluster(DATA_DIR), NONE, "each has its own folder in it");
         let all = ["7000", "7001", "7002"].map(|port| format!("nodes.a-{port}.data-dir = \"/srv/1\"\n"));
         assert_eq!(cluster(&all.concat()), SHARED, "one finding for three nodes");
         assert_eq!(cluster(&all[1]), NONE);

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level};
 use cachewright_model::{EffectiveConfig, Model, SettingValue};
+use cachewright_servers::names::{LOGFILE, PIDFILE, UNIXSOCKET};
 use cachewright_servers::value::Value;
 
 use super::shared_data_dir::normalize_path;
@@ -21,21 +22,19 @@ struct ExclusiveFile {
     effect: &'static str,
 }
 
-const SOCKET: &str = "unixsocket";
-
 const FILES: [ExclusiveFile; 3] = [
     ExclusiveFile {
-        directive: "logfile",
+        directive: LOGFILE,
         noun: "log",
         effect: "their lines are mixed, and do not say which server they come from",
     },
     ExclusiveFile {
-        directive: "pidfile",
+        directive: PIDFILE,
         noun: "PID file",
         effect: "it holds the PID of the server that started last, and is deleted when that one stops",
     },
     ExclusiveFile {
-        directive: SOCKET,
+        directive: UNIXSOCKET,
         noun: "socket",
         effect: "the server that starts last takes over the socket: clients of the other one read and write the wrong data",
     },
@@ -103,7 +102,7 @@ fn diagnostic(
         diagnostic = diagnostic.related(related, format!("the {noun} of {first_group}"));
     }
     // If something else starts the server, a flag may override the line.
-    if directive == SOCKET && model.knowledge.known.has(Fact::Rendered) {
+    if directive == UNIXSOCKET && model.knowledge.known.has(Fact::Rendered) {
         diagnostic.level = Level::Error;
     }
     diagnostic.help(if same_group {

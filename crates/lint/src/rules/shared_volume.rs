@@ -1,7 +1,8 @@
 //! Detects containers that save to the same directory of a volume.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
+use cachewright_model::{Model, ReadConfig};
+use cachewright_servers::names::{APPENDDIRNAME, APPENDFILENAME, DBFILENAME};
 
 use crate::rule;
 use crate::runtime::HostedServer;
@@ -20,7 +21,7 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let other = mount.shared_with?;
     // A subdirectory or another file name probably differs between the servers.
     let has_default = |name| config.setting(name).is_none_or(|setting| config.deployment.is_default(setting));
-    let has_default_names = ["dbfilename", "appendfilename", "appenddirname"].into_iter().all(has_default);
+    let has_default_names = [DBFILENAME, APPENDFILENAME, APPENDDIRNAME].into_iter().all(has_default);
     if server.data_dir()? != mount.path || !has_default_names || !config.persists()? {
         return None;
     }

@@ -1,7 +1,8 @@
 //! Detects a `net.core.somaxconn` below the listen backlog that a server requests.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, HostId, Model};
+use cachewright_model::{EffectiveConfig, HostId, Model, ReadConfig};
+use cachewright_servers::names::{LISTEN_BACKLOG, TCP_BACKLOG};
 
 use crate::memcached::MemcachedServer;
 use crate::nodes::{ServersByMachine, kernel_setting};
@@ -11,8 +12,7 @@ rule!("short-accept-queue", group: Operations, level: Warning, enabled: ByDefaul
 
 const SOMAXCONN: &str = "net.core.somaxconn";
 /// The options that set the length of the queue, for Redis and for memcached.
-const REDIS_BACKLOG: &str = "tcp-backlog";
-const MEMCACHED_BACKLOG: &str = "listen-backlog";
+const REDIS_BACKLOG: &str = TCP_BACKLOG;
 /// The kernel's own default since 5.4.
 const KERNEL_DEFAULT: i128 = 4096;
 
@@ -46,7 +46,7 @@ fn listen_backlogs(
         })
     };
     let memcached = |server: MemcachedServer<'_>| {
-        let option = MEMCACHED_BACKLOG;
+        let option = LISTEN_BACKLOG;
         let span = server.option(option).map(|setting| server.span(setting));
         Some(ListenBacklog {
             length: server.effective_number(option)?.into(),

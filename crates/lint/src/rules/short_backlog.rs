@@ -2,7 +2,8 @@
 //! sync.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, EffectiveConfig, Model};
+use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{REPL_BACKLOG_SIZE, REPL_BACKLOG_TTL, REPL_TIMEOUT};
 use cachewright_servers::value::format_size;
 
 use crate::nodes::{describe_nodes, group_by_span};
@@ -10,9 +11,6 @@ use crate::rule;
 
 rule!("short-backlog", group: Durability, level: Warning, enabled: ByDefault, needs: Roles);
 
-const BACKLOG_SIZE: &str = "repl-backlog-size";
-const BACKLOG_TTL: &str = "repl-backlog-ttl";
-const TIMEOUT: &str = "repl-timeout";
 const MEGABYTE: i128 = 1 << 20;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
@@ -24,14 +22,14 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
     let Some(rate) = deployment.write_rate_per_primary() else { return Vec::new() };
-    let needed = |server: &EffectiveConfig<'_>| Some(i128::from(rate.value) * server.number(TIMEOUT)?);
+    let needed = |server: &EffectiveConfig<'_>| Some(i128::from(rate.value) * server.number(REPL_TIMEOUT)?);
     let violation_span = |server: &EffectiveConfig<'_>| {
-        let short = server.number(BACKLOG_SIZE)? < needed(server)?;
-        short.then(|| server.span(BACKLOG_SIZE).unwrap_or(rate.span))
+        let short = server.number(REPL_BACKLOG_SIZE)? < needed(server)?;
+        short.then(|| server.span(REPL_BACKLOG_SIZE).unwrap_or(rate.span))
     };
     let diagnostic = |(span, nodes): (Span, Vec<EffectiveConfig<'_>>)| {
         let server = nodes.first()?;
-        let (size, timeout) = (server.number(BACKLOG_SIZE)?, server.number(TIMEOUT)?);
+        let (size, timeout) = (server.number(REPL_BACKLOG_SIZE)?, server.number(REPL_TIMEOUT)?);
         let rounded_up = (needed(server)? + MEGABYTE - 1) / MEGABYTE * MEGABYTE;
         let suggested = format_size(u64::try_from(rounded_up).ok()?);
         let title = format!(
@@ -40,7 +38,7 @@ fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
             describe_capacity(size, i128::from(rate.value))
         );
         let mut diagnostic = Diagnostic::new(RULE, span, title)
-            .help(format!("write `{BACKLOG_SIZE} = \"{suggested}\"` or more, or lower `{TIMEOUT}`"))
+            .help(format!("write `{REPL_BACKLOG_SIZE} = \"{suggested}\"` or more, or lower `{REPL_TIMEOUT}`"))
             .note(format!(
                 "{} a second for {timeout} seconds is {suggested}; a replica that misses more than the {} in the backlog needs a full sync",
                 format_size(rate.value),
@@ -56,14 +54,14 @@ fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
 
 fn check_ttl(deployment: &Deployment) -> Vec<Diagnostic> {
     let violation_span = |server: &EffectiveConfig<'_>| {
-        let ttl = server.number(BACKLOG_TTL)?;
+        let ttl = server.number(REPL_BACKLOG_TTL)?;
         // With 0, the server never frees the backlog.
-        let expires_too_soon = ttl > 0 && ttl < server.number(TIMEOUT)?;
-        if expires_too_soon { server.span(BACKLOG_TTL) } else { None }
+        let expires_too_soon = ttl > 0 && ttl < server.number(REPL_TIMEOUT)?;
+        if expires_too_soon { server.span(REPL_BACKLOG_TTL) } else { None }
     };
     let diagnostic = |(span, nodes): (Span, Vec<EffectiveConfig<'_>>)| {
         let server = nodes.first()?;
-        let (ttl, timeout) = (server.number(BACKLOG_TTL)?, server.number(TIMEOUT)?);
+        let (ttl, timeout) = (server.number(REPL_BACKLOG_TTL)?, server.number(REPL_TIMEOUT)?);
         let title = format!(
             "{} frees its backlog {ttl} seconds after it loses its last replica, which may only reconnect after {timeout} seconds",
             describe_nodes(&nodes)
@@ -71,8 +69,8 @@ fn check_ttl(deployment: &Deployment) -> Vec<Diagnostic> {
         Some(
             Diagnostic::new(RULE, span, title)
                 .suggest(
-                    format!("use at least {timeout} (`{TIMEOUT}`), such as the default"),
-                    BACKLOG_TTL,
+                    format!("use at least {timeout} (`{REPL_TIMEOUT}`), such as the default"),
+                    REPL_BACKLOG_TTL,
                     3600,
                 )
                 .note("without the backlog, the replica needs a full sync")

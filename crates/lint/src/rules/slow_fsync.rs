@@ -2,7 +2,8 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::spec::Disk;
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{APPENDFSYNC, APPENDONLY};
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
@@ -17,9 +18,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             let diagnostic = Diagnostic::new(RULE, span, title)
                 .related(disk.span, "its disk is slow")
                 .suggest_at(
-                    nodes[0].value_span("appendfsync"),
+                    nodes[0].value_span(APPENDFSYNC),
                     "sync once a second, which loses that much if the machine crashes",
-                    "appendfsync",
+                    APPENDFSYNC,
                     "everysec",
                 )
                 .note("the server calls fsync before it responds, and all other clients wait");
@@ -30,8 +31,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of `appendfsync always`, if the server has an append-only file.
 pub(super) fn fsync_always_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let always = server.bool_equals("appendonly", true) && server.has_flag("appendfsync", "always");
-    if always { server.span("appendfsync") } else { None }
+    let always = server.bool_equals(APPENDONLY, true) && server.has_flag(APPENDFSYNC, "always");
+    if always { server.span(APPENDFSYNC) } else { None }
 }
 
 #[cfg(test)]

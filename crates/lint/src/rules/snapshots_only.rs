@@ -1,7 +1,8 @@
 //! Detects a store or queue that relies on infrequent RDB snapshots alone, so that a crash loses many writes.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, EffectiveConfig, Model, Topology};
+use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, Topology};
+use cachewright_servers::names::{APPENDONLY, CLUSTER_NODE_TIMEOUT, DOWN_AFTER_MILLISECONDS, SAVE};
 use cachewright_servers::value::SavePoint;
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
@@ -25,8 +26,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
     let Some(purpose) = durable_purpose(deployment) else { return Vec::new() };
     let violation_span = |server: &EffectiveConfig<'_>| {
-        let saves_too_rarely = server.is_rdb_only() && describe_loss(server.save_points()?).is_some();
-        let span = server.span("save").or_else(|| server.span("appendonly"));
+        let saves_too_rarely = server.is_rdb_only() && describe_loss(&server.save_points()?).is_some();
+        let span = server.span(SAVE).or_else(|| server.span(APPENDONLY));
         saves_too_rarely.then(|| span.unwrap_or(purpose.span))
     };
     let violations = group_by_span(deployment, violation_span);
@@ -42,7 +43,7 @@ fn diagnostic(
     span: Span,
     nodes: &[EffectiveConfig<'_>],
 ) -> Option<Diagnostic> {
-    let lost = describe_loss(nodes.first()?.save_points()?)?;
+    let lost = describe_loss(&nodes.first()?.save_points()?)?;
     let title = format!("a crash of {} loses {lost}: it only saves snapshots", describe_nodes(nodes));
     let mut diagnostic = Diagnostic::new(RULE, span, title)
         .help("write `appendonly = true` under `config`: you then lose about a second of writes if the machine crashes");
@@ -78,7 +79,7 @@ fn describe_loss(points: &[SavePoint]) -> Option<String> {
 fn late_detection(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<String> {
     let (name, detector, timeout) = match &deployment.topology {
         Topology::Sentinel { monitor, .. } => {
-            let name = "down-after-milliseconds";
+            let name = DOWN_AFTER_MILLISECONDS;
             let timeout = match monitor.settings.get(name) {
                 Some(setting) => setting.first_arg()?.parse().ok()?,
                 None => DEFAULT_DOWN_AFTER_MS,
@@ -86,7 +87,7 @@ fn late_detection(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Opt
             (name, "Sentinel", timeout)
         }
         Topology::Cluster { .. } => {
-            let name = "cluster-node-timeout";
+            let name = CLUSTER_NODE_TIMEOUT;
             (name, "the cluster", nodes.first()?.number(name)?)
         }
         Topology::Standalone | Topology::Replicated { .. } => return None,

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
+use cachewright_servers::names::EXT_PATH;
 
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -9,14 +10,14 @@ use crate::rule;
 rule!("storage-without-path", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for server in MemcachedServer::all(model).filter(|server| server.lacks("ext_path")) {
+    for server in MemcachedServer::all(model).filter(|server| server.lacks(EXT_PATH)) {
         for option in server.node.overrides.list().filter(|option| option.name.starts_with("ext_")) {
             let span = server.span(option);
             let title =
                 format!("`{}` has no effect: `{}` has no `ext_path`", option.name, server.deployment_name());
             diagnostics.push(
                 Diagnostic::new(RULE, span, title)
-                    .suggest("remove the option, or add a storage file", "ext_path", "FILE:SIZE")
+                    .suggest("remove the option, or add a storage file", EXT_PATH, "FILE:SIZE")
                     .owned_by(server.deployment_name()),
             );
         }

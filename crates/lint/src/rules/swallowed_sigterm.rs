@@ -1,8 +1,8 @@
 //! Detects a shell that keeps the stop signal of a container from a server with data to save.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
 use cachewright_model::runtime::Storage;
+use cachewright_model::{Model, ReadConfig};
 
 use crate::rule;
 use crate::runtime::HostedServer;

@@ -4,6 +4,7 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
 use cachewright_servers::catalog::ValueUnit;
 use cachewright_servers::catalog::memcached::OptionValue;
+use cachewright_servers::names::SLAB_CHUNK_MAX;
 
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -15,8 +16,8 @@ const MIN_CHUNK_BYTES: i64 = 1024;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((bytes, span)) = server.explicit_number("slab_chunk_max") else { continue };
-        let in_bytes = server.facts("slab_chunk_max").is_some_and(
+        let Some((bytes, span)) = server.explicit_number(SLAB_CHUNK_MAX) else { continue };
+        let in_bytes = server.facts(SLAB_CHUNK_MAX).is_some_and(
             |facts| matches!(facts.value, OptionValue::Strtol(numeric) if numeric.unit == ValueUnit::Bytes),
         );
         if !in_bytes || !(1..MIN_CHUNK_BYTES).contains(&bytes) {
@@ -29,7 +30,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .related(server.deployment.version_span, "the version is set here")
-                .suggest("give the size in bytes", "slab_chunk_max", i128::from(bytes) * 1024)
+                .suggest("give the size in bytes", SLAB_CHUNK_MAX, i128::from(bytes) * 1024)
                 .note("with 16 or 32, the server crashes (signal 11) at the first large item; from 1.6.24 on, the number is in kilobytes")
                 .owned_by(server.deployment_name()),
         );

@@ -1,14 +1,14 @@
 //! Detects a `maxclients` that replicas, sentinels and cluster bus links use up on their own.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Deployment, EffectiveConfig, Model, Topology};
+use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, Topology};
+use cachewright_servers::names::MAXCLIENTS;
 
 use crate::nodes::{describe_nodes, group_by_span, replica_sets, sentinel_set};
 use crate::rule;
 
 rule!("too-few-clients", group: Operations, level: Error, enabled: ByDefault, needs: Replicas);
 
-const SETTING: &str = "maxclients";
 /// Connections of a sentinel to a server: one for commands and one for Pub/Sub (`sentinelReconnectInstance` in
 /// sentinel.c).
 const CONNECTIONS_PER_SENTINEL: usize = 2;
@@ -22,13 +22,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_deployment(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     let Some((peers, description)) = peer_connections(model, deployment) else { return Vec::new() };
     let too_few = |server: &EffectiveConfig<'_>| {
-        let clients = server.number(SETTING)?;
-        (clients <= i128::from(peers)).then(|| server.span(SETTING).unwrap_or(deployment.name.span))
+        let clients = server.number(MAXCLIENTS)?;
+        (clients <= i128::from(peers)).then(|| server.span(MAXCLIENTS).unwrap_or(deployment.name.span))
     };
     let diagnostic = |(span, nodes): (_, Vec<EffectiveConfig<'_>>)| {
-        let clients = nodes.first().and_then(|server| server.number(SETTING)).unwrap_or_default();
+        let clients = nodes.first().and_then(|server| server.number(MAXCLIENTS)).unwrap_or_default();
         let title = format!(
-            "no client can connect to {}: `{SETTING}` is {clients}, and {description} use {peers}",
+            "no client can connect to {}: `{MAXCLIENTS}` is {clients}, and {description} use {peers}",
             describe_nodes(&nodes)
         );
         Diagnostic::new(RULE, span, title)

@@ -1,7 +1,8 @@
 //! Detects kernel limits on open files below what a host's servers need for their connections.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, HostId, Model, Service};
+use cachewright_model::{EffectiveConfig, HostId, Model, ReadConfig, Service};
+use cachewright_servers::names::{CONN_LIMIT, MAXCLIENTS};
 
 use crate::memcached::MemcachedServer;
 use crate::nodes::{ServersByMachine, kernel_setting};
@@ -13,8 +14,6 @@ rule!("too-few-files", group: Operations, level: Warning, enabled: ByDefault, ne
 /// The sysctls that limit open files per process and system-wide.
 const PROCESS_LIMIT: &str = "fs.nr_open";
 const SYSTEM_LIMIT: &str = "fs.file-max";
-const REDIS_MAXCLIENTS: &str = "maxclients";
-const MEMCACHED_CONN_LIMIT: &str = "conn-limit";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
@@ -44,16 +43,16 @@ fn descriptor_demands(
 ) -> impl Iterator<Item = DescriptorDemand> {
     let redis = |server: &EffectiveConfig<'_>| {
         let links = server.deployment.cluster_bus_connections();
-        let number = server.number(REDIS_MAXCLIENTS)? + i128::from(Service::RESERVED_FDS + links);
+        let number = server.number(MAXCLIENTS)? + i128::from(Service::RESERVED_FDS + links);
         Some(DescriptorDemand {
             descriptor_count: number,
             subject: server.deployment.to_string(),
-            option: REDIS_MAXCLIENTS,
-            span: server.span(REDIS_MAXCLIENTS),
+            option: MAXCLIENTS,
+            span: server.span(MAXCLIENTS),
         })
     };
     let memcached = |server: MemcachedServer<'_>| {
-        let option = MEMCACHED_CONN_LIMIT;
+        let option = CONN_LIMIT;
         let span = server.option(option).map(|setting| server.span(setting));
         Some(DescriptorDemand {
             descriptor_count: server.effective_number(option)?.into(),
@@ -103,18 +102,16 @@ fn check_system_limit(model: &Model, machines: &ServersByMachine<'_>, host: Host
         model.host(host).name.value
     );
     Some(Diagnostic::new(RULE, declared.span, title)
-            .help(format!("raise `{SYSTEM_LIMIT}` above {needed} on the host and here, or lower `{REDIS_MAXCLIENTS}` or `{MEMCACHED_CONN_LIMIT}`"))
+            .help(format!("raise `{SYSTEM_LIMIT}` above {needed} on the host and here, or lower `{MAXCLIENTS}` or `{CONN_LIMIT}`"))
             .note("when none are left, servers can neither accept clients nor save their data"))
 }
 
 fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let limit = server.runtime.open_files_limit?;
     let (option, needed) = match server.program {
-        Program::Memcached(memcached) => {
-            (MEMCACHED_CONN_LIMIT, memcached.effective_number(MEMCACHED_CONN_LIMIT)?.into())
-        }
+        Program::Memcached(memcached) => (CONN_LIMIT, memcached.effective_number(CONN_LIMIT)?.into()),
         Program::Redis(config) | Program::Sentinel(config) => {
-            (REDIS_MAXCLIENTS, config.number(REDIS_MAXCLIENTS)? + i128::from(Service::RESERVED_FDS))
+            (MAXCLIENTS, config.number(MAXCLIENTS)? + i128::from(Service::RESERVED_FDS))
         }
     };
     if needed <= i128::from(limit.value) {
@@ -135,7 +132,7 @@ fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
 
 fn effect(option: &str) -> &'static str {
     match option {
-        MEMCACHED_CONN_LIMIT => "memcached does not start: \"failed to set rlimit for open files\"",
+        CONN_LIMIT => "memcached does not start: \"failed to set rlimit for open files\"",
         _ => "the server lowers `maxclients` to fit, and refuses clients later",
     }
 }

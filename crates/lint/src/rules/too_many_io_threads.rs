@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
 use cachewright_model::{Deployment, HostId, Model, Node};
+use cachewright_servers::names::IO_THREADS;
 
 use crate::rule;
 
@@ -96,7 +97,7 @@ fn machines(model: &Model) -> BTreeMap<&str, MachineThreads<'_>> {
             else {
                 continue;
             };
-            let span = deployment.config_for(node).setting_or_node_span("io-threads");
+            let span = deployment.config_for(node).setting_or_node_span(IO_THREADS);
             machine.servers.push(ServerThreads {
                 deployment: &deployment.name.value,
                 io_threads: number,
@@ -109,8 +110,8 @@ fn machines(model: &Model) -> BTreeMap<&str, MachineThreads<'_>> {
 
 /// The I/O threads of a server, if it has more than the main one.
 fn effective_io_threads<'m>(servers: &'m Deployment, node: &'m Node) -> Option<i128> {
-    let number = servers.config_for(node).configured_integer("io-threads")?;
-    let facts = servers.config_for(node).setting("io-threads")?.directive?.at(servers.target.versions.last);
+    let number = servers.config_for(node).configured_integer(IO_THREADS)?;
+    let facts = servers.config_for(node).setting(IO_THREADS)?.directive?.at(servers.target.versions.last);
     let clamped = facts.and_then(|facts| facts.clamp).map_or(number, |(_, max)| number.min(max));
     (clamped > 1).then_some(clamped)
 }

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
+use cachewright_servers::names::THREADS;
 
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -13,7 +14,7 @@ const MAX_THREADS: i64 = 64;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((threads, span)) = server.explicit_number("threads") else { continue };
+        let Some((threads, span)) = server.explicit_number(THREADS) else { continue };
         let host = model.host(server.node.host);
         let cpus = host.spec.cpus.as_ref().filter(|cpus| cpus.value > 0 && threads > cpus.value);
         if cpus.is_none() && threads <= MAX_THREADS {

@@ -2,21 +2,24 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
 use cachewright_model::{Deployment, Model, Node, SettingValue};
+use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE};
 use cachewright_servers::value::Value;
 
 use crate::rule;
 
 rule!("unannounced-hostname", group: Topology, level: Error, enabled: ByDefault, needs: Roles);
 
-const ENDPOINT_TYPE: &str = "cluster-preferred-endpoint-type";
-const ANNOUNCE_HOSTNAME: &str = "cluster-announce-hostname";
-
 /// The title names up to this many nodes, and otherwise says how many there are.
 const MAX_LISTED_NODES: usize = 3;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in model.clusters() {
-        if !servers.has_invalid(&[ENDPOINT_TYPE, ANNOUNCE_HOSTNAME, "config", "profiles"]) {
+        if !servers.has_invalid(&[
+            CLUSTER_PREFERRED_ENDPOINT_TYPE,
+            CLUSTER_ANNOUNCE_HOSTNAME,
+            "config",
+            "profiles",
+        ]) {
             diagnostics.extend(check_cluster(servers));
         }
     }
@@ -28,10 +31,11 @@ fn value<'s>(servers: &'s Deployment, node: &'s Node, name: &str) -> Option<&'s 
 
 fn check_cluster(servers: &Deployment) -> Option<Diagnostic> {
     let prefers_hostname = |node: &&Node| {
-        value(servers, node, ENDPOINT_TYPE) == Some(&SettingValue::Value(Value::Enum("hostname")))
+        value(servers, node, CLUSTER_PREFERRED_ENDPOINT_TYPE)
+            == Some(&SettingValue::Value(Value::Enum("hostname")))
     };
     let redirecting = servers.nodes.iter().find(prefers_hostname)?;
-    let lacks_hostname = |node: &&Node| match value(servers, node, ANNOUNCE_HOSTNAME) {
+    let lacks_hostname = |node: &&Node| match value(servers, node, CLUSTER_ANNOUNCE_HOSTNAME) {
         Some(SettingValue::Value(Value::Text(text))) => text.is_empty(),
         Some(_) => false,
         None => true,
@@ -52,11 +56,15 @@ fn check_cluster(servers: &Deployment) -> Option<Diagnostic> {
     };
     let title = format!("clients of {servers} are redirected to `?` instead of a host name: {reason}");
     Some(
-        Diagnostic::new(RULE, servers.config_for(redirecting).setting_or_node_span(ENDPOINT_TYPE), title)
-            .help(format!("set `{ANNOUNCE_HOSTNAME}` for each node, such as `{first}`"))
-            .help(format!("or remove `{ENDPOINT_TYPE}`: clients then get IP addresses"))
-            .note("clients get \"MOVED 15495 ?:7000\": nodes only know the names that others announce")
-            .owned_by(servers.owner()),
+        Diagnostic::new(
+            RULE,
+            servers.config_for(redirecting).setting_or_node_span(CLUSTER_PREFERRED_ENDPOINT_TYPE),
+            title,
+        )
+        .help(format!("set `{CLUSTER_ANNOUNCE_HOSTNAME}` for each node, such as `{first}`"))
+        .help(format!("or remove `{CLUSTER_PREFERRED_ENDPOINT_TYPE}`: clients then get IP addresses"))
+        .note("clients get \"MOVED 15495 ?:7000\": nodes only know the names that others announce")
+        .owned_by(servers.owner()),
     )
 }
 

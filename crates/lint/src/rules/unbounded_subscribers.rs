@@ -1,7 +1,8 @@
 //! Detects unlimited Pub/Sub output buffers, with which one slow subscriber can exhaust the server's memory.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, OUTPUT_LIMITS};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::{CLIENT_OUTPUT_BUFFER_LIMIT, MAXMEMORY, MAXMEMORY_CLIENTS};
 use cachewright_servers::value::Value;
 
 use crate::nodes::{describe_nodes, group_by_span};
@@ -10,7 +11,7 @@ use crate::rule;
 rule!("unbounded-subscribers", group: Memory, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// The limit for all clients together, since 7.0.
-const TOTAL_LIMIT: &str = "maxmemory-clients";
+const TOTAL_LIMIT: &str = MAXMEMORY_CLIENTS;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
@@ -20,7 +21,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 describe_nodes(&nodes)
             );
             let has_maxmemory =
-                nodes.iter().any(|server| server.number("maxmemory").is_some_and(|bytes| bytes > 0));
+                nodes.iter().any(|server| server.number(MAXMEMORY).is_some_and(|bytes| bytes > 0));
             let consequence = if has_maxmemory {
                 "its unread messages count towards `maxmemory`: the server evicts keys, then refuses writes"
             } else {
@@ -42,7 +43,7 @@ fn unlimited_pubsub_buffer_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     let has_total_limit = server.supports(TOTAL_LIMIT)
         && !matches!(server.value(TOTAL_LIMIT), Some(Value::Bytes(0) | Value::Percent(0)));
     let is_unlimited = limit.hard == 0 && limit.soft == 0 && !has_total_limit;
-    if is_unlimited { server.span(OUTPUT_LIMITS) } else { None }
+    if is_unlimited { server.span(CLIENT_OUTPUT_BUFFER_LIMIT) } else { None }
 }
 
 #[cfg(test)]

@@ -2,14 +2,13 @@
 //! accepting writes that the failover discards.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{EffectiveConfig, Model, Topology};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig, Topology};
+use cachewright_servers::names::MIN_REPLICAS_TO_WRITE;
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::rule;
 
 rule!("unbounded-write-loss", group: Opinion, level: Warning, enabled: OptIn, needs: Intent);
-
-const SETTING: &str = "min-replicas-to-write";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers().filter(|deployment| deployment.has_replicas()) {
@@ -19,7 +18,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         }
         let Some(purpose) = durable_purpose(deployment) else { continue };
         let violation_span = |server: &EffectiveConfig<'_>| {
-            (server.number(SETTING) == Some(0)).then(|| server.span(SETTING).unwrap_or(purpose.span))
+            (server.number(MIN_REPLICAS_TO_WRITE) == Some(0))
+                .then(|| server.span(MIN_REPLICAS_TO_WRITE).unwrap_or(purpose.span))
         };
         for (span, nodes) in group_by_span(deployment, violation_span) {
             let title = format!(
@@ -28,7 +28,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             );
             diagnostics.push(
                 Diagnostic::new(RULE, span, title)
-                    .suggest("limit the loss to `min-replicas-max-lag` seconds of writes", SETTING, 1)
+                    .suggest(
+                        "limit the loss to `min-replicas-max-lag` seconds of writes",
+                        MIN_REPLICAS_TO_WRITE,
+                        1,
+                    )
                     .note("the downside: while all of its replicas are down, a primary refuses writes")
                     .owned_by(&deployment.name),
             );

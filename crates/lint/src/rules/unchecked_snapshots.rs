@@ -1,7 +1,8 @@
 //! Detects disabled checksums on servers that write snapshots, for themselves or for replicas.
 
 use cachewright_diagnostic::Diagnostics;
-use cachewright_model::Model;
+use cachewright_model::{Model, ReadConfig};
+use cachewright_servers::names::RDBCHECKSUM;
 
 use crate::rule;
 use crate::threshold::{Condition, Threshold};
@@ -11,7 +12,7 @@ rule!("unchecked-snapshots", group: Opinion, level: Warning, enabled: OptIn, nee
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
-        setting: "rdbchecksum",
+        setting: RDBCHECKSUM,
         fails_if: Condition::Off,
         title: |servers, _| format!("{servers} cannot detect damaged snapshots: they have no checksum"),
         help: "use the default",

@@ -3,7 +3,8 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Span, Suggestion};
 use cachewright_model::failover::can_be_primary;
 use cachewright_model::sizing::footprint::shards;
-use cachewright_model::{Deployment, Model, Node, Topology};
+use cachewright_model::{Deployment, Model, Node, ReadConfig, Topology};
+use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, MAXMEMORY, REPLICA_PRIORITY};
 use cachewright_servers::value::format_size_rounded;
 
 use crate::rule;
@@ -12,14 +13,14 @@ rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, ne
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
-        let promotion_settings = ["replica-priority", "cluster-replica-no-failover"];
+        let promotion_settings = [REPLICA_PRIORITY, CLUSTER_REPLICA_NO_FAILOVER];
         if deployment.has_invalid(&promotion_settings) {
             continue;
         }
         let mut reported: Vec<Span> = Vec::new();
         for shard in shards(deployment) {
             for (primary, replica) in smaller_replicas(deployment, &shard) {
-                let span = deployment.config_for(replica).setting_or_node_span("maxmemory");
+                let span = deployment.config_for(replica).setting_or_node_span(MAXMEMORY);
                 if !reported.contains(&span) {
                     reported.push(span);
                     diagnostics.push(diagnostic(deployment, primary, replica));
@@ -32,7 +33,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// Nodes that can be promoted but have a lower limit than the initial primary of their shard, each with that primary.
 fn smaller_replicas<'m>(deployment: &'m Deployment, shard: &[&'m Node]) -> Vec<(&'m Node, &'m Node)> {
     let limit = |node: &'m Node| {
-        deployment.config_for(node).bytes("maxmemory").map(|bytes| if bytes == 0 { u64::MAX } else { bytes })
+        deployment.config_for(node).bytes(MAXMEMORY).map(|bytes| if bytes == 0 { u64::MAX } else { bytes })
     };
     let Some((&primary, replicas)) = shard.split_first() else { return Vec::new() };
     let Some(primary_limit) = limit(primary) else { return Vec::new() };
@@ -43,7 +44,7 @@ fn smaller_replicas<'m>(deployment: &'m Deployment, shard: &[&'m Node]) -> Vec<(
 
 fn diagnostic<'m>(deployment: &'m Deployment, primary: &'m Node, replica: &'m Node) -> Diagnostic {
     let name = &deployment.name.value;
-    let limit = |node: &'m Node| match deployment.config_for(node).bytes("maxmemory") {
+    let limit = |node: &'m Node| match deployment.config_for(node).bytes(MAXMEMORY) {
         Some(0) | None => "no limit".to_owned(),
         Some(bytes) => format_size_rounded(bytes),
     };
@@ -54,13 +55,13 @@ fn diagnostic<'m>(deployment: &'m Deployment, primary: &'m Node, replica: &'m No
         limit(primary)
     );
     let disable_promotion = match deployment.topology {
-        Topology::Cluster { .. } => Suggestion::set("cluster-replica-no-failover", true),
-        _ => Suggestion::set("replica-priority", 0),
+        Topology::Cluster { .. } => Suggestion::set(CLUSTER_REPLICA_NO_FAILOVER, true),
+        _ => Suggestion::set(REPLICA_PRIORITY, 0),
     };
     let mut diagnostic =
-        Diagnostic::new(RULE, deployment.config_for(replica).setting_or_node_span("maxmemory"), title);
+        Diagnostic::new(RULE, deployment.config_for(replica).setting_or_node_span(MAXMEMORY), title);
     let primary_span =
-        deployment.config_for(primary).setting("maxmemory").and_then(|setting| setting.origin.span());
+        deployment.config_for(primary).setting(MAXMEMORY).and_then(|setting| setting.origin.span());
     if let Some(primary_span) = primary_span {
         diagnostic = diagnostic.related(primary_span, format!("the limit of `{}`", primary.id));
     }

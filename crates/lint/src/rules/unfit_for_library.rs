@@ -1,7 +1,8 @@
 //! Detects settings under which a user's library loses jobs or fails.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
-use cachewright_model::{Deployment, Library, LibraryData, Model};
+use cachewright_model::{Deployment, Library, LibraryData, Model, ReadConfig};
+use cachewright_servers::names::{APPENDONLY, MAXMEMORY_POLICY, TIMEOUT};
 
 use crate::rule;
 
@@ -30,7 +31,7 @@ fn eviction(library: Spanned<&Library>, group: &Deployment, has_jobs: bool) -> O
             let lost = if policy.starts_with("allkeys") { "jobs" } else { "locks and results" };
             let help = "move any cache to another deployment, and let writes fail when memory is full";
             let title = format!("`{}` can delete the {lost} of {}", policy.value, library.title);
-            Some(report(title, policy).suggest(help, "maxmemory-policy", "noeviction"))
+            Some(report(title, policy).suggest(help, MAXMEMORY_POLICY, "noeviction"))
         }
         LibraryData::Cache => {
             let policy = group.find_eviction_policy("noeviction")?;
@@ -60,21 +61,21 @@ fn persistence(library: Spanned<&Library>, group: &Deployment) -> Option<Diagnos
             library.span,
             format!("nothing is saved, so a restart loses the jobs of {}", library.title),
         )
-        .suggest("turn on the append-only file", "appendonly", true),
+        .suggest("turn on the append-only file", APPENDONLY, true),
     )
 }
 
 fn timeout(library: Spanned<&Library>, group: &Deployment) -> Option<Diagnostic> {
     group.configs().find_map(|server| {
         let seconds =
-            server.number("timeout").filter(|seconds| (1..=library.idle_seconds.into()).contains(seconds))?;
+            server.number(TIMEOUT).filter(|seconds| (1..=library.idle_seconds.into()).contains(seconds))?;
         let title = format!(
             "{} leaves connections idle for {} s, but they are closed after {seconds} s",
             library.title, library.idle_seconds
         );
-        let diagnostic = Diagnostic::new(RULE, server.setting_or_node_span("timeout"), title)
+        let diagnostic = Diagnostic::new(RULE, server.setting_or_node_span(TIMEOUT), title)
             .related(library.span, "the library");
-        Some(diagnostic.suggest("keep them open", "timeout", 0))
+        Some(diagnostic.suggest("keep them open", TIMEOUT, 0))
     })
 }
 

@@ -1,19 +1,18 @@
 //! Detects the log levels `debug`, which floods the log, and `nothing`, which hides failures.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model};
+use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_servers::names::LOGLEVEL;
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
 rule!("unfit-log-level", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
-const SETTING: &str = "loglevel";
-
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in model.servers_and_sentinels() {
         for (span, nodes) in group_by_span(servers, violation_span) {
-            let silent = nodes.first().is_some_and(|server| server.has_flag(SETTING, "nothing"));
+            let silent = nodes.first().is_some_and(|server| server.has_flag(LOGLEVEL, "nothing"));
             let (problem, note) = if silent {
                 ("logs nothing", "it does not even log why it stopped")
             } else {
@@ -23,7 +22,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 )
             };
             let diagnostic = Diagnostic::new(RULE, span, format!("{} {problem}", describe_nodes(&nodes)))
-                .suggest_at(nodes[0].value_span(SETTING), "use the default", SETTING, "notice")
+                .suggest_at(nodes[0].value_span(LOGLEVEL), "use the default", LOGLEVEL, "notice")
                 .note(note);
             diagnostics.push(diagnostic.owned_by(servers.owner()));
         }
@@ -31,8 +30,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let is_extreme = server.has_flag(SETTING, "debug") || server.has_flag(SETTING, "nothing");
-    if is_extreme { server.span(SETTING) } else { None }
+    let is_extreme = server.has_flag(LOGLEVEL, "debug") || server.has_flag(LOGLEVEL, "nothing");
+    if is_extreme { server.span(LOGLEVEL) } else { None }
 }
 
 #[cfg(test)]

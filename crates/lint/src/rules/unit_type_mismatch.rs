@@ -1,8 +1,9 @@
 //! Detects a systemd `Type=` that disagrees with `daemonize` or `supervised`.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned};
-use cachewright_model::Model;
 use cachewright_model::runtime::UnitType;
+use cachewright_model::{Model, ReadConfig};
+use cachewright_servers::names::{DAEMON, DAEMONIZE, SUPERVISED};
 
 use crate::rule;
 use crate::runtime::{HostedServer, Program};
@@ -44,24 +45,24 @@ fn check_simple(server: &HostedServer<'_>) -> Option<Diagnostic> {
 
 fn check_forking(server: &HostedServer<'_>, unit_type: Span) -> Option<Diagnostic> {
     let forks = match server.program {
-        Program::Redis(config) | Program::Sentinel(config) => config.boolean("daemonize")?,
-        Program::Memcached(memcached) => !memcached.lacks("daemon"),
+        Program::Redis(config) | Program::Sentinel(config) => config.boolean(DAEMONIZE)?,
+        Program::Memcached(memcached) => !memcached.lacks(DAEMON),
     };
     if forks {
         return None;
     }
     let title = format!("`Type=forking` waits for {server} to go into the background, but it never does");
-    let diagnostic = Diagnostic::new(RULE, server.written_at("daemonize").unwrap_or(unit_type), title);
+    let diagnostic = Diagnostic::new(RULE, server.written_at(DAEMONIZE).unwrap_or(unit_type), title);
     Some(diagnostic.help("write `Type=simple` in the unit").note(TIMEOUT_NOTE))
 }
 
 fn check_notify(server: &HostedServer<'_>, unit_type: Span) -> Option<Diagnostic> {
     let config =
-        server.config().filter(|config| matches!(config.enum_value("supervised"), Some("no" | "upstart")))?;
+        server.config().filter(|config| matches!(config.enum_value(SUPERVISED), Some("no" | "upstart")))?;
     let title = format!("`Type=notify` waits for {server} to report that it is ready, but it never does");
     Some(
-        Diagnostic::new(RULE, config.span("supervised").unwrap_or(unit_type), title)
-            .suggest_at(config.value_span("supervised"), "let it notify systemd", "supervised", "auto")
+        Diagnostic::new(RULE, config.span(SUPERVISED).unwrap_or(unit_type), title)
+            .suggest_at(config.value_span(SUPERVISED), "let it notify systemd", SUPERVISED, "auto")
             .note(TIMEOUT_NOTE),
     )
 }

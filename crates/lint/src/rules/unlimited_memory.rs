@@ -2,7 +2,8 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, EffectiveConfig, Model, Origin};
+use cachewright_model::{Deployment, EffectiveConfig, Model, Origin, ReadConfig};
+use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 use cachewright_servers::value::format_size_rounded;
 
 use crate::nodes::matching_nodes;
@@ -26,7 +27,7 @@ pub(super) fn lacks_required_limit(deployment: &Deployment, server: &EffectiveCo
     let is_cache_or_queue = purpose(deployment).is_some_and(|purpose| purpose != Purpose::Store);
     let is_killed_at_limit = deployment.platform().has_containers()
         && deployment.spec.container.iter().any(|container| container.memory.is_some());
-    server.bytes("maxmemory") == Some(0)
+    server.bytes(MAXMEMORY) == Some(0)
         && (is_cache_or_queue || is_killed_at_limit || eviction_policy(server).is_some())
 }
 
@@ -36,7 +37,7 @@ fn purpose(deployment: &Deployment) -> Option<Purpose> {
 
 /// The policy that evicts keys once there is a limit.
 fn eviction_policy(server: &EffectiveConfig<'_>) -> Option<&'static str> {
-    server.enum_value("maxmemory-policy").filter(|policy| *policy != "noeviction")
+    server.enum_value(MAXMEMORY_POLICY).filter(|policy| *policy != "noeviction")
 }
 
 fn diagnostic(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
@@ -58,8 +59,8 @@ fn diagnostic(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<
             format!("the cache `{name}` has no `maxmemory` and grows until the machine runs out of memory")
         }
     };
-    let zero_span = origin("maxmemory").and_then(Origin::span);
-    let policy_origin = if policy.is_some() { origin("maxmemory-policy") } else { None };
+    let zero_span = origin(MAXMEMORY).and_then(Origin::span);
+    let policy_origin = if policy.is_some() { origin(MAXMEMORY_POLICY) } else { None };
     let purpose = deployment.spec.purpose.map(|purpose| purpose.span);
     // Do not point into a profile: other deployments may use it and have a limit.
     let policy_span =
@@ -87,14 +88,14 @@ fn diagnostic(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<
 fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
     // Replicas ignore `maxmemory`.
     let config =
-        server.redis().filter(|config| config.bytes("maxmemory") == Some(0) && !server.is_replica())?;
-    if super::ignored_variable::may_be_lost(server, "maxmemory") {
+        server.redis().filter(|config| config.bytes(MAXMEMORY) == Some(0) && !server.is_replica())?;
+    if super::ignored_variable::may_be_lost(server, MAXMEMORY) {
         return None;
     }
-    let policy = eviction_policy(&config).and(server.written_at("maxmemory-policy"));
+    let policy = eviction_policy(&config).and(server.written_at(MAXMEMORY_POLICY));
     let Some(limit) = server.runtime.memory_limit else {
         // An explicit `maxmemory 0` is a decision.
-        if policy.is_none() || !server.is_unset("maxmemory") {
+        if policy.is_none() || !server.is_unset(MAXMEMORY) {
             return None;
         }
         return diagnostic(config.deployment, &[config]);

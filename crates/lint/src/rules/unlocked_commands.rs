@@ -2,6 +2,9 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::{EffectiveConfig, Model, SettingValue};
+use cachewright_servers::names::{
+    BIND, ENABLE_DEBUG_COMMAND, ENABLE_MODULE_COMMAND, ENABLE_PROTECTED_CONFIGS, PROTECTED_MODE,
+};
 use cachewright_servers::value::Value;
 
 use crate::access::{Reachability, node_reachability, refuses_other_hosts};
@@ -13,10 +16,10 @@ rule!("unlocked-commands", group: Security, level: Warning, enabled: ByDefault, 
 
 /// Each directive, what it unlocks, and the risk.
 const SWITCHES: [(&str, &str, &str); 3] = [
-    ("enable-debug-command", "DEBUG", "DEBUG can crash the server and change data in memory"),
-    ("enable-module-command", "MODULE LOAD", "MODULE LOAD runs any library on the host as the server's user"),
+    (ENABLE_DEBUG_COMMAND, "DEBUG", "DEBUG can crash the server and change data in memory"),
+    (ENABLE_MODULE_COMMAND, "MODULE LOAD", "MODULE LOAD runs any library on the host as the server's user"),
     (
-        "enable-protected-configs",
+        ENABLE_PROTECTED_CONFIGS,
         "CONFIG SET of protected settings",
         "with `dir` and `dbfilename` a client writes files on the host as the server's user",
     ),
@@ -32,7 +35,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         return;
     }
     for servers in
-        model.servers_and_sentinels().filter(|servers| !servers.has_invalid(&["bind", "protected-mode"]))
+        model.servers_and_sentinels().filter(|servers| !servers.has_invalid(&[BIND, PROTECTED_MODE]))
     {
         for (name, commands, note) in SWITCHES {
             let unlocked = |server: &EffectiveConfig<'_>| {

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind, Route};
-use cachewright_model::{Model, Origin};
+use cachewright_model::{Model, Origin, ReadConfig};
 use cachewright_servers::catalog::Version;
+use cachewright_servers::names::{BIND, CLUSTER_ANNOUNCE_IP, LISTEN, REPLICA_ANNOUNCE_IP, UNIXSOCKET};
 use cachewright_servers::value::Value;
 
 use crate::rule;
@@ -36,11 +37,11 @@ fn is_loopback(address: &[u8]) -> bool {
 
 /// The addresses in `bind`, and its line. A derived one always has the host's address first.
 fn written_bind(end: LinkEnd<'_>) -> Option<(&[Vec<u8>], Span)> {
-    let origin = end.config.setting("bind")?.origin;
+    let origin = end.config.setting(BIND)?.origin;
     if matches!(origin, Origin::Derived(..)) {
         return None;
     }
-    let Value::Addresses(addresses) = end.config.value("bind")? else { return None };
+    let Value::Addresses(addresses) = end.config.value(BIND)? else { return None };
     Some((addresses.as_slice(), origin.span()?))
 }
 
@@ -99,8 +100,8 @@ fn check_source(link: &Link<'_>) -> Option<Diagnostic> {
 fn check_announced(link: &Link<'_>) -> Option<Diagnostic> {
     let server = link.server;
     let directive = match link.kind {
-        LinkKind::Cluster => "cluster-announce-ip",
-        LinkKind::Monitoring(_) if link.written_port.is_none() => "replica-announce-ip",
+        LinkKind::Cluster => CLUSTER_ANNOUNCE_IP,
+        LinkKind::Monitoring(_) if link.written_port.is_none() => REPLICA_ANNOUNCE_IP,
         _ => return None,
     };
     if link.route <= Route::SameMachine || !is_loopback(server.config.text(directive)?.as_bytes()) {
@@ -127,11 +128,11 @@ fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
     }
     let bind = server.loopback_bind()?;
     // Clients may connect through the socket, on a shared volume.
-    if server.config().is_some() && !server.is_unset("unixsocket") {
+    if server.config().is_some() && !server.is_unset(UNIXSOCKET) {
         return None;
     }
     let title = format!("nothing outside its container can reach {server}: it only listens on loopback");
-    let name = if server.config().is_some() { "bind" } else { "listen" };
+    let name = if server.config().is_some() { BIND } else { LISTEN };
     let diagnostic = Diagnostic::new(RULE, bind, title);
     // The suggestion must not open a server without a password to other hosts.
     let diagnostic = if server.public_port().is_none() || server.requires_login() == Some(true) {

@@ -1,7 +1,8 @@
 //! Detects a write-behind keyspace whose queue can be evicted, or lost in a restart.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
+use cachewright_model::{Model, ReadConfig};
+use cachewright_servers::names::APPENDONLY;
 
 use crate::rule;
 
@@ -21,11 +22,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 .related(policy.span, "can evict the queue")
                 .help("use a `volatile-…` policy or `noeviction`");
         }
-        if let Some(node) = deployment.configs().find(|node| node.bool_equals("appendonly", false)) {
+        if let Some(node) = deployment.configs().find(|node| node.bool_equals(APPENDONLY, false)) {
             let help =
                 "write `appendonly = true`; `cachewright diff` shows how to turn it on for running servers";
             diagnostic = diagnostic
-                .related(node.setting_or_node_span("appendonly"), "keeps no append-only file")
+                .related(node.setting_or_node_span(APPENDONLY), "keeps no append-only file")
                 .help(help);
         }
         if !diagnostic.help.is_empty() {

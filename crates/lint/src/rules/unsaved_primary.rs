@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::peers::{Link, LinkKind};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, EffectiveConfig, Model, Topology};
+use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, Topology};
+use cachewright_servers::names::{APPENDONLY, CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY, SAVE};
 
 use crate::nodes::{describe_nodes, group_by_span, replica_sets};
 use crate::rule;
@@ -42,7 +43,7 @@ fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
         offenders.extend(unsaved.map(|(_, server)| &server.node.id));
     }
     let violation_span = |server: &EffectiveConfig<'_>| {
-        let setting_span = server.span("save").or_else(|| server.span("appendonly"));
+        let setting_span = server.span(SAVE).or_else(|| server.span(APPENDONLY));
         offenders.contains(&server.node.id).then(|| setting_span.unwrap_or(server.node.span))
     };
     let violations = group_by_span(deployment, violation_span);
@@ -84,7 +85,7 @@ fn check_restarts(model: &Model, diagnostics: &mut Diagnostics) {
         }
         let title = format!("{primary} saves nothing, so a restart empties its replicas too");
         diagnostics.push(
-            Diagnostic::new(RULE, config.setting_or_node_span("save"), title)
+            Diagnostic::new(RULE, config.setting_or_node_span(SAVE), title)
                 .related(restart, "this starts it again after a crash")
                 .help("let it save to a disk that outlives it, with `appendonly` or `save` points")
                 .note("it comes back empty and still primary, and its replicas copy that"),
@@ -97,9 +98,9 @@ fn can_be_primary(deployment: &Deployment, server: &EffectiveConfig<'_>, is_init
     is_initial_primary
         || match deployment.topology {
             Topology::Sentinel { .. } => {
-                server.number("replica-priority").is_some_and(|priority| priority != 0)
+                server.number(REPLICA_PRIORITY).is_some_and(|priority| priority != 0)
             }
-            Topology::Cluster { .. } => server.bool_equals("cluster-replica-no-failover", false),
+            Topology::Cluster { .. } => server.bool_equals(CLUSTER_REPLICA_NO_FAILOVER, false),
             Topology::Standalone | Topology::Replicated { .. } => false,
         }
 }

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::{EffectiveConfig, Model};
+use cachewright_servers::names::INCLUDE;
 
 use super::relative_path::first_relative_path;
 use crate::nodes::{describe_nodes, group_by_span};
@@ -9,17 +10,15 @@ use crate::rule;
 
 rule!("unseen-include", group: Operations, level: Warning, enabled: ByDefault, needs: Rendered, tag: Review);
 
-const SETTING: &str = "include";
-
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in model.servers_and_sentinels() {
         // `relative-path` reports relative ones.
         let includes = |server: &EffectiveConfig<'_>| -> Option<Span> {
-            if first_relative_path(server, SETTING).is_some() { None } else { server.span(SETTING) }
+            if first_relative_path(server, INCLUDE).is_some() { None } else { server.span(INCLUDE) }
         };
         for (span, nodes) in group_by_span(servers, includes) {
             let title = format!(
-                "cachewright cannot check the settings that `{SETTING}` adds to {}",
+                "cachewright cannot check the settings that `{INCLUDE}` adds to {}",
                 describe_nodes(&nodes)
             );
             diagnostics.push(

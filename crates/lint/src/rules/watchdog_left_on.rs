@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::Diagnostics;
 use cachewright_model::Model;
+use cachewright_servers::names::WATCHDOG_PERIOD;
 
 use crate::rule;
 use crate::threshold::{Condition, Threshold};
@@ -11,7 +12,7 @@ rule!("watchdog-left-on", group: Operations, level: Warning, enabled: ByDefault,
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
-        setting: "watchdog-period",
+        setting: WATCHDOG_PERIOD,
         fails_if: Condition::Above(0),
         title: |servers, _| format!("the software watchdog of {servers} is always on"),
         help: "turn it on with CONFIG SET only while you debug, and keep the default here",

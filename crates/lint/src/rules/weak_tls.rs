@@ -1,7 +1,8 @@
 //! Detects deprecated TLS versions and broken ciphers.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, Model, Node, SettingValue};
+use cachewright_model::{Deployment, Model, Node, ReadConfig, SettingValue};
+use cachewright_servers::names::{SSL_MIN_VERSION, TLS_CIPHERS, TLS_PORT, TLS_PROTOCOLS};
 use cachewright_servers::value::Value;
 
 use crate::rule;
@@ -14,7 +15,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
     for deployment in model.memcached() {
         let mut reported: Vec<Span> = Vec::new();
-        for option in deployment.nodes.iter().filter_map(|node| node.overrides.get("ssl_min_version")) {
+        for option in deployment.nodes.iter().filter_map(|node| node.overrides.get(SSL_MIN_VERSION)) {
             let version = match option.first_arg().map(str::trim) {
                 Some("0" | "tlsv1.0") => "1.0",
                 Some("1" | "tlsv1.1") => "1.1",
@@ -42,7 +43,7 @@ fn check_servers(servers: &Deployment) -> Diagnostics {
     let mut reported: Vec<(&str, Span)> = Vec::new();
     for node in &servers.nodes {
         for (name, weak) in
-            [("tls-protocols", weak_protocols as fn(&str) -> Vec<String>), ("tls-ciphers", weak_ciphers)]
+            [(TLS_PROTOCOLS, weak_protocols as fn(&str) -> Vec<String>), (TLS_CIPHERS, weak_ciphers)]
         {
             let Some(text) = tls_setting_text(servers, node, name) else { continue };
             let (weak, span) = (weak(&text), servers.config_for(node).setting_or_node_span(name));
@@ -52,7 +53,7 @@ fn check_servers(servers: &Deployment) -> Diagnostics {
             reported.push((name, span));
             let names: Vec<String> = weak.iter().map(|word| format!("`{word}`")).collect();
             let title = format!("`{name}` of {servers} is insecure: it allows {}", names.join(", "));
-            let (help, note) = if name == "tls-protocols" {
+            let (help, note) = if name == TLS_PROTOCOLS {
                 (
                     "write `\"TLSv1.2 TLSv1.3\"`, the default, or remove the line",
                     "TLS 1.0 and 1.1 are deprecated (RFC 8996)",
@@ -72,7 +73,7 @@ fn check_servers(servers: &Deployment) -> Diagnostics {
 
 /// The text of a setting, if the servers use TLS.
 fn tls_setting_text(servers: &Deployment, node: &Node, name: &str) -> Option<String> {
-    if servers.spec.tls.is_none() && servers.config_for(node).number("tls-port")? == 0 {
+    if servers.spec.tls.is_none() && servers.config_for(node).number(TLS_PORT)? == 0 {
         return None;
     }
     match &servers.config_for(node).setting(name)?.value {

@@ -1,7 +1,8 @@
 //! Detects `replica-read-only no`: writes to a replica are lost at its next full sync.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, Model, Topology};
+use cachewright_model::{Deployment, Model, ReadConfig, Topology};
+use cachewright_servers::names::REPLICA_READ_ONLY;
 
 use crate::rule;
 
@@ -19,24 +20,28 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Reports each spec line once. The primary's setting counts too, because it may become a replica.
 fn check_deployment(deployment: &Deployment) -> Diagnostics {
-    const SETTING: &str = "replica-read-only";
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for node in &deployment.nodes {
-        let span = deployment.config_for(node).setting_or_node_span(SETTING);
-        if deployment.config_for(node).boolean(SETTING) != Some(false) || reported.contains(&span) {
+        let span = deployment.config_for(node).setting_or_node_span(REPLICA_READ_ONLY);
+        if deployment.config_for(node).boolean(REPLICA_READ_ONLY) != Some(false) || reported.contains(&span) {
             continue;
         }
         reported.push(span);
         let name = &deployment.name.value;
-        let problem = if node.overrides.get(SETTING).is_some() {
+        let problem = if node.overrides.get(REPLICA_READ_ONLY).is_some() {
             format!("as a replica, `{}` of `{name}` accepts writes and loses them", node.id)
         } else {
             format!("replicas of `{name}` accept writes and lose them")
         };
-        let title = format!("{problem}: `{SETTING}` is off");
+        let title = format!("{problem}: `{REPLICA_READ_ONLY}` is off");
         let diagnostic = Diagnostic::new(RULE, span, title)
-            .suggest_at(deployment.config_for(node).value_span(SETTING), "use the default", SETTING, true)
+            .suggest_at(
+                deployment.config_for(node).value_span(REPLICA_READ_ONLY),
+                "use the default",
+                REPLICA_READ_ONLY,
+                true,
+            )
             .note("the writes stay on that replica until its next full sync discards them")
             .owned_by(name);
         diagnostics.push(diagnostic);

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::{Deployment, Model, Topology};
+use cachewright_servers::names::MIN_REPLICAS_TO_WRITE;
 
 use super::impossible_writes::describe_replicas;
 use crate::failover::{
@@ -23,11 +24,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Reports one finding per spec line that sets `min-replicas-to-write`.
 fn check_deployment(deployment: &Deployment) -> Diagnostics {
-    const SETTING: &str = "min-replicas-to-write";
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for (node, replicas) in possible_primaries(deployment) {
-        let span = deployment.config_for(node).setting_or_node_span(SETTING);
+        let span = deployment.config_for(node).setting_or_node_span(MIN_REPLICAS_TO_WRITE);
         let required = min_replicas_to_write(&deployment.config_for(node))
             .and_then(|required| usize::try_from(required).ok());
         if replicas == 0 || required != Some(replicas) || reported.contains(&span) {
@@ -36,7 +36,7 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
         reported.push(span);
         let name = &deployment.name.value;
         let title = format!(
-            "if one replica of `{name}` fails, its primary refuses writes: `{SETTING}` is {replicas}, and {}",
+            "if one replica of `{name}` fails, its primary refuses writes: `{MIN_REPLICAS_TO_WRITE}` is {replicas}, and {}",
             describe_replicas(deployment, replicas)
         );
         let help = match replicas {

@@ -1,8 +1,9 @@
 //! Detects a `replicaof` or `sentinel monitor` address at which there is no primary.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Spanned, closest_match};
-use cachewright_model::Model;
 use cachewright_model::peers::{Address, Network, Peer, Peers, is_host, same_host};
+use cachewright_model::{Model, ReadConfig};
+use cachewright_servers::names::{PORT, TLS_PORT};
 
 use crate::rule;
 
@@ -174,7 +175,7 @@ fn check_port(client: &Peer, server: &Peer, address: &Spanned<Address>) -> Optio
         return None;
     }
     let config = server.config();
-    let (setting, port) = ["port", "tls-port"]
+    let (setting, port) = [PORT, TLS_PORT]
         .into_iter()
         .find_map(|name| Some((name, config.number(name).filter(|port| *port != 0)?)))?;
     if port == i128::from(address.port) || server.replicaof().is_some() {

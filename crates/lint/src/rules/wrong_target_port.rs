@@ -1,8 +1,9 @@
 //! Detects a container whose published ports all miss the server.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
 use cachewright_model::runtime::PortScope;
+use cachewright_model::{Model, ReadConfig};
+use cachewright_servers::names::CLUSTER_ENABLED;
 use cachewright_servers::value::BUS_PORT_OFFSET;
 
 use crate::rule;
@@ -26,7 +27,7 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     {
         return None;
     }
-    let in_cluster = server.redis().is_some_and(|config| !config.bool_equals("cluster-enabled", false));
+    let in_cluster = server.redis().is_some_and(|config| !config.bool_equals(CLUSTER_ENABLED, false));
     let is_bus = |port: u16| in_cluster && listeners.contains(port.saturating_sub(BUS_PORT_OFFSET));
     let port = runtime
         .ports

@@ -9,8 +9,9 @@ mod sets;
 
 use std::net::{IpAddr, ToSocketAddrs};
 
-use cachewright_model::NodeKind;
 use cachewright_model::peers::{Endpoint, same_host};
+use cachewright_model::{NodeKind, ReadConfig};
+use cachewright_servers::names::{REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT};
 
 pub use self::peers::running_endpoint;
 use self::peers::{ReportedPeer, reported_peers};
@@ -243,10 +244,10 @@ impl FoundServer {
         // Its primary and its sentinels list a replica at what it announces, whether or not that leads to it.
         if let NodeState::Server(state) = &server.state
             && !state.observed.is_cluster_enabled
-            && let Some(port @ 1..) = state.config.number::<u16>("replica-announce-port")
+            && let Some(port @ 1..) = state.config.number_as::<u16>(REPLICA_ANNOUNCE_PORT)
         {
             let own = server.network_address();
-            let host = state.config.text("replica-announce-ip").unwrap_or(own.host);
+            let host = state.config.text(REPLICA_ANNOUNCE_IP).unwrap_or(own.host);
             server.add_address(Address { host, port, ..own });
         }
         server

@@ -1,7 +1,8 @@
 //! The addresses that a server reports: its own, and those of its peers.
 
-use cachewright_model::NodeKind;
 use cachewright_model::peers::{self, Endpoint};
+use cachewright_model::{NodeKind, ReadConfig};
+use cachewright_servers::names::TLS_PORT;
 
 use super::FoundServer;
 use crate::{Address, NodeState, Protocol};
@@ -47,11 +48,11 @@ pub fn running_endpoint(address: &Address, state: &NodeState) -> Endpoint {
             server
                 .config
                 .text(name)
-                .or_else(|| server.config.number::<u16>(name).map(|port| port.to_string()))
+                .or_else(|| server.config.number_as::<u16>(name).map(|port| port.to_string()))
         });
         // Our address may lead through a tunnel, and only the server knows its own ports.
         let plain = server.observed.counters.integer("tcp_port").and_then(|port| u16::try_from(port).ok());
-        let own = [plain, server.config.number("tls-port")];
+        let own = [plain, server.config.number_as(TLS_PORT)];
         endpoint.announced_ports.extend(own.into_iter().flatten().filter(|port| *port != 0));
     }
     endpoint

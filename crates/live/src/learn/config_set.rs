@@ -1,6 +1,7 @@
 //! Probes a running server with `CONFIG SET`, leaving its configuration unchanged.
 
 use cachewright_servers::catalog::Version;
+use cachewright_servers::names::{ACTIVEREHASHING, RDBCOMPRESSION};
 
 use crate::ClientError;
 use crate::redis::RedisClient;
@@ -37,7 +38,7 @@ impl<'a> ConfigSetProbe<'a> {
     /// Appends an invalid pair, so that nothing is applied. The error names the first pair that was rejected.
     fn probe_with_guard(&mut self, name: &str, value: &str) -> Result<ProbeResult, ClientError> {
         // A setting must not appear twice.
-        let guard = if name == "rdbcompression" { "activerehashing" } else { "rdbcompression" };
+        let guard = if name == RDBCOMPRESSION { ACTIVEREHASHING } else { RDBCOMPRESSION };
         match self.server.command(&["CONFIG", "SET", name, value, guard, "?"]) {
             Ok(_) => Err(ClientError::Malformed("CONFIG SET rdbcompression ?")),
             Err(ClientError::Rejected(message)) => Ok(classify_error(message, guard)),

@@ -8,6 +8,7 @@ use cachewright_servers::catalog::{
     ConfigGetVisibility, Directive, DirectiveFacts, Engine, FactChanges, FactTable, MissingFeatureBehavior,
     SpecialSyntax, Target, ValueKind, Version, directives,
 };
+use cachewright_servers::names::TLS_PORT;
 use serde_json::json;
 
 use super::config_set::{ConfigSetProbe, ProbeResult};
@@ -203,7 +204,7 @@ impl SettingsLearner<'_> {
     ) -> Result<(), ClientError> {
         let ProbedSetting { name, value, catalog_entry: known, fields } = setting;
         let facts = known.map(|(_, facts)| facts);
-        if name == "tls-port" && tls_port_probe_crashes(&self.target) {
+        if name == TLS_PORT && tls_port_probe_crashes(&self.target) {
             return Ok(());
         }
         let mut config_set = ConfigSetProbe::new(self.server, self.target.versions.first);

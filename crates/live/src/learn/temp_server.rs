@@ -9,6 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use cachewright_servers::names::{BIND, PORT, REQUIREPASS};
 use cachewright_servers::secret::Secret;
 use tempfile::TempDir;
 
@@ -17,7 +18,7 @@ use crate::redis::{Credentials, RedisClient};
 use crate::{Address, ClientError, Protocol, TIMEOUT};
 
 /// Settings that [`TempServer`] overrides, so their defaults cannot be learned.
-pub(super) const STARTUP_SETTINGS: [&str; 3] = ["port", "bind", "requirepass"];
+pub(super) const STARTUP_SETTINGS: [&str; 3] = [PORT, BIND, REQUIREPASS];
 
 /// Another process may take the free port before the server binds it.
 const START_RETRIES: usize = 2;

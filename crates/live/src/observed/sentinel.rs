@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_model::peers::Address;
+use cachewright_servers::names::{CONFIG_EPOCH, DOWN_AFTER_MILLISECONDS};
 
 use super::Rows;
 use crate::RequestError;
@@ -68,8 +69,8 @@ impl Monitored {
                 primary: Instance::parse(&rows)?,
                 quorum: rows.parse("quorum"),
                 other_sentinels: rows.parse("num-other-sentinels"),
-                epoch: rows.parse("config-epoch"),
-                down_after_milliseconds: rows.parse("down-after-milliseconds"),
+                epoch: rows.parse(CONFIG_EPOCH),
+                down_after_milliseconds: rows.parse(DOWN_AFTER_MILLISECONDS),
                 peers: None,
             };
             Some((name, monitored))

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostics, Owner, Sources, Span, Spanned};
 use cachewright_servers::catalog::Target;
+use cachewright_servers::names::{APPENDFSYNC, APPENDONLY, CLUSTER_ENABLED, MAXMEMORY, REQUIREPASS, SAVE};
 use cachewright_servers::value::{SavePoint, SpecValue, Value};
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig};
@@ -188,23 +189,23 @@ fn add_properties(cache: &ExistingCache, deployment: &Deployment, settings: &mut
     };
     if deployment.in_cluster() {
         let origin = Origin::Derived(Derivation::Topology, cache.name.span);
-        set("cluster-enabled", SettingValue::Value(Value::Bool(true)), origin);
+        set(CLUSTER_ENABLED, SettingValue::Value(Value::Bool(true)), origin);
     }
     if let Some(password) = &cache.password {
-        set("requirepass", SettingValue::Secret(password.value.clone()), Origin::Deployment(password.span));
+        set(REQUIREPASS, SettingValue::Secret(password.value.clone()), Origin::Deployment(password.span));
     }
     if let Some(memory) = cache.memory {
-        set("maxmemory", SettingValue::Value(Value::Bytes(memory.value)), Origin::Deployment(memory.span));
+        set(MAXMEMORY, SettingValue::Value(Value::Bytes(memory.value)), Origin::Deployment(memory.span));
     }
     let Some(Spanned { value: persistence, span }) = cache.persistence else { return };
     let snapshots = Persistence::SNAPSHOTS.into_iter().filter(|(other, _)| *other == persistence);
     let points = snapshots.map(|(_, seconds)| SavePoint { seconds, changes: 1 }).collect();
-    set("save", SettingValue::Value(Value::Save(points)), Origin::Deployment(span));
+    set(SAVE, SettingValue::Value(Value::Save(points)), Origin::Deployment(span));
     if matches!(persistence, Persistence::AofEverySecond | Persistence::AofEveryWrite) {
-        set("appendonly", SettingValue::Value(Value::Bool(true)), Origin::Deployment(span));
+        set(APPENDONLY, SettingValue::Value(Value::Bool(true)), Origin::Deployment(span));
     }
     if persistence == Persistence::AofEveryWrite {
-        set("appendfsync", SettingValue::Value(Value::Enum("always")), Origin::Deployment(span));
+        set(APPENDFSYNC, SettingValue::Value(Value::Enum("always")), Origin::Deployment(span));
     }
 }
 
@@ -217,7 +218,7 @@ fn mark_unknown(cache: &ExistingCache, deployment: &mut Deployment) {
         match property {
             // The rules that need it say so.
             Property::Version => {}
-            Property::Password => _ = invalid.insert("requirepass".to_owned()),
+            Property::Password => _ = invalid.insert(REQUIREPASS.to_owned()),
             _ => _ = invalid.insert(property.name().to_owned()),
         }
     }

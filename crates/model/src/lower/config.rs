@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Owner, Sources, Span, Spanned, Syntax, builtin};
 use cachewright_servers::catalog::Target;
 use cachewright_servers::catalog::sentinel::SentinelScope;
+use cachewright_servers::names::REQUIREPASS;
 
 use super::resolve::{self, ResolvedName};
 use super::setting::{self, ParsedEntry, RawSetting};
@@ -153,7 +154,7 @@ impl MergedConfig {
     }
 
     pub(super) fn requirepass(&self) -> Option<Spanned<SecretRef>> {
-        let setting = self.settings.get("requirepass")?;
+        let setting = self.settings.get(REQUIREPASS)?;
         Some(Spanned::new(setting.secret()?.clone(), setting.value_span?))
     }
 }

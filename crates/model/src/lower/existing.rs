@@ -9,6 +9,7 @@ use cachewright_diagnostic::{Diagnostics, Owner, SourceId, Sources, Span, Spanne
 use cachewright_servers::catalog::memcached::OptionValue;
 use cachewright_servers::catalog::sentinel::{SentinelRepeat, SentinelScope};
 use cachewright_servers::catalog::{Directive, RepeatBehavior, SettingOwner, Target};
+use cachewright_servers::names::{ACLFILE, MONITOR, PORT, REQUIREPASS, USER};
 use cachewright_servers::text::acl::{AclFile, AclUser, read_conf_user};
 use cachewright_servers::text::conf::{Arg, ConfDirective};
 use cachewright_servers::value::{
@@ -26,7 +27,8 @@ use crate::spec::{HostSpec, Platform, SecretRef};
 use crate::users::{Users, UsersOrigin, existing_users};
 use crate::{
     ConfigEntry, ConfigValue, Deployment, Host, HostId, Model, Monitor, Node, NodeId, NodeKind, Origin,
-    Secret, ServerConfig, Setting, SettingKey, SettingValue, Settings, Topology, UnknownValue, ValueOrigin,
+    ReadConfig, Secret, ServerConfig, Setting, SettingKey, SettingValue, Settings, Topology, UnknownValue,
+    ValueOrigin,
 };
 
 /// The name and address of the host. A configuration file does not say where it runs.
@@ -136,7 +138,7 @@ pub(super) fn add_own_node(model: &mut Model, deployment: &mut Deployment, setti
         NodeKind::Server => redis::DEFAULT_PORT,
         NodeKind::Sentinel => sentinels::DEFAULT_PORT,
         NodeKind::Memcached => {
-            let written = settings.get("port").and_then(|port| port.first_arg()?.parse().ok());
+            let written = settings.get(PORT).and_then(|port| port.first_arg()?.parse().ok());
             written.unwrap_or(memcached::DEFAULT_PORT)
         }
     };
@@ -266,7 +268,7 @@ impl<'a> Reader<'a, '_> {
             // Without arguments, it is the flag that starts a sentinel.
             let is_for_sentinel =
                 line.has_name("sentinel") && (input.kind == NodeKind::Sentinel || line.args.is_empty());
-            if !line.has_name("user") && !is_for_sentinel {
+            if !line.has_name(USER) && !is_for_sentinel {
                 let line = Line::new(*source, line, &line.name, &line.args);
                 let name =
                     catalog::directive(target, &line.name).map_or(line.name.as_str(), |known| known.name);
@@ -405,12 +407,12 @@ impl<'a> Reader<'a, '_> {
         if let Some((source, file)) = input.acl_file {
             declared.extend(file.users().map(|(_, user)| (source, user.clone())));
         }
-        for (source, line) in input.lines.iter().filter(|(_, line)| line.has_name("user")) {
+        for (source, line) in input.lines.iter().filter(|(_, line)| line.has_name(USER)) {
             if let Ok(user) = read_conf_user(line) {
                 declared.push((*source, user));
             } else {
                 let span = Sources::span(*source, line.span().range());
-                let key = SettingKey::setting(&input.target, "user");
+                let key = SettingKey::setting(&input.target, USER);
                 self.skip(std::iter::once(span), Some(&key), SkipReason::Unparsable);
             }
         }
@@ -432,12 +434,12 @@ impl<'a> Reader<'a, '_> {
         self.config.users = if input.acl_file.is_some() {
             // With an ACL file, `requirepass` has no effect.
             Users::from_rules(rules, None, self.config.acl_dialect())
-        } else if self.config.text("aclfile").is_some() {
+        } else if self.config.text(ACLFILE).is_some() {
             let mut users = Users::unknown("its ACL file could not be read");
             users.origin = UsersOrigin::Declared(None);
             users
         } else {
-            let requirepass = self.config.setting("requirepass").value;
+            let requirepass = self.config.setting(REQUIREPASS).value;
             Users::from_rules(rules, requirepass.password(), self.config.acl_dialect())
         };
         declared
@@ -502,14 +504,14 @@ impl<'a> Reader<'a, '_> {
         lines: &[Line<'_>],
     ) -> Option<(Spanned<String>, u16, Spanned<i64>)> {
         let (target, last) = (self.input.target, lines.last()?);
-        let directive = catalog::sentinel::directive(target, "monitor")?;
+        let directive = catalog::sentinel::directive(target, MONITOR)?;
         let validation = validate_sentinel(directive, &last.values(), HostnamePolicy::Resolved, &target);
         let meaning = match validation.value() {
             Some(value) => Meaning::Values(vec![value.clone()]),
             None => Meaning::Refused(Refusal::Value),
         };
         self.record_lines(
-            SettingKey::sentinel(&target, "monitor", Some(primary)),
+            SettingKey::sentinel(&target, MONITOR, Some(primary)),
             lines,
             Repeat::LastWins,
             meaning,
@@ -575,7 +577,7 @@ impl<'a> Reader<'a, '_> {
                 continue;
             }
             let settings = match primary.map(|name| primaries.entry(name).or_default()) {
-                Some(primary) if line.name.value == "monitor" => {
+                Some(primary) if line.name.value == MONITOR => {
                     primary.monitor.push(line);
                     continue;
                 }

@@ -9,6 +9,10 @@ use cachewright_servers::catalog::managed::{
     ManagedService, NodeType, Parameter, ParameterChange, ServiceVersion,
 };
 use cachewright_servers::catalog::{Directive, Engine, VersionRange};
+use cachewright_servers::names::{
+    APPENDFSYNC, APPENDONLY, CLIENT_OUTPUT_BUFFER_LIMIT, MAXCLIENTS, MAXMEMORY, MAXMEMORY_POLICY,
+    REQUIREPASS, SAVE,
+};
 use cachewright_servers::value::{Defaults, Value, format_size_rounded};
 
 use crate::managed::{
@@ -18,7 +22,7 @@ use crate::managed::{
 use crate::spec::Survives;
 use crate::spec::raw::RawValue;
 use crate::{
-    Deployment, Derivation, EffectiveConfig, OUTPUT_LIMITS, Origin, ServerConfig, Setting, SettingValue,
+    Deployment, Derivation, EffectiveConfig, Origin, ReadConfig, ServerConfig, Setting, SettingValue,
     ValueOrigin,
 };
 
@@ -156,8 +160,7 @@ pub(super) fn lower(
     let replicas = deployment.nodes.len() / shards - 1;
     let is_cluster = deployment.in_cluster();
     let is_unprotected = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing);
-    let keeps_nothing =
-        deployment.is_cache() || translation.config.save_points().is_some_and(<[_]>::is_empty);
+    let keeps_nothing = deployment.is_cache() || translation.config.saves_snapshots() == Some(false);
     let declared_days = deployment.spec.managed.as_ref().and_then(|managed| managed.snapshot_days);
     let Translation { family, parameters, values, fixed, diagnostics: found, .. } = translation;
     let managed = Managed {
@@ -187,7 +190,7 @@ pub(super) fn missing_node_type(deployment: &Deployment) -> Option<Diagnostic> {
     if !deployment.platform().has(Property::NodeType) || deployment.node_type().is_some() {
         return None;
     }
-    let wanted = deployment.config_for(deployment.nodes.first()?).bytes("maxmemory").unwrap_or(0);
+    let wanted = deployment.config_for(deployment.nodes.first()?).bytes(MAXMEMORY).unwrap_or(0);
     let sizes =
         NodeSizes { service: managed.service, parameters: &managed.parameters, values: &managed.values };
     let title = format!("`{}` needs a node type on {}", deployment.name.value, managed.service.title);
@@ -206,7 +209,7 @@ impl NodeSizes<'_> {
     /// `None` also for a value that the service rejects.
     fn number(&self, name: &str) -> Option<u64> {
         let parameter = self.parameters.iter().find(|parameter| parameter.name == name)?;
-        self.values.number(name).filter(|number: &u64| parameter.allows(&number.to_string()))
+        self.values.number_as(name).filter(|number: &u64| parameter.allows(&number.to_string()))
     }
 
     fn usable(&self, node_type: &NodeType) -> u64 {
@@ -314,7 +317,10 @@ impl Translation<'_> {
     fn declared(&self, parameter: &Parameter) -> Option<(Span, Spanned<Value>)> {
         let (setting, value) = match self.directive(&parameter.name) {
             Some(_) => (&*parameter.name, self.config.value(&parameter.name)?.clone()),
-            None => (OUTPUT_LIMITS, output_limit(self.config.value(OUTPUT_LIMITS)?, &parameter.name)?),
+            None => (
+                CLIENT_OUTPUT_BUFFER_LIMIT,
+                output_limit(self.config.value(CLIENT_OUTPUT_BUFFER_LIMIT)?, &parameter.name)?,
+            ),
         };
         let span = self.config.span(setting)?;
         Some((span, Spanned::new(value, self.config.value_span(setting).unwrap_or(span))))
@@ -345,8 +351,11 @@ impl Translation<'_> {
                 other => Value::Text(other.to_string().into()),
             };
             let span = setting.origin.span().unwrap_or(deployment.name.span);
-            let name =
-                if setting.name == OUTPUT_LIMITS { REPLICA_OUTPUT_LIMITS } else { setting.name.as_str() };
+            let name = if setting.name == CLIENT_OUTPUT_BUFFER_LIMIT {
+                REPLICA_OUTPUT_LIMITS
+            } else {
+                setting.name.as_str()
+            };
             others.push((Spanned::new(name, span), Spanned::new(value, span)));
         }
         for WrittenParameter { name, value } in own {
@@ -368,10 +377,10 @@ impl Translation<'_> {
             self.directive(&parameter.name).zip(setting.directive).is_some_and(|(a, b)| a.index == b.index)
         };
         let has_persistence = self.deployment.platform().has(Property::Persistence);
-        let is_output_limit = |parameter: &Parameter| parameter.name.starts_with(OUTPUT_LIMITS);
+        let is_output_limit = |parameter: &Parameter| parameter.name.starts_with(CLIENT_OUTPUT_BUFFER_LIMIT);
         match (setting.name.as_str(), &setting.value) {
             _ if matches!(setting.origin, Origin::Derived(..)) => true,
-            ("maxmemory" | "requirepass", _) => true,
+            (MAXMEMORY | REQUIREPASS, _) => true,
             (name, _) if has_persistence && is_database_property(name) => true,
             (_, SettingValue::Value(Value::Save(points))) => points.is_empty(),
             (_, SettingValue::Value(Value::OutputLimits(limits))) => {
@@ -396,9 +405,9 @@ impl Translation<'_> {
 
     fn persistence(&mut self) -> Persistence {
         let (config, service) = (self.config, &self.family.service.title);
-        let (points, save) = (config.save_points().unwrap_or_default(), config.span("save"));
+        let (points, save) = (config.save_points().unwrap_or_default(), config.span(SAVE));
         let declared = if points.is_empty() { None } else { save };
-        if config.bool_equals("appendonly", true) {
+        if config.bool_equals(APPENDONLY, true) {
             if let Some(span) = declared {
                 self.unsupported(
                     span,
@@ -406,8 +415,8 @@ impl Translation<'_> {
                     "write `save = []`",
                 );
             }
-            if config.has_flag("appendfsync", "no")
-                && let Some(span) = config.span("appendfsync")
+            if config.has_flag(APPENDFSYNC, "no")
+                && let Some(span) = config.span(APPENDFSYNC)
             {
                 self.unsupported(
                     span,
@@ -415,7 +424,7 @@ impl Translation<'_> {
                     "write `appendfsync = \"everysec\"`",
                 );
             }
-            return if config.has_flag("appendfsync", "always") {
+            return if config.has_flag(APPENDFSYNC, "always") {
                 Persistence::AofEveryWrite
             } else {
                 Persistence::AofEverySecond
@@ -427,7 +436,7 @@ impl Translation<'_> {
             return if save.is_some() { Persistence::None } else { Persistence::SnapshotHourly };
         };
         let found = Persistence::SNAPSHOTS.into_iter().find(
-            |(_, seconds)| matches!(points, [point] if point.seconds == *seconds && point.changes <= 1),
+            |(_, seconds)| matches!(points[..], [point] if point.seconds == *seconds && point.changes <= 1),
         );
         if found.is_none() {
             let help = "write `save = [\"3600 1\"]`, or lose less with `appendonly = true` and `save = []`";
@@ -446,7 +455,7 @@ impl Translation<'_> {
                 Err(diagnostic) => return self.diagnostics.push(*diagnostic),
             };
         let sizes = NodeSizes { service, parameters: &self.parameters, values: &self.values };
-        let (usable, wanted) = (sizes.usable(known), self.config.bytes("maxmemory").unwrap_or(0));
+        let (usable, wanted) = (sizes.usable(known), self.config.bytes(MAXMEMORY).unwrap_or(0));
         if usable < wanted {
             let advice = sizes.advice(wanted);
             let title = format!(
@@ -457,7 +466,7 @@ impl Translation<'_> {
             );
             self.unsupported(name.span, title, advice);
         }
-        let policy = self.config.enum_value("maxmemory-policy");
+        let policy = self.config.enum_value(MAXMEMORY_POLICY);
         if let Some(policy) = policy.filter(|policy| {
             !known.policies.is_empty() && !known.policies.iter().any(|other| other == policy)
         }) {
@@ -466,14 +475,14 @@ impl Translation<'_> {
                 quoted_list(&known.policies.iter().map(String::as_str).collect::<Vec<_>>())
             );
             self.unsupported(
-                self.config.span("maxmemory-policy").unwrap_or(name.span),
+                self.config.span(MAXMEMORY_POLICY).unwrap_or(name.span),
                 format!("`{}` does not have the policy `{policy}`", known.name),
                 help,
             );
         }
-        self.fix("maxmemory", Value::Bytes(usable), name.span);
+        self.fix(MAXMEMORY, Value::Bytes(usable), name.span);
         if let Some(clients) = known.max_clients {
-            self.fix("maxclients", Value::Integer(clients.into()), name.span);
+            self.fix(MAXCLIENTS, Value::Integer(clients.into()), name.span);
         }
     }
 }

@@ -3,6 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 use cachewright_servers::catalog::memcached;
 use cachewright_servers::catalog::memcached::{MemcachedOption, OptionValue};
+use cachewright_servers::names::EXTENDED;
 use cachewright_servers::value::{Misread, SpecValue, option_conflicts, validate_option};
 
 use super::config::{ConfigContext, MergedConfig};
@@ -54,7 +55,7 @@ fn value_kind(definition: &MemcachedOption) -> Option<OptionValue> {
 }
 
 fn not_a_setting(definition: &MemcachedOption, name: &Spanned<String>) -> Diagnostic {
-    if definition.name == "extended" {
+    if definition.name == EXTENDED {
         return Diagnostic::new(
             builtin::UNKNOWN_DIRECTIVE,
             name.span,

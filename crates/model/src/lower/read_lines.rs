@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::Span;
 use cachewright_servers::catalog::Target;
+use cachewright_servers::names::USER;
 use cachewright_servers::value::Value;
 
 use crate::SettingKey;
@@ -68,7 +69,7 @@ impl LineKey {
     pub fn name(&self) -> &str {
         match self {
             LineKey::Setting(key) => key.name(),
-            LineKey::User(_) => "user",
+            LineKey::User(_) => USER,
         }
     }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin, quoted_list};
 use cachewright_servers::catalog::managed::ServiceVersion;
 use cachewright_servers::catalog::{Engine, Target, VersionRange};
+use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, APPENDONLY};
 use cachewright_servers::value::Value;
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
@@ -189,7 +190,7 @@ fn needs_tls_table(
 
 /// Whether `acl-pubsub-default` is `allchannels`; `None` if it is not set.
 pub(super) fn pubsub_default_is_allchannels(settings: &Settings) -> Option<bool> {
-    match &settings.get("acl-pubsub-default")?.value {
+    match &settings.get(ACL_PUBSUB_DEFAULT)?.value {
         SettingValue::Value(Value::Enum(word)) => Some(*word == "allchannels"),
         _ => None,
     }
@@ -197,7 +198,7 @@ pub(super) fn pubsub_default_is_allchannels(settings: &Settings) -> Option<bool>
 
 pub(super) fn has_aof(settings: &Settings) -> bool {
     settings
-        .get("appendonly")
+        .get(APPENDONLY)
         .is_some_and(|setting| matches!(setting.value, SettingValue::Value(Value::Bool(true))))
 }
 

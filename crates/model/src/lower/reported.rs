@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_servers::catalog::{self, RepeatBehavior, Target};
+use cachewright_servers::names::MONITOR;
 use cachewright_servers::value::Value;
 
 use super::existing::{FoundPassword, LoweredServer, ReferencePassword, add_own_node, monitored_primary};
@@ -79,7 +80,7 @@ pub fn lower_reported(
     let mut model = Model::new("existing".to_owned(), start);
     add_own_node(&mut model, &mut deployment, own, start);
     for (name, mut settings) in by_primary {
-        let Some(line) = settings.remove("monitor") else { continue };
+        let Some(line) = settings.remove(MONITOR) else { continue };
         let Some([host, port, quorum]) = line.lines().first().map(Vec::as_slice) else { continue };
         let (Ok(port), Ok(quorum)) = (port.parse(), quorum.parse()) else { continue };
         let span = line.value_span.unwrap_or(start);

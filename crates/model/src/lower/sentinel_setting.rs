@@ -7,6 +7,7 @@ use cachewright_servers::catalog::sentinel::{
     SentinelArgKind, SentinelDirective, SentinelFacts, SentinelRepeat, SentinelScope,
 };
 use cachewright_servers::catalog::{SettingOwner, ValueUnit, closest_names, sentinel};
+use cachewright_servers::names::MONITOR;
 use cachewright_servers::value::{HostnamePolicy, Misread, Value, check_sentinel_rewrite, validate_sentinel};
 
 use super::config::ConfigContext;
@@ -99,7 +100,7 @@ fn check_settable(directive: &SentinelDirective, name: &Spanned<String>) -> Opti
             "remove it",
             "sentinels find it out and write it to their files; a fixed value would reset it",
         )),
-        _ if directive.name == "monitor" => Some(diagnostic(
+        _ if directive.name == MONITOR => Some(diagnostic(
             "set `initial-primary` in the deployment, and `quorum` in its `sentinel` table",
             "the line follows from the deployment's name, its first primary and the quorum",
         )),

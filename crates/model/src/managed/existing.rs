@@ -6,14 +6,12 @@ use cachewright_diagnostic::{Span, Spanned};
 use cachewright_servers::catalog::managed::{ManagedService, ServiceModule, ServiceVersion};
 use cachewright_servers::catalog::module::canonical_name;
 use cachewright_servers::catalog::{Release, Target};
+use cachewright_servers::names::CLUSTER_ENABLED;
 use cachewright_servers::value::Defaults;
 
 use super::{Persistence, Property, WrittenParameter, implied_value, parameter_directive, parse_parameter};
 use crate::spec::{ManagedSpec, NameMap, OneOrMany, Platform, SecretRef, Survives, UserSpec, sanitize_name};
 use crate::{Secret, SecretSource, Unknown, UnknownScope};
-
-/// It follows from the topology.
-const CLUSTER_ENABLED: &str = "cluster-enabled";
 
 /// What the reader of a platform has found out about a cache. [`lower_cache`](crate::lower_cache) builds its model.
 ///
@@ -250,6 +248,7 @@ impl ExistingCache {
 
         let defaults = Defaults::for_versions(*target, target.versions);
         let mut stated = StatedParameters::default();
+        // `cluster-enabled` follows from the topology.
         for mut written in all.into_iter().filter(|written| written.name.value != CLUSTER_ENABLED) {
             let directive = parameter_directive(target, &written.name);
             let server_default = directive.and_then(|directive| defaults.get(directive));

@@ -8,6 +8,7 @@ mod property;
 use cachewright_diagnostic::Spanned;
 use cachewright_servers::catalog::Directive;
 use cachewright_servers::catalog::managed::{ManagedService, Parameter, ServiceVersion};
+use cachewright_servers::names::{CLIENT_OUTPUT_BUFFER_LIMIT, MAXMEMORY, REQUIREPASS};
 
 pub use self::existing::{CacheResource, ExistingCache, KeyEffect, OtherKey, StatedParameters};
 pub use self::parameter::{ParameterFamily, WrittenParameter};
@@ -17,7 +18,7 @@ pub(crate) use self::parameter::{
 pub(crate) use self::property::is_database_property;
 pub use self::property::{Persistence, Property, PropertyEntry, PropertyValue};
 use crate::spec::SecretRef;
-use crate::{Deployment, OUTPUT_LIMITS, ServerConfig, Setting, SettingKey, User};
+use crate::{Deployment, ReadConfig, ServerConfig, Setting, SettingKey, User};
 
 #[derive(Debug, Clone)]
 pub struct Managed {
@@ -60,7 +61,7 @@ impl Managed {
     /// and does not document them.
     pub(crate) fn controls(&self, directive: &Directive) -> bool {
         // The limits of replicas are the service's, even if those of the other clients are parameters.
-        let is_parameter = directive.name != OUTPUT_LIMITS
+        let is_parameter = directive.name != CLIENT_OUTPUT_BUFFER_LIMIT
             && self.values.entry(&SettingKey::Setting(directive.name.to_owned())).is_some();
         is_parameter || self.persistence.is_some() && is_database_property(directive.name)
     }
@@ -90,7 +91,7 @@ impl Deployment {
 
     /// `maxmemory` of all shards, in bytes.
     pub fn total_memory(&self) -> Option<u64> {
-        let bytes = self.config_for(self.nodes.first()?).bytes("maxmemory")?;
+        let bytes = self.config_for(self.nodes.first()?).bytes(MAXMEMORY)?;
         Some(bytes.saturating_mul(self.primary_count() as u64))
     }
 
@@ -99,7 +100,7 @@ impl Deployment {
         if self.is_essentials() || !self.platform().capabilities().has_size_steps {
             return None;
         }
-        let bytes = self.config_for(self.nodes.first()?).bytes("maxmemory")?;
+        let bytes = self.config_for(self.nodes.first()?).bytes(MAXMEMORY)?;
         let total = u128::from(bytes) * self.primary_count() as u128;
         // A reported size is rounded up to whole megabytes for each shard, which must not add a tenth.
         let tenths =
@@ -109,7 +110,7 @@ impl Deployment {
 
     /// Those of its users, or else `requirepass`.
     pub fn passwords(&self) -> impl Iterator<Item = &SecretRef> {
-        let requirepass = if self.users.is_empty() { self.shared_settings.get("requirepass") } else { None };
+        let requirepass = if self.users.is_empty() { self.shared_settings.get(REQUIREPASS) } else { None };
         let of_users =
             self.users.iter().flat_map(|user| &user.passwords).map(|password| &password.value.secret);
         of_users.chain(requirepass.and_then(Setting::secret))

@@ -4,9 +4,8 @@ use cachewright_diagnostic::{Diagnostic, Spanned, builtin, closest_match};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::managed::{ManagedService, Parameter, ParameterChange};
 use cachewright_servers::catalog::{Directive, Engine, Target, Version};
+use cachewright_servers::names::CLIENT_OUTPUT_BUFFER_LIMIT;
 use cachewright_servers::value::{BufferLimit, OutputLimits, Value, parse_config_get};
-
-use crate::OUTPUT_LIMITS;
 
 /// A parameter in the words of the service, which are those of `CONFIG GET`.
 #[derive(Debug, Clone)]
@@ -64,7 +63,7 @@ fn output_limit_part<'l, 'n>(
     limits: &'l mut OutputLimits,
     name: &'n str,
 ) -> Option<(&'l mut BufferLimit, &'n str)> {
-    match name.strip_prefix(OUTPUT_LIMITS)?.strip_prefix('-')?.split_once('-')? {
+    match name.strip_prefix(CLIENT_OUTPUT_BUFFER_LIMIT)?.strip_prefix('-')?.split_once('-')? {
         ("normal", field) => Some((limits.normal.as_mut()?, field)),
         ("pubsub", field) => Some((limits.pubsub.as_mut()?, field)),
         _ => None,

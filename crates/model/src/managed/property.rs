@@ -4,10 +4,11 @@ use std::fmt;
 
 use cachewright_diagnostic::Span;
 use cachewright_servers::catalog::{Engine, VersionRange};
+use cachewright_servers::names::{APPENDFSYNC, APPENDONLY, MAXMEMORY, SAVE};
 use cachewright_servers::value::format_size_rounded;
 
-use crate::Deployment;
 use crate::spec::Survives;
+use crate::{Deployment, ReadConfig};
 
 /// What a managed cache has besides its parameters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize, strum::IntoStaticStr)]
@@ -44,8 +45,8 @@ impl Property {
     /// The server's own settings that a service with this property does not take as parameters.
     pub fn settings(self) -> &'static [&'static str] {
         match self {
-            Property::NodeType | Property::Size => &["maxmemory"],
-            Property::Persistence => &["appendfsync", "appendonly", "save"],
+            Property::NodeType | Property::Size => &[MAXMEMORY],
+            Property::Persistence => &[APPENDFSYNC, APPENDONLY, SAVE],
             _ => &[],
         }
     }
@@ -208,8 +209,8 @@ fn known_value(deployment: &Deployment, property: Property) -> Option<(PropertyV
         }
         Property::Persistence => (PropertyValue::Persistence(managed.persistence?), None),
         Property::Size => {
-            let of_plan = deployment.config_for(node).bytes("maxmemory").filter(|bytes| *bytes > 0);
-            let span = deployment.shared_settings.get("maxmemory").and_then(|setting| setting.value_span);
+            let of_plan = deployment.config_for(node).bytes(MAXMEMORY).filter(|bytes| *bytes > 0);
+            let span = deployment.shared_settings.get(MAXMEMORY).and_then(|setting| setting.value_span);
             (deployment.dataset_tenths().map(Tenths).or(of_plan.map(Bytes))?, span)
         }
         Property::Users => return None,

@@ -5,10 +5,12 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use cachewright_diagnostic::{Fact, Span, Spanned};
+use cachewright_servers::names::{BIND, CLUSTER_ENABLED, PORT, REPLICAOF};
 
 use super::{Network, Peer, Peers, ReplicaSet};
 use crate::{
-    Deployment, Host, HostId, Knowledge, Model, Monitor, Node, NodeId, Topology, Unknown, UnknownScope,
+    Deployment, Host, HostId, Knowledge, Model, Monitor, Node, NodeId, ReadConfig, Topology, Unknown,
+    UnknownScope,
 };
 
 /// No rule distinguishes larger numbers of identical nodes.
@@ -49,7 +51,7 @@ impl Peers {
     /// The machine that a file is for: its `bind` address, or loopback if the whole set replicates over that.
     fn machine(&self, set: &ReplicaSet, peer: &Peer) -> Option<IpAddr> {
         let servers = set.servers().map(|index| &self.all[index]);
-        let ports: BTreeSet<_> = servers.clone().map(|server| server.config().number("port")).collect();
+        let ports: BTreeSet<_> = servers.clone().map(|server| server.config().number(PORT)).collect();
         let is_local = peer.sentinel.is_none()
             && !set.replicas.is_empty()
             && ports.len() > set.replicas.len()
@@ -61,7 +63,7 @@ impl Peers {
     fn set_name(&self, set: &ReplicaSet) -> String {
         let first = set.known_primary().or_else(|| Some(set.sentinels.first()?.0));
         first.map(|index| &self.all[index]).map_or_else(String::new, |peer| {
-            if peer.config().bool_equals("cluster-enabled", true) {
+            if peer.config().bool_equals(CLUSTER_ENABLED, true) {
                 peer.name_without_digits()
             } else {
                 peer.name.value.clone()
@@ -139,7 +141,7 @@ impl Peers {
         let members: Vec<usize> = set.servers().collect();
         let may_be_replica = |peer: &Peer| {
             peer.sentinel.is_none()
-                && ((unread == Unread::MayBelong && peer.is_unknown("replicaof"))
+                && ((unread == Unread::MayBelong && peer.is_unknown(REPLICAOF))
                     || peer.replicaof().is_some_and(|address| match self.resolve(peer, &address) {
                         Some((index, _)) => members.contains(&index),
                         None => unread != Unread::Ignore,
@@ -169,7 +171,7 @@ impl Peers {
         // Sentinels make replicas of a workload's other pods at run time, and a cluster assigns them.
         let may_get_replicas = (peer.endpoint.copies > 1
             && self.all.iter().any(|other| other.sentinel.is_some()))
-            || !peer.config().bool_equals("cluster-enabled", false);
+            || !peer.config().bool_equals(CLUSTER_ENABLED, false);
         set.known_primary() == Some(index)
             && peer
                 .runtime
@@ -234,7 +236,7 @@ impl Assembler<'_> {
             ..first.deployment.clone()
         };
         let monitor = set.sentinels.first().and_then(|(index, name)| peers.all[*index].monitor(name));
-        if first.config().bool_equals("cluster-enabled", true) {
+        if first.config().bool_equals(CLUSTER_ENABLED, true) {
             deployment.topology = Topology::Cluster { shards: Vec::new() };
         } else if let Some(monitor) = monitor {
             let sentinel_set = self.add_sentinels(set)?;
@@ -292,8 +294,8 @@ impl Assembler<'_> {
 
     /// Hosts get the same address only if their servers are known to compete for ports.
     fn add_host(&mut self, set: &ReplicaSet, peer: &Peer) -> HostId {
-        let is_first = self.placed.insert(peer.name.span) && !peer.is_unknown("bind");
-        let bind = peer.config().value("bind").map(ToString::to_string).unwrap_or_default();
+        let is_first = self.placed.insert(peer.name.span) && !peer.is_unknown(BIND);
+        let bind = peer.config().value(BIND).map(ToString::to_string).unwrap_or_default();
         let machine = self.peers.machine(set, peer).map(|ip| ip.to_string()).unwrap_or_default();
         let (name, address) = match peer.network() {
             Network::Unknown if is_first && !machine.is_empty() => {

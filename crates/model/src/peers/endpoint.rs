@@ -5,6 +5,10 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use cachewright_diagnostic::{Span, Spanned};
+use cachewright_servers::names::{
+    BIND, CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT, CLUSTER_ANNOUNCE_TLS_PORT, REPLICA_ANNOUNCE_IP,
+    REPLICA_ANNOUNCE_PORT,
+};
 
 use super::{Address, is_host, same_host};
 use crate::runtime::{NetworkMode, PortScope, PublishedPort, Runtime, ServiceAddress};
@@ -22,9 +26,8 @@ const HOST_GATEWAYS: [&str; 6] = [
 ];
 
 /// The settings with which a server gives its peers another address than its own.
-const ANNOUNCED_HOSTS: [&str; 2] = ["replica-announce-ip", "cluster-announce-ip"];
-const ANNOUNCED_PORTS: [&str; 3] =
-    ["replica-announce-port", "cluster-announce-port", "cluster-announce-tls-port"];
+const ANNOUNCED_HOSTS: [&str; 2] = [REPLICA_ANNOUNCE_IP, CLUSTER_ANNOUNCE_IP];
+const ANNOUNCED_PORTS: [&str; 3] = [REPLICA_ANNOUNCE_PORT, CLUSTER_ANNOUNCE_PORT, CLUSTER_ANNOUNCE_TLS_PORT];
 
 /// What the [`Resolver`](super::Resolver) knows about one server.
 #[derive(Debug, Clone)]
@@ -179,7 +182,7 @@ impl Endpoint {
             };
             arguments(setting?).into_iter().next()
         });
-        let bind = node.setting("bind").into_iter().flat_map(arguments);
+        let bind = node.setting(BIND).into_iter().flat_map(arguments);
         endpoint.bind = bind.map(|address| address.trim_start_matches('-').to_owned()).collect();
         endpoint
     }

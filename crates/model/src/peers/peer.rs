@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use cachewright_diagnostic::{Span, Spanned};
+use cachewright_servers::names::{BIND, PORT};
 use cachewright_servers::value::Value;
 
 use super::{Address, Endpoint, Network};
 use crate::runtime::Runtime;
-use crate::{Deployment, EffectiveConfig, Knowledge, Model, Monitor, Node, Topology};
+use crate::{Deployment, EffectiveConfig, Knowledge, Model, Monitor, Node, ReadConfig, Topology};
 
 #[derive(Debug, Clone)]
 pub struct Peer {
@@ -70,7 +71,7 @@ impl Peer {
 
     /// The address in `bind` that shows which machine a file is for.
     pub(super) fn bound_ip(&self) -> Option<IpAddr> {
-        let Value::Addresses(addresses) = self.config().value("bind")? else { return None };
+        let Value::Addresses(addresses) = self.config().value(BIND)? else { return None };
         let ips = addresses.iter().filter_map(|address| str::from_utf8(address).ok()?.parse::<IpAddr>().ok());
         let specific: Vec<IpAddr> = ips.filter(|ip| !ip.is_loopback() && !ip.is_unspecified()).collect();
         // Of several addresses, one may exist on every machine.
@@ -92,6 +93,6 @@ impl Peer {
     /// Whether both are meant to run, as opposed to being two variants of one file.
     pub(super) fn runs_beside(&self, other: &Peer) -> bool {
         let differs = |name: &&str| self.config().value(name) != other.config().value(name);
-        self.runtime.is_some() || self.is_sibling_of(other) || ["port", "bind"].iter().any(differs)
+        self.runtime.is_some() || self.is_sibling_of(other) || [PORT, BIND].iter().any(differs)
     }
 }

@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use cachewright_servers::catalog::{Target, directives, memcached, sentinel};
+use cachewright_servers::names::{ACLFILE, CLUSTER_ENABLED, DATABASES, DIR, LOADMODULE};
 use cachewright_servers::value::{Value, option_value_to_stat, parse_size};
 
 use super::defaults::{DETAIL_ENABLED, is_shorthand};
 use super::key::Definition;
-use super::modules::{LOADMODULE, ModuleDifference, compare_modules};
+use super::modules::{ModuleDifference, compare_modules};
 use super::{ConfigEntry, ConfigValue, Rest, ServerConfig, SettingKey, UnknownValue, ValueOrigin};
 use crate::users::{UserDifference, compare_users};
-use crate::{NodeKind, Property, PropertyEntry, PropertyValue};
+use crate::{NodeKind, Property, PropertyEntry, PropertyValue, ReadConfig};
 
 /// How two servers differ.
 #[derive(Debug, Clone)]
@@ -59,8 +60,8 @@ pub fn compare<'c>(old: &'c ServerConfig, new: &'c ServerConfig) -> Differences<
     if old.target != new.target || new.kind == NodeKind::Memcached {
         keys.extend(keys_with_defaults(old, new));
     }
-    if keys.contains(&SettingKey::Setting("cluster-enabled".to_owned())) {
-        keys.insert(SettingKey::Setting("databases".to_owned()));
+    if keys.contains(&SettingKey::Setting(CLUSTER_ENABLED.to_owned())) {
+        keys.insert(SettingKey::Setting(DATABASES.to_owned()));
     }
     // These show as the modules and options that they stand for.
     keys.retain(|key| match key.definition(&new.target) {
@@ -173,8 +174,8 @@ impl ServerConfig {
     /// Whether the setting is a path, and both mean the same by it: `/data/` is `/data`, which a server reports.
     fn has_same_path(&self, other: &ServerConfig, key: &SettingKey) -> bool {
         let path = |config: &ServerConfig| match key.name() {
-            "dir" => config.text("dir").map(PathBuf::from),
-            "aclfile" => config.acl_path(),
+            DIR => config.text(DIR).map(PathBuf::from),
+            ACLFILE => config.acl_path(),
             _ => None,
         };
         path(self).is_some_and(|own| path(other) == Some(own))

@@ -2,6 +2,10 @@
 
 use cachewright_servers::catalog::memcached::{self, MemcachedOption, OptionValue, StatFormat};
 use cachewright_servers::catalog::{Directive, MissingFeatureBehavior, RepeatBehavior};
+use cachewright_servers::names::{
+    EXT_COMPACT_UNDER, EXT_DROP_UNDER, EXT_PATH, NO_LRU_MAINTAINER, NO_MODERN, PORT, PROTECTED_MODE,
+    TEMPORARY_TTL,
+};
 use cachewright_servers::value::{Defaults, Value, option_value, option_value_from_stat};
 
 use super::key::Definition;
@@ -15,14 +19,8 @@ static SENTINEL_PORT: Value = Value::Integer(26379);
 /// `initSentinelConfig` in sentinel.c turns it off.
 static SENTINEL_PROTECTED_MODE: Value = Value::Bool(false);
 
-/// This option changes the defaults of others (`NO_MODERN` in memcached.c).
-const NO_MODERN: &str = "no_modern";
-
 /// If not set, these depend on the size of the storage (`storage_check_config` in storage.c).
-const STORAGE_DEPENDENT: [&str; 2] = ["ext_compact_under", "ext_drop_under"];
-
-/// Gives short-lived items a segment of their own. Without the option there is none, whatever its row says.
-pub(super) const TEMPORARY_TTL: &str = "temporary_ttl";
+const STORAGE_DEPENDENT: [&str; 2] = [EXT_COMPACT_UNDER, EXT_DROP_UNDER];
 
 /// Rows of `stats settings` that no option sets, but that commands change (`process_lru_command` and
 /// `process_stats_detail` in `proto_text.c`).
@@ -36,8 +34,8 @@ pub(crate) fn default_value(
     directive: &Directive,
 ) -> Option<&'static Value> {
     match (kind, directive.name) {
-        (NodeKind::Sentinel, "port") => Some(&SENTINEL_PORT),
-        (NodeKind::Sentinel, "protected-mode") => Some(&SENTINEL_PROTECTED_MODE),
+        (NodeKind::Sentinel, PORT) => Some(&SENTINEL_PORT),
+        (NodeKind::Sentinel, PROTECTED_MODE) => Some(&SENTINEL_PROTECTED_MODE),
         _ => defaults.get(directive),
     }
 }
@@ -55,9 +53,7 @@ impl ServerConfig {
                 None => self.option_default(option),
             },
             Definition::NotInCatalog if self.kind == NodeKind::Memcached => match key.name() {
-                LRU_SEGMENTED if self.has_option(NO_MODERN) || self.has_option("no_lru_maintainer") => {
-                    VARYING
-                }
+                LRU_SEGMENTED if self.has_option(NO_MODERN) || self.has_option(NO_LRU_MAINTAINER) => VARYING,
                 LRU_SEGMENTED => ConfigValue::Known(Value::Bool(true)),
                 // `-D` turns on statistics by key prefix.
                 DETAIL_ENABLED => ConfigValue::Known(Value::Bool(self.has_option("D"))),
@@ -88,9 +84,11 @@ impl ServerConfig {
 
     fn option_default(&self, option: &MemcachedOption) -> ConfigValue {
         let Some(facts) = option.revisions_in(self.target.versions).last() else { return VARYING };
+        // `no_modern` changes the defaults of other options (`NO_MODERN` in memcached.c).
         let is_varying = self.has_option(NO_MODERN) && facts.stat.is_some()
-            || self.has_option("ext_path") && STORAGE_DEPENDENT.contains(&option.name);
+            || self.has_option(EXT_PATH) && STORAGE_DEPENDENT.contains(&option.name);
         match facts.default {
+            // Without the option, short-lived items have no segment of their own, whatever its row says.
             _ if option.name == TEMPORARY_TTL => ConfigValue::Known(Value::Bool(false)),
             Some(_) if is_varying => VARYING,
             Some(text) => ConfigValue::Known(option_value(facts, text)),

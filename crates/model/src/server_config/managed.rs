@@ -1,13 +1,14 @@
 //! The configuration of a cache on a managed service: its parameters, its properties and its users.
 
 use cachewright_servers::catalog::{Target, directive};
+use cachewright_servers::names::{CLIENT_OUTPUT_BUFFER_LIMIT, REQUIREPASS};
 use cachewright_servers::value::{Defaults, Value};
 
 use super::spec::{origin_of, resolve};
 use super::{ConfigEntry, ConfigValue, Rest, ServerConfig, SettingKey, UnknownValue, ValueOrigin};
 use crate::managed::{output_limit, parameter_directive, set_output_limit};
 use crate::users::Users;
-use crate::{AnyNode, NodeKind, OUTPUT_LIMITS, Property, SecretSource};
+use crate::{AnyNode, NodeKind, Property, ReadConfig, SecretSource};
 
 /// Why a part of an existing cache is unknown.
 pub const NOT_REPORTED: &str = "the service does not report it, or a spec cannot express it";
@@ -36,7 +37,7 @@ impl ServerConfig {
         } else if managed.unknown.contains(&Property::Password) && deployment.users.is_empty() {
             // The property already says that the only user is unknown.
             config.users = Users::default();
-            config.insert(SettingKey::setting(&target, "requirepass"), hidden());
+            config.insert(SettingKey::setting(&target, REQUIREPASS), hidden());
         }
         Some(config)
     }
@@ -58,29 +59,29 @@ impl ServerConfig {
             }
         }
         // With users, the service gets their passwords instead.
-        let requirepass = if node.deployment.users.is_empty() { node.setting("requirepass") } else { None };
+        let requirepass = if node.deployment.users.is_empty() { node.setting(REQUIREPASS) } else { None };
         let entry = match requirepass.and_then(|setting| Some((setting.secret()?, origin_of(setting)))) {
             Some((reference, origin)) => ConfigEntry::new(resolve(reference, secrets), origin),
             None => ConfigEntry::new(ConfigValue::Unset, ValueOrigin::Default),
         };
-        self.insert(SettingKey::setting(&self.target, "requirepass"), entry);
+        self.insert(SettingKey::setting(&self.target, REQUIREPASS), entry);
     }
 
     /// The limits of the parameters so far, and the server's defaults for the others.
     fn output_limits(&self) -> Option<&Value> {
-        match self.entry(&SettingKey::setting(&self.target, OUTPUT_LIMITS)) {
+        match self.entry(&SettingKey::setting(&self.target, CLIENT_OUTPUT_BUFFER_LIMIT)) {
             Some(entry) => entry.value.known(),
             None => {
                 let defaults = Defaults::for_versions(self.target, self.target.versions);
-                defaults.get(directive(self.target, OUTPUT_LIMITS)?)
+                defaults.get(directive(self.target, CLIENT_OUTPUT_BUFFER_LIMIT)?)
             }
         }
     }
 
     /// The setting that a parameter is, or is a part of.
     pub(crate) fn parameter_key(&self, name: &str) -> SettingKey {
-        if name.starts_with(OUTPUT_LIMITS) {
-            return SettingKey::setting(&self.target, OUTPUT_LIMITS);
+        if name.starts_with(CLIENT_OUTPUT_BUFFER_LIMIT) {
+            return SettingKey::setting(&self.target, CLIENT_OUTPUT_BUFFER_LIMIT);
         }
         self.own_key(name)
     }

@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 
 use cachewright_servers::catalog::memcached::StatFormat;
 use cachewright_servers::catalog::{Target, VersionRange};
+use cachewright_servers::names::{ACLFILE, CLUSTER_ENABLED, DAEMONIZE, DIR, PIDFILE};
 use cachewright_servers::value::{Defaults, Value, option_value, runtime_value, sentinel_value};
 
 pub use self::compare::{Differences, PropertyDifference, SettingDifference, compare};
@@ -28,8 +29,9 @@ pub use self::key::SettingKey;
 pub use self::managed::NOT_REPORTED;
 pub use self::modules::{Module, ModuleDifference};
 pub use self::reported::{hidden_directives, is_reported};
+use crate::read_config::catalog_value;
 use crate::users::Users;
-use crate::{NodeKind, Property, PropertyEntry, Secret};
+use crate::{NodeKind, Property, PropertyEntry, ReadConfig, Secret};
 
 /// The settings, users and modules of a server, a sentinel or a memcached. `Debug` shows no passwords.
 #[derive(Debug, Clone)]
@@ -146,51 +148,10 @@ impl ServerConfig {
         self.get(&SettingKey::setting(&self.target, name))
     }
 
-    /// `None` if the setting is unknown, unset, a password or several lines.
-    pub fn value(&self, name: &str) -> Option<Value> {
-        if let ConfigValue::Known(value) = self.setting(name).value { Some(value) } else { None }
-    }
-
-    pub fn boolean(&self, name: &str) -> Option<bool> {
-        self.value(name)?.as_bool()
-    }
-
-    /// An integer, or a size in bytes. `None` also if it does not fit into `T`.
-    pub fn number<T: TryFrom<i128>>(&self, name: &str) -> Option<T> {
-        T::try_from(self.value(name)?.as_number()?).ok()
-    }
-
-    /// A string, such as a path. `None` also if it is empty.
-    pub fn text(&self, name: &str) -> Option<String> {
-        match self.value(name)? {
-            Value::Text(text) if !text.is_empty() => String::from_utf8(text).ok(),
-            _ => None,
-        }
-    }
-
     /// Its ACL file. A server opens that after it has changed to `dir`, so a relative path starts there.
     pub fn acl_path(&self) -> Option<PathBuf> {
-        let file = self.text("aclfile")?;
-        Some(Path::new(&self.text("dir")?).join(file))
-    }
-
-    /// Whether a directive that takes several flags has this one.
-    pub fn has_flag(&self, name: &str, flag: &str) -> bool {
-        matches!(self.value(name), Some(Value::Flags(flags)) if flags.contains(&flag))
-    }
-
-    /// Whether it has save points. `None` if that is not known.
-    pub fn saves_snapshots(&self) -> Option<bool> {
-        if let Value::Save(points) = self.value("save")? { Some(!points.is_empty()) } else { None }
-    }
-
-    /// Whether it writes its data to files. `None` if that is not known.
-    pub fn persists(&self) -> Option<bool> {
-        match (self.kind, self.boolean("appendonly"), self.saves_snapshots()) {
-            (NodeKind::Sentinel | NodeKind::Memcached, ..) | (_, Some(false), Some(false)) => Some(false),
-            (_, Some(true), _) | (_, _, Some(true)) => Some(true),
-            _ => None,
-        }
+        let file = self.text(ACLFILE)?;
+        Some(Path::new(&self.text(DIR)?).join(file))
     }
 
     /// Why a running server did not report all of its settings, if it did not.
@@ -246,14 +207,32 @@ impl ServerConfig {
         };
         let value = match (key.name(), &entry.value) {
             // It then uses a path that is compiled in (`createPidFile`, server.c).
-            ("pidfile", ConfigValue::Known(Value::Text(path))) if path.is_empty() && is_on("daemonize") => {
+            (PIDFILE, ConfigValue::Known(Value::Text(path))) if path.is_empty() && is_on(DAEMONIZE) => {
                 ConfigValue::Unknown(UnknownValue::VaryingDefault)
             }
-            (name, ConfigValue::Known(value)) if is_on("cluster-enabled") => {
+            (name, ConfigValue::Known(value)) if is_on(CLUSTER_ENABLED) => {
                 ConfigValue::Known(runtime_value(name, value, true, &self.target))
             }
             _ => return entry,
         };
         ConfigEntry { value, ..entry }
+    }
+}
+
+impl ReadConfig for ServerConfig {
+    type Value = Value;
+    type Text = String;
+
+    fn kind(&self) -> NodeKind {
+        self.kind
+    }
+
+    /// `None` if the setting is unknown, unset, a password or several lines.
+    fn value(&self, name: &str) -> Option<Value> {
+        if let ConfigValue::Known(value) = self.setting(name).value { Some(value) } else { None }
+    }
+
+    fn text(&self, name: &str) -> Option<String> {
+        catalog_value(self, name)?.as_text().map(str::to_owned)
     }
 }

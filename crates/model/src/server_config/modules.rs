@@ -5,12 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::Span;
 use cachewright_servers::catalog::module::canonical_name;
 use cachewright_servers::catalog::{Feature, Modules};
+use cachewright_servers::names::{INCLUDE, LOADMODULE};
 use cachewright_servers::value::Value;
 
 use super::key::Definition;
 use super::{ConfigValue, ServerConfig, SettingKey, UnknownValue, ValueOrigin};
-
-pub(super) const LOADMODULE: &str = "loadmodule";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Module {
@@ -70,7 +69,7 @@ impl ServerConfig {
             return Some(self.modules_of_lines().unwrap_or_else(by_name));
         }
         // An included file may load more.
-        if self.entry(&SettingKey::Setting("include".to_owned())).is_some() {
+        if self.entry(&SettingKey::Setting(INCLUDE.to_owned())).is_some() {
             return None;
         }
         self.bundled_modules.as_ref()?;

@@ -3,19 +3,17 @@
 use std::collections::BTreeMap;
 
 use cachewright_servers::catalog::memcached::{self, OptionValue, StatFormat};
-use cachewright_servers::catalog::sentinel;
 use cachewright_servers::catalog::{
-    ConfigGetVisibility, Directive, MissingFeatureBehavior, Target, Version, directives,
+    ConfigGetVisibility, Directive, MissingFeatureBehavior, Target, Version, directives, sentinel,
 };
+use cachewright_servers::names::{LOGLEVEL, MONITOR, TEMPORARY_TTL};
 use cachewright_servers::value::{Value, option_value, option_value_from_stat, parse_config_get};
 
-use super::defaults::{DETAIL_ENABLED, LRU_SEGMENTED, TEMPORARY_TTL, is_shorthand};
+use super::defaults::{DETAIL_ENABLED, LRU_SEGMENTED, is_shorthand};
 use super::key::Definition;
 use super::{ConfigEntry, ConfigValue, Rest, ServerConfig, SettingKey, UnknownValue, ValueOrigin};
 use crate::{NodeKind, Setting};
 
-/// The only directive of redis.conf that `SENTINEL CONFIG GET` reports.
-const LOGLEVEL: &str = "loglevel";
 const SENTINEL_LOGLEVEL_SINCE: Version = Version::new(7, 2, 0);
 
 /// How `stats settings` prints a path or an address that is not set.
@@ -49,6 +47,7 @@ fn is_definition_reported(kind: NodeKind, target: &Target, definition: &Definiti
     let version = target.versions.last;
     match *definition {
         Definition::Directive(directive) if kind == NodeKind::Sentinel => {
+            // The only directive of redis.conf that `SENTINEL CONFIG GET` reports.
             directive.name == LOGLEVEL && version >= SENTINEL_LOGLEVEL_SINCE
         }
         Definition::Directive(directive) => directive.at(version).is_some_and(|facts| {
@@ -142,7 +141,7 @@ impl ServerConfig {
                 continue;
             };
             let names: &[&str] =
-                if directive.name == "monitor" { &["ip", "port", "quorum"] } else { &[facts.name] };
+                if directive.name == MONITOR { &["ip", "port", "quorum"] } else { &[facts.name] };
             // Scripts are only listed if they are set.
             let args: Option<Vec<Vec<u8>>> =
                 names.iter().map(|name| Some(fields.get(*name)?.clone().into_bytes())).collect();

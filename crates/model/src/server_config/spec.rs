@@ -2,12 +2,15 @@
 
 use cachewright_diagnostic::Span;
 use cachewright_servers::catalog::Target;
+use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, AUTH_PASS, AUTH_USER, MONITOR, REPLICAOF, USER};
 use cachewright_servers::value::Value;
 
 use super::{ConfigEntry, ConfigValue, Module, ServerConfig, SettingKey, ValueOrigin};
 use crate::spec::SecretRef;
 use crate::users::{AclDialect, Users};
-use crate::{AnyNode, Deployment, Derivation, Model, Node, NodeKind, Origin, SecretSource, Setting};
+use crate::{
+    AnyNode, Deployment, Derivation, Model, Node, NodeKind, Origin, ReadConfig, SecretSource, Setting,
+};
 
 impl ServerConfig {
     /// What a node has after a start with its rendered files, or on its managed service. `target` need not be the
@@ -43,7 +46,7 @@ impl ServerConfig {
 
     /// How this server reads ACL rules.
     pub fn acl_dialect(&self) -> AclDialect {
-        let channels = self.value("acl-pubsub-default");
+        let channels = self.value(ACL_PUBSUB_DEFAULT);
         AclDialect::new(self.target.catalog, self.target.versions.last, channels.as_ref())
     }
 }
@@ -67,7 +70,7 @@ impl NodeReader<'_> {
         }
         self.config.set(key.clone(), lines, origin);
         // These lines have the hashes of passwords.
-        if key.name() == "user" {
+        if key.name() == USER {
             self.config.mark_confidential(&key);
         }
     }
@@ -91,7 +94,7 @@ impl NodeReader<'_> {
             && primary != index
             && let Some(primary) = deployment.nodes.get(primary)
         {
-            let key = SettingKey::setting(&self.config.target, "replicaof");
+            let key = SettingKey::setting(&self.config.target, REPLICAOF);
             self.add_from_topology(key, &self.address(deployment, primary), node.span);
         }
     }
@@ -106,14 +109,14 @@ impl NodeReader<'_> {
             if let Some(primary) = deployment.nodes.get(primary) {
                 let [host, port] = self.address(deployment, primary);
                 let args = [host, port, monitor.quorum.value.to_string()];
-                self.add_from_topology(key("monitor"), &args, monitor.quorum.span);
+                self.add_from_topology(key(MONITOR), &args, monitor.quorum.span);
             }
             if let Some(login) = &set.auth {
                 let written = |span| ValueOrigin::Written(Some(span));
-                self.add_secret(key("auth-pass"), &login.password.value, written(login.password.span));
+                self.add_secret(key(AUTH_PASS), &login.password.value, written(login.password.span));
                 if let Some(user) = &login.user {
                     let name = words(std::slice::from_ref(&user.value));
-                    self.config.set(key("auth-user"), vec![name], written(user.span));
+                    self.config.set(key(AUTH_USER), vec![name], written(user.span));
                 }
             }
             // The settings of the deployment take precedence over the login of the sentinel set.

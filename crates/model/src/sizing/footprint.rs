@@ -9,10 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::catalog::memcached::option;
+use cachewright_servers::names::{
+    APPENDONLY, DUAL_CHANNEL_REPLICATION_ENABLED, MAXMEMORY, MEMORY_LIMIT, REPL_BACKLOG_SIZE,
+    REPL_DISKLESS_LOAD, REPL_RDB_CHANNEL, REPLICA_FULL_SYNC_BUFFER_LIMIT, REPLICA_IGNORE_MAXMEMORY, SAVE,
+};
 use cachewright_servers::value::{Value, format_size_rounded};
 
 use crate::failover::{can_be_primary, replication_groups};
-use crate::{Deployment, Host, HostId, Model, Node};
+use crate::{Deployment, Host, HostId, Model, Node, ReadConfig};
 
 /// Resident memory of an empty server in addition to its used memory: 9 to 14 MB, measured on Redis 6.0.16 to 8.0.6
 /// and Valkey 8.0.1 to 9.1.2 with jemalloc.
@@ -78,8 +82,8 @@ impl MemoryUse {
     /// Its name for tables.
     pub const fn title(self) -> &'static str {
         match self {
-            MemoryUse::Maxmemory => "maxmemory",
-            MemoryUse::MemoryLimit => "memory-limit",
+            MemoryUse::Maxmemory => MAXMEMORY,
+            MemoryUse::MemoryLimit => MEMORY_LIMIT,
             MemoryUse::Process => "the processes",
             MemoryUse::Allocator => "allocator, 5%",
             MemoryUse::CopyOnWrite => "copied in a save",
@@ -257,7 +261,7 @@ fn add_sentinels<'m>(model: &'m Model, set: &'m Deployment, machines: &mut Footp
 }
 
 fn add_memcached<'m>(model: &'m Model, deployment: &'m Deployment, machines: &mut FootprintsByAddress<'m>) {
-    if ["memory-limit", "config", "profiles"].iter().any(|name| deployment.invalid_settings.contains(*name)) {
+    if [MEMORY_LIMIT, "config", "profiles"].iter().any(|name| deployment.invalid_settings.contains(*name)) {
         return;
     }
     let owner = deployment.name.value.as_str();
@@ -275,10 +279,10 @@ fn add_memcached<'m>(model: &'m Model, deployment: &'m Deployment, machines: &mu
 
 /// The megabytes of a memcached's `memory-limit`, and where they are set.
 fn memory_limit(deployment: &Deployment, node: &Node) -> Option<(u64, Option<Span>)> {
-    if let Some(setting) = node.overrides.get("memory-limit") {
+    if let Some(setting) = node.overrides.get(MEMORY_LIMIT) {
         return Some((setting.first_arg()?.parse().ok()?, setting.origin.span()));
     }
-    let default_limit = option("memory-limit")?.at(deployment.target.versions.last)?.default?;
+    let default_limit = option(MEMORY_LIMIT)?.at(deployment.target.versions.last)?.default?;
     Some((default_limit.parse().ok()?, None))
 }
 
@@ -356,12 +360,11 @@ impl<'m> Estimator<'m> {
     fn dataset_limit(&self, shard: &[&'m Node], node: &'m Node) -> Option<(u64, Option<Span>)> {
         let limit = |node: &'m Node| {
             let span =
-                self.servers.config_for(node).setting("maxmemory").and_then(|setting| setting.origin.span());
-            Some((self.servers.config_for(node).bytes("maxmemory")?, span))
+                self.servers.config_for(node).setting(MAXMEMORY).and_then(|setting| setting.origin.span());
+            Some((self.servers.config_for(node).bytes(MAXMEMORY)?, span))
         };
         let configured = limit(node)?;
-        if shard.len() == 1 || self.servers.config_for(node).boolean("replica-ignore-maxmemory") != Some(true)
-        {
+        if shard.len() == 1 || self.servers.config_for(node).boolean(REPLICA_IGNORE_MAXMEMORY) != Some(true) {
             return Some(configured);
         }
 
@@ -385,7 +388,7 @@ impl<'m> Estimator<'m> {
         footprint.add(owner, MemoryUse::Process, PROCESS_BYTES, None);
         footprint.add(owner, MemoryUse::Allocator, dataset_bytes / ALLOCATOR_OVERHEAD_DIVISOR, None);
         let uses_swapdb =
-            is_replicated && self.servers.config_for(node).enum_value("repl-diskless-load") == Some("swapdb");
+            is_replicated && self.servers.config_for(node).enum_value(REPL_DISKLESS_LOAD) == Some("swapdb");
         if uses_swapdb {
             footprint.add(owner, MemoryUse::SwapdbOldDataset, dataset_bytes, None);
         } else if self.forks_to_persist(node) {
@@ -396,7 +399,7 @@ impl<'m> Estimator<'m> {
             let configured = self
                 .servers
                 .config_for(node)
-                .bytes("replica-full-sync-buffer-limit")
+                .bytes(REPLICA_FULL_SYNC_BUFFER_LIMIT)
                 .filter(|configured| *configured > 0);
             footprint.add(
                 owner,
@@ -406,7 +409,7 @@ impl<'m> Estimator<'m> {
             );
         }
 
-        let aof_enabled = self.servers.config_for(node).boolean("appendonly") == Some(true);
+        let aof_enabled = self.servers.config_for(node).boolean(APPENDONLY) == Some(true);
         // Redis 7.0 both shared the replication buffer and removed the AOF rewrite buffer.
         let has_rewrite_buffer = aof_enabled && !self.has_shared_replication_buffer();
         if has_rewrite_buffer && let Some(rate) = self.write_rate {
@@ -422,12 +425,12 @@ impl<'m> Estimator<'m> {
         dataset_bytes: u64,
         replicas: usize,
     ) {
-        let uses_swapdb = self.servers.config_for(node).enum_value("repl-diskless-load") == Some("swapdb");
+        let uses_swapdb = self.servers.config_for(node).enum_value(REPL_DISKLESS_LOAD) == Some("swapdb");
         if !self.forks_to_persist(node) && !uses_swapdb {
             self.add_copy_on_write(footprint, dataset_bytes);
         }
         let (Some(hard), Some(backlog)) =
-            (self.replica_output_hard_limit(node), self.servers.config_for(node).bytes("repl-backlog-size"))
+            (self.replica_output_hard_limit(node), self.servers.config_for(node).bytes(REPL_BACKLOG_SIZE))
         else {
             return;
         };
@@ -453,8 +456,8 @@ impl<'m> Estimator<'m> {
 
     /// Whether the server forks on its own, to save or to rewrite its append-only file.
     fn forks_to_persist(&self, node: &'m Node) -> bool {
-        let points = matches!(self.servers.config_for(node).value("save"), Some(Value::Save(points)) if !points.is_empty());
-        points || self.servers.config_for(node).boolean("appendonly") == Some(true)
+        let points = matches!(self.servers.config_for(node).value(SAVE), Some(Value::Save(points)) if !points.is_empty());
+        points || self.servers.config_for(node).boolean(APPENDONLY) == Some(true)
     }
 
     /// Whether a replica buffers new writes itself while it loads a snapshot.
@@ -469,7 +472,7 @@ impl<'m> Estimator<'m> {
 
 /// Whether snapshots use a separate connection, while replicas buffer new writes themselves.
 pub fn uses_dual_channel_sync<'m>(servers: &'m Deployment, node: &'m Node) -> bool {
-    let names = ["repl-rdb-channel", "dual-channel-replication-enabled"];
+    let names = [REPL_RDB_CHANNEL, DUAL_CHANNEL_REPLICATION_ENABLED];
     names.into_iter().any(|name| servers.config_for(node).boolean(name) == Some(true))
 }
 

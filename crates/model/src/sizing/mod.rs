@@ -29,6 +29,7 @@ use std::iter::Sum;
 
 use cachewright_diagnostic::Spanned;
 use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::names::{MAXMEMORY, MEMORY_LIMIT, REPL_BACKLOG_SIZE};
 use cachewright_servers::value::format_bytes;
 
 use self::group::KeyGroup;
@@ -38,7 +39,7 @@ pub use self::savings::savings;
 use self::slabs::Slabs;
 use self::table::Table;
 use crate::spec::Allocator;
-use crate::{Deployment, Keyspace, Model, Topology};
+use crate::{Deployment, Keyspace, Model, ReadConfig, Topology};
 
 const SLOTS: f64 = 16_384.0;
 
@@ -228,7 +229,7 @@ fn size_redis<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing
     let configs = || deployment.configs();
     let has_replicas = deployment.nodes.len() > deployment.primary_count();
     let backlog = if has_replicas {
-        configs().filter_map(|config| config.bytes("repl-backlog-size")).max().unwrap_or(0)
+        configs().filter_map(|config| config.bytes(REPL_BACKLOG_SIZE)).max().unwrap_or(0)
     } else {
         0
     };
@@ -238,7 +239,7 @@ fn size_redis<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing
 
     Some(Sizing {
         deployment: &deployment.name,
-        limit: configs().filter_map(|config| config.bytes("maxmemory")).filter(|limit| *limit > 0).min(),
+        limit: configs().filter_map(|config| config.bytes(MAXMEMORY)).filter(|limit| *limit > 0).min(),
         primaries: deployment.primary_count(),
         keyspaces,
         unknown,
@@ -264,7 +265,7 @@ fn size_memcached<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Si
         per_key: Estimate::new(|bound| bytes(keyspace, bound).iter().sum::<f64>() / keys(keyspace) as f64),
         missing: assumptions::missing(keyspace),
     });
-    let limits = deployment.nodes.iter().filter_map(|node| slabs::number(deployment, node, "memory-limit"));
+    let limits = deployment.nodes.iter().filter_map(|node| slabs::number(deployment, node, MEMORY_LIMIT));
     Some(Sizing {
         deployment: &deployment.name,
         limit: limits

@@ -1,12 +1,17 @@
 //! What keys and values cost on Redis and Valkey, after clients have written them one element at a time.
 
+use cachewright_servers::names::{
+    HLL_SPARSE_MAX_BYTES, LIST_MAX_ZIPLIST_SIZE, MAXMEMORY, MAXMEMORY_POLICY, SET_MAX_INTSET_ENTRIES,
+    STREAM_NODE_MAX_BYTES, STREAM_NODE_MAX_ENTRIES,
+};
+
 use super::allocator::{growable_sds, sds};
 use super::group::{Element, Key, KeyGroup};
 use super::layout::{Collection, Growth, KeyStorage, Layout, Packing};
 use super::packed::{Nodes, intset};
 use super::table::{Table, poisson_mean};
-use crate::EffectiveConfig;
 use crate::spec::{Allocator, DataType, Scores};
+use crate::{EffectiveConfig, ReadConfig};
 
 const OBJECT_BYTES: u64 = 16;
 const TTL_BYTES: u64 = 8;
@@ -62,7 +67,7 @@ impl Store {
             value: number(&format!("{prefix}-value"), 64),
         };
         let unless_zero = |limit| if limit == 0 { u64::MAX } else { limit };
-        let policy = config.enum_value("maxmemory-policy").unwrap_or_default();
+        let policy = config.enum_value(MAXMEMORY_POLICY).unwrap_or_default();
         let target = config.deployment.target;
         Store {
             layout: Layout::new(target.engine, target.versions.last),
@@ -70,18 +75,18 @@ impl Store {
             hash: limits("hash-max-ziplist", 512),
             set: limits("set-max-listpack", 128),
             zset: limits("zset-max-ziplist", 128),
-            max_intset_entries: number("set-max-intset-entries", 512),
-            list_node: match config.number("list-max-ziplist-size").unwrap_or(-2) {
+            max_intset_entries: number(SET_MAX_INTSET_ENTRIES, 512),
+            list_node: match config.number(LIST_MAX_ZIPLIST_SIZE).unwrap_or(-2) {
                 level @ ..0 => Limits { entries: u64::MAX, value: 2048 << (-level).min(5) },
                 entries => Limits { entries: entries as u64, value: LIST_NODE_LIMIT },
             },
             stream_node: Limits {
-                entries: unless_zero(number("stream-node-max-entries", 100)),
-                value: unless_zero(number("stream-node-max-bytes", 4096)).min(1 << 24),
+                entries: unless_zero(number(STREAM_NODE_MAX_ENTRIES, 100)),
+                value: unless_zero(number(STREAM_NODE_MAX_BYTES, 4096)).min(1 << 24),
             },
-            max_sparse_bytes: number("hll-sparse-max-bytes", 3000),
+            max_sparse_bytes: number(HLL_SPARSE_MAX_BYTES, 3000),
             // Shared objects have no access time of their own.
-            shares_integers: number("maxmemory", 0) == 0
+            shares_integers: number(MAXMEMORY, 0) == 0
                 || !(policy.ends_with("lru") || policy.ends_with("lfu")),
         }
     }

@@ -1,5 +1,10 @@
 //! Finds keyspaces that would be much smaller with higher limits for the compact encoding.
 
+use cachewright_servers::names::{
+    HASH_MAX_ZIPLIST_ENTRIES, HASH_MAX_ZIPLIST_VALUE, SET_MAX_LISTPACK_ENTRIES, SET_MAX_LISTPACK_VALUE,
+    ZSET_MAX_ZIPLIST_ENTRIES, ZSET_MAX_ZIPLIST_VALUE,
+};
+
 use super::redis::{Limits, Store};
 use super::{Bound, assumptions, bytes_per_entry, known_and_unknown, stores};
 use crate::spec::DataType;
@@ -48,12 +53,12 @@ fn saving<'m>(store: &Store, keyspace: &'m Keyspace) -> Option<Saving<'m>> {
     };
     let mut raised = store.clone();
     let (limits, [entries, value]) = match shape.data_type {
-        DataType::Hash => (&mut raised.hash, ["hash-max-ziplist-entries", "hash-max-ziplist-value"]),
+        DataType::Hash => (&mut raised.hash, [HASH_MAX_ZIPLIST_ENTRIES, HASH_MAX_ZIPLIST_VALUE]),
         DataType::Zset | DataType::Geo => {
-            (&mut raised.zset, ["zset-max-ziplist-entries", "zset-max-ziplist-value"])
+            (&mut raised.zset, [ZSET_MAX_ZIPLIST_ENTRIES, ZSET_MAX_ZIPLIST_VALUE])
         }
         DataType::Set if !shape.is_numeric => {
-            (&mut raised.set, ["set-max-listpack-entries", "set-max-listpack-value"])
+            (&mut raised.set, [SET_MAX_LISTPACK_ENTRIES, SET_MAX_LISTPACK_VALUE])
         }
         _ => return None,
     };

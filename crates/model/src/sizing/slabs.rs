@@ -1,6 +1,7 @@
 //! What items cost on memcached (items.c, slabs.c).
 
 use cachewright_servers::catalog::memcached::option;
+use cachewright_servers::names::{DISABLE_CAS, SLAB_GROWTH_FACTOR, SLAB_MIN_SIZE};
 
 use super::group::KeyGroup;
 use crate::{Deployment, Node};
@@ -25,14 +26,14 @@ pub(super) struct Slabs {
 impl Slabs {
     pub(super) fn new(deployment: &Deployment, node: &Node) -> Slabs {
         let factor =
-            number(deployment, node, "slab-growth-factor").filter(|factor| *factor > 1.0).unwrap_or(1.25);
+            number(deployment, node, SLAB_GROWTH_FACTOR).filter(|factor| *factor > 1.0).unwrap_or(1.25);
         let first =
-            ITEM_HEADER_BYTES as f64 + number(deployment, node, "slab-min-size").unwrap_or(48.0).max(1.0);
+            ITEM_HEADER_BYTES as f64 + number(deployment, node, SLAB_MIN_SIZE).unwrap_or(48.0).max(1.0);
         let align = |size: f64| (size.min(PAGE_BYTES as f64) as u64).next_multiple_of(8);
         let sizes = std::iter::successors(Some(align(first)), |size| Some(align(*size as f64 * factor)));
         let small =
             sizes.take_while(|size| (*size as f64) < MAX_CHUNK_BYTES as f64 / factor).take(MAX_CLASSES);
-        let cas = if node.overrides.get("disable-cas").is_some() { 0 } else { CAS_BYTES };
+        let cas = if node.overrides.get(DISABLE_CAS).is_some() { 0 } else { CAS_BYTES };
         Slabs {
             chunk_sizes: small.chain([MAX_CHUNK_BYTES]).collect(),
             item_overhead: ITEM_HEADER_BYTES + cas + ITEM_EXTRA_BYTES,

@@ -10,6 +10,7 @@ use std::sync::OnceLock;
 use cachewright_diagnostic::{Diagnostics, MASK, Source, SourceId, Sources, Span, Spanned, closest_match};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::{Engine, memcached, sentinel};
+use cachewright_servers::names::{LOADMODULE, MASTERAUTH, PRIMARYAUTH, RENAME_COMMAND, USER};
 use cachewright_servers::text::acl::read_rules;
 use cachewright_servers::text::conf::split_args;
 use toml_parser::lexer::TokenKind;
@@ -24,7 +25,7 @@ use super::shape::{Field, Shape};
 /// An unknown key that contains one of these is treated as a misspelled secret key.
 const SECRET_KEY_FRAGMENTS: [&str; 6] = ["pas", "auth", "secret", "pwd", "pw", "credential"];
 /// The name of every secret key and directive contains one of these.
-const SECRET_WORDS: [&str; 7] = ["pass", "pasw", "masterauth", "primaryauth", "secret", "pwd", "setuser"];
+const SECRET_WORDS: [&str; 7] = ["pass", "pasw", MASTERAUTH, PRIMARYAUTH, "secret", "pwd", "setuser"];
 /// Keys that are expected in a reference to a secret. Any other key may be the secret itself.
 const REFERENCE_KEYS: [&str; 6] = ["env", "file", "hashed", "override", "unset", "value"];
 /// Keys whose strings may have a secret directive in them: prose, a server's own report, and ACL rules, which no
@@ -67,7 +68,7 @@ fn remove_misplaced_passwords(table_key: &str, table: &mut RawTable, misplaced: 
         // A deployment or a user can have any name.
         let is_table = matches!(entry.value.value, RawValue::Table(_));
         // These have an error of their own, which does not quote them.
-        let expects_password = is_secret_key(&key) || (table_key, key.as_str()) == ("config", "user");
+        let expects_password = is_secret_key(&key) || (table_key, key.as_str()) == ("config", USER);
         if is_table || !FREE_TEXT_KEYS.contains(&key.as_str()) && !expects_password {
             remove_from_value(&key, &mut entry.value, misplaced);
         }
@@ -130,7 +131,7 @@ pub fn secret_spans_in_conf(id: SourceId, source: &Source) -> Vec<Span> {
             || is_public(Engine::Redis)
             || is_public(Engine::Valkey)
         {
-            if name.eq_ignore_ascii_case("user") {
+            if name.eq_ignore_ascii_case(USER) {
                 finder.add_malformed_acl_passwords(range.clone());
             }
             finder.visit_line(range);
@@ -143,7 +144,7 @@ pub fn secret_spans_in_conf(id: SourceId, source: &Source) -> Vec<Span> {
 
 /// Whether any argument of a directive can be a secret.
 pub fn may_take_secret(directive: &catalog::Directive) -> bool {
-    directive.secret || matches!(directive.name, "user" | "sentinel" | "loadmodule" | "rename-command")
+    directive.secret || matches!(directive.name, USER | "sentinel" | LOADMODULE | RENAME_COMMAND)
 }
 
 /// Whether a template or comment names a secret or has an ACL password. If so, diagnostics never show it.
@@ -207,7 +208,7 @@ impl SecretFinder<'_> {
                     self.visit_value(key, item, is_secret);
                     is_secret |= match (key, &item.value) {
                         ("config", RawValue::Text(name)) => is_secret_key(name),
-                        ("loadmodule" | "args", RawValue::Text(word)) => is_password_option(word),
+                        (LOADMODULE | "args", RawValue::Text(word)) => is_password_option(word),
                         _ => false,
                     };
                 }
@@ -216,7 +217,7 @@ impl SecretFinder<'_> {
             _ => {
                 self.add_after_secret_name(node.span.range(), |word, _| {
                     is_secret_directive(word)
-                        || matches!(key, "loadmodule" | "args") && is_password_option(word)
+                        || matches!(key, LOADMODULE | "args") && is_password_option(word)
                 });
                 self.add_acl_passwords(node.span.range());
                 if matches!(key, "rules" | "user") {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use cachewright_diagnostic::{Span, pluralize};
 use cachewright_servers::catalog::managed::ManagedService;
 use cachewright_servers::catalog::sentinel;
+use cachewright_servers::names::{ACLFILE, REQUIREPASS, USER};
 use cachewright_servers::secret::Secret;
 use cachewright_servers::text::acl::{AclFile, AclRule};
 
@@ -76,7 +77,7 @@ impl Users {
             accounts.insert(user.name.value.clone(), Ok(account));
         }
         if accounts.is_empty() {
-            let requirepass = node.setting("requirepass");
+            let requirepass = node.setting(REQUIREPASS);
             let reference = requirepass.and_then(Setting::secret);
             // The service generates a password if it gets none.
             let has_password =
@@ -172,7 +173,7 @@ fn has_acl(node: &AnyNode<'_>, dialect: AclDialect) -> bool {
         return deployment.is_server();
     }
     // A spec passes a sentinel's `user` lines and `aclfile` on without reading them.
-    let has_raw_users = ["user", "aclfile"].iter().any(|name| node.setting(name).is_some());
+    let has_raw_users = [USER, ACLFILE].iter().any(|name| node.setting(name).is_some());
     sentinel::behaviour(dialect.catalog, dialect.version).is_some_and(|behaviour| behaviour.users)
         && !(has_raw_users && deployment.users.is_empty())
 }

@@ -1,6 +1,7 @@
 //! The ACL rules of derived users: replicas, sentinels and the observer.
 
 use cachewright_servers::catalog::{Engine, Modules, Version};
+use cachewright_servers::names::{REPLICAOF, SLAVEOF};
 use cachewright_servers::text::acl::AclRule;
 
 use super::UserInputs;
@@ -39,7 +40,7 @@ pub(super) fn container_rules(in_cluster: bool, is_watched: bool) -> Vec<AclRule
         rules.extend(subcommands.map(|sub| allow_command("cluster", Some(sub))));
     } else if is_watched {
         rules.push(AclRule::Channel(b"__sentinel__:hello".to_vec()));
-        rules.extend(["failover", "publish", "replicaof", "subscribe"].map(|name| allow_command(name, None)));
+        rules.extend(["failover", "publish", REPLICAOF, "subscribe"].map(|name| allow_command(name, None)));
         rules.extend([allow_command("config", Some("rewrite")), allow_command("pubsub", Some("numsub"))]);
     }
     rules
@@ -56,7 +57,7 @@ pub fn sentinel_rules(engine: Engine, version: Version) -> Vec<AclRule> {
     if supports_channel_acls(version) {
         rules.extend([AclRule::ResetChannels, AclRule::Channel(b"__sentinel__:hello".to_vec())]);
     }
-    let commands = ["exec", "info", "multi", "ping", "publish", "role", "slaveof", "subscribe"];
+    let commands = ["exec", "info", "multi", "ping", "publish", "role", SLAVEOF, "subscribe"];
     rules.extend(commands.map(|name| allow_command(name, None)));
     let subcommands = [("client", "kill"), ("client", "setname"), ("config", "rewrite"), ("script", "kill")];
     rules.extend(subcommands.map(|(name, sub)| allow_command(name, Some(sub))));

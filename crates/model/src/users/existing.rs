@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostics, SourceId, Sources, Span, Spanned};
+use cachewright_servers::names::REQUIREPASS;
 use cachewright_servers::secret::Secret;
 use cachewright_servers::text::ByteRange;
 use cachewright_servers::text::acl::{AclRule, AclUser};
@@ -52,7 +53,7 @@ pub(crate) fn reported_users(
     names: &[Spanned<String>],
     reference: &mut ReferencePassword<'_>,
 ) -> Vec<User> {
-    let requirepass = config.setting("requirepass").value;
+    let requirepass = config.setting(REQUIREPASS).value;
     // `ACL LIST` only has hashes. That of `requirepass` stands for the password, so that both get one reference.
     let with_password = |rule: &AclRule| match (rule, requirepass.password()) {
         (AclRule::AddHash(hash), Some(password)) if hash.0 == password_hash(password) => {

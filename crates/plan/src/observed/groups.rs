@@ -7,14 +7,14 @@ use cachewright_live::{
     ClusterNode, ClusterNodes, Instance, Link, ListedReplica, NodeState, ObservedSet, Role,
 };
 use cachewright_model::peers::Endpoint;
-use cachewright_model::{AnyNode, Model};
+use cachewright_model::{AnyNode, Model, ReadConfig};
 use cachewright_render::NodeLayout;
+use cachewright_servers::names::{DIR, REPLICA_PRIORITY};
 
 use super::unknown::{untrusted_member, with_untrusted_members};
 use super::{ObservedNode, UnitState};
 use crate::group::{ClusterState, Group, Member, OpenSlot, PeerView, SentinelView, Status, Watcher};
 use crate::step::{Blocker, Operation, Step};
-use crate::work::saves_data;
 use crate::{Goal, plan};
 
 /// The steps for the groups whose servers have all answered. It cannot know which files the hosts lack.
@@ -147,15 +147,15 @@ impl<'a, 'm> Servers<'a, 'm> {
         };
         member.priority = server
             .config()
-            .and_then(|config| config.number("replica-priority"))
+            .and_then(|config| config.number_as(REPLICA_PRIORITY))
             .unwrap_or(member.wanted_priority);
         if let Some(node) = &server.node {
             member.work = server.work(model, node, &status);
-            member.keeps_data_dir = server.config().and_then(|config| config.text("dir"))
-                == NodeLayout::new(model, node).data_dir;
+            member.keeps_data_dir =
+                server.config().and_then(|config| config.text(DIR)) == NodeLayout::new(model, node).data_dir;
             member.data.survives_restart = member.keeps_data_dir
-                && saves_data(node)
-                && (server.saves_data() || member.work.changes_persistence());
+                && node.saves_data()
+                && (server.is_saving_data() || member.work.changes_persistence());
         }
 
         // A server that does not answer will start with the role in its working file.

@@ -10,16 +10,17 @@ use cachewright_live::{
     SetMember,
 };
 use cachewright_model::peers::{Address, Endpoint};
-use cachewright_model::{AnyNode, Model, NodeKind, ServerConfig, is_loopback};
+use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig, ServerConfig, is_loopback};
 use cachewright_render::client_files;
 use cachewright_servers::catalog::{Release, VersionRange};
+use cachewright_servers::names::MAXMEMORY;
 
 pub use self::groups::{for_drift, groups};
 use super::DataFiles;
 use super::group::{Activity, Data, Saved, Status};
 use super::step::{Blocker, Warning};
 use super::takeover::Rival;
-use super::work::{Circumstances, RestartReason, Work, saves_data};
+use super::work::{Circumstances, RestartReason, Work};
 
 /// A server, or the place where one should be.
 #[derive(Debug, Clone)]
@@ -283,17 +284,15 @@ impl<'m> ObservedNode<'m> {
         }
     }
 
-    fn saves_data(&self) -> bool {
-        let Some(config) = self.config() else { return false };
-        let saves_at_exit =
-            config.saves_snapshots() == Some(true) && !config.has_flag("shutdown-on-sigterm", "nosave");
-        saves_at_exit || config.boolean("appendonly") == Some(true)
+    /// Whether the running server keeps its keys across a clean restart. Its node in the spec may differ.
+    fn is_saving_data(&self) -> bool {
+        self.config().is_some_and(ServerConfig::saves_data)
     }
 
     fn saved(&self) -> Saved {
         match &self.on_host {
             // The snapshot of a server that saves nothing is left over from a sync.
-            Some(host) if !host.has_saved_data || !self.node.as_ref().is_some_and(saves_data) => {
+            Some(host) if !host.has_saved_data || !self.node.as_ref().is_some_and(AnyNode::saves_data) => {
                 Saved::Nothing
             }
             Some(host) if !host.has_unsaved_writes => Saved::Everything,
@@ -326,7 +325,7 @@ impl<'m> ObservedNode<'m> {
             files: DataFiles::default(),
             lacks_role: false,
             is_rewriting_aof: persistence.is_rewriting_aof,
-            cannot_save: self.saves_data() && persistence.has_failed_snapshot
+            cannot_save: self.is_saving_data() && persistence.has_failed_snapshot
                 || persistence.is_aof_enabled
                     && (persistence.has_failed_aof_write || persistence.has_failed_aof_rewrite),
             dropped_writes: observed.counters.integer("unexpected_error_replies").unwrap_or(0),
@@ -337,14 +336,14 @@ impl<'m> ObservedNode<'m> {
                 .saturating_sub(bytes("used_memory_startup"))
                 .saturating_sub(bytes("mem_replication_backlog")),
             used_memory: bytes("used_memory"),
-            memory_limit: bytes("maxmemory"),
+            memory_limit: bytes(MAXMEMORY),
         }
     }
 
     fn work(&self, model: &Model, node: &AnyNode<'_>, status: &Status) -> Work {
         let mut known = Circumstances {
             accepts_requirepass: self.accepts_requirepass,
-            loads_data: self.server().is_some() && (self.saves_data() || node.deployment.has_replicas()),
+            loads_data: self.server().is_some() && (self.is_saving_data() || node.deployment.has_replicas()),
             is_migrating: self.on_host.as_ref().is_some_and(|host| host.is_migrating),
             ..Circumstances::default()
         };

@@ -1,7 +1,8 @@
 //! The exporter for Prometheus that runs beside a server in its pod.
 
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Setting};
+use cachewright_model::{AnyNode, ReadConfig, Setting};
+use cachewright_servers::names::{REQUIREPASS, TLS_CERT_FILE, TLS_KEY_FILE};
 use serde::Serialize;
 
 use super::workloads::file_key;
@@ -28,7 +29,7 @@ pub(crate) fn exporter_login<'m>(node: &AnyNode<'m>) -> Option<(Option<&'m str>,
     if let Some(name) = deployment.exporter_user() {
         return Some((Some(name), deployment.user(name)?.plain_password()));
     }
-    let password = node.setting("requirepass").and_then(Setting::secret);
+    let password = node.setting(REQUIREPASS).and_then(Setting::secret);
     if password.is_some() || !deployment.is_server() || deployment.users.is_empty() {
         Some((None, password))
     } else {
@@ -63,7 +64,7 @@ impl Exporter {
         if node.tls().is_some() {
             // The certificate is not for `localhost`, and the connection never leaves the pod.
             arguments.push("--skip-tls-verification".to_owned());
-            for (option, setting) in [("cert", "tls-cert-file"), ("key", "tls-key-file")] {
+            for (option, setting) in [("cert", TLS_CERT_FILE), ("key", TLS_KEY_FILE)] {
                 let Some(path) = config.text(setting) else { continue };
                 arguments.push(format!("--tls-client-{option}-file={path}"));
                 files.push(path.to_owned());

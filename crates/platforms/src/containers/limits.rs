@@ -1,8 +1,12 @@
 //! What no platform with containers can do.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_model::{AnyNode, Deployment, SettingValue, Topology};
+use cachewright_model::{AnyNode, Deployment, ReadConfig, SettingValue, Topology};
 use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::names::{
+    BIND, DAEMON, DAEMONIZE, LISTEN, LOGFILE, PIDFILE, RENAME_COMMAND, REPLICAOF, SAVE, SUPERVISED,
+    SYSLOG_ENABLED, UNIX_SOCKET, UNIXSOCKET, USER,
+};
 use cachewright_servers::value::Value;
 
 use crate::backend::nodes;
@@ -12,22 +16,22 @@ use crate::check::unsupported;
 const OLDEST: Version = Version::new(6, 2, 0);
 /// Settings that need a host, and what replaces them.
 const HOST_SETTINGS: [(&str, &str); 11] = [
-    ("bind", "the address of a container changes"),
-    ("listen", "the address of a container changes"),
-    ("daemon", "the server must stay in the foreground"),
-    ("daemonize", "the server must stay in the foreground"),
-    ("logfile", "the platform collects the standard output"),
-    ("pidfile", "the platform tracks the process"),
-    ("supervised", "the container has a probe instead"),
-    ("syslog-enabled", "the platform collects the standard output"),
-    ("unix-socket", "clients connect over the network"),
-    ("unixsocket", "clients connect over the network"),
-    ("user", "declare ACL users under `users`; the container runs as the user of the image"),
+    (BIND, "the address of a container changes"),
+    (LISTEN, "the address of a container changes"),
+    (DAEMON, "the server must stay in the foreground"),
+    (DAEMONIZE, "the server must stay in the foreground"),
+    (LOGFILE, "the platform collects the standard output"),
+    (PIDFILE, "the platform tracks the process"),
+    (SUPERVISED, "the container has a probe instead"),
+    (SYSLOG_ENABLED, "the platform collects the standard output"),
+    (UNIX_SOCKET, "clients connect over the network"),
+    (UNIXSOCKET, "clients connect over the network"),
+    (USER, "declare ACL users under `users`; the container runs as the user of the image"),
 ];
 /// What container.sh cannot do without.
 const SCRIPT_COMMANDS: [&str; 3] = ["client", "cluster", "info"];
 /// What it also needs to choose and announce a successor.
-const FAILOVER_COMMANDS: [&str; 4] = ["config", "failover", "pubsub", "replicaof"];
+const FAILOVER_COMMANDS: [&str; 4] = ["config", "failover", "pubsub", REPLICAOF];
 
 pub(crate) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
     let nodes = nodes(&[deployment]);
@@ -53,7 +57,7 @@ fn settings(node: &AnyNode<'_>) -> Vec<Diagnostic> {
         }));
     }
     if let Some((SettingValue::Values(renames), Some(span))) =
-        setting("rename-command").map(|setting| (&setting.value, setting.origin.span()))
+        setting(RENAME_COMMAND).map(|setting| (&setting.value, setting.origin.span()))
     {
         let is_renamed = |command: &&str| {
             renames.iter().any(|rename| matches!(rename, Value::Args(args) if args.first().is_some_and(|name| name.eq_ignore_ascii_case(command.as_bytes()))))
@@ -113,7 +117,7 @@ fn restart(deployment: &Deployment) -> Option<Diagnostic> {
         return None;
     }
     Some(unsupported(
-        config.setting_or_node_span("save"),
+        config.setting_or_node_span(SAVE),
         format!(
             "the primary of `{}` saves nothing, so its container cannot restart with data",
             deployment.name.value

@@ -2,18 +2,24 @@
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Model, Node, Setting, Tls, Topology};
+use cachewright_model::{
+    AnyNode, Deployment, EffectiveConfig, Model, Node, ReadConfig, Setting, Tls, Topology,
+};
 use cachewright_render::start_script::{Variables, assignments, list};
 use cachewright_render::{
     FileLocation, InstallPolicy, Renderer, WORLD_READABLE_MODE, client_binary, meet_address, scripts,
 };
+use cachewright_servers::names::{
+    CLUSTER_CONFIG_FILE, DIR, REPLICA_ANNOUNCE_IP, REPLICA_PRIORITY, REQUIREPASS, TLS_CA_CERT_DIR,
+    TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE,
+};
 
 /// Options of the client, and the settings that have their values.
 const TLS_OPTIONS: [(&str, &str); 4] = [
-    ("--cacert", "tls-ca-cert-file"),
-    ("--cacertdir", "tls-ca-cert-dir"),
-    ("--cert", "tls-cert-file"),
-    ("--key", "tls-key-file"),
+    ("--cacert", TLS_CA_CERT_FILE),
+    ("--cacertdir", TLS_CA_CERT_DIR),
+    ("--cert", TLS_CERT_FILE),
+    ("--key", TLS_KEY_FILE),
 ];
 
 /// The default of `replica-priority`.
@@ -26,7 +32,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
     let own = if deployment.is_sentinel() {
         let monitored =
             model.monitored_deployments(deployment).map(|(.., monitor)| monitor.master_name.clone());
-        let password = config.setting("requirepass").and_then(Setting::secret);
+        let password = config.setting(REQUIREPASS).and_then(Setting::secret);
         vec![("login_secret", source(password)), ("monitored", list(monitored))]
     } else {
         server(model, deployment, node.node, &config)
@@ -76,7 +82,7 @@ pub(super) fn login<'m>(
 ) -> (Option<&'m str>, Option<&'m SecretRef>) {
     // Without users, each node may have a password of its own.
     if deployment.replication.is_none() && deployment.users.is_empty() {
-        return (None, deployment.setting(node, "requirepass").and_then(Setting::secret));
+        return (None, deployment.setting(node, REQUIREPASS).and_then(Setting::secret));
     }
     deployment.container_login().unwrap_or_default()
 }
@@ -91,9 +97,9 @@ fn server(model: &Model, deployment: &Deployment, node: &Node, config: &Effectiv
         Topology::Sentinel { monitor, .. } => {
             let majority = model.sentinels_of(deployment).map_or(0, |set| set.nodes.len()) / 2 + 1;
             let votes = majority.max(usize::try_from(monitor.quorum.value).unwrap_or(0));
-            let priority = config.number("replica-priority").unwrap_or(DEFAULT_PRIORITY);
+            let priority = config.number(REPLICA_PRIORITY).unwrap_or(DEFAULT_PRIORITY);
             variables.extend([
-                ("announced", config.text("replica-announce-ip").unwrap_or(address(node)).to_owned()),
+                ("announced", config.text(REPLICA_ANNOUNCE_IP).unwrap_or(address(node)).to_owned()),
                 ("votes", votes.to_string()),
                 ("priority", priority.to_string()),
                 ("monitored", monitor.master_name.clone()),
@@ -114,8 +120,7 @@ fn server(model: &Model, deployment: &Deployment, node: &Node, config: &Effectiv
             let slots = shard
                 .and_then(|shard| shard.slots.0.first())
                 .map(|range| format!("{} {}", range.first, range.last));
-            let [dir, file] =
-                ["dir", "cluster-config-file"].map(|name| config.text(name).unwrap_or_default());
+            let [dir, file] = [DIR, CLUSTER_CONFIG_FILE].map(|name| config.text(name).unwrap_or_default());
             variables.extend([
                 ("members", list(deployment.nodes.iter().filter(|other| other.id != node.id).map(member))),
                 ("slots", slots.unwrap_or_default()),

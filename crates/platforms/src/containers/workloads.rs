@@ -4,8 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_model::sizing::footprint::{ContainerMemory, container_memory};
 use cachewright_model::spec::{SecretRef, Survives};
-use cachewright_model::{AnyNode, HostId, Model, NodeId, NodeKind};
+use cachewright_model::{AnyNode, HostId, Model, NodeId, NodeKind, ReadConfig};
 use cachewright_render::{Artifact, NodeLayout, meet_address, memcached, scripts, sha256_hex};
+use cachewright_servers::names::{
+    SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE,
+};
 use serde::Serialize;
 
 use super::exporter::Exporter;
@@ -20,9 +23,9 @@ const CHECKSUM_DIGITS: usize = 10;
 const DEFAULT_CPU: &str = "100m";
 /// The keys of a Secret of the type `kubernetes.io/tls`, and the settings of the servers and of memcached for each.
 const TLS_KEYS: [(&str, [&str; 2]); 3] = [
-    ("tls.crt", ["tls-cert-file", "ssl_chain_cert"]),
-    ("tls.key", ["tls-key-file", "ssl_key"]),
-    ("ca.crt", ["tls-ca-cert-file", "ssl_ca_cert"]),
+    ("tls.crt", [TLS_CERT_FILE, SSL_CHAIN_CERT]),
+    ("tls.key", [TLS_KEY_FILE, SSL_KEY]),
+    ("ca.crt", [TLS_CA_CERT_FILE, SSL_CA_CERT]),
 ];
 
 /// A deployment, a sentinel set, or one shard of a cluster.

@@ -11,6 +11,7 @@ use cachewright_model::{AnyNode, Deployment, Model, Property};
 use cachewright_render::{Artifact, Renderer, Template};
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::catalog::managed::ManagedService;
+use cachewright_servers::names::REQUIREPASS;
 
 use crate::backend::{Backend, Cost, FamilyDefaults, FamilyError, row, table};
 use crate::check::unsupported;
@@ -105,7 +106,7 @@ fn has_data_tiering(deployment: &Deployment) -> bool {
 
 fn login_without_tls(deployment: &Deployment) -> Option<Diagnostic> {
     let tls = deployment.spec.managed.as_ref()?.tls.filter(|tls| !tls.value)?;
-    if deployment.users.is_empty() && deployment.shared_settings.get("requirepass").is_none() {
+    if deployment.users.is_empty() && deployment.shared_settings.get(REQUIREPASS).is_none() {
         return None;
     }
     Some(unsupported(

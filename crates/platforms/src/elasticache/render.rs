@@ -6,6 +6,7 @@ use cachewright_model::spec::{SecretRef, Survives};
 use cachewright_model::{Deployment, Managed, Setting, User};
 use cachewright_render::{RenderErrorKind, Renderer, WORLD_READABLE_MODE, sha256_hex};
 use cachewright_servers::catalog::Engine;
+use cachewright_servers::names::REQUIREPASS;
 use cachewright_servers::text::acl::AclRule;
 use serde::Serialize;
 
@@ -153,7 +154,7 @@ fn cache<'a>(deployment: &'a Deployment, managed: &'a Managed) -> Result<Cache<'
         is_replaceable: deployment.is_cache(),
         auth_token: deployment
             .shared_settings
-            .get("requirepass")
+            .get(REQUIREPASS)
             .and_then(Setting::secret)
             .map(terraform_variable),
         users: deployment.users.iter().filter(is_needed).map(user).collect::<Result<_, _>>()?,

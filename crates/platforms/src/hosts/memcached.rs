@@ -6,6 +6,7 @@ use cachewright_render::memcached::arguments;
 use cachewright_render::{
     FileLocation, InstallPolicy, NodeLayout, RenderErrorKind, Renderer, WORLD_READABLE_MODE,
 };
+use cachewright_servers::names::USER;
 use cachewright_servers::text::memcached_conf::write_line;
 use serde::Serialize;
 
@@ -52,7 +53,7 @@ fn render_conf(
         deployment: &comment_text(&deployment.name),
         node: &comment_text(&node.id.0),
         options: &debian_lines(args)?,
-        has_user: node.overrides.get("user").is_some(),
+        has_user: node.overrides.get(USER).is_some(),
     };
     renderer.render_template("memcached.conf.j2", data)
 }

@@ -4,6 +4,7 @@ use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::{AnyNode, Deployment, Node, Service};
 use cachewright_render::memcached::option_value;
 use cachewright_render::{RenderErrorKind, Renderer, UnitDirs, node_dirs, normalize, start_stamp};
+use cachewright_servers::names::{CONN_LIMIT, DAEMON, LOCK_MEMORY, PIDFILE, USER};
 use cachewright_servers::text::systemd::{escape_value, quote_exec};
 use serde::Serialize;
 
@@ -54,17 +55,17 @@ pub(super) fn render_unit(
         start.push_str(&quote_exec(arg).map_err(unrepresentable(arg))?);
     }
     // memcached refuses to run as root without this option.
-    if matches!(deployment.service.user.as_str(), "root" | "0") && option_value(node, "user").is_none() {
+    if matches!(deployment.service.user.as_str(), "root" | "0") && option_value(node, USER).is_none() {
         start.push_str(" --user=root");
     }
-    let pid_file = option_value(node, "pidfile").map(|path| escape_value(&normalize("/", path)));
+    let pid_file = option_value(node, PIDFILE).map(|path| escape_value(&normalize("/", path)));
     let connections =
-        option_value(node, "conn-limit").and_then(|limit| limit.parse().ok()).unwrap_or(DEFAULT_CONN_LIMIT);
+        option_value(node, CONN_LIMIT).and_then(|limit| limit.parse().ok()).unwrap_or(DEFAULT_CONN_LIMIT);
     let has_option = |name: &str| node.overrides.get(name).is_some();
     let description = format!("memcached {} on port {}", comment_text(&deployment.name), node.port);
     let (spec, name) = (comment_text(&renderer.model.name), comment_text(&deployment.name));
     let description = escape_value(&description).map_err(unrepresentable("the description"))?;
-    let pid_file = pid_file.transpose().map_err(unrepresentable("pidfile"))?;
+    let pid_file = pid_file.transpose().map_err(unrepresentable(PIDFILE))?;
     let dirs =
         node_dirs(renderer.model, &AnyNode::new(deployment, node)).map_err(unrepresentable("a path"))?;
     let data = MemcachedUnit {
@@ -75,13 +76,13 @@ pub(super) fn render_unit(
         description: &description,
         label: unit_label(renderer.model, &AnyNode::new(deployment, node)),
         stamp: start_stamp(renderer.model, &AnyNode::new(deployment, node)),
-        daemon: has_option("daemon"),
+        daemon: has_option(DAEMON),
         pid_file,
         user: &deployment.service.user,
         group: deployment.service.group.as_deref(),
         start: &start,
         files: connections.max(Service::MIN_OPEN_FILES),
-        lock_memory: has_option("lock-memory"),
+        lock_memory: has_option(LOCK_MEMORY),
         dirs,
         privileges: Privileges {
             low_port: (1..FIRST_UNPRIVILEGED_PORT).contains(&u64::from(node.port)),

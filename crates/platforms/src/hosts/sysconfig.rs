@@ -4,16 +4,17 @@ use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::{Deployment, Node};
 use cachewright_render::memcached::option_value;
 use cachewright_render::{RenderErrorKind, Renderer};
+use cachewright_servers::names::{CONN_LIMIT, MEMORY_LIMIT, PORT, USER};
 use cachewright_servers::text::env_file::{write_args_variable, write_variable};
 use serde::Serialize;
 
 /// Options with a dedicated variable: variable, option, flag and default. The defaults are those of memcached, and
 /// the user is that of the RPM package.
 const VARIABLES: [(&str, &str, &str, &str); 4] = [
-    ("PORT", "port", "--port", "11211"),
-    ("USER", "user", "--user", "memcached"),
-    ("MAXCONN", "conn-limit", "--conn-limit", "1024"),
-    ("CACHESIZE", "memory-limit", "--memory-limit", "64"),
+    ("PORT", PORT, "--port", "11211"),
+    ("USER", USER, "--user", "memcached"),
+    ("MAXCONN", CONN_LIMIT, "--conn-limit", "1024"),
+    ("CACHESIZE", MEMORY_LIMIT, "--memory-limit", "64"),
 ];
 
 /// The context of `memcached.sysconfig.j2`.
@@ -36,7 +37,7 @@ pub(super) fn render_sysconfig(
     let mut variables = String::new();
     let user = deployment.spec.service.as_ref().and_then(|service| service.user.as_ref());
     for (variable, option, _, default) in VARIABLES {
-        let declared = if option == "user" { user.map(|user| user.value.0.as_str()) } else { None };
+        let declared = if option == USER { user.map(|user| user.value.0.as_str()) } else { None };
         let value = option_value(node, option).or(declared).unwrap_or(default);
         let line = write_variable(variable, value);
         variables.push_str(&line.map_err(|cause| RenderErrorKind::unrepresentable(option, cause))?);

@@ -6,11 +6,12 @@
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::{AnyNode, Host, HostId, Model, Node, NodeId};
+use cachewright_model::{AnyNode, Host, HostId, Model, Node, NodeId, ReadConfig};
 use cachewright_render::memcached::option_value;
 use cachewright_render::{
     FileLocation, InstallPolicy, RenderErrorKind, Renderer, WORLD_READABLE_MODE, number_setting,
 };
+use cachewright_servers::names::{DISABLE_THP, LISTEN_BACKLOG, TCP_BACKLOG};
 use cachewright_servers::text::sysctl::{to_dotted_name, write_setting};
 use serde::Serialize;
 
@@ -73,11 +74,11 @@ impl<'m> SysctlFiles<'m> {
                 machine.require_backlog(backlog(node.node), name);
                 continue;
             };
-            machine.require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), name);
+            machine.require_backlog(number_setting(&server, TCP_BACKLOG).unwrap_or_default(), name);
             // Sentinels have no data, so they never fork.
             if node.deployment.is_server() {
                 machine.require_overcommit(name);
-                machine.huge_pages |= !server.bool_equals("disable-thp", true);
+                machine.huge_pages |= !server.bool_equals(DISABLE_THP, true);
             }
         }
         SysctlFiles { model, needs }
@@ -94,7 +95,7 @@ impl<'m> SysctlFiles<'m> {
 }
 
 fn backlog(node: &Node) -> u64 {
-    option_value(node, "listen-backlog").and_then(|length| length.parse().ok()).unwrap_or(MEMCACHED_BACKLOG)
+    option_value(node, LISTEN_BACKLOG).and_then(|length| length.parse().ok()).unwrap_or(MEMCACHED_BACKLOG)
 }
 
 fn render_sysctl_conf(

@@ -1,12 +1,15 @@
 //! systemd units of servers and sentinels.
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::{AnyNode, EffectiveConfig, Model, Service};
+use cachewright_model::{AnyNode, EffectiveConfig, Model, ReadConfig, Service};
 use cachewright_render::{
     FileLocation, InstallPolicy, NodeLayout, RenderErrorKind, Renderer, UnitDirs, WORLD_READABLE_MODE,
     number_setting, service_type, start_stamp,
 };
 use cachewright_servers::catalog::Modules;
+use cachewright_servers::names::{
+    CLUSTER_PORT, DIR, LOADMODULE, MAXCLIENTS, PORT, SHUTDOWN_ON_SIGTERM, SHUTDOWN_TIMEOUT, TLS_PORT,
+};
 use cachewright_servers::text::systemd::{escape_value, quote_exec, write_path_list};
 use serde::Serialize;
 
@@ -82,12 +85,12 @@ fn render_unit(
     let word = |what: &str, word: &str| {
         quote_exec(word).map_err(|cause| RenderErrorKind::unrepresentable(what, cause))
     };
-    let file = word("dir", &layout.working_file().unwrap_or_default())?;
+    let file = word(DIR, &layout.working_file().unwrap_or_default())?;
     let (name, engine) = (comment_text(node.group_name()), node.target().engine.title());
     let (what, role) = if is_sentinel { (format!("the set {name}"), " Sentinel of") } else { (name, "") };
     let description = escape_value(&format!("{engine}{role} {what} on port {}", node.node.port));
     let bus_links = config.deployment.cluster_bus_connections();
-    let clients = number_setting(config, "maxclients").unwrap_or_default();
+    let clients = number_setting(config, MAXCLIENTS).unwrap_or_default();
     let saves = saves_on_shutdown(config) && !is_sentinel;
     let data = ServerUnit {
         file: &layout.unit,
@@ -125,26 +128,25 @@ fn unwritable_path<'m>(config: &EffectiveConfig<'m>) -> &'m str {
     let is_unwritable = |name: &&str| {
         config.text(name).is_some_and(|text| text.starts_with('/') && write_path_list(&[text]).is_err())
     };
-    config.settings().map(|setting| setting.name.as_str()).find(is_unwritable).unwrap_or("dir")
+    config.settings().map(|setting| setting.name.as_str()).find(is_unwritable).unwrap_or(DIR)
 }
 
 fn privileges(server: &EffectiveConfig<'_>) -> Privileges {
-    let ports =
-        ["port", "tls-port", "cluster-port"].map(|name| number_setting(server, name).unwrap_or_default());
+    let ports = [PORT, TLS_PORT, CLUSTER_PORT].map(|name| number_setting(server, name).unwrap_or_default());
     let modules =
-        server.deployment.target.build.modules != Modules::NONE || server.setting("loadmodule").is_some();
+        server.deployment.target.build.modules != Modules::NONE || server.setting(LOADMODULE).is_some();
     Privileges { low_port: ports.iter().any(|port| (1..FIRST_UNPRIVILEGED_PORT).contains(port)), modules }
 }
 
 /// Whether it writes a snapshot when it is stopped (`prepareForShutdown` in server.c).
 fn saves_on_shutdown(server: &EffectiveConfig<'_>) -> bool {
-    let on_sigterm = |word| server.has_flag("shutdown-on-sigterm", word);
-    on_sigterm("save") || (server.saves_snapshots() && !on_sigterm("nosave"))
+    let on_sigterm = |word| server.has_flag(SHUTDOWN_ON_SIGTERM, word);
+    on_sigterm("save") || (server.saves_snapshots() == Some(true) && !on_sigterm("nosave"))
 }
 
 /// A longer timeout than systemd's default, if the server may wait longer for its replicas.
 fn stop_timeout(server: &EffectiveConfig<'_>) -> Option<String> {
-    let wait = number_setting(server, "shutdown-timeout")?;
+    let wait = number_setting(server, SHUTDOWN_TIMEOUT)?;
     let needed = wait + STOP_MARGIN_SECONDS;
     if needed > DEFAULT_STOP_SECONDS { Some(needed.to_string()) } else { None }
 }

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Spanned};
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Deployment, Model, SettingValue};
+use cachewright_model::{AnyNode, Deployment, Model, ReadConfig, SettingValue};
 use cachewright_render::{NodeLayout, secrets};
+use cachewright_servers::names::{AUTH_FILE, ENABLE_SASL, ENABLE_SSL, MAXMEMORY, PORT};
 use cachewright_servers::value::{Value, format_size_rounded};
 
 use crate::backend::nodes;
@@ -145,7 +146,7 @@ fn volume(node: &AnyNode<'_>) -> Option<Diagnostic> {
             "remove this, or write `save = []` and leave `appendonly` off",
         ));
     };
-    let needed = config.bytes("maxmemory")?.saturating_mul(2);
+    let needed = config.bytes(MAXMEMORY)?.saturating_mul(2);
     if size >= needed {
         return None;
     }
@@ -153,7 +154,7 @@ fn volume(node: &AnyNode<'_>) -> Option<Diagnostic> {
     if !writes_to_volume {
         return None;
     }
-    let span = declared.map_or_else(|| config.setting_or_node_span("maxmemory"), |size| size.span);
+    let span = declared.map_or_else(|| config.setting_or_node_span(MAXMEMORY), |size| size.span);
     let title = format!(
         "a volume of {} cannot hold two copies of the data of `{}`",
         format_size_rounded(size),
@@ -204,9 +205,7 @@ fn exporter(node: &AnyNode<'_>) -> Option<Diagnostic> {
         let title = format!("the exporter needs the port {port}, which the server has");
         return Some(unsupported(image.span, title, "give the server another port"));
     }
-    if let Some(option) =
-        ["auth-file", "enable-sasl", "enable-ssl"].into_iter().find(|name| is_on(node, name))
-    {
+    if let Some(option) = [AUTH_FILE, ENABLE_SASL, ENABLE_SSL].into_iter().find(|name| is_on(node, name)) {
         let title = format!("this exporter cannot connect to a memcached with `{option}`");
         return Some(unsupported(image.span, title, "remove this, and add an exporter in an overlay"));
     }
@@ -238,6 +237,6 @@ fn memcached_nodes(node: &AnyNode<'_>) -> Option<Diagnostic> {
 fn ports(deployment: &Deployment) -> Option<Diagnostic> {
     let first = deployment.nodes.first()?;
     let other = deployment.nodes.iter().find(|node| node.port != first.port)?;
-    let span = deployment.config_for(other).setting_or_node_span("port");
+    let span = deployment.config_for(other).setting_or_node_span(PORT);
     Some(unsupported(span, "all pods of a Service have the same port", "set `port` for the whole deployment"))
 }

@@ -7,13 +7,14 @@ use cachewright_model::{Deployment, ExistingCache, Managed, Property, User};
 use cachewright_render::RenderErrorKind;
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::catalog::managed::Parameter;
+use cachewright_servers::names::MAXMEMORY_POLICY;
 use cachewright_servers::text::acl::{AclRule, write_rule};
 
 pub(crate) use self::limits::{UserLimits, check};
 use crate::Cost;
 
 /// The one parameter that the services of Redis have in their APIs.
-pub(crate) const POLICY: &str = "maxmemory-policy";
+pub(crate) const POLICY: &str = MAXMEMORY_POLICY;
 
 /// The `CONFIG SET` commands for all parameters except [`POLICY`], one on each line.
 pub(crate) fn config_commands(managed: &Managed) -> String {

@@ -3,6 +3,7 @@
 use cachewright_diagnostic::Diagnostic;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model};
+use cachewright_servers::names::MAXMEMORY;
 
 use crate::check::unsupported;
 use crate::managed::UserLimits;
@@ -22,7 +23,7 @@ pub(super) fn check(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     // In Essentials, the plan has the size.
     let dataset = deployment.total_memory();
     if dataset.is_some_and(|bytes| bytes < MIN_CLOUD_DATASET_BYTES) && !deployment.is_essentials() {
-        let span = config.span("maxmemory").unwrap_or(deployment.name.span);
+        let span = config.span(MAXMEMORY).unwrap_or(deployment.name.span);
         found.push(unsupported(
             span,
             "a database on Redis Cloud needs a size of at least 0.1 GB",

@@ -1,7 +1,8 @@
 //! What a `RedisEnterpriseDatabase` cannot say.
 
 use cachewright_diagnostic::{Diagnostic, Fact};
-use cachewright_model::{Deployment, Managed, Model};
+use cachewright_model::{Deployment, Managed, Model, ReadConfig};
+use cachewright_servers::names::MAXMEMORY;
 use cachewright_servers::value::format_size;
 
 use super::resource::{MIN_MEGABYTES, megabytes};
@@ -16,7 +17,7 @@ pub(super) fn check(model: &Model, deployment: &Deployment, managed: &Managed) -
     let mut found = Vec::new();
     let config = deployment.config_for(&deployment.nodes[0]);
     let (span, size) =
-        (config.span("maxmemory").unwrap_or(deployment.name.span), megabytes(deployment, managed));
+        (config.span(MAXMEMORY).unwrap_or(deployment.name.span), megabytes(deployment, managed));
     let processes = (managed.shards * (1 + managed.replicas)) as u64;
     let is_spec = model.knowledge.known.has(Fact::Rendered);
     if size.map_or(is_spec, |size| size < MIN_MEGABYTES) {
@@ -34,7 +35,7 @@ pub(super) fn check(model: &Model, deployment: &Deployment, managed: &Managed) -
     }
     // Otherwise the database would have a little more, and `drift` would report that.
     let share = size.and_then(|size| size.checked_mul(1 << 20)).map(|bytes| bytes / processes);
-    if let Some(share) = share.filter(|share| Some(*share) != config.bytes("maxmemory")) {
+    if let Some(share) = share.filter(|share| Some(*share) != config.bytes(MAXMEMORY)) {
         let title = "the size of a database on Redis Enterprise is a whole number of megabytes";
         found.push(unsupported(span, title, format!("set `maxmemory` to \"{}\"", format_size(share))));
     }

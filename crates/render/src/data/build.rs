@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use cachewright_model::spec::ArtifactEngine;
 use cachewright_model::{Deployment, Host, Model, Monitor, NodeId, Setting, SettingValue, Topology};
 use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::names::{DIR, TLS_PORT};
 use cachewright_servers::value::Value;
 
 use super::super::server_conf::is_server_managed;
@@ -139,9 +140,9 @@ fn node_data(model: &Model, deployment: &Deployment, record: &DeploymentData, in
     for setting in settings.chain(deployment.global_directives_for(node)) {
         fill_setting(&mut data, setting, deployment.target.versions.last);
     }
-    data.data_dir = data.settings.get("dir").cloned();
+    data.data_dir = data.settings.get(DIR).cloned();
     data.tls = deployment.tls.map(|tls| TlsData {
-        port: deployment.setting(node, "tls-port").and_then(Setting::port).unwrap_or(node.port),
+        port: deployment.setting(node, TLS_PORT).and_then(Setting::port).unwrap_or(node.port),
         plain_too: tls.has_plain_port,
         replication: tls.replication,
         cluster_bus: tls.cluster_bus,

@@ -7,6 +7,7 @@ use cachewright_model::spec::{KeyPart, KeyTemplate, SecretRef, TopologyKind};
 use cachewright_model::{
     AnyNode, Application, Grant, Keyspace, Model, Setting, Tag, Topology, identifier, url_variable,
 };
+use cachewright_servers::names::REQUIREPASS;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{FORMAT_VERSION, record};
@@ -222,7 +223,7 @@ fn connection(
     let set = monitor.and_then(|monitor| model.sentinel_set(&monitor.sentinel_set));
     let sentinels = set.map(|set| {
         let nodes: Vec<_> = set.nodes.iter().map(|node| AnyNode::new(set, node)).collect();
-        endpoint(model, &nodes, set.shared_settings.get("requirepass").and_then(Setting::secret).map(locate))
+        endpoint(model, &nodes, set.shared_settings.get(REQUIREPASS).and_then(Setting::secret).map(locate))
     });
     let mut nodes: Vec<_> = deployment.nodes.iter().map(|node| AnyNode::new(deployment, node)).collect();
     nodes.rotate_left(deployment.topology.primary_and_shard(0).0);

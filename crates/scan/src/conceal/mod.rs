@@ -18,6 +18,7 @@ mod public_words;
 mod stand_ins;
 
 use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources};
+use cachewright_servers::names::USER;
 
 pub use self::output_files::{read_edited, read_rendered};
 use self::pieces::{Context, pieces};
@@ -80,7 +81,7 @@ impl ExistingServer {
     pub fn has_confidential_user(&self, name: &str, sources: &Sources) -> bool {
         let declares_user = |line: &str| {
             let mut words = line.split_whitespace().map(|word| word.trim_matches(['"', '\'']));
-            let is_user = words.next().is_some_and(|first| first.eq_ignore_ascii_case("user"));
+            let is_user = words.next().is_some_and(|first| first.eq_ignore_ascii_case(USER));
             // A name with escapes is not written as it is read.
             is_user
                 && words.next().is_some_and(|written| {

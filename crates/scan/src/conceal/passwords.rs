@@ -11,6 +11,10 @@ use cachewright_model::spec::secrets::{
     is_secret_directive, may_hold_secret, mentions_secret, secret_spans_in_conf,
 };
 use cachewright_servers::catalog::secret_setting_names;
+use cachewright_servers::names::{
+    AUTH_PASS, AUTH_USER, LOADMODULE, MASTERAUTH, MASTERUSER, PRIMARYUSER, RENAME_COMMAND, REQUIREPASS,
+    SENTINEL_USER, USER,
+};
 use cachewright_servers::text::acl::{AclRule, read_conf_user};
 use cachewright_servers::text::conf::{Arg, ConfDirective, ConfDoc};
 use cachewright_servers::text::shell::is_name_char;
@@ -23,7 +27,7 @@ const QUOTES: [char; 2] = ['"', '\''];
 const SECRET_NAME_PARTS: [&str; 7] = ["pass", "pwd", "secret", "token", "credential", "_key", "apikey"];
 /// Those parts only raise a suspicion, as in `TOKEN_CACHE_PORT`. A name with one of these endings leaves no doubt.
 const PASSWORD_NAME_ENDINGS: [&str; 8] =
-    ["password", "passwd", "_pass", "requirepass", "masterauth", "_pwd", "_secret", "_token"];
+    ["password", "passwd", "_pass", REQUIREPASS, MASTERAUTH, "_pwd", "_secret", "_token"];
 /// Booleans, and the headers of YAML block scalars.
 const NOT_PASSWORDS: [&str; 9] = ["", "|", ">", "|-", ">-", "yes", "no", "true", "false"];
 /// A name with such an ending says where a secret is, not what it is.
@@ -127,7 +131,7 @@ fn names_before_passwords(doc: &ConfDoc) -> Vec<Range<usize>> {
 /// Whether an argument is where a password goes. `setting` is the line's [`ConfDirective::setting_name`].
 pub(crate) fn is_password(setting: &str, index: usize, arg: &Arg) -> bool {
     match setting {
-        "user" => index > 0 && is_acl_password(&arg.value),
+        USER => index > 0 && is_acl_password(&arg.value),
         "sentinel auth-pass" => index == 2,
         "sentinel sentinel-pass" => index == 1,
         _ => index == 0 && secret_setting_names().any(|name| name == setting),
@@ -165,10 +169,10 @@ fn possible_passwords(line: &ConfDirective) -> Vec<Range<usize>> {
     match setting.strip_prefix("sentinel ") {
         Some(name) if may_hold_secret(name) => ranges(1),
         // As in `AUTH USER PASSWORD`.
-        Some("auth-user") => ranges(3),
-        Some("sentinel-user") => ranges(2),
-        None if setting == "masteruser" || setting == "primaryuser" => ranges(1),
-        None if setting == "user" => {
+        Some(AUTH_USER) => ranges(3),
+        Some(SENTINEL_USER) => ranges(2),
+        None if setting == MASTERUSER || setting == PRIMARYUSER => ranges(1),
+        None if setting == USER => {
             let passwords = line.args.iter().filter(|arg| is_acl_password(&arg.value)).map(|arg| arg.span);
             // An invalid rule may be a password that is missing its `>`.
             let errors = read_conf_user(line).into_iter().flat_map(|user| user.rules.errors);
@@ -273,15 +277,15 @@ fn announced_by<'t>(word: &str, before: &str, after: &'t str) -> Vec<&'t str> {
         "-a" if is_client() => arguments().take(1).collect(),
         // `AUTH [USER] PASSWORD`: either word can be the password.
         "auth" => operands().take(2).collect(),
-        "user" | "setuser" => {
+        USER | "setuser" => {
             let passwords = operands().flat_map(|rules| rules.split(' '));
             passwords.filter_map(|rule| rule.trim_start_matches('\\').strip_prefix(['>', '<', '#'])).collect()
         }
         // We do not know the arguments of a module, so any of them can be a password.
-        "loadmodule" => operands().skip(1).collect(),
+        LOADMODULE => operands().skip(1).collect(),
         // The new name of a command is often meant to be secret. Sentinel has the primary's name first.
-        "rename-command" if before.trim_end().ends_with("sentinel") => operands().skip(2).take(1).collect(),
-        "rename-command" | "auth-pass" => operands().skip(1).take(1).collect(),
+        RENAME_COMMAND if before.trim_end().ends_with("sentinel") => operands().skip(2).take(1).collect(),
+        RENAME_COMMAND | AUTH_PASS => operands().skip(1).take(1).collect(),
         name if !is_secret_name(name) => Vec::new(),
         name if is_secret_directive(name)
             || word.starts_with("--") && !name.starts_with("no-")

@@ -8,6 +8,7 @@ use cachewright_diagnostic::{MappedText, Provenance};
 use cachewright_model::spec::secrets::{is_secret_directive, may_hold_secret};
 use cachewright_servers::catalog::memcached::OptionFacts;
 use cachewright_servers::catalog::{Engine, SpecialSyntax, ValueKind, directive, memcached, sentinel};
+use cachewright_servers::names::{KNOWN_SENTINEL, MASTERUSER, MYID, PRIMARYUSER, RENAME_COMMAND, USER};
 use cachewright_servers::text::conf::{ConfDirective, ConfDoc, ConfLineKind};
 
 use super::passwords::{is_acl_password, is_password};
@@ -85,7 +86,7 @@ pub(super) fn pieces(text: &MappedText, kind: ConfigKind) -> Vec<Piece> {
             ConfLineKind::Invalid(_) => add(content, Context::Text, CONF),
             ConfLineKind::Directive(line) => {
                 let (setting, punctuation) =
-                    (line.setting_name(), if line.has_name("user") { ACL } else { CONF });
+                    (line.setting_name(), if line.has_name(USER) { ACL } else { CONF });
                 // `name=value` is a common mistake, with a message of its own.
                 let word = line.name.span.range();
                 let end = known[word.clone()].find('=').map_or(word.end, |length| word.start + length);
@@ -119,7 +120,7 @@ fn argument_context(line: &ConfDirective, setting: &str, index: usize) -> Contex
     if is_misplaced_password(line, setting, index) {
         return Context::Sensitive;
     }
-    if (setting, index) == ("rename-command", 1) {
+    if (setting, index) == (RENAME_COMMAND, 1) {
         return Context::NewCommandName;
     }
     if let Some(name) = setting.strip_prefix("sentinel ") {
@@ -127,8 +128,8 @@ fn argument_context(line: &ConfDirective, setting: &str, index: usize) -> Contex
             0 => Context::Name,
             // The name of the primary is missing.
             1 if line.args.len() == 2 && may_hold_secret(name) => Context::Sensitive,
-            3 if name == "rename-command" => Context::NewCommandName,
-            _ if matches!((name, index), ("myid", 1) | ("known-sentinel", 4)) => Context::RunId,
+            3 if name == RENAME_COMMAND => Context::NewCommandName,
+            _ if matches!((name, index), (MYID, 1) | (KNOWN_SENTINEL, 4)) => Context::RunId,
             // The name of the primary, which other lines have too.
             1 => Context::Text,
             _ if may_hold_secret(name) => Context::Sensitive,
@@ -163,16 +164,16 @@ fn argument_context(line: &ConfDirective, setting: &str, index: usize) -> Contex
 fn is_misplaced_password(line: &ConfDirective, setting: &str, index: usize) -> bool {
     let Some(previous) = line.args[..index].last() else {
         // The name is missing, as in `user >password`.
-        return setting == "user" && is_acl_password(&line.args[index].value);
+        return setting == USER && is_acl_password(&line.args[index].value);
     };
     let previous = previous.to_string_lossy().to_ascii_lowercase();
     match setting {
         // As in `AUTH USER PASSWORD`.
-        "masteruser" | "primaryuser" => true,
+        MASTERUSER | PRIMARYUSER => true,
         "sentinel auth-user" => index > 2,
         "sentinel sentinel-user" => index > 1,
         // A selector cannot have a password.
-        "user" => previous == ">" || line.args[index].value.strip_prefix(b"(").is_some_and(is_acl_password),
+        USER => previous == ">" || line.args[index].value.strip_prefix(b"(").is_some_and(is_acl_password),
         // Its first argument is the name of the directive.
         _ if setting.starts_with("sentinel ") => false,
         _ => is_secret_directive(&previous) || previous.ends_with("password"),

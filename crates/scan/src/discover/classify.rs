@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use cachewright_render::MANIFEST;
+use cachewright_servers::names::MAXMEMORY;
 use cachewright_servers::text::code_lines;
 
 use crate::format::{extension, file_name, mentions_server};
@@ -82,7 +83,7 @@ pub(super) fn classify(path: &Path, text: &str) -> Option<FileClass> {
 
 fn classify_unrelated_yaml(path: &Path, text: &str) -> Option<FileClass> {
     let has_kind = |kind: &&str| text.contains(&format!("kind: {kind}"));
-    let has_server_settings = text.contains("maxmemory");
+    let has_server_settings = text.contains(MAXMEMORY);
     let may_matter = has_server_settings
         || ["compose", "kustomization"].iter().any(|name| file_name(path).contains(name))
         || text.contains("services:")

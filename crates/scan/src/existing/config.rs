@@ -10,6 +10,7 @@ use cachewright_model::{
     UnknownScope, UnknownValue, ValueOrigin,
 };
 use cachewright_servers::catalog::{Modules, Target};
+use cachewright_servers::names::{DIR, INCLUDE, LOADMODULE, RENAME_COMMAND};
 use cachewright_servers::value::Value;
 
 use super::lower::{Lowered, read_server};
@@ -44,9 +45,9 @@ pub(super) fn server_config(sources: &Sources, server: &ExistingServer, target: 
         }
     }
     if server.unknowns.iter().all(|unknown| unknown.scope != UnknownScope::AnySetting) {
-        config.remove(&SettingKey::setting(&target, "include"));
+        config.remove(&SettingKey::setting(&target, INCLUDE));
     }
-    let key = SettingKey::setting(&target, "dir");
+    let key = SettingKey::setting(&target, DIR);
     if config.kind == NodeKind::Server
         && !restrictions.contains_key(&LineKey::Setting(key.clone()))
         && let Some(dir) = absolute_dir(server, &config)
@@ -63,13 +64,13 @@ pub(super) fn server_config(sources: &Sources, server: &ExistingServer, target: 
 /// The data directory, if it is relative to a known working directory, or to the `dir` of an earlier line: a server
 /// changes its directory at each of them.
 pub fn absolute_dir(server: &ExistingServer, config: &ServerConfig) -> Option<String> {
-    let dir = match config.entry(&SettingKey::setting(&config.target, "dir")) {
+    let dir = match config.entry(&SettingKey::setting(&config.target, DIR)) {
         Some(entry) => entry.value.known()?.to_string(),
         None => String::new(),
     };
     let mut path =
         server.runtime.as_ref().and_then(|runtime| runtime.working_dir.clone()).unwrap_or_default();
-    for (_, line) in server.lines().filter(|(_, line)| line.has_name("dir")) {
+    for (_, line) in server.lines().filter(|(_, line)| line.has_name(DIR)) {
         path.push(&*line.args.first()?.to_string_lossy());
     }
     let absolute: PathBuf = path.components().collect();
@@ -127,9 +128,9 @@ fn mark(
         lines.literal_spans.iter().any(|span| sources.mapped(*span).has(Provenance::Confidential));
     entry.is_confidential = match key.name() {
         // The new name of a command is a kind of password. A server refuses `sentinel` lines, which may have one.
-        "rename-command" | "sentinel" => true,
+        RENAME_COMMAND | "sentinel" => true,
         // Reports only show the names of modules, and of the settings that are not in the catalog.
-        name if name == "loadmodule" || !is_known => has_confidential_text,
+        name if name == LOADMODULE || !is_known => has_confidential_text,
         _ => matches!(restriction, Some(Restriction::Confidential | Restriction::MayBeSecret)),
     };
     config.insert(key.clone(), entry);
@@ -138,7 +139,7 @@ fn mark(
 /// Whether a setting that takes no secret has text that was marked as one, as in `save 1 1 requirepass X`.
 fn has_misplaced_password(key: &SettingKey, lines: &DecidingLines, sources: &Sources) -> bool {
     // The arguments of these two are always marked, but a spec can only have them as they are.
-    let expects_marks = key.is_secret() || matches!(key.name(), "rename-command" | "loadmodule");
+    let expects_marks = key.is_secret() || matches!(key.name(), RENAME_COMMAND | LOADMODULE);
     !expects_marks && lines.literal_spans.iter().any(|span| sources.mapped(*span).is_secret())
 }
 
@@ -152,7 +153,7 @@ fn may_have_password(config: &ServerConfig, key: &SettingKey) -> bool {
         return has_text || may_exist && may_hold_secret(key.name());
     }
     values.any(|value| match value {
-        Value::Args(args) if key.name() == "loadmodule" => !is_tuning(args.get(1..).unwrap_or_default()),
+        Value::Args(args) if key.name() == LOADMODULE => !is_tuning(args.get(1..).unwrap_or_default()),
         _ => value.to_string().split_once(':').is_some_and(|(_, rest)| rest.contains('@')),
     })
 }

@@ -3,6 +3,7 @@
 use cachewright_diagnostic::Fact;
 use cachewright_model::runtime::Runtime;
 use cachewright_model::{Knowledge, UnknownScope};
+use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, BIND, PROTECTED_MODE, REQUIREPASS, USER};
 use cachewright_servers::text::conf::Arg;
 
 use super::release::{Certainty, ReleaseChoice};
@@ -26,11 +27,11 @@ impl ServerCheck<'_> {
             (Fact::SelfManaged, true, false),
             (Fact::Settings, true, is_hidden),
             (Fact::Users, true, is_hidden),
-            (Fact::DefaultUserRules, server.declares_default_user(), self.is_unknown("user")),
+            (Fact::DefaultUserRules, server.declares_default_user(), self.is_unknown(USER)),
             (
                 Fact::ChannelDefault,
-                server.kind == ConfigKind::Server && (is_stated || has_line("acl-pubsub-default")),
-                self.is_unknown("acl-pubsub-default"),
+                server.kind == ConfigKind::Server && (is_stated || has_line(ACL_PUBSUB_DEFAULT)),
+                self.is_unknown(ACL_PUBSUB_DEFAULT),
             ),
             (Fact::ProtectedMode, true, is_hidden || self.may_be_for_an_image()),
             (Fact::Version, is_stated || is_current, false),
@@ -63,8 +64,8 @@ impl ServerCheck<'_> {
             |address: &Arg| matches!(address.value.as_slice(), b"0.0.0.0" | b"*" | b"::" | b"::*");
         server.may_be_outdated
             && server.kind == ConfigKind::Server
-            && server.last_line(&["bind"]).is_some_and(|(_, line)| line.args.iter().any(is_wildcard))
-            && server.last_line(&["protected-mode"]).is_none()
-            && (server.last_line(&["requirepass"]).is_none() || server.declares_default_user())
+            && server.last_line(&[BIND]).is_some_and(|(_, line)| line.args.iter().any(is_wildcard))
+            && server.last_line(&[PROTECTED_MODE]).is_none()
+            && (server.last_line(&[REQUIREPASS]).is_none() || server.declares_default_user())
     }
 }

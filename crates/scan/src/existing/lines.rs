@@ -8,6 +8,7 @@ use cachewright_model::Model;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_servers::catalog::acl::{self, DuplicateUser};
 use cachewright_servers::catalog::{Target, secret_setting_names};
+use cachewright_servers::names::{ACLFILE, MONITOR, RESOLVE_HOSTNAMES, USER};
 use cachewright_servers::text::conf::{Arg, ConfDirective};
 use cachewright_servers::value::ValueError;
 
@@ -41,7 +42,7 @@ impl ServerCheck<'_> {
             let mut words = self.sources.slice(line).split_whitespace();
             let written = words.next().unwrap_or_default().to_ascii_lowercase();
             // Only the default user changes who gets in, and the other users can still be judged.
-            if written == "user" && words.next() != Some(DEFAULT_USER) {
+            if written == USER && words.next() != Some(DEFAULT_USER) {
                 continue;
             }
             for deployment in model.deployments.iter_mut().filter(|deployment| !deployment.is_memcached()) {
@@ -60,9 +61,9 @@ impl ServerCheck<'_> {
         let reported: BTreeSet<Span> = errors.filter_map(|error| self.line_of(error)).collect();
         // Each file is validated alone, but these lines may be in another one. If they are missing, that is one mistake.
         let mut primaries: BTreeSet<&[u8]> =
-            self.sentinel_args("monitor").map(|name| name.value.as_slice()).collect();
+            self.sentinel_args(MONITOR).map(|name| name.value.as_slice()).collect();
         let mut accepts_names = self.is_unknown("sentinel resolve-hostnames")
-            || self.sentinel_args("resolve-hostnames").any(|flag| flag.value.eq_ignore_ascii_case(b"yes"));
+            || self.sentinel_args(RESOLVE_HOSTNAMES).any(|flag| flag.value.eq_ignore_ascii_case(b"yes"));
         let mut may_be_sentinel = self.is_everything_unknown();
         for (source, doc) in &self.server.docs {
             for verdict in validate_conf(doc, target, mode).lines {
@@ -107,8 +108,8 @@ impl ServerCheck<'_> {
         };
         let title = "there are `user` lines and an `aclfile`: servers refuse to start with both";
         Some(
-            Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, last("aclfile")?, title)
-                .related(last("user")?, "a user is declared here")
+            Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, last(ACLFILE)?, title)
+                .related(last(USER)?, "a user is declared here")
                 .help("move the `user` lines into the ACL file"),
         )
     }
@@ -139,7 +140,7 @@ fn diagnose(problem: &LineError, span: Span, line: Option<&ConfDirective>) -> Di
         Diagnostic::new(rule, span, format!("wrong value for `{}`: {reason}", line.setting_name()));
     match reason {
         ValueError::NotAnAddress => {
-            let args = vec!["resolve-hostnames".to_owned(), "yes".to_owned()];
+            let args = vec![RESOLVE_HOSTNAMES.to_owned(), "yes".to_owned()];
             diagnostic.suggest("allow host names", "sentinel", Literal::Lines(vec![args]))
         }
         ValueError::SentinelOnly => {

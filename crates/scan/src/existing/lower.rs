@@ -9,6 +9,7 @@ use cachewright_model::{
     SkippedLine, UnknownScope, lower_reported, lower_server,
 };
 use cachewright_servers::catalog::{Build, Engine, Modules, Release, Target, Version, module};
+use cachewright_servers::names::LOADMODULE;
 use cachewright_servers::text::SyntaxErrorKind;
 
 use super::server::ServerCheck;
@@ -27,8 +28,8 @@ pub struct Lowered {
 
 impl ServerCheck<'_> {
     pub(super) fn target(&self, Release { engine, versions }: Release) -> Target {
-        let loads_module = self.server.lines().any(|(_, line)| line.has_name("loadmodule"));
-        let may_have_modules = self.server.has_modules() || self.is_unknown("loadmodule");
+        let loads_module = self.server.lines().any(|(_, line)| line.has_name(LOADMODULE));
+        let may_have_modules = self.server.has_modules() || self.is_unknown(LOADMODULE);
         // Redis 8 offers every unknown directive to its modules, so allowing any module would hide all typos.
         let bundles_modules = engine == Engine::Redis && versions.first.major >= 8;
         let modules = if let Some(live) = &self.server.live {

@@ -6,6 +6,7 @@ use cachewright_lint::{Gap, apply_lints, gaps};
 use cachewright_model::spec::Date;
 use cachewright_model::{ExistingCache, Knowledge, Property, Unknown, UnknownScope, lower_cache};
 use cachewright_platforms::backend;
+use cachewright_servers::names::REQUIREPASS;
 
 use super::partial;
 use crate::Stack;
@@ -49,7 +50,7 @@ pub(super) fn check(stack: &Stack, today: Date, all: &mut Compiled) {
             };
             // As for any server, a password from a variable counts as set.
             if cache.is_unknown(Property::Password) {
-                row.gaps.remove(&Gap::Setting("requirepass".to_owned()));
+                row.gaps.remove(&Gap::Setting(REQUIREPASS.to_owned()));
             }
             if let Some(fewest) = cache.fewest_replicas {
                 let most = cache.replicas.value;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::{
     Diagnostic, Diagnostics, Fact, Level, RuleGroup, Sources, Span, Spanned, builtin,
 };
+use cachewright_servers::names::{BIND, MONITOR, MYID, PROTECTED_MODE, REPLICAOF};
 
 use cachewright_lint::{apply_lints, check, refusing_peers};
 use cachewright_model::peers::{Peer, Peers};
@@ -95,8 +96,8 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
             model.sentinel_sets().all(|set| !set.invalid_settings.contains(name))
         })
     };
-    let id = match server.sentinel_lines("myid").last() {
-        Some((span, [id, ..])) if is_known("myid") => {
+    let id = match server.sentinel_lines(MYID).last() {
+        Some((span, [id, ..])) if is_known(MYID) => {
             Some(Spanned::new(id.to_string_lossy().into_owned(), span))
         }
         _ => None,
@@ -111,10 +112,10 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
         if is_whole_declaration { declared_replicas(server).max(indexes.len()) } else { indexes.len() };
     // An operator or chart changes the roles in ways that its input does not show.
     let is_managed = server.runtime.as_ref().is_some_and(|runtime| runtime.is_managed);
-    if is_managed || deployment.setting(&deployment.nodes[0], "replicaof").is_none() {
+    if is_managed || deployment.setting(&deployment.nodes[0], REPLICAOF).is_none() {
         endpoint.replicaof = None;
     }
-    if is_managed || !is_known("monitor") {
+    if is_managed || !is_known(MONITOR) {
         endpoint.monitored.clear();
     }
     Some(Peer {
@@ -166,7 +167,7 @@ fn drop_overlaps(sources: &Sources, together: &mut Diagnostics, alone: &mut Diag
     let is_error = |diagnostic: &&Diagnostic| diagnostic.level == Level::Error;
     let is_about_access = |diagnostic: &Diagnostic| {
         diagnostic.rule.group == RuleGroup::Acl
-            || diagnostic.span().is_some_and(|span| matches!(sources.slice(span), "bind" | "protected-mode"))
+            || diagnostic.span().is_some_and(|span| matches!(sources.slice(span), BIND | PROTECTED_MODE))
     };
     let key = |diagnostic: &Diagnostic| (diagnostic.rule, diagnostic.level, diagnostic.span());
     let reported: BTreeSet<_> = alone.iter().map(key).collect();

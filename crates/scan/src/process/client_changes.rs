@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_model::{Unknown, UnknownScope};
+use cachewright_servers::names::USER;
 
 use super::shell::add_unknowns;
 use crate::{ConfigKind, ExistingServer};
@@ -23,9 +24,7 @@ impl ClientChanges {
             let applies = |change: &&Unknown| match server.kind {
                 ConfigKind::Server => true,
                 // Sentinels have no `CONFIG SET`.
-                ConfigKind::Sentinel => {
-                    !matches!(&change.scope, UnknownScope::Setting(name) if name != "user")
-                }
+                ConfigKind::Sentinel => !matches!(&change.scope, UnknownScope::Setting(name) if name != USER),
                 ConfigKind::Memcached | ConfigKind::Acl => false,
             };
             server.unknowns.extend(changes.filter(applies).cloned());

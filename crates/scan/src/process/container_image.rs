@@ -4,6 +4,7 @@ use cachewright_diagnostic::{MappedText, Span, Spanned};
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::image::{Image, ImageReference, Product, Retirement, is_tool_name};
 use cachewright_servers::catalog::{Engine, Release};
+use cachewright_servers::names::{PROTECTED_MODE, REQUIREPASS};
 
 use super::Container;
 use crate::{ExistingServer, Loader};
@@ -110,13 +111,11 @@ impl<'a> ContainerImage<'a> {
         };
         let is_managed = self.container.runtime.is_managed;
         let ignores_default_mode = server.engine == Some(Engine::Memcached)
-            || server
-                .lines()
-                .any(|(_, line)| line.has_name("protected-mode") || line.has_name("requirepass"));
+            || server.lines().any(|(_, line)| line.has_name(PROTECTED_MODE) || line.has_name(REQUIREPASS));
         if self.container.entrypoint.is_none() {
             server.unknowns.push(Unknown::new(UnknownScope::AnySetting, self.span, reason));
         } else if !ignores_default_mode && !is_managed {
-            let scope = UnknownScope::Setting("protected-mode".to_owned());
+            let scope = UnknownScope::Setting(PROTECTED_MODE.to_owned());
             server.unknowns.push(Unknown::new(
                 scope,
                 self.span,

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use cachewright_diagnostic::{Provenance, Sources, Span};
+use cachewright_servers::names::{DIR, LOGFILE, MASTERAUTH, PRIMARYAUTH, REQUIREPASS, UNIXSOCKET, USER};
 use regex::bytes::Regex;
 
 use super::{Container, FileSystem, LookupError};
@@ -26,9 +27,8 @@ pub(super) fn image_directives(server: &ExistingServer, image: Span, sources: &S
 
 pub(super) fn unexpanded_passwords(server: &ExistingServer, sources: &Sources) -> Vec<Span> {
     let last = |name: &str| server.lines().filter(|(_, line)| line.setting_name() == name).last();
-    let passwords =
-        ["requirepass", "masterauth", "primaryauth", "sentinel auth-pass"].into_iter().filter_map(last);
-    let lines = passwords.chain(server.lines().filter(|(_, line)| line.has_name("user")));
+    let passwords = [REQUIREPASS, MASTERAUTH, PRIMARYAUTH, "sentinel auth-pass"].into_iter().filter_map(last);
+    let lines = passwords.chain(server.lines().filter(|(_, line)| line.has_name(USER)));
     let args = lines.flat_map(|(id, line)| line.args.iter().map(move |arg| (id, arg)));
     args.filter(|(_, arg)| VARIABLE.as_ref().is_some_and(|variable| variable.is_match(&arg.value)))
         .map(|(id, arg)| Sources::span(id, arg.span.range()))
@@ -45,7 +45,7 @@ pub(super) fn missing_dirs(server: &ExistingServer, files: &FileSystem) -> Vec<(
     let missing = |directive: &'static str| {
         let (_, line) = server.last_line(&[directive])?;
         let path = PathBuf::from(line.args.first()?.to_string_lossy().as_ref());
-        let dir = if directive == "dir" { path.as_path() } else { path.parent()? };
+        let dir = if directive == DIR { path.as_path() } else { path.parent()? };
         let name = PACKAGE_PARENTS.iter().find_map(|parent| dir.strip_prefix(parent).ok())?;
         let is_from_package = name.starts_with("redis") || name.starts_with("valkey");
         // /var/run is a link to /run.
@@ -54,7 +54,7 @@ pub(super) fn missing_dirs(server: &ExistingServer, files: &FileSystem) -> Vec<(
             .map_or_else(|_| Path::new("/var/run").join(name), |rest| Path::new("/").join(rest));
         (is_from_package && is_absent(dir) && is_absent(&alias)).then(|| (directive, dir.to_owned()))
     };
-    ["dir", "logfile", "unixsocket"].into_iter().filter_map(missing).collect()
+    [DIR, LOGFILE, UNIXSOCKET].into_iter().filter_map(missing).collect()
 }
 
 impl Container {

@@ -6,12 +6,15 @@ use cachewright_diagnostic::{MappedText, SourceId, Sources, Span, Spanned, Synta
 use cachewright_live::{Address, NodeState, Observed, RequestError, SentinelState};
 use cachewright_model::users::{DEFAULT_USER, Users, compare_users};
 use cachewright_model::{
-    ConfigEntry, ConfigValue, ReportedServer, ServerConfig, SettingKey, Unknown, UnknownScope, UnknownValue,
-    ValueOrigin, peers,
+    ConfigEntry, ConfigValue, ReadConfig, ReportedServer, ServerConfig, SettingKey, Unknown, UnknownScope,
+    UnknownValue, ValueOrigin, peers,
 };
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::{
     Modules, SettingOwner, SpecialSyntax, Target, ValueKind, memcached, sentinel,
+};
+use cachewright_servers::names::{
+    ACLFILE, ANNOUNCE_IP, LOADMODULE, MONITOR, PORT, REPLICAOF, REQUIREPASS, USER,
 };
 use cachewright_servers::value::{PrimaryAddress, Value};
 
@@ -35,7 +38,7 @@ pub fn server_from_state(
         NodeState::Unknown(error) => return Err(LiveImportError::Observe(error.clone())),
     };
     let port = ConfigValue::Known(Value::Integer(address.port.into()));
-    settings.entry(SettingKey::setting(&config.target, "port")).or_insert(port);
+    settings.entry(SettingKey::setting(&config.target, PORT)).or_insert(port);
     let (source, reported) = with_places(address, config, settings, &mut stack.sources);
 
     let start = Sources::span(source, 0..0);
@@ -73,21 +76,17 @@ fn refused_commands(state: &NodeState, span: Span) -> Vec<Unknown> {
     });
     let unreadable_user = config.users.iter().find_map(|(_, account)| account.err());
     let users = config.users.incomplete_reason().or(unreadable_user).map(|reason| {
-        Unknown::new(
-            UnknownScope::Setting("user".to_owned()),
-            span,
-            format!("cannot read its users: {reason}"),
-        )
+        Unknown::new(UnknownScope::Setting(USER.to_owned()), span, format!("cannot read its users: {reason}"))
     });
     // Only `MODULE LIST` has their files, and only since 7.0.
-    let has_files = config.entry(&SettingKey::setting(&config.target, "loadmodule")).is_some();
+    let has_files = config.entry(&SettingKey::setting(&config.target, LOADMODULE)).is_some();
     let unplaced: Vec<&str> = if has_files { Vec::new() } else { config.running_modules().collect() };
     let modules = unplaced.into_iter().map(|name| {
         let reason = format!(
             "it has loaded the module `{}`, but does not show its file: add it to `modules`",
             name.escape_debug()
         );
-        Unknown::new(UnknownScope::Setting("loadmodule".to_owned()), span, reason)
+        Unknown::new(UnknownScope::Setting(LOADMODULE.to_owned()), span, reason)
     });
     settings.into_iter().chain(users).chain(modules).collect()
 }
@@ -140,10 +139,10 @@ fn server_settings(config: &ServerConfig, observed: &Observed) -> NeededSettings
         match (facts.name, facts.kind) {
             (_, ValueKind::Ignored | ValueKind::Special(SpecialSyntax::NotInFiles)) => false,
             // With a line for it, rules would take the users to be in a file that they cannot see.
-            ("aclfile", _) => config.text("aclfile").is_some(),
-            ("loadmodule", _) => true,
+            (ACLFILE, _) => config.text(ACLFILE).is_some(),
+            (LOADMODULE, _) => true,
             // A cluster node shows its role here, but has no such line. Its role comes from `CLUSTER NODES`.
-            ("replicaof", _) if observed.is_cluster_enabled => false,
+            (REPLICAOF, _) if observed.is_cluster_enabled => false,
             // A spec derives these, and the derived value may differ from the default.
             _ => directive.owner == SettingOwner::Ours || !is_default(config, key),
         }
@@ -162,7 +161,7 @@ fn server_settings(config: &ServerConfig, observed: &Observed) -> NeededSettings
         && !observed.is_cluster_enabled
     {
         let address = PrimaryAddress { host: primary.host.clone().into(), port: primary.port };
-        let key = SettingKey::setting(&target, "replicaof");
+        let key = SettingKey::setting(&target, REPLICAOF);
         settings.entry(key).or_insert(ConfigValue::Known(Value::ReplicaOf(Some(address))));
     }
     settings
@@ -173,12 +172,12 @@ fn sentinel_settings(state: &SentinelState) -> Result<NeededSettings, LiveImport
         return Err(LiveImportError::SentinelMasters(error.clone()));
     }
     let config = &state.config;
-    if config.entries().any(|(key, entry)| key.name() == "monitor" && entry.value.known().is_none()) {
+    if config.entries().any(|(key, entry)| key.name() == MONITOR && entry.value.known().is_none()) {
         return Err(LiveImportError::SentinelMasters(RequestError::Malformed));
     }
     // A spec derives `announce-ip`, so even an empty one matters.
     Ok(select(config, |key| {
-        key.is_known(&config.target) && (key.name() == "announce-ip" || !is_default(config, key))
+        key.is_known(&config.target) && (key.name() == ANNOUNCE_IP || !is_default(config, key))
     }))
 }
 
@@ -193,7 +192,7 @@ fn memcached_settings(config: &ServerConfig) -> Result<NeededSettings, LiveImpor
     let mut settings = NeededSettings::new();
     // Only commands can change the rows that have no option. The port is the one that it was read at.
     let is_needed =
-        |key: &SettingKey| key.is_known(&config.target) && key.name() != "port" && !is_default(config, key);
+        |key: &SettingKey| key.is_known(&config.target) && key.name() != PORT && !is_default(config, key);
     for (key, value) in select(config, is_needed) {
         match value {
             // A switch is turned off by another one.
@@ -215,9 +214,9 @@ fn memcached_settings(config: &ServerConfig) -> Result<NeededSettings, LiveImpor
 /// The names of the users, unless it has no ACL file, and only the default user that every server starts with.
 fn declared_users(config: &ServerConfig) -> Vec<&str> {
     let Some(default_user) = config.users.get(DEFAULT_USER) else { return Vec::new() };
-    let requirepass = config.setting("requirepass").value;
+    let requirepass = config.setting(REQUIREPASS).value;
     let built_in = Users::from_rules(BTreeMap::new(), requirepass.password(), default_user.dialect);
-    if config.text("aclfile").is_none() && compare_users(&config.users, &built_in).is_empty() {
+    if config.text(ACLFILE).is_none() && compare_users(&config.users, &built_in).is_empty() {
         return Vec::new();
     }
     config.users.iter().filter(|(_, account)| account.is_ok()).map(|(name, _)| name).collect()
@@ -240,7 +239,7 @@ fn with_places(
         start..start + name.len()
     };
     let setting_ranges: Vec<_> = settings.keys().map(|key| add_line(&key.to_string())).collect();
-    let user_ranges: Vec<_> = users.iter().map(|_| add_line("user")).collect();
+    let user_ranges: Vec<_> = users.iter().map(|_| add_line(USER)).collect();
     let source = sources.add_with_syntax(address.to_string(), text, Syntax::RedisConf);
 
     let mut config = ServerConfig::new(running.kind, running.target);

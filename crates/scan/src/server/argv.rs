@@ -3,6 +3,9 @@
 use cachewright_diagnostic::{MappedText, Provenance, Span};
 use cachewright_servers::catalog::memcached::OptionFacts;
 use cachewright_servers::catalog::{Engine, Release, memcached};
+use cachewright_servers::names::{
+    BIND, CLIENT_OUTPUT_BUFFER_LIMIT, LOADMODULE, RENAME_COMMAND, REPLICAOF, SAVE, SLAVEOF, USER,
+};
 use cachewright_servers::text::conf::{force_quote, quote_conf};
 
 use crate::ConfigKind;
@@ -101,7 +104,7 @@ impl CommandLine {
         match (name.as_str(), inline_values + values.len()) {
             // `--sentinel` alone selects the mode, and is not a directive.
             ("sentinel", 0) => return,
-            ("save", 0) if is_7_or_later => line.push_str(" \"\""),
+            (SAVE, 0) if is_7_or_later => line.push_str(" \"\""),
             _ => {}
         }
         for value in values {
@@ -147,10 +150,10 @@ impl CommandLine {
 /// An unknown word after this many values is not a value.
 fn expected_values(directive: &str, values: &[MappedText]) -> usize {
     match (directive, values.first().map(MappedText::as_str)) {
-        ("save", Some("")) => 1,
-        ("save" | "replicaof" | "slaveof" | "rename-command", _) => 2,
+        (SAVE, Some("")) => 1,
+        (SAVE | REPLICAOF | SLAVEOF | RENAME_COMMAND, _) => 2,
         ("sentinel", Some(first)) if first.starts_with('$') => 0,
-        ("sentinel" | "bind" | "user" | "loadmodule" | "client-output-buffer-limit", _) => usize::MAX,
+        ("sentinel" | BIND | USER | LOADMODULE | CLIENT_OUTPUT_BUFFER_LIMIT, _) => usize::MAX,
         _ => 1,
     }
 }

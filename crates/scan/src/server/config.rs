@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Diagnostic, MappedText, Provenance, Span, Spanned, Syntax, builtin};
 use cachewright_model::{Unknown, UnknownScope};
+use cachewright_servers::names::{ACLFILE, DIR, INCLUDE, USER};
 use cachewright_servers::text::acl::AclFile;
 use cachewright_servers::text::conf::ConfDoc;
 
@@ -114,9 +115,9 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
             let [arg] = directive.args.as_slice() else { continue };
             let path = || text.slice(arg.span.range()).align(&arg.to_string_lossy());
             match &*directive.lowercase_name() {
-                "include" => self.include(&path()),
-                "dir" => self.working_dir.push(path().as_str()),
-                "aclfile" => self.acl_path = Some(path()).filter(|path| !path.is_empty()),
+                INCLUDE => self.include(&path()),
+                DIR => self.working_dir.push(path().as_str()),
+                ACLFILE => self.acl_path = Some(path()).filter(|path| !path.is_empty()),
                 _ => {}
             }
         }
@@ -125,7 +126,7 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
     /// Loads the ACL file, which the server does after all settings.
     pub(super) fn finish(mut self) -> Vec<UnreadConfig> {
         let Some(written) = self.acl_path.take() else { return self.unread };
-        let (path, scope) = (self.resolve(&written), UnknownScope::Setting("user".to_owned()));
+        let (path, scope) = (self.resolve(&written), UnknownScope::Setting(USER.to_owned()));
         match self.process.files.read(&path, FileKind::ServerConfig, self.loader) {
             Ok(text) => {
                 let first_new = self.server.unknowns.len();
@@ -254,7 +255,7 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
         for line in text.split_inclusive('\n') {
             let mut words = line.split_whitespace();
             if let Some(name) = words.next().filter(|name| !name.starts_with('#')) {
-                self.setting_lines += usize::from(name != "user");
+                self.setting_lines += usize::from(name != USER);
                 if words.count() >= MAX_WORDS_PER_LINE || self.setting_lines > MAX_SETTING_LINES {
                     let limits =
                         format!("{MAX_WORDS_PER_LINE} words in a line, or {MAX_SETTING_LINES} settings");

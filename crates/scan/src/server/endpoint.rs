@@ -2,7 +2,10 @@
 
 use cachewright_diagnostic::Spanned;
 use cachewright_model::peers::{Address, ClusterKey, Endpoint};
-use cachewright_model::{ConfigEntry, NodeKind, ServerConfig, SettingKey, UnknownScope};
+use cachewright_model::{ConfigEntry, NodeKind, ReadConfig, ServerConfig, SettingKey, UnknownScope};
+use cachewright_servers::names::{
+    ANNOUNCE_IP, BIND, CLUSTER_ENABLED, LISTEN, MONITOR, PORT, REPLICAOF, TLS_PORT,
+};
 
 use super::ExistingServer;
 use crate::server::names::cluster_name;
@@ -14,19 +17,19 @@ impl ExistingServer {
         endpoint.project = self.project;
         endpoint.addresses.clone_from(&self.addresses);
         if config.kind == NodeKind::Memcached {
-            let listen = words(config, "listen");
+            let listen = words(config, LISTEN);
             endpoint.bind = listen.iter().flat_map(|list| list.split(',')).map(str::to_owned).collect();
             return endpoint;
         }
-        let bind = words(config, "bind");
+        let bind = words(config, BIND);
         endpoint.bind = bind.iter().map(|address| address.trim_start_matches('-').to_owned()).collect();
         endpoint.ports = self.open_ports(config);
         if config.kind == NodeKind::Sentinel {
-            let announced = config.entry(&SettingKey::sentinel(&config.target, "announce-ip", None));
+            let announced = config.entry(&SettingKey::sentinel(&config.target, ANNOUNCE_IP, None));
             endpoint
                 .announced_hosts
                 .extend(announced.and_then(|entry| entry_words(entry).into_iter().next()));
-            for (key, entry) in config.entries().filter(|(key, _)| key.name() == "monitor") {
+            for (key, entry) in config.entries().filter(|(key, _)| key.name() == MONITOR) {
                 if let (Some(name), [host, port, _quorum]) = (key.primary(), entry_words(entry).as_slice()) {
                     endpoint
                         .monitored
@@ -36,7 +39,7 @@ impl ExistingServer {
             return endpoint;
         }
         endpoint.add_announced(|name| words(config, name).into_iter().next());
-        if let Some(entry) = config.entry(&SettingKey::setting(&config.target, "replicaof"))
+        if let Some(entry) = config.entry(&SettingKey::setting(&config.target, REPLICAOF))
             && let [host, port] = entry_words(entry).as_slice()
         {
             endpoint.replicaof = address(host, port, entry);
@@ -44,7 +47,7 @@ impl ExistingServer {
         if let Some(primary) = self.live.as_ref().and_then(|live| live.actual_primary.clone()) {
             endpoint.replicaof = Some(Spanned::new(primary, self.declaration.span));
         }
-        if config.boolean("cluster-enabled") == Some(true) {
+        if config.boolean(CLUSTER_ENABLED) == Some(true) {
             let id = self.live.as_ref().and_then(|live| Some(live.cluster_id()?.to_owned()));
             endpoint.cluster = Some(ClusterKey { name: cluster_name(self), id });
         }
@@ -63,12 +66,12 @@ impl ExistingServer {
     /// `None` if they are unknown.
     fn open_ports(&self, config: &ServerConfig) -> Option<Vec<u16>> {
         // A running server has answered on its port.
-        if self.live.is_none() && (self.may_set_unseen("port") || self.may_set_unseen("tls-port")) {
+        if self.live.is_none() && (self.may_set_unseen(PORT) || self.may_set_unseen(TLS_PORT)) {
             return None;
         }
         let default = if config.kind == NodeKind::Sentinel { 26379 } else { 6379 };
         let mut ports = Vec::new();
-        for (name, default) in [("port", default), ("tls-port", 0)] {
+        for (name, default) in [(PORT, default), (TLS_PORT, 0)] {
             let port = words(config, name).first().map_or(Some(default), |port| port.parse::<u16>().ok())?;
             if port != 0 {
                 ports.push(port);

@@ -4,6 +4,7 @@ use cachewright_diagnostic::{SourceId, Span, Spanned};
 use cachewright_model::WrittenOption;
 use cachewright_servers::catalog::memcached;
 use cachewright_servers::catalog::memcached::{MemcachedOption, OptionFacts, OptionSyntax};
+use cachewright_servers::names::EXTENDED;
 use cachewright_servers::text::argv::{
     ArgLocation, ArgvItem, OptionSpec, TakesValue, read_argv, read_sub_options,
 };
@@ -37,7 +38,7 @@ pub(crate) fn written_options(
     };
     for item in read_argv(&values, &specs) {
         match item {
-            ArgvItem::Option { spec, location, value } if spec.name == "extended" => {
+            ArgvItem::Option { spec, location, value } if spec.name == EXTENDED => {
                 let value = value.map_or((Vec::new(), location), |value| (value.bytes, value.location));
                 for sub in read_sub_options(&value.0) {
                     let text = sub.value.map(|value| value.to_string_lossy().into_owned());

@@ -19,6 +19,7 @@ pub(super) use cachewright_model::spec::sanitize_name;
 use cachewright_model::{Module, Unknown, UnknownScope};
 use cachewright_servers::catalog::image::Image;
 use cachewright_servers::catalog::{Engine, Release, Target};
+use cachewright_servers::names::{ACLFILE, USER};
 use cachewright_servers::text::ByteRange;
 use cachewright_servers::text::acl::AclFile;
 use cachewright_servers::text::conf::{ConfDirective, ConfDoc};
@@ -300,7 +301,7 @@ impl ExistingServer {
 
     /// The span and name of each repeated user declaration.
     pub(crate) fn users_declared_twice(&self) -> impl Iterator<Item = (Span, String)> {
-        let lines = self.lines().filter(|(_, line)| self.kind != ConfigKind::Acl && line.has_name("user"));
+        let lines = self.lines().filter(|(_, line)| self.kind != ConfigKind::Acl && line.has_name(USER));
         let in_conf = lines.filter_map(|(source, line)| {
             Some((source, line.args.first()?.span, line.args[0].to_string_lossy()))
         });
@@ -320,9 +321,9 @@ impl ExistingServer {
             return !live.reported.declared_users.is_empty();
         }
         let is_default = |line: &ConfDirective| {
-            line.has_name("user") && line.args.first().is_some_and(|name| name.value == b"default")
+            line.has_name(USER) && line.args.first().is_some_and(|name| name.value == b"default")
         };
-        self.lines().any(|(_, line)| line.has_name("aclfile") || is_default(line))
+        self.lines().any(|(_, line)| line.has_name(ACLFILE) || is_default(line))
     }
 
     /// The text of the main file, or its command line with each option on its own line. Empty for a running server.

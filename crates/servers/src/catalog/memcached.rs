@@ -9,6 +9,7 @@ use super::directive::NumericRange;
 use super::reader::{CatalogError, DataFile, DataReader, data_file, list, pairs, unless_empty};
 use super::version::{Engine, Version, VersionRange};
 use super::versioned::{Revision, Versioned};
+use crate::names::{CONN_LIMIT, MAX_ITEM_SIZE, MAXCLIENTS, MAXMEMORY, MEMORY_LIMIT, THREADS};
 
 /// An option of memcached. Its name in specs is the long option without dashes, the letter of an option without a long
 /// name (`D`), or the word after `-o`.
@@ -302,10 +303,10 @@ pub fn option_by_stat_name(row: &str) -> Option<&'static MemcachedOption> {
 
 /// What people call an option, without separators: as in Redis, in `stats settings`, and in `/etc/sysconfig/memcached`.
 const OTHER_NAMES: [(&str, &[&str]); 4] = [
-    ("conn-limit", &["connections", "maxclients", "maxconn", "maxconnections", "maxconns"]),
-    ("max-item-size", &["itemsize", "itemsizemax"]),
-    ("memory-limit", &["cachesize", "maxbytes", "maxmemory", "memory"]),
-    ("threads", &["iothreads", "numthreads", "workers"]),
+    (CONN_LIMIT, &["connections", MAXCLIENTS, "maxconn", "maxconnections", "maxconns"]),
+    (MAX_ITEM_SIZE, &["itemsize", "itemsizemax"]),
+    (MEMORY_LIMIT, &["cachesize", "maxbytes", MAXMEMORY, "memory"]),
+    (THREADS, &["iothreads", "numthreads", "workers"]),
 ];
 
 /// Options of these versions with names similar to `name`, best match first.

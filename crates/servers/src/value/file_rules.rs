@@ -4,6 +4,11 @@ use std::collections::BTreeMap;
 
 use super::value::Value;
 use crate::catalog::{Engine, Target, Version};
+use crate::names::{
+    ACLFILE, BIND, CLUSTER_ENABLED, CLUSTER_PORT, DATABASES, PORT, REPLICAOF, TLS_AUTH_CLIENTS,
+    TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE, TLS_PORT, TLS_REPLICATION,
+    UNIXSOCKET,
+};
 
 /// The effective values in a server's file, by the canonical name of the directive. Missing ones have their default.
 #[derive(Debug, Clone, Default)]
@@ -43,21 +48,21 @@ pub enum StartupError {
 
 /// The directives that these rules use.
 const CHECKED_DIRECTIVES: [&str; 15] = [
-    "aclfile",
-    "bind",
-    "cluster-enabled",
-    "cluster-port",
-    "port",
-    "replicaof",
-    "tls-auth-clients",
-    "tls-ca-cert-dir",
-    "tls-ca-cert-file",
-    "tls-cert-file",
-    "tls-cluster",
-    "tls-key-file",
-    "tls-port",
-    "tls-replication",
-    "unixsocket",
+    ACLFILE,
+    BIND,
+    CLUSTER_ENABLED,
+    CLUSTER_PORT,
+    PORT,
+    REPLICAOF,
+    TLS_AUTH_CLIENTS,
+    TLS_CA_CERT_DIR,
+    TLS_CA_CERT_FILE,
+    TLS_CERT_FILE,
+    TLS_CLUSTER,
+    TLS_KEY_FILE,
+    TLS_PORT,
+    TLS_REPLICATION,
+    UNIXSOCKET,
 ];
 
 /// Whether [`file_rules`] use a directive. Others can be left out of [`FileSettings`].
@@ -111,18 +116,18 @@ pub const BUS_PORT_OFFSET: u16 = 10_000;
 /// (tls.c) and clusterInit (cluster.c), from 6.0.16 to 7.4.1 and Valkey 8.0.1.
 pub fn file_rules(settings: &impl FileValues, target: &Target) -> Vec<StartupError> {
     let mut errors = Vec::new();
-    let cluster = settings.is_on("cluster-enabled");
-    if cluster && matches!(settings.value("replicaof"), Some(Value::ReplicaOf(Some(_)))) {
+    let cluster = settings.is_on(CLUSTER_ENABLED);
+    if cluster && matches!(settings.value(REPLICAOF), Some(Value::ReplicaOf(Some(_)))) {
         errors.push(StartupError::ReplicaofInCluster);
     }
-    if settings.has_user_lines() && settings.is_set("aclfile") {
+    if settings.has_user_lines() && settings.is_set(ACLFILE) {
         errors.push(StartupError::UsersAndAclFile);
     }
     errors.extend(tls_startup_error(settings, target));
     errors.extend(port_errors(settings, cluster, target));
     let no_address = has_no_address(settings, target);
-    let no_port = settings.port("port", 6379) == 0 && settings.port("tls-port", 0) == 0;
-    if (no_port || no_address) && !settings.is_set("unixsocket") {
+    let no_port = settings.port(PORT, 6379) == 0 && settings.port(TLS_PORT, 0) == 0;
+    if (no_port || no_address) && !settings.is_set(UNIXSOCKET) {
         errors.push(StartupError::ListensNowhere);
     }
     if cluster && no_address {
@@ -133,15 +138,15 @@ pub fn file_rules(settings: &impl FileValues, target: &Target) -> Vec<StartupErr
 
 /// The first thing that is missing for TLS, in the order of the server's checks. Part of [`file_rules`].
 pub fn tls_startup_error(settings: &impl FileValues, target: &Target) -> Option<StartupError> {
-    let tls_between_nodes = settings.is_on("tls-replication") || settings.is_on("tls-cluster");
-    if !tls_between_nodes && settings.port("tls-port", 0) == 0 {
+    let tls_between_nodes = settings.is_on(TLS_REPLICATION) || settings.is_on(TLS_CLUSTER);
+    if !tls_between_nodes && settings.port(TLS_PORT, 0) == 0 {
         return None;
     }
-    let verifies_client_certs = settings.value("tls-auth-clients") != Some(&Value::Enum("no"));
-    let has_ca = settings.is_set("tls-ca-cert-file") || settings.is_set("tls-ca-cert-dir");
+    let verifies_client_certs = settings.value(TLS_AUTH_CLIENTS) != Some(&Value::Enum("no"));
+    let has_ca = settings.is_set(TLS_CA_CERT_FILE) || settings.is_set(TLS_CA_CERT_DIR);
     if !target.build.tls {
         Some(StartupError::TlsNotBuilt)
-    } else if !settings.is_set("tls-cert-file") || !settings.is_set("tls-key-file") {
+    } else if !settings.is_set(TLS_CERT_FILE) || !settings.is_set(TLS_KEY_FILE) {
         Some(StartupError::TlsWithoutCertificate)
     } else {
         ((verifies_client_certs || tls_between_nodes) && !has_ca).then_some(StartupError::TlsWithoutCa)
@@ -150,13 +155,13 @@ pub fn tls_startup_error(settings: &impl FileValues, target: &Target) -> Option<
 
 /// Finds an out-of-range bus port and duplicate ports.
 fn port_errors(settings: &impl FileValues, cluster: bool, target: &Target) -> Vec<StartupError> {
-    let (port, tls_port) = (settings.port("port", 6379), settings.port("tls-port", 0));
+    let (port, tls_port) = (settings.port(PORT, 6379), settings.port(TLS_PORT, 0));
     let mut bus = 0;
     let mut errors = Vec::new();
     if cluster {
-        let client_port = if settings.is_on("tls-cluster") { tls_port } else { port };
+        let client_port = if settings.is_on(TLS_CLUSTER) { tls_port } else { port };
         // Redis 6 does not have `cluster-port`; later versions can set the port of the bus.
-        let explicit_bus_port = settings.port("cluster-port", 0);
+        let explicit_bus_port = settings.port(CLUSTER_PORT, 0);
         match client_port.checked_add(BUS_PORT_OFFSET) {
             _ if explicit_bus_port != 0 && target.versions.first >= Version::new(7, 0, 0) => {
                 bus = explicit_bus_port;
@@ -180,7 +185,7 @@ fn port_errors(settings: &impl FileValues, cluster: bool, target: &Target) -> Ve
 
 /// Whether the file explicitly has no address to listen on, which Redis 6 does not support.
 fn has_no_address(settings: &impl FileValues, target: &Target) -> bool {
-    let none = matches!(settings.value("bind"), Some(Value::Addresses(addresses)) if addresses.is_empty());
+    let none = matches!(settings.value(BIND), Some(Value::Addresses(addresses)) if addresses.is_empty());
     none && target.versions.last >= Version::new(7, 0, 0)
 }
 
@@ -193,5 +198,5 @@ pub fn runtime_value(name: &str, value: &Value, in_cluster: bool, target: &Targe
         Engine::Valkey => version < Version::new(9, 0, 0),
         Engine::Memcached => false,
     };
-    if in_cluster && forced && name == "databases" { Value::Integer(1) } else { value.clone() }
+    if in_cluster && forced && name == DATABASES { Value::Integer(1) } else { value.clone() }
 }

@@ -7,6 +7,7 @@ use super::memory::check_range;
 use super::units::{parse_duration, parse_size};
 use super::value::Value;
 use crate::catalog::{NumericRange, ValueUnit};
+use crate::names::HZ;
 
 pub(super) fn read_integer(
     context: ParseContext<'_>,
@@ -30,7 +31,7 @@ fn clamped(context: ParseContext<'_>, number: i64) -> Result<ParseOutcome, Value
     let number = i128::from(number);
     let Some((min, max)) = context.facts.clamp else {
         // Before 6.2.2, serverCron divides by `hz` and by `1000/hz` (server.c; confirmed on 6.0.16 and 6.0.20).
-        let crashes = context.directive.name == "hz" && !(1..=1000).contains(&number);
+        let crashes = context.directive.name == HZ && !(1..=1000).contains(&number);
         return if crashes {
             Err(ValueError::CrashesTheServer)
         } else {

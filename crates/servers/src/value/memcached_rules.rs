@@ -5,6 +5,12 @@ use super::cnum::strtoll;
 use super::memcached::{CHECKS_EXTSTORE_SIZE_SINCE, extstore_file_bytes};
 use crate::catalog::memcached::{OptionFacts, option};
 use crate::catalog::{ValueUnit, Version, memcached};
+use crate::names::{
+    ENABLE_SSL, EXT_PAGE_SIZE, EXT_PATH, EXT_WBUF_SIZE, HASHPOWER, HOT_LRU_PCT, LISTEN, LRU_MAINTAINER,
+    MAX_ITEM_SIZE, MAX_REQS_PER_EVENT, MEMORY_LIMIT, NAPI_IDS, NO_CHUNKED_ITEMS, NO_MODERN, PORT,
+    SLAB_CHUNK_MAX, SLAB_MIN_SIZE, SLAB_SIZES, TEMPORARY_TTL, THREADS, UDP_PORT, WARM_LRU_PCT,
+    WORKER_LOGBUF_SIZE,
+};
 
 /// The prefix of an address in `listen` that turns TLS off there (`server_sockets`).
 pub const NO_TLS_PREFIX: &str = "notls:";
@@ -57,46 +63,45 @@ pub fn option_conflicts(options: &[(&str, &str)], version: Version) -> Vec<Optio
     check_slab_sizes(&set, &mut conflicts);
     check_extstore(&set, &mut conflicts);
 
-    if set.number("napi-ids") > set.number("threads") {
-        conflicts.push(conflict(&["napi-ids", "threads"], "`napi-ids` must not exceed `threads`".to_owned()));
+    if set.number(NAPI_IDS) > set.number(THREADS) {
+        conflicts.push(conflict(&[NAPI_IDS, THREADS], "`napi-ids` must not exceed `threads`".to_owned()));
     }
-    for name in ["max-reqs-per-event", "slab-min-size"] {
+    for name in [MAX_REQS_PER_EVENT, SLAB_MIN_SIZE] {
         if set.number(name) == 0 {
             conflicts.push(conflict(&[name], format!("`{name}` must not be 0")));
         }
     }
 
-    let threads = set.number("threads").try_into().unwrap_or(1);
+    let threads = set.number(THREADS).try_into().unwrap_or(1);
     let item_lock_power = crate::catalog::memcached::limits().item_lock_power(threads).unwrap_or(0);
-    if set.has("hashpower") && set.number("hashpower") <= item_lock_power.into() {
+    if set.has(HASHPOWER) && set.number(HASHPOWER) <= item_lock_power.into() {
         let message =
             format!("`hashpower` must be higher than {item_lock_power} with this number of `threads`");
-        conflicts.push(conflict(&["hashpower", "threads"], message));
+        conflicts.push(conflict(&[HASHPOWER, THREADS], message));
     }
 
-    let (hot, warm) = (set.number("hot_lru_pct"), set.number("warm_lru_pct"));
+    let (hot, warm) = (set.number(HOT_LRU_PCT), set.number(WARM_LRU_PCT));
     let max_percent = i64::from(memcached::limits().hot_and_warm_percent);
     if hot + warm > max_percent {
         let message = format!(
             "`hot_lru_pct` and `warm_lru_pct` add up to {}, but must not exceed {max_percent}",
             hot + warm
         );
-        conflicts.push(conflict(&["hot_lru_pct", "warm_lru_pct"], message));
+        conflicts.push(conflict(&[HOT_LRU_PCT, WARM_LRU_PCT], message));
     }
-    if set.has("temporary_ttl") && set.has("no_modern") && !set.has("lru_maintainer") {
+    if set.has(TEMPORARY_TTL) && set.has(NO_MODERN) && !set.has(LRU_MAINTAINER) {
         let message = "`temporary_ttl` needs the maintainer, which `no_modern` turns off".to_owned();
-        conflicts.push(conflict(&["temporary_ttl", "no_modern"], message));
+        conflicts.push(conflict(&[TEMPORARY_TTL, NO_MODERN], message));
     }
 
-    if set.has("enable-ssl") && set.value("port") == Some("0") {
-        conflicts.push(conflict(&["enable-ssl", "port"], "`enable-ssl` needs a TCP port".to_owned()));
+    if set.has(ENABLE_SSL) && set.value(PORT) == Some("0") {
+        conflicts.push(conflict(&[ENABLE_SSL, PORT], "`enable-ssl` needs a TCP port".to_owned()));
     }
     let is_plaintext = |address: &str| address.starts_with(NO_TLS_PREFIX);
-    if !set.has("enable-ssl")
-        && set.value("listen").is_some_and(|list| list.split([',', ';']).any(is_plaintext))
+    if !set.has(ENABLE_SSL) && set.value(LISTEN).is_some_and(|list| list.split([',', ';']).any(is_plaintext))
     {
         let message = format!("`{NO_TLS_PREFIX}` in `listen` needs `enable-ssl`");
-        conflicts.push(conflict(&["listen"], message));
+        conflicts.push(conflict(&[LISTEN], message));
     }
     conflicts
 }
@@ -113,8 +118,8 @@ fn check_catalog_constraints(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConf
         }
         let Some(facts) = known.at(set.version) else { continue };
         for other in facts.conflicts {
-            let off = *other == "udp-port" && set.number(other) == 0;
-            let off = off || (known.name == "udp-port" && set.number(known.name) == 0);
+            let off = *other == UDP_PORT && set.number(other) == 0;
+            let off = off || (known.name == UDP_PORT && set.number(known.name) == 0);
             // Report each pair once, although both options may list it.
             let reported =
                 conflicts.iter().any(|p| p.options.contains(&known.name) && p.options.contains(other));
@@ -137,30 +142,30 @@ fn check_catalog_constraints(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConf
 
 /// The largest slab chunk in bytes, before comparing it with the item size.
 fn chunk_max(set: &OptionSet<'_>, item_bytes: i64) -> i64 {
-    if set.has("slab_chunk_max") {
-        let number = set.number("slab_chunk_max");
-        let kilobytes = set.facts("slab_chunk_max").is_some_and(|facts| {
+    if set.has(SLAB_CHUNK_MAX) {
+        let number = set.number(SLAB_CHUNK_MAX);
+        let kilobytes = set.facts(SLAB_CHUNK_MAX).is_some_and(|facts| {
             matches!(facts.value, memcached::OptionValue::Strtol(numeric) if numeric.unit == ValueUnit::Kilobytes)
         });
         return if kilobytes { number * 1024 } else { number };
     }
-    let whole_page = set.has("no_chunked_items") || set.has("no_modern");
+    let whole_page = set.has(NO_CHUNKED_ITEMS) || set.has(NO_MODERN);
     if whole_page && item_bytes <= slab_page_bytes() { slab_page_bytes() } else { slab_page_bytes() / 2 }
 }
 
 fn check_item_size(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
-    let item_bytes = if set.has("max-item-size") { set.number("max-item-size") } else { slab_page_bytes() };
-    let memory = i128::from(set.number("memory-limit")) * 1024 * 1024;
+    let item_bytes = if set.has(MAX_ITEM_SIZE) { set.number(MAX_ITEM_SIZE) } else { slab_page_bytes() };
+    let memory = i128::from(set.number(MEMORY_LIMIT)) * 1024 * 1024;
     // A negative number of megabytes becomes a huge one.
     if memory >= 0 && i128::from(item_bytes) > memory / i128::from(memcached::limits().item_share) {
         let message = format!(
             "`max-item-size` ({item_bytes} bytes) must not exceed half of `memory-limit` ({memory} bytes)"
         );
-        conflicts.push(conflict(&["max-item-size", "memory-limit"], message));
+        conflicts.push(conflict(&[MAX_ITEM_SIZE, MEMORY_LIMIT], message));
         return;
     }
     let chunk = chunk_max(set, item_bytes);
-    let both: &[&'static str] = &["max-item-size", "slab_chunk_max"];
+    let both: &[&'static str] = &[MAX_ITEM_SIZE, SLAB_CHUNK_MAX];
     if chunk > item_bytes {
         let message =
             format!("`max-item-size` ({item_bytes} bytes) must be at least `slab_chunk_max` ({chunk} bytes)");
@@ -173,7 +178,7 @@ fn check_item_size(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
     } else if slab_page_bytes() % chunk != 0 {
         let message =
             format!("`slab_chunk_max` ({chunk} bytes) must divide a page of {} bytes", slab_page_bytes());
-        conflicts.push(conflict(&["slab_chunk_max"], message));
+        conflicts.push(conflict(&[SLAB_CHUNK_MAX], message));
     }
 }
 
@@ -182,11 +187,11 @@ fn check_slab_sizes(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
     const MIN_GAP: i64 = 8;
     const MAX_SIZES: usize = 62;
     // Before 1.6.40, the `worker_logbuf_size` case falls through to `slab_sizes` (memcached.c).
-    let fallthrough = if set.version < LOGBUF_FIXED_SINCE { set.value("worker_logbuf_size") } else { None };
-    let name = if set.has("slab_sizes") { "slab_sizes" } else { "worker_logbuf_size" };
-    let Some(text) = set.value("slab_sizes").or(fallthrough) else { return };
-    let item_bytes = if set.has("max-item-size") { set.number("max-item-size") } else { slab_page_bytes() };
-    let (min, max) = (set.number("slab-min-size"), chunk_max(set, item_bytes));
+    let fallthrough = if set.version < LOGBUF_FIXED_SINCE { set.value(WORKER_LOGBUF_SIZE) } else { None };
+    let name = if set.has(SLAB_SIZES) { SLAB_SIZES } else { WORKER_LOGBUF_SIZE };
+    let Some(text) = set.value(SLAB_SIZES).or(fallthrough) else { return };
+    let item_bytes = if set.has(MAX_ITEM_SIZE) { set.number(MAX_ITEM_SIZE) } else { slab_page_bytes() };
+    let (min, max) = (set.number(SLAB_MIN_SIZE), chunk_max(set, item_bytes));
     let sizes: Option<Vec<i64>> = text
         .split('-')
         .filter(|part| !part.is_empty())
@@ -211,18 +216,18 @@ fn check_slab_sizes(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
 }
 
 fn check_extstore(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
-    let Some(text) = set.value("ext_path") else { return };
-    let item_bytes = if set.has("max-item-size") { set.number("max-item-size") } else { slab_page_bytes() };
-    let buffer = set.number("ext_wbuf_size") * 1024 * 1024;
+    let Some(text) = set.value(EXT_PATH) else { return };
+    let item_bytes = if set.has(MAX_ITEM_SIZE) { set.number(MAX_ITEM_SIZE) } else { slab_page_bytes() };
+    let buffer = set.number(EXT_WBUF_SIZE) * 1024 * 1024;
     if item_bytes > buffer {
         let message =
             format!("`max-item-size` ({item_bytes} bytes) must not exceed `ext_wbuf_size` ({buffer} bytes)");
-        conflicts.push(conflict(&["max-item-size", "ext_wbuf_size"], message));
+        conflicts.push(conflict(&[MAX_ITEM_SIZE, EXT_WBUF_SIZE], message));
     }
-    let page = u64::try_from(set.number("ext_page_size")).unwrap_or(0) * 1024 * 1024;
+    let page = u64::try_from(set.number(EXT_PAGE_SIZE)).unwrap_or(0) * 1024 * 1024;
     if set.version >= CHECKS_EXTSTORE_SIZE_SINCE && (page == 0 || extstore_file_bytes(text) < page) {
         let message = "each file in `ext_path` needs room for at least one page (`ext_page_size`)".to_owned();
-        conflicts.push(conflict(&["ext_path", "ext_page_size"], message));
+        conflicts.push(conflict(&[EXT_PATH, EXT_PAGE_SIZE], message));
     }
 }
 

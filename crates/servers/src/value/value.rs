@@ -74,6 +74,14 @@ impl Value {
         }
     }
 
+    /// A string. `None` also if it is empty, which servers take as "not set", or if it is not UTF-8.
+    pub fn as_text(&self) -> Option<&str> {
+        match self {
+            Value::Text(text) if !text.is_empty() => std::str::from_utf8(text).ok(),
+            _ => None,
+        }
+    }
+
     pub fn as_enum(&self) -> Option<&'static str> {
         match self {
             Value::Enum(word) => Some(word),

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_live::{ClusterNode, ObservedSet, RequestError, Role, ServerState};
 use cachewright_model::placement::{RunningNode, ShardSlots, shard_primaries, wanted_slots};
-use cachewright_model::{Deployment, Node, NodeId, SLOT_COUNT, Shard, Slots, Topology};
+use cachewright_model::{Deployment, Node, NodeId, ReadConfig, SLOT_COUNT, Shard, Slots, Topology};
+use cachewright_servers::names::{CLUSTER_ALLOW_REPLICA_MIGRATION, CLUSTER_ENABLED};
 
 use super::roles::{ObservedServer, explain_link};
 use crate::running::NodeReport;
@@ -447,7 +448,7 @@ pub(crate) fn check_stray_node(
 
 /// Whether replicas may migrate to other shards (on by default; always before 7.0).
 fn allows_migration(member: &ObservedMember<'_>) -> bool {
-    member.server.reported.config.boolean("cluster-allow-replica-migration") != Some(false)
+    member.server.reported.config.boolean(CLUSTER_ALLOW_REPLICA_MIGRATION) != Some(false)
 }
 
 /// `effect` says what `apply` does about a difference.
@@ -457,5 +458,5 @@ fn apply_action(effect: &str) -> Action {
 
 /// Whether cluster mode is off on a server.
 pub(crate) fn is_disabled(reported: &ServerState) -> bool {
-    reported.config.boolean("cluster-enabled") == Some(false)
+    reported.config.boolean(CLUSTER_ENABLED) == Some(false)
 }

@@ -5,6 +5,7 @@ use cachewright_live::{Instance, Monitored, MonitoredPeers, NodeState, ObservedS
 use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, SettingValue};
 use cachewright_servers::catalog::sentinel::directive;
+use cachewright_servers::names::{AUTH_PASS, AUTH_USER, DENY_SCRIPTS_RECONFIG, REPLICA_ANNOUNCED};
 use cachewright_servers::text::conf::quote_conf;
 use cachewright_servers::value::Value;
 
@@ -225,7 +226,7 @@ impl<'s> MonitorComparison<'s> {
     /// Whether a sentinel should know a replica. Not if the replica is not announced, or if a problem with it is
     /// reported already: it could not be checked, or does not replicate from the primary.
     fn should_know_replica(&self, node: &Node, primary: &Node) -> bool {
-        let announced = self.deployment.setting(node, "replica-announced");
+        let announced = self.deployment.setting(node, REPLICA_ANNOUNCED);
         if announced.is_some_and(|setting| setting.value == NOT_ANNOUNCED) {
             return false;
         }
@@ -355,13 +356,13 @@ pub fn monitor_commands(
     // Settings of the deployment take precedence over the credentials of the sentinel set.
     let is_overridden = |option: &str| monitor.settings.get(option).is_some();
     if let Some(login) = &sentinel_set.auth {
-        if !is_overridden("auth-user")
+        if !is_overridden(AUTH_USER)
             && let Some(user) = &login.user
         {
-            commands.push(ServerCommand::new(["SENTINEL", "SET", name, "auth-user", &user.value]));
+            commands.push(ServerCommand::new(["SENTINEL", "SET", name, AUTH_USER, &user.value]));
         }
-        if !is_overridden("auth-pass") {
-            commands.push(set("auth-pass").password("", &login.password.value));
+        if !is_overridden(AUTH_PASS) {
+            commands.push(set(AUTH_PASS).password("", &login.password.value));
         }
     }
     let facts = |name: &str| directive(sentinel_set.target, name)?.at(sentinel_set.target.versions.first);
@@ -384,9 +385,7 @@ pub fn monitor_commands(
 
 fn scripts_allowed(set: &Deployment, sentinel: &Node) -> bool {
     let settings = set.global_directives_for(sentinel);
-    settings
-        .iter()
-        .any(|setting| setting.name == "deny-scripts-reconfig" && setting.first_arg() == Some("no"))
+    settings.iter().any(|setting| setting.name == DENY_SCRIPTS_RECONFIG && setting.first_arg() == Some("no"))
 }
 
 /// `replica-announced no`.

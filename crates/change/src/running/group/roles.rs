@@ -5,6 +5,7 @@ use cachewright_model::peers::Address;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model, Node, Topology};
 use cachewright_render::{port_setting, text_setting};
+use cachewright_servers::names::{REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT, REQUIREPASS};
 
 use crate::running::NodeReport;
 use crate::{Action, Change, ChangeClass, ComparedValue, State, Subject};
@@ -164,9 +165,9 @@ impl ReplicationComparison<'_> {
 
     /// The address of a node for `REPLICAOF`.
     fn address(&self, node: &Node) -> String {
-        let announced = text_setting(self.deployment, node, "replica-announce-ip");
+        let announced = text_setting(self.deployment, node, REPLICA_ANNOUNCE_IP);
         let host = announced.unwrap_or_else(|| self.model.host(node.host).address.value.clone());
-        let port = port_setting(self.deployment, node, "replica-announce-port");
+        let port = port_setting(self.deployment, node, REPLICA_ANNOUNCE_PORT);
         format!("{host} {}", port.unwrap_or_else(|| self.deployment.replication_port(node)))
     }
 }
@@ -215,7 +216,7 @@ fn broken_link_advice(
     // Additional users or passwords do not break a login.
     let is_primary_user = |change: &Change| match &change.subject {
         Subject::User(name) => change.class == ChangeClass::Changed && name == user,
-        Subject::Setting(name) => change.class.is_drift() && name == "requirepass" && user == DEFAULT_USER,
+        Subject::Setting(name) => change.class.is_drift() && name == REQUIREPASS && user == DEFAULT_USER,
         _ => false,
     };
     let causes_on = |server: &ObservedServer<'_>, is_cause: &dyn Fn(&Change) -> bool| -> Vec<String> {

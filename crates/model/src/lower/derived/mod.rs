@@ -7,6 +7,11 @@ use std::sync::Arc;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::Target;
+use cachewright_servers::names::{
+    ACLFILE, BIND, CLUSTER_ANNOUNCE_IP, CLUSTER_ENABLED, DIR, LOADMODULE, MASTERAUTH, MASTERUSER, PORT,
+    PROTECTED_MODE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCE_IP, REQUIREPASS, TLS_AUTH_CLIENTS, TLS_CA_CERT_DIR,
+    TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE, TLS_KEY_FILE_PASS, TLS_PORT, TLS_REPLICATION,
+};
 use cachewright_servers::value::{Value, combine_lines};
 
 use super::Lowering;
@@ -64,7 +69,7 @@ fn setting_from_secret(
 /// Each line is a path and its arguments.
 pub(super) fn module_lines(lines: Vec<Vec<String>>, span: Span) -> DerivedSetting {
     let value = DerivedValue::Lines(lines);
-    DerivedSetting { name: "loadmodule", value, derivation: Derivation::Modules, span, is_default: false }
+    DerivedSetting { name: LOADMODULE, value, derivation: Derivation::Modules, span, is_default: false }
 }
 
 /// The derived settings that all nodes of a deployment share.
@@ -77,22 +82,22 @@ pub(super) fn deployment_settings(
     let mut settings = Vec::new();
     let in_cluster = topology.value == TopologyKind::Cluster;
     let word = if in_cluster { "yes" } else { "no" };
-    let mut enabled = setting_from_args("cluster-enabled", [word], Derivation::Topology, topology.span);
+    let mut enabled = setting_from_args(CLUSTER_ENABLED, [word], Derivation::Topology, topology.span);
     enabled.is_default = !in_cluster;
     settings.push(enabled);
     if let Some(login) = replication {
         if let Some(user) = &login.user {
             settings.push(setting_from_args(
-                "masteruser",
+                MASTERUSER,
                 [user.value.as_str()],
                 Derivation::Replication,
                 user.span,
             ));
         } else if spec.users.is_empty() {
             // Replicas authenticate as the default user, so it needs their password.
-            settings.push(setting_from_secret("requirepass", &login.password, Derivation::Replication));
+            settings.push(setting_from_secret(REQUIREPASS, &login.password, Derivation::Replication));
         }
-        settings.push(setting_from_secret("masterauth", &login.password, Derivation::Replication));
+        settings.push(setting_from_secret(MASTERAUTH, &login.password, Derivation::Replication));
     }
     if let (Some(tls), Some(spec)) = (tls, &spec.tls) {
         settings.extend(certificate_settings(spec));
@@ -100,7 +105,7 @@ pub(super) fn deployment_settings(
             settings.push(tls_replication(tls));
         }
         if tls.cluster_bus {
-            settings.push(setting_from_args("tls-cluster", ["yes"], Derivation::Tls, tls.span));
+            settings.push(setting_from_args(TLS_CLUSTER, ["yes"], Derivation::Tls, tls.span));
         }
     }
     settings
@@ -124,28 +129,28 @@ pub(super) fn container_defaults(
     // or a whole cluster of pods it stays on, although the official images turn it off.
     let is_private =
         platform.is_one_machine() && spec.container.iter().all(|container| container.publish.is_none());
-    let mut defaults = vec![("protected-mode", if is_private { "no" } else { "yes" })];
+    let mut defaults = vec![(PROTECTED_MODE, if is_private { "no" } else { "yes" })];
     if topology != TopologyKind::Standalone {
         // Otherwise a replica that saves nothing comes back with the snapshot of its last full sync, and its empty
         // primary must not start.
-        defaults.push(("rdb-del-sync-files", "yes"));
+        defaults.push((RDB_DEL_SYNC_FILES, "yes"));
     }
     let unset = defaults.into_iter().filter(|(name, _)| explicit.settings.get(name).is_none());
     unset.map(|(name, word)| setting_from_args(name, [word], Derivation::Platform, platform.span)).collect()
 }
 
 pub(super) fn tls_replication(tls: &Tls) -> DerivedSetting {
-    setting_from_args("tls-replication", ["yes"], Derivation::Tls, tls.span)
+    setting_from_args(TLS_REPLICATION, ["yes"], Derivation::Tls, tls.span)
 }
 
 /// The certificates of a TLS table, for both servers and sentinels.
 pub(super) fn certificate_settings(spec: &TlsSpec) -> Vec<DerivedSetting> {
     let mut settings = Vec::new();
     let paths = [
-        ("tls-cert-file", &spec.cert_file),
-        ("tls-key-file", &spec.key_file),
-        ("tls-ca-cert-file", &spec.ca_cert_file),
-        ("tls-ca-cert-dir", &spec.ca_cert_dir),
+        (TLS_CERT_FILE, &spec.cert_file),
+        (TLS_KEY_FILE, &spec.key_file),
+        (TLS_CA_CERT_FILE, &spec.ca_cert_file),
+        (TLS_CA_CERT_DIR, &spec.ca_cert_dir),
     ];
     for (name, path) in paths {
         if let Some(path) = path {
@@ -153,7 +158,7 @@ pub(super) fn certificate_settings(spec: &TlsSpec) -> Vec<DerivedSetting> {
         }
     }
     if let Some(password) = &spec.key_file_password {
-        settings.push(setting_from_secret("tls-key-file-pass", password, Derivation::Tls));
+        settings.push(setting_from_secret(TLS_KEY_FILE_PASS, password, Derivation::Tls));
     }
     if let Some(clients) = spec.auth_clients {
         use crate::spec::AuthClients;
@@ -162,7 +167,7 @@ pub(super) fn certificate_settings(spec: &TlsSpec) -> Vec<DerivedSetting> {
             AuthClients::Optional => "optional",
             AuthClients::No => "no",
         };
-        settings.push(setting_from_args("tls-auth-clients", [word], Derivation::Tls, clients.span));
+        settings.push(setting_from_args(TLS_AUTH_CLIENTS, [word], Derivation::Tls, clients.span));
     }
     settings
 }
@@ -181,24 +186,24 @@ pub(super) fn listen_and_dir_settings(inputs: &NodeInputs<'_>) -> Vec<DerivedSet
     let mut settings = Vec::new();
     // A container listens on all its addresses, because they change and its name may not resolve yet.
     if !host.platform.has_containers() {
-        settings.push(setting_from_args("bind", bind(host), Derivation::HostAddress, host.address.span));
+        settings.push(setting_from_args(BIND, bind(host), Derivation::HostAddress, host.address.span));
     }
-    settings.push(setting_from_args("dir", [data_dir.value.as_str()], Derivation::DataDir, data_dir.span));
+    settings.push(setting_from_args(DIR, [data_dir.value.as_str()], Derivation::DataDir, data_dir.span));
     let port =
         |name, number: u32, span| setting_from_args(name, [number.to_string()], Derivation::Port, span);
     let node_port = u32::from(bare.port);
     match tls {
-        None => settings.push(port("port", node_port, bare.port_span)),
+        None => settings.push(port(PORT, node_port, bare.port_span)),
         Some((tls, spec)) => match spec.port {
             Some(tls_port) if tls.has_plain_port => {
                 // Uses the same offset as the plain port. Validation reports a result above 65535.
                 let number = u32::from(tls_port.value.0) + u32::from(bare.port_offset);
-                settings.push(port("port", node_port, bare.port_span));
-                settings.push(port("tls-port", number, tls_port.span));
+                settings.push(port(PORT, node_port, bare.port_span));
+                settings.push(port(TLS_PORT, number, tls_port.span));
             }
             _ => {
-                settings.push(setting_from_args("port", ["0"], Derivation::Tls, tls.span));
-                settings.push(port("tls-port", node_port, bare.port_span));
+                settings.push(setting_from_args(PORT, ["0"], Derivation::Tls, tls.span));
+                settings.push(port(TLS_PORT, node_port, bare.port_span));
             }
         },
     }
@@ -225,7 +230,7 @@ pub(super) fn announce_and_acl_settings(
     match (kind, host.ip()) {
         (TopologyKind::Replicated | TopologyKind::Sentinel, _) => {
             settings.push(setting_from_args(
-                "replica-announce-ip",
+                REPLICA_ANNOUNCE_IP,
                 address,
                 Derivation::HostAddress,
                 host.address.span,
@@ -233,7 +238,7 @@ pub(super) fn announce_and_acl_settings(
         }
         (TopologyKind::Cluster, Some(IpAddr::V4(_) | IpAddr::V6(_))) => {
             settings.push(setting_from_args(
-                "cluster-announce-ip",
+                CLUSTER_ANNOUNCE_IP,
                 address,
                 Derivation::HostAddress,
                 host.address.span,
@@ -253,7 +258,7 @@ pub(super) fn first_user_span(users: &[User]) -> Option<Span> {
 /// The `aclfile` directive. `users` is the span that it is attributed to.
 pub(super) fn acl_file(work_dir: &str, users: Span) -> DerivedSetting {
     let path = format!("{}/users.acl", work_dir.trim_end_matches('/'));
-    setting_from_args("aclfile", [path], Derivation::Users, users)
+    setting_from_args(ACLFILE, [path], Derivation::Users, users)
 }
 
 /// Validated settings by target, directive and arguments. Most nodes derive the same values, so each is validated
@@ -370,7 +375,7 @@ pub(super) fn check_explicit_tls(
         SettingValue::Value(Value::Integer(port)) => *port != 0,
         value => *value == SettingValue::Value(Value::Bool(true)),
     };
-    let written: Vec<(String, Span)> = ["tls-port", "tls-replication", "tls-cluster"]
+    let written: Vec<(String, Span)> = [TLS_PORT, TLS_REPLICATION, TLS_CLUSTER]
         .into_iter()
         .filter_map(|name| explicit.settings.get(name))
         .filter(|setting| is_on(setting) && !explicit.forced_settings.contains(&setting.name))

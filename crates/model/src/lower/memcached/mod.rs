@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin};
 use cachewright_servers::catalog::Engine;
+use cachewright_servers::names::{LISTEN, PORT, USER};
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, merge_config};
 use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes};
@@ -85,7 +86,7 @@ fn deployment(
         memcached_option::report_conflicts(&merged, context, lowering.diagnostics);
         invalid.extend(merged.invalid_settings);
         misread.extend(merged.misread_options.into_keys());
-        let port = merged.settings.get("port").and_then(|port| port.first_arg()?.parse().ok());
+        let port = merged.settings.get(PORT).and_then(|port| port.first_arg()?.parse().ok());
         nodes.push(Node {
             id: bare.id.clone(),
             host: bare.host,
@@ -120,7 +121,7 @@ fn deployment(
 
 /// The `user` option, if all nodes agree on it. The service then runs as this user.
 fn common_user(nodes: &[Node]) -> Option<String> {
-    let user = |node: &Node| node.overrides.get("user")?.first_arg().map(str::to_owned);
+    let user = |node: &Node| node.overrides.get(USER)?.first_arg().map(str::to_owned);
     let first = user(nodes.first()?)?;
     nodes.iter().all(|node| user(node).as_ref() == Some(&first)).then_some(first)
 }
@@ -139,7 +140,7 @@ fn derived(bare: &BareNode, host: &Host) -> Vec<Setting> {
         _ => host.address.value.clone(),
     };
     let listen = if host.is_loopback() { address } else { format!("{address},127.0.0.1") };
-    let listen = derived::setting_from_text("listen", listen, Derivation::HostAddress, host.address.span);
-    let port = derived::setting_from_text("port", bare.port.to_string(), Derivation::Port, bare.port_span);
+    let listen = derived::setting_from_text(LISTEN, listen, Derivation::HostAddress, host.address.span);
+    let port = derived::setting_from_text(PORT, bare.port.to_string(), Derivation::Port, bare.port_span);
     if host.platform.has_containers() { vec![port] } else { vec![listen, port] }
 }

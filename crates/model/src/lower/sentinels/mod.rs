@@ -6,6 +6,9 @@ use std::sync::Arc;
 use cachewright_diagnostic::{Diagnostic, Owner, Span, Spanned, builtin};
 use cachewright_servers::catalog::sentinel::{SentinelScope, behaviour, directive};
 use cachewright_servers::catalog::{Engine, Target};
+use cachewright_servers::names::{
+    ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, AUTH_PASS, AUTH_USER, REQUIREPASS, RESOLVE_HOSTNAMES, USER,
+};
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
 use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes};
@@ -215,7 +218,7 @@ fn enable_hostnames(
         );
         return;
     }
-    for name in ["resolve-hostnames", "announce-hostnames"] {
+    for name in [RESOLVE_HOSTNAMES, ANNOUNCE_HOSTNAMES] {
         let known = directive(target, name).is_some_and(|entry| entry.at(target.versions.first).is_some());
         if known {
             let setting =
@@ -262,15 +265,16 @@ fn lower_users(
         reject(context.version_span, "sentinels of this version have no ACL users", help);
         return Vec::new();
     }
-    if let Some(setting) = explicit.settings.get("user") {
+    if let Some(setting) = explicit.settings.get(USER) {
         let help = "remove the lines; or remove `observer`, and give the rights to your own user";
         reject(setting.origin.span().unwrap_or(name.span), "`user` lines conflict with the ACL file", help);
     }
     for (_, node) in spec.nodes.iter() {
-        let requirepass =
-            node.value.config.as_ref().and_then(|config| {
-                config.value.entries.iter().find(|entry| entry.name.value == "requirepass")
-            });
+        let requirepass = node
+            .value
+            .config
+            .as_ref()
+            .and_then(|config| config.value.entries.iter().find(|entry| entry.name.value == REQUIREPASS));
         if let Some(entry) = requirepass {
             let help = "set the same password for all sentinels of the set, under its `config`";
             reject(entry.name.span, "`requirepass` of one sentinel has no effect next to the ACL file", help);
@@ -345,15 +349,14 @@ fn lower_sentinel(
 /// (`sentinelSendHello` in sentinel.c). On a host with several addresses, it may not listen on that one. An address set
 /// by hand, for example because of NAT, takes precedence.
 fn derive_announce_ip(host: &Host, overrides: &mut Settings, global: &Settings, invalid: &BTreeSet<String>) {
-    const NAME: &str = "announce-ip";
-    let is_set_explicitly = overrides.get(NAME).is_some() || global.get(NAME).is_some();
+    let is_set_explicitly = overrides.get(ANNOUNCE_IP).is_some() || global.get(ANNOUNCE_IP).is_some();
     if (host.ip().is_some() || host.platform.has_containers())
         && !is_set_explicitly
-        && !invalid.contains(NAME)
+        && !invalid.contains(ANNOUNCE_IP)
     {
         let address = &host.address;
         overrides.set(derived::setting_from_text(
-            NAME,
+            ANNOUNCE_IP,
             address.value.clone(),
             Derivation::HostAddress,
             address.span,
@@ -395,7 +398,7 @@ fn lower_monitor_settings(
     };
     let mut merged = MergedConfig::default();
     merge_config(&mut merged, None, ConfigLevel::Deployment, &table.settings, context, lowering.diagnostics);
-    for name in ["auth-user", "auth-pass"] {
+    for name in [AUTH_USER, AUTH_PASS] {
         let forced = merged.forced_settings.iter().any(|other| other == name);
         if let (Some(written), Some(auth), false) = (merged.settings.get(name), &set_spec.auth, forced) {
             let title = format!("`{name}` follows from `auth` of the sentinels `{}`", set.name.value);

@@ -1,6 +1,7 @@
 //! The links between existing servers, which follow from the addresses in their configurations.
 
 use cachewright_diagnostic::Span;
+use cachewright_servers::names::{CLUSTER_ENABLED, REQUIREPASS};
 
 use super::{Link, LinkEnd, LinkKind, Place, Route, partners};
 use crate::peers::{Address, Network, Peer, Peers, ReplicaSet};
@@ -18,7 +19,7 @@ impl Peers {
         for nodes in self.clusters() {
             // Nodes with and without a password are variants, of which only one kind is in use.
             let (protected, open): (Vec<_>, Vec<_>) =
-                nodes.into_iter().partition(|peer| peer.config().setting("requirepass").is_some());
+                nodes.into_iter().partition(|peer| peer.config().setting(REQUIREPASS).is_some());
             links.extend(cluster_links(&protected));
             links.extend(cluster_links(&open));
         }
@@ -78,7 +79,7 @@ fn cluster_links<'m>(nodes: &[&'m Peer]) -> Vec<Link<'m>> {
     let size: usize = nodes.iter().map(|node| node.endpoint.copies).sum();
     let mut links = Vec::new();
     for (index, &node) in nodes.iter().enumerate() {
-        let span = node.config().setting_or_node_span("cluster-enabled");
+        let span = node.config().setting_or_node_span(CLUSTER_ENABLED);
         let mut others: Vec<&Peer> = partners(nodes, index).collect();
         if node.endpoint.copies > 1 {
             others.push(node);

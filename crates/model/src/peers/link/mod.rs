@@ -7,10 +7,13 @@ mod existing;
 use std::fmt;
 
 use cachewright_diagnostic::{Fact, Owner, Span, Spanned};
+use cachewright_servers::names::{
+    AUTH_PASS, AUTH_USER, MASTERAUTH, MASTERUSER, REPLICA_PRIORITY, REQUIREPASS, SENTINEL_PASS, SENTINEL_USER,
+};
 
 use super::Peer;
 use crate::runtime::Runtime;
-use crate::{EffectiveConfig, Host, Model, Monitor, Origin, Setting};
+use crate::{EffectiveConfig, Host, Model, Monitor, Origin, ReadConfig, Setting};
 
 /// In a larger group, each member is only linked to this many others. Members are mostly the same, so all pairs would take
 /// quadratic time and show nothing new.
@@ -153,7 +156,7 @@ impl<'m> LinkEnd<'m> {
 
     /// Sentinels can promote any server whose priority is not 0.
     fn can_be_promoted(&self) -> bool {
-        self.config.number("replica-priority") != Some(0)
+        self.config.number(REPLICA_PRIORITY) != Some(0)
     }
 }
 
@@ -191,17 +194,17 @@ impl<'m> Link<'m> {
         let (names, user, password): (&[&str], _, _) = match self.kind {
             LinkKind::Cluster => return None,
             LinkKind::Replication | LinkKind::FutureReplication | LinkKind::LikelyReplication => {
-                let user = config.text("masteruser").zip(config.span("masteruser"));
+                let user = config.text(MASTERUSER).zip(config.span(MASTERUSER));
                 (
-                    &["masteruser", "masterauth", "replication"],
+                    &[MASTERUSER, MASTERAUTH, "replication"],
                     user.map(|(name, span)| Spanned::new(name, span)),
-                    config.setting("masterauth").and_then(PeerPassword::from_setting),
+                    config.setting(MASTERAUTH).and_then(PeerPassword::from_setting),
                 )
             }
             LinkKind::Monitoring(Monitor { settings, .. }) => {
                 // A spec has these two with the monitored deployment.
                 if self.server.host().is_some()
-                    && self.server.config.deployment.has_invalid(&["auth-user", "auth-pass"])
+                    && self.server.config.deployment.has_invalid(&[AUTH_USER, AUTH_PASS])
                 {
                     return None;
                 }
@@ -214,18 +217,18 @@ impl<'m> Link<'m> {
                     is_derived: true,
                 });
                 (
-                    &["auth-user", "auth-pass", "auth"],
-                    settings.get("auth-user").and_then(first_arg).or(derived_user),
-                    settings.get("auth-pass").and_then(PeerPassword::from_setting).or(derived_password),
+                    &[AUTH_USER, AUTH_PASS, "auth"],
+                    settings.get(AUTH_USER).and_then(first_arg).or(derived_user),
+                    settings.get(AUTH_PASS).and_then(PeerPassword::from_setting).or(derived_password),
                 )
             }
             LinkKind::Voting { .. } => {
                 // Without `sentinel-pass`, a sentinel sends its own password (`sentinelSendAuthIfNeeded`).
-                let password = client.sentinel_directive("sentinel-pass");
+                let password = client.sentinel_directive(SENTINEL_PASS);
                 (
-                    &["sentinel-user", "sentinel-pass", "requirepass"],
-                    password.and(client.sentinel_directive("sentinel-user")).and_then(first_arg),
-                    password.or_else(|| config.setting("requirepass")).and_then(PeerPassword::from_setting),
+                    &[SENTINEL_USER, SENTINEL_PASS, REQUIREPASS],
+                    password.and(client.sentinel_directive(SENTINEL_USER)).and_then(first_arg),
+                    password.or_else(|| config.setting(REQUIREPASS)).and_then(PeerPassword::from_setting),
                 )
             }
         };

@@ -2,12 +2,12 @@
 
 use cachewright_diagnostic::{Diagnostics, Level, Span, Spanned, quoted_list};
 use cachewright_model::{ExistingCache, ParameterFamily, Unknown, UnknownScope};
+use cachewright_servers::names::CLUSTER_ENABLED;
 
 use super::mistake;
 use crate::elasticache::service;
 use crate::terraform::{Argument, Resource, blocks, text};
 
-const CLUSTER_ENABLED: &str = "cluster-enabled";
 /// How the families begin that we have no table for.
 const OLD_FAMILIES: [&str; 5] = ["memcached", "redis2", "redis3", "redis4", "redis5"];
 

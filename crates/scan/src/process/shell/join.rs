@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use cachewright_diagnostic::MappedText;
 use cachewright_model::{Unknown, UnknownScope};
+use cachewright_servers::names::{ACLFILE, INCLUDE, LOADMODULE, MONITOR, RESOLVE_HOSTNAMES, USER};
 
 use super::files::Content;
 use super::state::{Binding, Call, Interpreter, Scope, State, add_unknowns};
@@ -239,12 +240,12 @@ pub(super) fn scope_of(line: &MappedText) -> UnknownScope {
     let mut names = line.split_whitespace().map_while(name);
     match (names.next().as_deref(), names.next().as_deref()) {
         // Other lines are only valid together with these.
-        (Some("sentinel"), None | Some("monitor" | "resolve-hostnames")) | (Some("loadmodule"), _) => {
+        (Some("sentinel"), None | Some(MONITOR | RESOLVE_HOSTNAMES)) | (Some(LOADMODULE), _) => {
             UnknownScope::AnyLine
         }
         (Some("sentinel"), Some(name)) => UnknownScope::Setting(format!("sentinel {name}")),
-        (None | Some("include"), _) => UnknownScope::AnySetting,
-        (Some("aclfile"), _) => UnknownScope::Setting("user".to_owned()),
+        (None | Some(INCLUDE), _) => UnknownScope::AnySetting,
+        (Some(ACLFILE), _) => UnknownScope::Setting(USER.to_owned()),
         (Some(name), _) => UnknownScope::Setting(name.to_owned()),
     }
 }

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use cachewright_diagnostic::MappedText;
 use cachewright_model::{Unknown, UnknownScope, is_loopback};
+use cachewright_servers::names::{DIR, REPLICAOF, SLAVEOF, USER};
 
 use super::facts::{FACTS, Wrapper};
 use super::join::scope_of;
@@ -244,7 +245,7 @@ impl Interpreter<'_, '_> {
             {
                 let reason = "its working directory is only known at run time";
                 process.unknowns.push(Unknown::new(
-                    UnknownScope::Setting("dir".to_owned()),
+                    UnknownScope::Setting(DIR.to_owned()),
                     dir.span(),
                     reason,
                 ));
@@ -274,9 +275,9 @@ impl Interpreter<'_, '_> {
             let scopes = (0..command.len()).find_map(|index| match lowercase[index..] {
                 ["config", "set", ..] => Some(command[index + 2..].iter().step_by(2).map(scope_of).collect()),
                 ["acl", "setuser" | "deluser" | "load", ..] => {
-                    Some(vec![UnknownScope::Setting("user".to_owned())])
+                    Some(vec![UnknownScope::Setting(USER.to_owned())])
                 }
-                ["replicaof" | "slaveof", _, _] => Some(vec![UnknownScope::Setting("replicaof".to_owned())]),
+                [REPLICAOF | SLAVEOF, _, _] => Some(vec![UnknownScope::Setting(REPLICAOF.to_owned())]),
                 ["sentinel", "set" | "monitor" | "remove" | "config", ..] => {
                     Some(vec![UnknownScope::AnySetting])
                 }

@@ -1,5 +1,6 @@
 use super::read::{ParsedAclRules, read_words};
 use super::rule::has_whitespace_or_nul;
+use crate::names::USER;
 use crate::text::conf::ConfDirective;
 use crate::text::lines::{lines, trim};
 use crate::text::{ByteRange, SyntaxError, SyntaxErrorKind, Word};
@@ -135,7 +136,7 @@ fn trim_word(text: &[u8], word: &Word) -> Word {
 pub fn read_conf_user(line: &ConfDirective) -> Result<AclUser, SyntaxError> {
     let word = |arg: &crate::text::conf::Arg| Word { value: arg.value.clone(), span: arg.span };
     let (name, rules) = match line.args.split_first() {
-        Some(args) if line.has_name("user") => args,
+        Some(args) if line.has_name(USER) => args,
         _ => return Err(SyntaxError::new(line.span(), SyntaxErrorKind::AclNotUser)),
     };
     if has_whitespace_or_nul(&name.value) {

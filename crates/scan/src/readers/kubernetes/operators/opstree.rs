@@ -4,6 +4,7 @@ use std::path::Path;
 
 use cachewright_diagnostic::MappedText;
 use cachewright_model::runtime::PublishedPort;
+use cachewright_servers::names::MAXMEMORY;
 
 use super::pod_set::{PodSet, selected_password};
 use super::{Manifests, Resource};
@@ -77,7 +78,7 @@ fn servers<'a>(name: &str, role: &Yaml, resource: &'a Resource, manifests: &'a M
     let mut pods = PodSet::new("opstree", name, resource, manifests);
     set_runtime(&mut pods, role, number(&spec["port"]).unwrap_or(6379));
     pods.set("password", password(spec));
-    pods.set("maxmemory", maxmemory(&pods));
+    pods.set(MAXMEMORY, maxmemory(&pods));
     pods.set("acl-file", Some(MappedText::derived(ACL_PATH, spec["acl"].span)));
     let has_tls = !spec["TLS"].is_null();
     for (template, applies) in [

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use cachewright_diagnostic::{MappedText, Spanned, Syntax};
 use cachewright_model::runtime::{NetworkMode, Runtime};
 use cachewright_model::{Unknown, UnknownScope};
+use cachewright_servers::names::CLIENT_OUTPUT_BUFFER_LIMIT;
 
 use crate::process::{Container, FileEntry, Process};
 use crate::readers::kubernetes::manifests::{Manifests, Resource};
@@ -118,7 +119,7 @@ impl<'a> PodSet<'a> {
                     self.add_lines(&entry.with_text("save \"\""));
                     2
                 }
-                Some(&"client-output-buffer-limit") => 4,
+                Some(&CLIENT_OUTPUT_BUFFER_LIMIT) => 4,
                 Some(_) if words.len() == 1 && entry.ends_with(' ') => {
                     self.add_lines(&entry.with_text(format!("{}\"\"", entry.as_str())));
                     continue;
