@@ -5,12 +5,17 @@ use std::str::FromStr;
 
 use cachewright_live::{
     Address, AddressOrigin, ConnectOptions, ConnectionDetails, Credentials, DiscoverOptions, Discovery,
-    FoundServer, LoginSource, PasswordSource, PeerSearch, Protocol, Seed, TlsClient,
+    FoundServer, LoginSource, ParseAddressError, PasswordSource, PeerSearch, Protocol, Seed, TlsClient,
 };
 use cachewright_servers::text::shell::printable_word;
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
+use url::{Host, Url};
 
 use super::args::{ConnectionArgs, TlsArgs};
 use super::drift::access::{password_from_env, read_tls_settings, redis_cli_tls_args};
+
+/// What would end the user in a URL, or start an escape.
+const ESCAPED_IN_USER: &AsciiSet = &CONTROLS.add(b'%').add(b'/').add(b':').add(b'?').add(b'#');
 
 #[derive(Debug, Clone)]
 pub(super) struct ServerUrl {
@@ -59,8 +64,10 @@ pub(super) fn discover(
 
 /// The `--url` options that name these peers, with the scheme and the user of the URLs so far.
 pub(super) fn options_for(peers: &[&FoundServer], urls: &[ServerUrl]) -> String {
-    let user =
-        urls.iter().find_map(|url| url.user.as_ref()).map_or_else(String::new, |user| format!("{user}:@"));
+    let user = match urls.iter().find_map(|url| url.user.as_ref()) {
+        Some(user) => format!("{}:@", utf8_percent_encode(user, ESCAPED_IN_USER)),
+        None => String::new(),
+    };
     let option = |peer: &&FoundServer| {
         let scheme = if peer.options.tls.is_some() { "rediss://" } else { "" };
         format!("--url {}", printable_word(&format!("{scheme}{user}{}", peer.options.address)))
@@ -92,30 +99,50 @@ pub(super) fn offer_to_name_peers(discovery: &Discovery, urls: &[ServerUrl]) -> 
 impl FromStr for ServerUrl {
     type Err = String;
 
-    fn from_str(url: &str) -> Result<Self, String> {
-        let (scheme, rest) = url.split_once("://").unwrap_or(("redis", url));
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (scheme, rest) = text.split_once("://").unwrap_or(("redis", text));
+        // Clients write `unix://USER:@/PATH`, which is not a valid URL, because it has a user but no host.
         let is_path = |text: &str| text.starts_with(['/', '.']);
-        let (user, rest) = match rest.rsplit_once('@') {
-            Some((user, rest)) if !is_path(user) => (Some(user.trim_end_matches(':')), rest),
-            _ => (None, rest),
+        let (user, path) = match rest.rsplit_once('@') {
+            Some((user, path)) if !is_path(user) => (user.trim_end_matches(':'), path),
+            _ => ("", rest),
         };
-        let user = user.filter(|user| !user.is_empty()).map(str::to_owned);
-        if is_path(rest) || matches!(scheme, "unix" | "redis+unix") {
-            return Ok(ServerUrl { address: socket_address(scheme, rest)?, user, has_tls: false });
+        if is_path(path) || matches!(scheme, "unix" | "redis+unix") {
+            let address = socket_address(scheme, path)?;
+            return Ok(ServerUrl { address, user: decode(user), has_tls: false });
         }
-        let has_tls = matches!(scheme, "rediss" | "valkeys");
-        let (scheme, host) =
-            (if has_tls { "redis" } else { scheme }, rest.split('/').next().unwrap_or_default());
-        let port = match scheme {
-            "memcached" => 11211,
-            "sentinel" => 26379,
-            _ => 6379,
-        };
-        let address = format!("{scheme}://{host}")
-            .parse::<Address>()
-            .or_else(|_| format!("{scheme}://{host}:{port}").parse());
-        Ok(ServerUrl { address: address.map_err(|error| error.to_string())?, user, has_tls })
+        let url = Url::parse(&format!("{scheme}://{rest}")).ok();
+        url.and_then(|url| network_url(&url)).ok_or_else(|| ParseAddressError.to_string())
     }
+}
+
+/// Ignores the path and the query, where clients have their database and their options. `None` without a host, or for
+/// another program's scheme.
+fn network_url(url: &Url) -> Option<ServerUrl> {
+    let (protocol, default_port) = match url.scheme() {
+        "redis" | "rediss" | "valkey" | "valkeys" => (Protocol::Redis, 6379),
+        "sentinel" => (Protocol::Redis, 26379),
+        "memcached" => (Protocol::Memcached, 11211),
+        _ => return None,
+    };
+    let host = match url.host()? {
+        Host::Domain(name) => decode(name)?,
+        Host::Ipv4(address) => address.to_string(),
+        Host::Ipv6(address) => address.to_string(),
+    };
+    Some(ServerUrl {
+        address: Address { protocol, host, port: url.port().unwrap_or(default_port) },
+        user: decode(url.username()),
+        has_tls: matches!(url.scheme(), "rediss" | "valkeys"),
+    })
+}
+
+/// A part of a URL without its percent-encoding. `None` if it is empty.
+fn decode(part: &str) -> Option<String> {
+    if part.is_empty() {
+        return None;
+    }
+    Some(percent_decode_str(part).decode_utf8_lossy().into_owned())
 }
 
 /// Clients put the database after a `?`.
@@ -141,6 +168,36 @@ mod tests {
             (address.to_string().as_str(), user.as_deref(), has_tls),
             ("cache:6379", Some("ops"), true)
         );
+    }
+
+    #[test]
+    fn the_path_and_the_query_are_ignored() {
+        for (start, address) in [
+            ("redis://127.0.0.1:1", "127.0.0.1:1"),
+            ("valkeys://ops:@cache", "cache:6379"),
+            ("sentinel://[::1]", "[::1]:26379"),
+            ("memcached://cache_1", "cache_1:11211"),
+            ("cache:7000", "cache:7000"),
+        ] {
+            for end in ["", "/", "/0", "?protocol=3", "/0?protocol=3", "?ca=/etc/ca.pem", "#insecure"] {
+                let url: ServerUrl = format!("{start}{end}").parse().unwrap();
+                assert_eq!(url.address.to_string(), address, "{start}{end}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_user_is_percent_decoded() {
+        for url in ["redis://ops%40shop:@cache", "ops@shop:@cache", "unix://ops%40shop:@/run/a.sock"] {
+            assert_eq!(url.parse::<ServerUrl>().unwrap().user.as_deref(), Some("ops@shop"), "{url}");
+        }
+    }
+
+    #[test]
+    fn other_text_is_refused() {
+        for url in ["", "redis://", "redis://?db=1", "http://cache", "cache:70000", "cache:x", "::1:6379"] {
+            assert!(url.parse::<ServerUrl>().is_err(), "{url}");
+        }
     }
 
     #[test]

@@ -1,12 +1,15 @@
 //! Spreads the work on a large fleet over the processors.
-//!
-//! We do not use rayon, because it always starts a thread pool, and most specs are too small to gain from one.
 
-use std::panic::resume_unwind;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
+use std::sync::LazyLock;
 
-/// Like `items.chunks(size).map(map)`, on up to one thread per processor. A single chunk starts no thread.
+use rayon::prelude::*;
+use rayon::{ThreadPool, ThreadPoolBuilder};
+
+/// `None` if its threads cannot start, as in a container that limits them. Rayon's global pool would panic there.
+static POOL: LazyLock<Option<ThreadPool>> = LazyLock::new(|| ThreadPoolBuilder::new().build().ok());
+
+/// Like `items.chunks(size).map(map)`, on one thread per processor. A single chunk starts no thread, because most specs
+/// are too small to gain from one.
 ///
 /// Choose `size` so that a chunk takes a few milliseconds. Panics if it is 0.
 pub fn map_chunks<'i, T: Sync, R: Send>(
@@ -14,32 +17,19 @@ pub fn map_chunks<'i, T: Sync, R: Send>(
     size: usize,
     map: impl Fn(&'i [T]) -> R + Sync,
 ) -> Vec<R> {
-    let chunks: Vec<&[T]> = items.chunks(size).collect();
-    if chunks.len() < 2 {
-        return chunks.into_iter().map(map).collect();
+    if items.len() > size
+        && let Some(pool) = &*POOL
+    {
+        // Chunks differ in their cost, so each is a job of its own.
+        return pool.install(|| items.par_chunks(size).with_max_len(1).map(&map).collect());
     }
-    // Chunks differ in their cost, so each thread takes the next one when it is free.
-    let next = AtomicUsize::new(0);
-    let work = || -> Vec<(usize, R)> {
-        let indexes = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-        indexes.map_while(|index| Some((index, map(chunks.get(index)?)))).collect()
-    };
-    let threads = thread::available_parallelism().map_or(1, usize::from).min(chunks.len());
-    thread::scope(|scope| {
-        // A container may limit its threads. Those that do start then take all chunks.
-        let others: Vec<_> =
-            (1..threads).map_while(|_| thread::Builder::new().spawn_scoped(scope, work).ok()).collect();
-        let mut results = work();
-        for thread in others {
-            results.extend(thread.join().unwrap_or_else(|panic| resume_unwind(panic)));
-        }
-        results.sort_by_key(|(index, _)| *index);
-        results.into_iter().map(|(_, result)| result).collect()
-    })
+    items.chunks(size).map(map).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use std::thread;
+
     use super::*;
 
     #[test]

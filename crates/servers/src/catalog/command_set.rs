@@ -3,59 +3,64 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
+use fixedbitset::FixedBitSet;
+
 use super::acl::{self, CommandProperties, SubcommandRules};
 use super::versioned::Revision;
 use super::{Catalog, Version};
 
 /// A set of commands and subcommands, identified by their index in [`acl::commands`].
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct CommandSet(Vec<u64>);
+///
+/// It grows as needed, so an index beyond its end is simply not in it.
+#[derive(Debug, Clone, Default)]
+pub struct CommandSet(FixedBitSet);
 
 impl CommandSet {
     pub fn insert(&mut self, index: usize) {
-        if self.0.len() <= index / 64 {
-            self.0.resize(index / 64 + 1, 0);
-        }
-        self.0[index / 64] |= 1 << (index % 64);
+        self.0.grow_and_insert(index);
     }
 
     pub fn remove(&mut self, index: usize) {
-        if let Some(word) = self.0.get_mut(index / 64) {
-            *word &= !(1 << (index % 64));
+        if self.contains(index) {
+            self.0.remove(index);
         }
     }
 
     pub fn contains(&self, index: usize) -> bool {
-        self.0.get(index / 64).is_some_and(|word| word >> (index % 64) & 1 == 1)
+        self.0.contains(index)
     }
 
     /// Adds or removes all commands of another set.
     pub fn insert_or_remove_all(&mut self, other: &CommandSet, present: bool) {
-        if present && self.0.len() < other.0.len() {
-            self.0.resize(other.0.len(), 0);
-        }
-        for (word, other) in self.0.iter_mut().zip(&other.0) {
-            *word = if present { *word | other } else { *word & !other };
+        if present {
+            self.0.union_with(&other.0);
+        } else {
+            self.0.difference_with(&other.0);
         }
     }
 
     pub fn is_superset(&self, other: &CommandSet) -> bool {
-        other.0.iter().enumerate().all(|(index, word)| word & !self.0.get(index).unwrap_or(&0) == 0)
+        self.0.is_superset(&other.0)
     }
 
     pub fn is_empty(&self) -> bool {
-        self.0.iter().all(|word| *word == 0)
+        self.0.is_clear()
     }
 
     /// The indexes of its commands, in ascending order.
     pub fn indexes(&self) -> impl Iterator<Item = usize> + '_ {
-        let bits = |(index, word): (usize, &u64)| {
-            let word = *word;
-            (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| index * 64 + bit)
-        };
-        self.0.iter().enumerate().flat_map(bits)
+        self.0.ones()
     }
 }
+
+/// A `FixedBitSet` also compares how far it has grown.
+impl PartialEq for CommandSet {
+    fn eq(&self, other: &Self) -> bool {
+        self.indexes().eq(other.indexes())
+    }
+}
+
+impl Eq for CommandSet {}
 
 /// The commands of one version of an engine, as its ACL rules name them.
 #[derive(Debug)]
@@ -132,6 +137,7 @@ mod tests {
         commands.insert_or_remove_all(&set(&[1, 2, 64, 300, 900]), false);
         assert!(commands.is_empty() && !commands.contains(900));
         commands.remove(5000);
+        assert_eq!(commands, CommandSet::default());
     }
 
     #[test]
