@@ -6,10 +6,10 @@
 #![no_main]
 
 use cachewright_diagnostic::output::{PrintOptions, human};
+use cachewright_import::import;
 use cachewright_model::spec::Date;
 use cachewright_scan::Stack;
 use cachewright_scan::existing::check_stack;
-use cachewright_import::import;
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
     let files: Vec<_> = text.split("==> ").filter_map(|file| file.split_once(" <==\n")).collect();
@@ -27,11 +27,7 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
             "not in an input"
         );
     }
-    human::render(
-        &checked.diagnostics,
-        &checked.sources,
-        &PrintOptions::default(),
-    );
+    human::render(&checked.diagnostics, &checked.sources, &PrintOptions::default());
     if !stack.servers.is_empty() {
         let _ = import("fuzz", &stack, release, today);
     }

@@ -1,5 +1,8 @@
 //! Parses arguments, prints results and chooses the exit code, with one file per command. The work itself is done by the
 //! crates, and all printing goes through `output`.
+//!
+//! A new command also goes into `args.rs` and `help.rs`. A new output format needs a variant in `CheckFormat`, `DiffFormat`
+//! and `LiveFormat`.
 
 mod analyze;
 mod apply;

@@ -9,7 +9,7 @@ use cachewright_diff::output_dir::{file_changes, report};
 use cachewright_files::LocalSecrets;
 use cachewright_model::{Model, SecretSource};
 use cachewright_platforms::{command_line, render_all, render_file};
-use cachewright_render::{Artifact, Layout, RenderError, RenderOptions, tree};
+use cachewright_render::{Artifact, Layout, RenderError, RenderOptions, output_dir};
 use cachewright_scan::repository::{RenderedOutput, find_outputs};
 
 use super::args::{AllowArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs};
@@ -141,7 +141,7 @@ fn render(spec: &Path, dir: Option<&Path>, layout: Layout, args: &RenderArgs, ou
 }
 
 fn write(dir: &Path, model: &Model, files: &[Artifact], output: &mut Output) -> Exit {
-    match tree::write(dir, model, files) {
+    match output_dir::write(dir, model, files) {
         Ok(comparison) => {
             output.eprint(report::summary(dir, &comparison));
             Exit::Clean
@@ -151,7 +151,7 @@ fn write(dir: &Path, model: &Model, files: &[Artifact], output: &mut Output) -> 
 }
 
 fn check(dir: &Path, model: &Model, files: &[Artifact], args: &RenderArgs, output: &mut Output) -> Exit {
-    let mut comparison = match tree::compare(dir, model, files) {
+    let mut comparison = match output_dir::compare(dir, model, files) {
         Ok(comparison) => comparison,
         Err(error) => return output.usage_error(error),
     };

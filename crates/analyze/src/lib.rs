@@ -2,7 +2,7 @@
 //! pattern, and the hit rate with more or less memory.
 //!
 //! The clients are in `cachewright-live`, the rules for configurations in `cachewright-lint`, and the
-//! comparison with a spec in `cachewright-deploy`. Reports are returned as text; only the binary prints.
+//! comparison with a spec in `cachewright-drift`. Reports are returned as text; only the binary prints.
 //!
 //! # From servers to a report
 //!

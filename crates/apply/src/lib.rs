@@ -1,6 +1,24 @@
-//! Carries out plans. This is the only code that changes a host or a server, and it decides nothing: `plan` does.
+//! The commands `apply` and `failover`. This is the only crate that changes a host or a server.
 //!
-//! It keeps no state. After each step it observes the fleet and plans again.
+//! `cachewright-plan` chooses the steps. A [`Run`] takes only the first one, observes the fleet, and plans again. So there
+//! is no state file, and a run after an interruption is an ordinary run. Within a step, this crate decides when to
+//! wait, to retry and to abort.
+//!
+//! [`Host`](host::Host) has two implementations: `host/ssh.rs` with systemd, and `host/process.rs` for `up`, which runs the
+//! commands of the same rendered units.
+//!
+//! # Where to change what
+//!
+//! | to change | edit |
+//! |---|---|
+//! | what a step does | `execute.rs` |
+//! | a switchover; a slot move | `switchover.rs` and `election.rs`; `slots.rs` |
+//! | why a late command is harmless | `fence.rs`, `hello.rs` |
+//! | the move to another engine | `migration.rs`, `verify.rs` |
+//! | what runs over ssh | `host/ssh.rs`, `host/ssh.sh` |
+//! | what stays on a host: previous files, snapshots, journal lines, known warnings | `rollback.rs`, `snapshot.rs`, `records.rs`, `warnings.rs` |
+//! | which password is sent for which user | `logins.rs` |
+//! | why a run has stopped, and the way out | `report.rs` |
 
 mod data_dir;
 mod election;

@@ -1,4 +1,4 @@
-//! Carries out the move to another engine that `plan/migration.rs` plans, and takes it back if a replica fails its trial.
+//! Carries out the move to another engine that `cachewright-plan` plans, and takes it back if a replica fails its trial.
 //!
 //! Each node that moves has a note beside its rendered files, which `start.sh` appends to the configuration. It names the
 //! old unit, and has the settings of the migration. A note without text means that there is no migration.

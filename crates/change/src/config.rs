@@ -6,10 +6,10 @@ use cachewright_servers::names::{
     REQUIREPASS, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE,
 };
 
-use super::hazards::Harm;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use super::wording::HIDDEN_NAME;
 use super::{settings, users};
+use crate::risks::Harm;
 
 /// A running server checks each of the two files against the other one that it already has.
 const CERTIFICATES_AND_KEYS: [[&str; 2]; 2] =

@@ -1,18 +1,36 @@
-//! Turns differences into [`Change`]s, each with its risk and its cost: those between two configurations for `diff`,
-//! and those between running servers and a checked model for `drift` and `apply`. Nothing here queries servers or prints.
+//! Turns the differences between two configurations into [`Change`]s, each with its risk and its cost. `diff`, `drift`,
+//! `plan` and `apply` all get their changes here. This crate queries no server, and does not choose steps.
+//!
+//! A [`ServerConfig`](cachewright_model::ServerConfig) has the settings, users and modules of one server, from any source.
+//! [`compare`](cachewright_model::compare) finds how two of them differ, and [`config`] turns that into changes. [`running`]
+//! adds what only running servers have: roles, slots, certificates, and what sentinels monitor. [`managed`] adds the
+//! properties of a cache on a managed service.
+//!
+//! A change can have a [`Hazard`], which is a [`Risk`] with its reason, and is the same on every platform. Its [`Action`]
+//! is its cost there: commands for the running server, a restart, or a manual step.
+//!
+//! # Where to change what
+//!
+//! | to change | edit |
+//! |---|---|
+//! | a kind of change | [`Subject`], and where it is found: `settings.rs`, `users/` or `running/` |
+//! | which changes are risky | `risks/` |
+//! | which changes need a restart, and their order on one server | `cost.rs`, `order.rs` |
+//! | whether a server can load the data of another | `compatibility.rs` |
+//! | the words for a change; its layout and its JSON | `wording.rs`; `report/` |
 
 pub mod compatibility;
 pub mod config;
 mod cost;
-pub mod hazards;
 pub mod managed;
 pub mod order;
 pub mod report;
+pub mod risks;
 pub mod running;
 pub(crate) mod secrets;
 mod settings;
 mod state;
-pub mod types;
+mod types;
 pub mod users;
 pub mod wording;
 

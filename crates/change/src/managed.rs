@@ -14,9 +14,9 @@ use cachewright_servers::catalog::managed::{Parameter, ParameterChange};
 use cachewright_servers::names::{APPENDFSYNC, APPENDONLY, CLUSTER_ENABLED, MAXMEMORY, REQUIREPASS, SAVE};
 
 use super::config;
-use super::hazards::{Harm, property_hazard};
 use super::secrets::SecretCache;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+use crate::risks::{Harm, property_hazard};
 use crate::running::serving;
 
 pub const IN_NEW_CACHE: &str = "only in a new cache";

@@ -4,8 +4,8 @@ use cachewright_model::{AnyNode, NodeKind, ReadConfig, ServerConfig, Topology};
 use cachewright_render::client_files;
 use cachewright_servers::names::{APPENDONLY, MAXCLIENTS, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION};
 
-use super::hazards::{ENABLE_AOF_FIRST, Harm};
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+use crate::risks::{ENABLE_AOF_FIRST, Harm};
 
 /// Puts the changes of a server into an order in which each can be made. Takes the old and the new node, and their
 /// configurations.

@@ -11,12 +11,12 @@ use cachewright_servers::names::{
 };
 use cachewright_servers::value::Value;
 
-use super::hazards::{Harm, setting_hazard};
 use super::secrets::missing_secret_reason;
 use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 use super::users::ANONYMOUS_ACCESS_NOTE;
 use super::wording::{setting_name, setting_values};
 use super::{REPLICATION_LOGIN, State, cost};
+use crate::risks::{Harm, setting_hazard};
 
 /// The lowest default open file limit (macOS).
 const MIN_USUAL_FILE_LIMIT: u64 = 256;

@@ -1,4 +1,7 @@
-//! The steps of `check`: find the inputs, check each, and drop repeated and allowed findings.
+//! The command `check`: it finds the inputs, checks each, and drops repeated and allowed findings. [`CheckRun`] is the result.
+//!
+//! `cachewright-compile` checks a spec, and `cachewright-scan` other people's files. The rules are in `cachewright-lint`.
+//! The table and the summary that `check` ends with are in `inventory.rs` and [`report`].
 
 mod example;
 mod fragments;

@@ -1,4 +1,44 @@
-//! Compiles a spec: load, decode, lower, check, apply lint levels. Nothing here parses arguments or prints.
+//! Compiles a spec: a path in, a checked model and diagnostics out. The caller supplies the files through a [`FileReader`].
+//!
+//! [`compile()`] loads the layers and lowers them (`cachewright-model`), runs the rules and applies `[lints]`
+//! (`cachewright-lint`), and checks the spec's templates. The result is a [`Compiled`], with all mistakes of the spec, once
+//! its files parse. If they are only lints, [`Compiled::checked_model`] returns the [`Checked`] model that can be rendered
+//! or compared with servers.
+//!
+//! ```
+//! use cachewright_compile::example::compile_example;
+//!
+//! let spec = r#"
+//! format = 1
+//! name = "shop"
+//!
+//! [hosts]
+//! cache-a = { address = "127.0.0.1" }
+//!
+//! [redis.sessions]
+//! version = "7.2"
+//! topology = "standalone"
+//! hosts = ["cache-a"]
+//! config = { hz = 500 }
+//!
+//! [lints]
+//! high-hz = "warn"
+//! "#;
+//! let compiled = compile_example(spec, &[]);
+//!
+//! let rules: Vec<&str> = compiled.diagnostics.iter().map(|diagnostic| diagnostic.rule.name).collect();
+//! assert_eq!(rules, ["high-hz"]);
+//! assert!(compiled.checked_model().is_some(), "a lint does not prevent rendering");
+//! ```
+//!
+//! # Where to change what
+//!
+//! | to change | edit |
+//! |---|---|
+//! | what `--fix` applies | [`fix`] |
+//! | ignore comments and `--allow` | [`silence`] |
+//! | the advice for a finding in a shared layer | `layer_help.rs` |
+//! | what is still rendered of a spec with errors | `intact.rs` |
 
 pub mod example;
 pub mod fix;

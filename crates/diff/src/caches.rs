@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_change::hazards::Harm;
 use cachewright_change::managed::{self, Cache, IN_NEW_CACHE, OldSide, manual, replacement};
+use cachewright_change::risks::Harm;
 use cachewright_change::{Change, ChangeClass, ComparedValue, Subject};
 use cachewright_diagnostic::{Diagnostics, Sources};
 use cachewright_model::{

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use cachewright_change::hazards::{ENABLE_AOF_FIRST, Harm};
 use cachewright_change::managed::replacement;
+use cachewright_change::risks::{ENABLE_AOF_FIRST, Harm};
 use cachewright_change::wording::HIDDEN_NAME;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use cachewright_diagnostic::{Sources, Span, Syntax};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use cachewright_change::hazards::{Harm, lost_queue};
+use cachewright_change::risks::{Harm, lost_queue};
 use cachewright_change::{Change, ChangeClass, ComparedValue, Risk, Subject};
 use cachewright_diagnostic::Span;
 use cachewright_model::spec::KeyTemplate;

@@ -1,5 +1,49 @@
-//! What an edit changes on the servers. It assumes that they match the old input, and compares each old server's
-//! configuration with its new one. The rest follows from the two specs and from their rendered files.
+//! The commands `diff` and `upgrade`: what an edit changes on the servers. No server is asked.
+//!
+//! [`diff`] assumes that the servers match the old input, and compares each old server's configuration with its new one.
+//! The rest follows from the two specs and from their rendered files. The risks come from `cachewright-change`, and the
+//! steps from `cachewright-plan`.
+//!
+//! # Where to change what
+//!
+//! | to change | edit |
+//! |---|---|
+//! | how the two inputs are loaded; the environments of a repository | `sides/`; `repository.rs` |
+//! | which nodes of two specs are the same; which servers of two other files | `nodes.rs`; `existing.rs` |
+//! | what an edit costs on a platform | `platforms.rs` |
+//! | what another version or engine changes; how `upgrade` edits the spec | `versions.rs`; `upgrade.rs` |
+//! | the reports, and the comment for a pull request | `report/` |
+//! | the line diffs that `render` shows for its output directory | `output_dir/` |
+//!
+//! # Example
+//!
+//! The steps for an edit of a spec, without any server:
+//!
+//! ```
+//! use cachewright_compile::example::compile_example;
+//! use cachewright_diff::{diff, sides::RenderedSpec};
+//! use cachewright_plan::{for_diff, report};
+//!
+//! let before = r#"
+//!     format = 1
+//!     name = "shop"
+//!     hosts.a.address = "127.0.0.1"
+//!
+//!     [redis.cache]
+//!     version = "7.2"
+//!     topology = "standalone"
+//!     hosts = ["a"]
+//!     config.maxmemory = "1gb"
+//! "#;
+//! let after = before.replace("1gb", "2gb");
+//! let render = |spec: &str| RenderedSpec::new(compile_example(spec, &[]));
+//! let (Ok(old), Ok(new)) = (render(before), render(&after)) else { panic!("invalid spec") };
+//!
+//! let changes = diff(old.as_diff_side(), new.as_diff_side());
+//! let steps = for_diff(&old.model, &new.model, &changes.changes_by_node());
+//! let lines: Vec<String> = steps.iter().map(report::describe).collect();
+//! assert_eq!(lines, ["install files for a", "set maxmemory to 2gb on a"]);
+//! ```
 
 mod caches;
 mod existing;

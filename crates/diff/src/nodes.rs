@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_change::hazards::{Harm, removal_hazard};
+use cachewright_change::risks::{Harm, removal_hazard};
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 use cachewright_model::{AnyNode, Model};
 

@@ -1,7 +1,7 @@
 //! What an edit costs on platforms other than hosts.
 
-use cachewright_change::hazards::Harm;
 use cachewright_change::managed::{self, Cache, OldSide, replacement};
+use cachewright_change::risks::Harm;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use cachewright_model::{AnyNode, Model, NoSecrets};
 use cachewright_platforms::{backend, image};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use cachewright_change::hazards::Harm;
+use cachewright_change::risks::Harm;
 use cachewright_change::wording::HIDDEN_NAME;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use cachewright_diagnostic::{MappedText, Sources, Span};

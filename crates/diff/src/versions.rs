@@ -1,7 +1,7 @@
 //! Changes that come with another engine or version: whether the data still loads, and how to keep the old defaults.
 
 use cachewright_change::compatibility::{Compatibility, DataFormat, can_share_cluster};
-use cachewright_change::hazards::{
+use cachewright_change::risks::{
     foreign_data, incompatible_data, mixed_cluster, no_way_back, setting_hazard,
 };
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};

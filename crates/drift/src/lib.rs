@@ -1,4 +1,15 @@
-//! The steps of `drift`: query the servers, compare them with the spec, and apply the baseline.
+//! The command `drift`: it queries the servers, compares them with the spec, and applies the baseline.
+//!
+//! The queries are in `cachewright-live`, and the comparison in [`cachewright_change::running`].
+//!
+//! # Where to change what
+//!
+//! | to change | edit |
+//! |---|---|
+//! | accepted drift | `baseline/` |
+//! | the reports; the commands that fix a difference | `report/`; `report/fix.rs` |
+//! | the comparison of a server with its own file, or with its peers | `without_spec.rs` |
+//! | the warnings about running versions | `versions.rs` |
 
 pub mod baseline;
 pub mod report;

@@ -1,7 +1,7 @@
 //! Counts the results of a `drift` run.
 
+use cachewright_change::ChangeClass;
 use cachewright_change::running::NodeReport;
-use cachewright_change::types::ChangeClass;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DriftTotals {

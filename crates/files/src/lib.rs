@@ -1,8 +1,9 @@
 //! File access that is safe in an untrusted checkout, where a pull request controls every file name, file and symlink.
-//! Parsing is left to the readers and to `cachewright_model::spec`, and the output directory to `cachewright_render`.
+//! Parsing is left to `cachewright_scan` and `cachewright_model::spec`, and the output directory to `cachewright_render`.
 //!
 //! - Inputs, and the files that they refer to, are read by a [`ConfinedReader`].
 //! - Other paths on the command line are used as given, unless they pass through a symlink in the checkout.
+//! - [`write_atomic`] replaces a file, and [`LocalSecrets`] looks up the values of secrets.
 //!
 //! docs/secrets.md describes the guarantees.
 

@@ -1,7 +1,17 @@
-//! Generates a spec from existing servers, and proves it.
+//! The command `import`: it generates a spec from existing servers, and proves it. `cachewright-scan` reads the servers.
 //!
 //! Each server is compared twice with a compiled spec. What differs from the skeleton (hosts and topology, but no
 //! `config`) is written into the spec. What still differs from the finished text is reported.
+//!
+//! # Where to change what
+//!
+//! | to change | edit |
+//! |---|---|
+//! | hosts, topology, and the form of values | `to_spec/` |
+//! | the platform; the settings and users | `platform.rs`; `settings.rs` |
+//! | the spec for a managed service | `managed.rs` |
+//! | what the user has to review | `notes.rs` |
+//! | the proof | `verify.rs` |
 
 mod addresses;
 mod format;

@@ -1,46 +1,16 @@
-//! The rules that check a model, and the compiler that runs them on a spec.
+//! The rules that check a model. `cachewright-compile` runs them on a spec, and `cachewright-scan` on other files.
 //!
 //! Nothing here changes the model, connects to a server or prints. Parsing and lowering are in `cachewright-model`.
-//! The rules for measurements are in `cachewright-analyze`, and those of `drift` and `diff` in `cachewright-deploy`.
+//! The rules for measurements are in `cachewright-analyze`, and those of `drift` and `diff` in their crates.
 //!
-//! [`compile()`] loads a spec, lowers it, runs the rules and applies `[lints]`. The result is a [`Compiled`], with all
-//! mistakes of the spec, once its files parse. If they are only lints, [`Compiled::checked_model`] returns the
-//! [`Checked`](cachewright_model::Checked) model that can be rendered or compared with servers. For a model from another
-//! source, [`check`] only runs the rules.
-//!
-//! ```
-//! use cachewright_compile::example::compile_example;
-//!
-//! let spec = r#"
-//! format = 1
-//! name = "shop"
-//!
-//! [hosts]
-//! cache-a = { address = "127.0.0.1" }
-//!
-//! [redis.sessions]
-//! version = "7.2"
-//! topology = "standalone"
-//! hosts = ["cache-a"]
-//! config = { hz = 500 }
-//!
-//! [lints]
-//! high-hz = "warn"
-//! "#;
-//! let compiled = compile_example(spec, &[]);
-//!
-//! let rules: Vec<&str> = compiled.diagnostics.iter().map(|diagnostic| diagnostic.rule.name).collect();
-//! assert_eq!(rules, ["high-hz"]);
-//! assert!(compiled.checked_model().is_some(), "a lint does not prevent rendering");
-//! ```
+//! [`check`] runs the rules on a model from any source, and [`apply_lints`] gives their findings the levels of `[lints]`.
 //!
 //! # Modules
 //!
 //! | module | contains |
 //! |---|---|
 //! | `rules` | one file for each rule |
-//! | `compile`, `lints`, [`silence`] | the steps from a spec to its findings, `[lints]`, and ignore comments |
-//! | [`fix`] | applies safe fixes in memory, and checks the result again |
+//! | `lints` | the table `[lints]` |
 //! | [`conf`] | validates a whole redis.conf or sentinel.conf, in the order in which a server reads it |
 //! | [`example`] | the failing and the fixed example on the page of a rule |
 //! | `gaps` | what keeps a rule that applies from running |
@@ -60,8 +30,8 @@
 //! rule reads, and it runs on every input that shows them. No other file decides that, and the rule does not ask what kind
 //! of input it has: advice that names keys of a spec goes into `help_for_spec`, and its twin into `help_for_files`.
 //!
-//! - Read settings through [`EffectiveConfig`](cachewright_model::EffectiveConfig): the spec's value, else the version's
-//!   default. Settings that are invalid or unknown are in `invalid_settings`. Skip whatever depends on them.
+//! - Read settings through [`ReadConfig`](cachewright_model::ReadConfig), and name them with the constants in
+//!   [`cachewright_servers::names`]. Settings that are invalid or unknown are in `invalid_settings`. Skip whatever depends on them.
 //! - A rule that compares one setting with a fixed value fills in a `Threshold`.
 //! - A rule about what servers need from each other reads [`Model::links`], which every input has in the same form.
 //! - A rule about containers or units uses `HostedServer`. A new fact for it goes into `cachewright_model::runtime`, and

@@ -1,6 +1,6 @@
 //! Clients for running servers: Redis, Valkey, Sentinel, memcached and the Redis Cloud API.
 //!
-//! This crate connects, logs in and parses replies. It does not evaluate them: `cachewright-deploy` compares
+//! This crate connects, logs in and parses replies. It does not evaluate them: `cachewright-change` compares
 //! them with a spec, and `cachewright-analyze` looks for problems. Observing a server never changes it. Only
 //! [`learn`], [`start_hot_key_tracking`] and the commands that a caller sends through a client can.
 //!

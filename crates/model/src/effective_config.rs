@@ -58,7 +58,7 @@ impl Deployment {
 
 /// How rules and templates look at one server or sentinel of a model. It holds no values of its own: it borrows the
 /// settings that [`ServerConfig::from_node`](crate::ServerConfig::from_node) copies, with the places that findings point
-/// at, and has the same defaults. To compare two servers, use that.
+/// at, and has the same defaults. Read values through [`ReadConfig`]. To compare two servers, use a `ServerConfig`.
 #[derive(Debug, Clone, Copy)]
 pub struct EffectiveConfig<'m> {
     pub deployment: &'m Deployment,

@@ -6,14 +6,15 @@
 //! crate does no I/O: the caller supplies the files through a [`spec::FileReader`].
 //!
 //! A model has [`Host`]s and [`Deployment`]s. A deployment has [`Node`]s of one [`NodeKind`]: servers, sentinels or
-//! memcached. Every [`Setting`] knows its [`Origin`]. [`EffectiveConfig`] is the one view of the settings in effect: the
+//! memcached. Every [`Setting`] knows its [`Origin`]. [`ReadConfig`] is the one way to read the settings in effect: the
 //! spec's value, or else the version's default.
 //!
 //! ```
 //! use std::path::Path;
 //!
 //! use cachewright_diagnostic::Diagnostics;
-//! use cachewright_model::{lower_layers, spec};
+//! use cachewright_model::{ReadConfig, lower_layers, spec};
+//! use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 //!
 //! let text = r#"
 //!     format = 1
@@ -34,8 +35,8 @@
 //!
 //! let sessions = &model.deployments[0];
 //! let config = sessions.config_for(&sessions.nodes[0]);
-//! assert_eq!(config.bytes("maxmemory"), Some(1 << 30));
-//! assert_eq!(config.enum_value("maxmemory-policy"), Some("noeviction"));
+//! assert_eq!(config.bytes(MAXMEMORY), Some(1 << 30));
+//! assert_eq!(config.enum_value(MAXMEMORY_POLICY), Some("noeviction"));
 //! ```
 //!
 //! # Modules
@@ -80,6 +81,11 @@
 //! | a library | `schemas/libraries.toml`, and `LibraryName` in `spec/records/deployment.rs` |
 //! | the commands that the Python client may send | `users/keyspaces.rs` |
 //! | what keys cost in memory | `schemas/memory.toml` for a version, `sizing/redis.rs` for a structure |
+//! | what a first spec's errors suggest | `spec/misplaced.rs`, `lower/sentinel_example.rs` |
+//! | what counts as a secret in a spec | `spec/secrets.rs` |
+//! | when two settings or modules are the same; two users | `server_config/compare.rs`; `users/difference.rs` |
+//! | which server an address means; which servers connect to which | `peers/endpoint.rs` and `resolver.rs`; `peers/link/` |
+//! | a module: its commands and types; its file in an image; its line | `schemas/modules.toml`; `images.toml`; `lower/modules.rs` |
 
 mod any_node;
 mod artifacts;

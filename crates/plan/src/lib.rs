@@ -1,7 +1,22 @@
-//! Turns the state of a fleet into the steps that make it match the spec. Nothing here connects or prints.
+//! Turns the state of a fleet into the steps that make it match the spec. This crate does no I/O and reads no clock;
+//! its `clippy.toml` enforces that. It uses `cachewright-live` only for the types of what servers have reported.
+//!
+//! [`plan`] is a pure function from [`Group`]s to [`Step`]s. `observed/` builds the groups from running servers, for `apply`
+//! and `drift`. `predicted.rs` builds them from two specs, for `diff` and `upgrade`.
 //!
 //! A plan depends only on the state. `apply` carries out its first step and plans again, so the same code continues after
 //! an interruption. The later steps come from a simulation of the earlier ones.
+//!
+//! # Where to change what
+//!
+//! | to change | edit |
+//! |---|---|
+//! | a kind of step, and the order of steps across deployments | [`Operation`] and `Phase` in `step.rs` |
+//! | when a step is due | the file for its job, such as `restart.rs`, `cluster.rs`, `replication.rs` or `migration.rs` |
+//! | what a step waits for | `condition.rs` |
+//! | what counts as a possible loss of writes | `losses.rs` |
+//! | the text and the JSON of a plan | `report.rs` |
+//! | what a step does | `execute.rs` in `cachewright-apply` |
 
 mod cluster;
 mod condition;

@@ -1,7 +1,7 @@
 //! Rolling restarts and switchovers.
 
 use cachewright_change::Risk;
-use cachewright_change::hazards::ONLY_SERVER_RESTARTS;
+use cachewright_change::risks::ONLY_SERVER_RESTARTS;
 use cachewright_live::{Link, Role};
 
 use super::group::{Group, GroupKind, Member};

@@ -1,7 +1,7 @@
 //! Sorts the differences of one node into live updates and reasons for a restart.
 
 use cachewright_change::compatibility::{DataFormat, can_share_cluster};
-use cachewright_change::hazards::no_way_back;
+use cachewright_change::risks::no_way_back;
 use cachewright_change::{
     Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Risk, ServerCommand, Subject, apply_rank,
     users,

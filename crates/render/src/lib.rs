@@ -1,6 +1,6 @@
 //! Turns a checked model into files, and writes them to an output directory.
 //!
-//! Validating settings is the job of `cachewright-lint`, and installing the files that of `cachewright-deploy`.
+//! Validating settings is the job of `cachewright-lint`, and installing the files that of `cachewright-apply`.
 //! Rendering fails only for custom templates, missing secrets, conflicting paths, and values that a file format cannot
 //! represent.
 //!
@@ -12,7 +12,7 @@
 //!
 //! - **Same input, same bytes.** The output depends only on the model and the secrets. No time, local host name or local
 //!   path gets into a file.
-//! - **All files or none.** Only [`tree`] does I/O. It stages the output and then moves it into place, and only replaces
+//! - **All files or none.** Only [`output_dir`] does I/O. It stages the output and then moves it into place, and only replaces
 //!   or removes files that a manifest lists.
 //! - **Servers run on a working file**, a copy that `start.sh` makes and the server rewrites. See `docs/rollout.md`.
 //! - **Secrets are references**, unless [`RenderOptions::secrets`] has a source. Even then, only files for hosts get
@@ -30,7 +30,7 @@
 //! | `node_layout`, `node_dirs`, `unit_dirs` | where the files of a node are, and which directories it needs |
 //! | `clients`, `integrations` | the Python client, whose modules are listed there; monitoring and `.mcp.json` |
 //! | `templates`, `artifacts`, `data` | the template engine, a spec's own templates, and what those can see |
-//! | [`tree`] | the output directory |
+//! | [`output_dir`] | the output directory |
 
 mod artifact;
 mod artifacts;
@@ -46,6 +46,7 @@ mod manifest;
 pub mod memcached;
 mod node_dirs;
 mod node_layout;
+pub mod output_dir;
 mod renderer;
 pub mod scripts;
 mod secret;
@@ -54,7 +55,6 @@ mod sentinel_lines;
 mod server_conf;
 pub mod start_script;
 mod templates;
-pub mod tree;
 mod unit_dirs;
 mod users_acl;
 

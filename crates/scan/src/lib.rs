@@ -1,6 +1,6 @@
 //! Reads the servers that a team already has: in configuration files, Compose projects, Kubernetes manifests, Helm
-//! values, Dockerfiles, Ansible tasks, systemd units and Terraform, or from what a running server reports. It checks
-//! them without a spec, and converts them into one.
+//! values, Dockerfiles, Ansible tasks, systemd units and Terraform, or from what a running server reports. It runs
+//! the rules on them without a spec.
 //!
 //! The rules are in `cachewright_lint`, and the spec language is in `cachewright_model`. Nothing here runs a script
 //! that it finds, changes a server, or prints.
@@ -28,36 +28,34 @@
 //!
 //! - [`Stack`]: the servers whose files belong together, each an [`ExistingServer`].
 //! - [`Input`](input::Input): a path from the command line, which is either a spec or a stack.
-//! - [`CheckRun`](check::CheckRun): the result of `check` for all of its paths.
 //! - [`Revisions`](repository::Revisions): the environments of a repository, now and in a git revision.
-//! - [`ImportedSpec`](import::ImportedSpec): a generated spec, with what the user has to review.
-//! - [`ConfinedReader`](files::ConfinedReader): reads inputs, and the files that they refer to.
 //!
 //! # From files to findings
 //!
 //! ```text
-//! discover ──► readers ──► process ──► server ──► Stack ─┬─► existing ──► locate    findings
-//!                 │                                 ▲    └─► import                 a spec
+//! discover ──► readers ──► process ──► server ──► Stack ──► existing ──► locate ──► findings
+//!                 │                                 ▲
 //!                 └──► managed ─────────────────────┘
 //! ```
 //!
-//! 1. `files::walk` lists the files, and `discover` groups those that belong together. `format` and `kind` recognize a file, and
+//! 1. `discover` lists the files, and groups those that belong together. `format` and `kind` recognize a file, and
 //!    `unsupported` recognizes those that define a server but that we cannot read.
 //! 2. `readers` turns each group into containers or commands. `process` follows those through the image's entrypoint
 //!    and the user's scripts, and `server` loads the configuration in the same order as the server. `managed` hands
-//!    Terraform and API responses to the readers of `cachewright_platforms`, which return caches.
+//!    Terraform and API responses to the readers of `cachewright_platforms`, which return caches. [`running`] adds
+//!    running servers.
 //! 3. [`existing`] builds the model and the `ServerConfig` of each server, with `lower_server` from its lines or with
 //!    `lower_reported` from its report. Nothing else interprets the lines. It runs the rules on each server
 //!    alone, and then on those that work together.
 //!    They see stand-ins in place of secrets, which `conceal` has marked along the way.
 //! 4. `locate` moves findings and fixes to the user's files.
 //!
-//! [`check`] runs these steps for a repository. [`import`] converts a stack with `to_spec`, compiles the result, and
-//! compares it with the stack. The commands `diff` and `upgrade` compare two [`Fleet`](existing::Fleet)s.
+//! The commands `check`, `import`, `diff`, `drift` and `analyze` start from a [`Stack`]. `diff` and `upgrade` compare two
+//! [`Fleet`](existing::Fleet)s.
 //!
 //! # Invariants
 //!
-//! - **A pull request is hostile input.** Every path that an input names goes through the reader in [`files`], and no
+//! - **A pull request is hostile input.** Every path that an input names goes through `confined`, and no
 //!   read error quotes a file. See docs/secrets.md.
 //! - **Text keeps its origin.** It is passed around as `MappedText`, a string with a source map. Each part has a span in
 //!   a real file and a `Provenance`: verbatim (a fix may edit it), derived, confidential (never printed) or unknown (a
@@ -67,7 +65,7 @@
 //!
 //! # Where to change what
 //!
-//! | to add | edit |
+//! | to add or change | edit |
 //! |---|---|
 //! | an input format | a reader in `readers/`, its `InputFormat` in `format.rs`, its file names in `discover/classify.rs` |
 //! | an image | `schemas/images.toml` |
@@ -75,6 +73,9 @@
 //! | an operator | its templates in `schemas/operators.toml`, and a file in `readers/kubernetes/operators/` |
 //! | a Helm chart | `schemas/charts.toml`, its template in `templates/charts/`, and that name in `readers/helm/template.rs` |
 //! | the files or the API of a managed service | nothing here: its directory in `cachewright_platforms` |
+//! | what counts as a secret in other people's files | `conceal/` |
+//! | a fact that rules can need | `existing/knowledge.rs`, and `Fact` in `cachewright_diagnostic` |
+//! | a kind of environment or output directory, for `diff` and `render --check` | `repository/` |
 
 mod conceal;
 mod confined;

@@ -1,4 +1,4 @@
-//! Turns the running servers of a discovery into a stack, for `import --url`, and for the rules of `check`.
+//! Turns the running servers of a discovery into a stack: for `import --url`, and for the rules of `check`.
 
 use std::collections::BTreeMap;
 

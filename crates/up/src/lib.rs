@@ -1,4 +1,7 @@
-//! A spec's whole fleet on this machine, for `up`, `down` and `--local`. Everything that it has is in one directory.
+//! The commands `up` and `down`, and the option `--local`: a spec's whole fleet on this machine, in one directory.
+//!
+//! This crate rewrites the spec so that it runs here (`rewrite.rs`), and reports how that differs from production
+//! (`deviation.rs`). `cachewright-apply` then starts the servers, as it does on hosts.
 
 mod binaries;
 pub mod compile;

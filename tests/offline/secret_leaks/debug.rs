@@ -8,7 +8,7 @@ use cachewright_diagnostic::Sources;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{Secret, SecretSource};
 use cachewright_platforms::render_all;
-use cachewright_render::tree::{compare, write};
+use cachewright_render::output_dir::{compare, write};
 use cachewright_render::{Bytes, RenderOptions};
 use cachewright_test_fleets::spec_files::SpecFiles;
 

@@ -14,9 +14,9 @@ use cachewright_servers::names::ACL_PUBSUB_DEFAULT;
 
 pub(crate) use self::wording::describe_edit;
 use self::wording::{describe_live, display_rules, prevention};
-use super::hazards::{Harm, reinterpreted_rules};
 use super::secrets::missing_secret_reason;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, ServerCommand, Subject};
+use crate::risks::{Harm, reinterpreted_rules};
 
 /// The note for a server without a password.
 pub(super) const ANONYMOUS_ACCESS_NOTE: &str = "anyone who reaches the port can use the server";

@@ -5,9 +5,9 @@ pub mod report;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use cachewright_change::hazards::{DATA_SETTINGS, ENABLE_AOF_FIRST, setting_hazard};
+use cachewright_change::risks::{DATA_SETTINGS, ENABLE_AOF_FIRST, setting_hazard};
 use cachewright_model::{ConfigValue, Model, NodeKind, SettingKey};
-use cachewright_render::tree::{ExistingFile, FileOrigin, OutputComparison};
+use cachewright_render::output_dir::{ExistingFile, FileOrigin, OutputComparison};
 use cachewright_render::{Artifact, conf_file_name};
 use cachewright_scan::{read_edited, read_rendered};
 use cachewright_servers::catalog;

@@ -6,7 +6,7 @@ use std::path::Path;
 use anstyle::{AnsiColor, Style};
 use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_diagnostic::{closest_match, pluralize};
-use cachewright_render::tree::{FileOrigin, OutputComparison, VersionChange};
+use cachewright_render::output_dir::{FileOrigin, OutputComparison, VersionChange};
 use cachewright_render::{Artifact, MANIFEST};
 use similar::ChangeTag;
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use cachewright_change::hazards::ONLY_SERVER_RESTARTS;
 use cachewright_change::report::human::node_names;
+use cachewright_change::risks::ONLY_SERVER_RESTARTS;
 use cachewright_change::{Action, Change, Risk, wording};
 use cachewright_diagnostic::escape::markdown::{code, html_text, text};
 use cachewright_model::Topology;

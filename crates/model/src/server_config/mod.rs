@@ -1,6 +1,6 @@
 //! The configuration of one server as typed values, and the one comparison of two of them. A spec, a file, a running
 //! server and a managed service each produce a [`ServerConfig`]. What a difference costs or risks is up to
-//! `cachewright-deploy`.
+//! `cachewright-change`.
 
 mod compare;
 mod defaults;

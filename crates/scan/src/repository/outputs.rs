@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
 use cachewright_model::spec::Date;
-use cachewright_render::tree::spec_and_layout;
+use cachewright_render::output_dir::spec_and_layout;
 use cachewright_render::{Layout, MANIFEST};
 
 use super::compile_specs;
