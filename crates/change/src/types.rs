@@ -308,6 +308,7 @@ impl Hazard {
         self.risks.first().copied()
     }
 
+    #[must_use]
     pub fn for_user(self, name: &str) -> Self {
         Hazard { user: Some(name.to_owned()), ..self }
     }
@@ -392,6 +393,7 @@ impl ServerCommand {
     }
 
     /// Adds a password as the last argument.
+    #[must_use]
     pub fn password(self, prefix: &'static str, reference: &SecretRef) -> Self {
         ServerCommand { password: Some(PasswordArgument { prefix, reference: reference.clone() }), ..self }
     }

@@ -149,6 +149,7 @@ impl ConfinedReader {
     }
 
     /// A reader that sees unsaved edits, given by canonical path.
+    #[must_use]
     pub fn with_unsaved(&self, unsaved: BTreeMap<PathBuf, String>) -> Self {
         ConfinedReader { unsaved, ..self.clone() }
     }

@@ -50,6 +50,7 @@ impl fmt::Debug for ImportedSecrets {
 }
 
 impl ImportedSecrets {
+    #[must_use]
     pub fn for_sources(self, sources: &Sources) -> Self {
         ImportedSecrets { sources: Some(sources.clone()), ..self }
     }
