@@ -12,6 +12,7 @@
 //! | to change | edit |
 //! |---|---|
 //! | what a step does | `execute.rs` |
+//! | how long a run waits | `wait.rs` |
 //! | a switchover; a slot move | `switchover.rs` and `election.rs`; `slots.rs` |
 //! | why a late command is harmless | `fence.rs`, `hello.rs` |
 //! | the move to another engine | `migration.rs`, `verify.rs` |
@@ -40,6 +41,7 @@ mod slots;
 mod snapshot;
 mod switchover;
 mod verify;
+mod wait;
 mod warnings;
 
 use std::collections::BTreeSet;
@@ -47,22 +49,19 @@ use std::time::{Duration, Instant};
 
 use cachewright_change::Risk;
 use cachewright_live::Masked;
-use cachewright_plan::{Condition, Goal, Loss, LossDetector, Operation, Problem, Step, Unmet};
+use cachewright_plan::{Goal, Loss, LossDetector, Operation, Problem, Step, Unmet};
 
 use self::execute::StepError;
 pub use self::fleet::Fleet;
 pub use self::snapshot::WayBack;
+use self::wait::Waited;
 pub use self::warnings::MissingRights;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How often a step may fail or have no effect. Servers refuse some commands while gossip is under way.
 const MAX_ATTEMPTS: usize = 3;
 /// How often a step may turn out to be planned for a state that no longer holds.
 const MAX_POSTPONEMENTS: usize = 5;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// How many times longer than `--wait` a server may take to copy, load or save its data.
-const DATA_WAIT_FACTOR: u32 = 10;
-
 pub struct Options {
     pub goal: Goal,
     pub accepted: Vec<Risk>,
@@ -151,14 +150,6 @@ pub struct Run<'r, 'a> {
     lost_elections: Vec<Step>,
     /// Starts with the first approval: what happens before is not during a change.
     detector: LossDetector,
-}
-
-/// The time spent on the current wait. The two parts have separate limits, so a long sync does not use up `--wait`.
-#[derive(Default)]
-struct Waited {
-    general: Duration,
-    /// While servers copy, load or save their data.
-    for_data: Duration,
 }
 
 impl<'r, 'a> Run<'r, 'a> {
@@ -271,39 +262,6 @@ impl<'r, 'a> Run<'r, 'a> {
         self.fleet.observe(None)
     }
 
-    fn check(&self, step: &Step, conditions: &[Condition]) -> Result<(), Unmet> {
-        self.fleet.group(&step.group).map_or(Ok(()), |group| group.check(conditions, &step.nodes))
-    }
-
-    /// Waits a moment and observes the group again, unless the time is up.
-    fn pause(&mut self, group: &str, reason: Unmet) -> Result<(), Error> {
-        let (start, is_for_data) = (Instant::now(), reason.problem.depends_on_data_size());
-        let is_overdue = if is_for_data {
-            self.waited.for_data > self.options.wait * DATA_WAIT_FACTOR
-        } else {
-            self.waited.general > self.options.wait
-        };
-        if is_overdue {
-            return Err(Error::TimedOut { group: group.to_owned(), reason });
-        }
-        let elapsed = self.waited.general + self.waited.for_data;
-        self.console.waiting(group, &reason, elapsed);
-        // This sends commands, so it must wait until the operator has approved a plan.
-        if let (Problem::Disagrees(node), Some(_)) = (&reason.problem, &self.approved) {
-            // It only saves time.
-            let _ = self.fleet.hasten_gossip(group, node);
-        }
-        // Every observation costs the servers a connection and a few commands.
-        std::thread::sleep((elapsed / 10).clamp(POLL_INTERVAL, 5 * POLL_INTERVAL));
-        self.fleet.observe(Some(group))?;
-        if is_for_data {
-            self.waited.for_data += start.elapsed();
-        } else {
-            self.waited.general += start.elapsed();
-        }
-        Ok(())
-    }
-
     fn take(&mut self, step: &Step) -> Result<(), Error> {
         let is_restart = |step: &Step| matches!(step.operation, Operation::Restart(_));
         let is_same = |other: &&Step| {
@@ -386,25 +344,6 @@ impl<'r, 'a> Run<'r, 'a> {
         self.fleet.after_step(step)?;
         self.console.finished(step, start.elapsed());
         self.waited = Waited::default();
-        Ok(())
-    }
-
-    /// The servers do not show when they are ready for another election, so this can only sleep.
-    fn await_election(&mut self, step: &Step, delay: Duration, reason: &str) -> Result<(), Error> {
-        self.console.warn(&format!("{}: waiting for {}s, because {reason}", step.group, delay.as_secs()));
-        std::thread::sleep(delay);
-        self.fleet.observe(Some(&step.group))
-    }
-
-    fn await_result(&mut self, step: &Step) -> Result<(), Error> {
-        while let Err(reason) = self.check(step, &step.until) {
-            if reason.problem == Problem::Stopped
-                && matches!(step.operation, Operation::Start | Operation::Restart(_))
-            {
-                return Err(self.roll_back(step, &reason.node));
-            }
-            self.pause(&step.group, reason)?;
-        }
         Ok(())
     }
 }

@@ -24,7 +24,8 @@ use super::host::{Host, HostError, HostFile};
 use super::node::DeclaredNode;
 use super::snapshot::{RESTORE_FILE, SaveKind};
 use super::verify::compare_keys;
-use super::{DATA_WAIT_FACTOR, Error, POLL_INTERVAL, Run};
+use super::wait::{DATA_WAIT_FACTOR, POLL_INTERVAL};
+use super::{Error, Run};
 
 /// In a node's install directory, the files with which its old unit starts.
 const OLD_FILES_DIR: &str = ".before-migration";

@@ -17,7 +17,8 @@ use super::execute::StepError;
 use super::fleet::Fleet;
 use super::host::{Host, HostError, HostFile};
 use super::node::DeclaredNode;
-use super::{Error, HostProblem, POLL_INTERVAL};
+use super::wait::POLL_INTERVAL;
+use super::{Error, HostProblem};
 
 const RESTORE_SCRIPT: &str = include_str!("restore.sh");
 pub(super) const RESTORE_FILE: &str = "restore.sh";

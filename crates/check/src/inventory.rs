@@ -7,7 +7,7 @@ use cachewright_compile::{CheckedServer, Compiled};
 use cachewright_diagnostic::{Diagnostic, Sources, Span};
 use cachewright_lint::{Gap, gaps};
 use cachewright_model::{Deployment, Model, UnknownScope};
-use cachewright_scan::kind::is_setting_name;
+use cachewright_scan::config_kind::is_setting_name;
 use cachewright_servers::catalog::Release;
 
 use super::CheckRun;

@@ -38,12 +38,12 @@
 //! | what `--fix` applies | [`fix`] |
 //! | ignore comments and `--allow` | [`silence`] |
 //! | the advice for a finding in a shared layer | `layer_help.rs` |
-//! | what is still rendered of a spec with errors | `intact.rs` |
+//! | what is still rendered of a spec with errors | `partial_render.rs` |
 
 pub mod example;
 pub mod fix;
-mod intact;
 mod layer_help;
+mod partial_render;
 pub mod silence;
 
 use std::collections::BTreeSet;
@@ -116,7 +116,7 @@ impl Compiled {
             (Some(model), _) => {
                 render_errors(&model).iter().map(|error| error.to_diagnostic(&model)).collect()
             }
-            (None, Some(model)) => intact::render_diagnostics(model, &self.diagnostics),
+            (None, Some(model)) => partial_render::render_diagnostics(model, &self.diagnostics),
             (None, None) => return,
         };
         let mut diagnostics = std::mem::take(&mut self.diagnostics);

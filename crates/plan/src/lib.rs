@@ -1,8 +1,8 @@
 //! Turns the state of a fleet into the steps that make it match the spec. This crate does no I/O and reads no clock;
 //! its `clippy.toml` enforces that. It uses `cachewright-live` only for the types of what servers have reported.
 //!
-//! [`plan`] is a pure function from [`Group`]s to [`Step`]s. `observed/` builds the groups from running servers, for `apply`
-//! and `drift`. `predicted.rs` builds them from two specs, for `diff` and `upgrade`.
+//! [`plan`] is a pure function from [`Group`]s to [`Step`]s. `from_servers/` builds the groups from running servers, for `apply`
+//! and `drift`. `from_specs.rs` builds them from two specs, for `diff` and `upgrade`.
 //!
 //! A plan depends only on the state. `apply` carries out its first step and plans again, so the same code continues after
 //! an interruption. The later steps come from a simulation of the earlier ones.
@@ -12,7 +12,7 @@
 //! | to change | edit |
 //! |---|---|
 //! | a kind of step, and the order of steps across deployments | [`Operation`] and `Phase` in `step.rs` |
-//! | when a step is due | the file for its job, such as `restart.rs`, `cluster.rs`, `replication.rs` or `migration.rs` |
+//! | when a step is due | the file for its job, such as `restart.rs`, `switchover.rs`, `cluster.rs`, `replication.rs` or `migration.rs` |
 //! | what a step waits for | `condition.rs` |
 //! | what counts as a possible loss of writes | `losses.rs` |
 //! | the text and the JSON of a plan | `report.rs` |
@@ -22,17 +22,18 @@ mod cluster;
 mod condition;
 mod crashes;
 mod data_files;
+mod dead_primary;
+mod from_servers;
+mod from_specs;
 mod group;
 mod losses;
 mod migration;
 mod nodes;
-mod observed;
-mod predicted;
-mod promotion;
 mod replication;
 pub mod report;
 mod restart;
 mod step;
+mod switchover;
 mod takeover;
 #[cfg(test)]
 mod tests;
@@ -46,11 +47,11 @@ pub use self::condition::{Condition, Problem, Unmet};
 pub use self::data_files::DataFiles;
 pub use self::group::{Activity, Group, GroupKind, Member, Status};
 pub use self::losses::{Loss, LossDetector};
-pub use self::observed::{ObservedNode, OnHost, UnitState, for_drift, groups};
-pub use self::predicted::{ChangesByNode, for_diff, moved_slots};
 use self::step::{Blocker, OtherServers, Phase};
 pub use self::step::{Operation, Step};
 pub use self::work::{RestartReason, Update};
+pub use crate::from_servers::{ObservedNode, OnHost, UnitState, for_drift, groups};
+pub use crate::from_specs::{ChangesByNode, for_diff, moved_slots};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Goal {

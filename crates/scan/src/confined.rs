@@ -10,8 +10,8 @@ use cachewright_files::{ConfinedReader, FileError, MAX_FILE_BYTES};
 use cachewright_model::spec::FileReader;
 use cachewright_servers::text::code_lines;
 
+use crate::config_kind::is_server_config;
 use crate::format::{extension, file_name, first_word, yaml_key};
-use crate::kind::is_server_config;
 use crate::{FileKind, InputFormat, ReadError, RepositoryFiles};
 
 /// Commands that no start script does without.

@@ -38,7 +38,7 @@
 //!                 └──► managed ─────────────────────┘
 //! ```
 //!
-//! 1. `discover` lists the files, and groups those that belong together. `format` and `kind` recognize a file, and
+//! 1. `discover` lists the files, and groups those that belong together. `format` and `config_kind` recognize a file, and
 //!    `unsupported` recognizes those that define a server but that we cannot read.
 //! 2. `readers` turns each group into containers or commands. `process` follows those through the image's entrypoint
 //!    and the user's scripts, and `server` loads the configuration in the same order as the server. `managed` hands
@@ -78,13 +78,13 @@
 //! | a kind of environment or output directory, for `diff` and `render --check` | `repository/` |
 
 mod conceal;
+pub mod config_kind;
 mod confined;
 pub mod discover;
 pub mod example;
 pub mod existing;
 pub mod format;
 pub mod input;
-pub mod kind;
 mod loader;
 mod locate;
 mod managed;
@@ -100,7 +100,6 @@ use cachewright_platforms::yaml;
 
 pub use self::conceal::{read_edited, read_rendered};
 pub use self::format::InputFormat;
-pub use self::kind::ConfigKind;
 pub(crate) use self::loader::{FileKind, ReadError, RepositoryFiles, normalize};
 pub use self::loader::{Loader, Stack};
 pub use self::managed::stack_from_api;
@@ -108,3 +107,4 @@ pub(crate) use self::readers::compose::{compose_projects, is_compose_override, i
 pub use self::readers::live::server_from_state;
 pub use self::server::ExistingServer;
 pub use self::unsupported::UnsupportedFormat;
+pub use crate::config_kind::ConfigKind;

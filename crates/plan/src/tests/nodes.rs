@@ -1,7 +1,7 @@
 //! Waiting, starting, restarting and removing, and updating sentinels.
 
 use super::*;
-use crate::restart::TargetError;
+use crate::switchover::TargetError;
 
 fn new_node(name: &str) -> Member {
     Member { is_new: true, status: Status::Stopped, data: Data::default(), ..primary(name) }

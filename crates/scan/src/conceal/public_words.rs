@@ -10,7 +10,7 @@ use cachewright_servers::catalog::memcached::OptionValue;
 use cachewright_servers::catalog::{Engine, ValueKind, acl, directives, memcached, sentinel};
 
 use super::pieces::{Context, Piece, pieces_of_text};
-use crate::kind::is_setting_name;
+use crate::config_kind::is_setting_name;
 
 /// Enough for a port. A longer number is only public where the server expects one.
 const MAX_DIGITS_IN_TEXT: usize = 5;

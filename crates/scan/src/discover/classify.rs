@@ -6,8 +6,8 @@ use cachewright_render::MANIFEST;
 use cachewright_servers::names::MAXMEMORY;
 use cachewright_servers::text::code_lines;
 
+use crate::config_kind::{has_server_name, is_distinctive_line, is_server_config};
 use crate::format::{extension, file_name, mentions_server};
-use crate::kind::{has_server_name, is_distinctive_line, is_server_config};
 use crate::{InputFormat, UnsupportedFormat};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

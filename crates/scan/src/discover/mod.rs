@@ -19,10 +19,10 @@ use self::classify::{FileClass, classify, is_candidate};
 pub(crate) use self::group::{Group, remove_alternatives};
 pub use self::unread::UnreadFile;
 use self::unread::UnreadReason;
+use crate::config_kind::has_server_name;
 use crate::confined::{ServerConfigReader, read_config_input};
 use crate::format::{extension, file_name};
 use crate::input::InputError;
-use crate::kind::has_server_name;
 use crate::{FileKind, InputFormat, RepositoryFiles, Stack, UnsupportedFormat, normalize};
 
 #[derive(Default)]

@@ -31,7 +31,7 @@ impl UnreadFile {
         }
     }
 
-    /// Like [`Self::unit`], but never a mere `.`.
+    /// Like `unit`, but never a mere `.`.
     pub fn name(&self) -> &Path {
         if self.unit().file_name().is_some() { self.unit() } else { &self.path }
     }

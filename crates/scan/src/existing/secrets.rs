@@ -76,7 +76,7 @@ impl ImportedSecrets {
         SecretRef::Env(self.variable(password.value, &name, password.span))
     }
 
-    /// Whether [`Self::reference`] has returned this for a hash, although it has the password itself.
+    /// Whether `reference` has returned this for a hash, although it has the password itself.
     pub fn is_unhashed(&self, reference: &SecretRef) -> bool {
         matches!(reference, SecretRef::Env(name) if self.unhashed.contains(name))
     }

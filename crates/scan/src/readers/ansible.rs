@@ -4,9 +4,9 @@ use cachewright_diagnostic::MappedText;
 
 use super::compose;
 use super::dockerfile::shell_command;
-use super::variables::{Budget, LimitExceeded, SERVER_BYTES, VALUE_OVERHEAD_BYTES};
 use crate::loader::InputFile;
 use crate::process::{FileEntry, Process, shell};
+use crate::readers::interpolation::{Budget, LimitExceeded, SERVER_BYTES, VALUE_OVERHEAD_BYTES};
 use crate::server::{exits_immediately, server_binary};
 use crate::yaml::{Yaml, YamlValue};
 use crate::{ExistingServer, Loader};

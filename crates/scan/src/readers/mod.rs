@@ -5,11 +5,11 @@ pub(super) mod compose;
 mod conf;
 mod dockerfile;
 pub(super) mod helm;
+mod interpolation;
 mod kubernetes;
 pub(super) mod live;
 pub(crate) mod other_keys;
 mod systemd;
-mod variables;
 
 pub(super) use self::systemd::unit_label;
 use super::loader::InputFile;

@@ -8,7 +8,7 @@ use cachewright_model::spec::secrets::mentions_secret;
 use cachewright_servers::text::{code_lines, shell};
 
 use super::format::{extension, file_name, first_word, indentation, yaml_key};
-use super::kind::is_directive;
+use crate::config_kind::is_directive;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
 pub enum UnsupportedFormat {

@@ -7,7 +7,7 @@ use cachewright_diagnostic::{Diagnostic, MappedText, builtin};
 use super::state::{Interpreter, Jump, STEP, State, Status};
 use super::syntax::{Block, Command, CommandKind, Pipeline};
 use super::word::Word;
-use crate::kind::is_setting_name;
+use crate::config_kind::is_setting_name;
 
 /// How often a `while` loop is followed exactly, before it counts as running any number of times.
 const MAX_UNROLLED: usize = 16;

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::MappedText;
 
-use crate::readers::variables::{Budget, LimitExceeded, Variables};
+use crate::readers::interpolation::{Budget, LimitExceeded, Variables};
 
 /// Names under which projects commit a template for `.env`.
 pub(super) const EXAMPLE_FILES: [&str; 16] = [

@@ -16,8 +16,8 @@ use cachewright_diagnostic::{Diagnostic, MappedText, builtin};
 
 pub(crate) use self::grouping::{compose_projects, is_compose_override, is_default_compose_file};
 use self::project::{Project, Service};
-use super::variables::{LimitExceeded, SERVER_BYTES};
 use crate::loader::InputFile;
+use crate::readers::interpolation::{LimitExceeded, SERVER_BYTES};
 use crate::yaml::Yaml;
 use crate::{ExistingServer, FileKind, Loader, ReadError};
 

@@ -10,7 +10,7 @@ use cachewright_model::{Unknown, UnknownScope};
 use super::project::{Project, Service};
 use crate::loader::normalize;
 use crate::process::{Container, FileEntry};
-use crate::readers::variables::LimitExceeded;
+use crate::readers::interpolation::LimitExceeded;
 use crate::yaml::Yaml;
 use crate::{ExistingServer, FileKind, Loader, ReadError};
 

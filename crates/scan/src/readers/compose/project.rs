@@ -14,7 +14,7 @@ use super::dotenv;
 use super::merge::{is_reset, merge, normalize};
 use crate::conceal::passwords::without_numeric_passwords;
 use crate::loader::InputFile;
-use crate::readers::variables::{Budget, LimitExceeded, MAX_DEPTH, VALUE_OVERHEAD_BYTES, Variables};
+use crate::readers::interpolation::{Budget, LimitExceeded, MAX_DEPTH, VALUE_OVERHEAD_BYTES, Variables};
 use crate::yaml::{Yaml, YamlValue};
 use crate::{FileKind, Loader, ReadError, loader};
 

@@ -12,7 +12,7 @@ use super::network::{self, Links};
 use super::project::{Project, Service};
 use crate::process::{Container, Environment, ExecProbe, shell};
 use crate::readers::dockerfile::Build;
-use crate::readers::variables::{LimitExceeded, VALUE_OVERHEAD_BYTES};
+use crate::readers::interpolation::{LimitExceeded, VALUE_OVERHEAD_BYTES};
 use crate::readers::{dockerfile, other_keys, parse_binary_size};
 use crate::yaml::Yaml;
 use crate::{FileKind, Loader, ReadError};

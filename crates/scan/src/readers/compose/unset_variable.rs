@@ -6,7 +6,7 @@ use cachewright_diagnostic::{Diagnostic, MappedText, Span, builtin};
 
 use super::dotenv::EXAMPLE_FILES;
 use super::project::{Project, Service};
-use crate::readers::variables::LimitExceeded;
+use crate::readers::interpolation::LimitExceeded;
 use crate::yaml::Yaml;
 use crate::{FileKind, Loader};
 

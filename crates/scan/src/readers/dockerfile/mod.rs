@@ -12,10 +12,10 @@ use cachewright_model::{Unknown, UnknownScope};
 use cachewright_platforms::compose;
 
 use self::stage::Builder;
-use super::variables::{Budget, LimitExceeded};
 use crate::format::mentions_server;
 use crate::loader::InputFile;
 use crate::process::Container;
+use crate::readers::interpolation::{Budget, LimitExceeded};
 use crate::{ExistingServer, Loader};
 
 pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<ExistingServer> {

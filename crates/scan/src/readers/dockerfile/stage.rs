@@ -19,7 +19,7 @@ use super::{Build, shell_command};
 use crate::Loader;
 use crate::loader::normalize;
 use crate::process::{Container, ExecProbe, FileEntry, shell};
-use crate::readers::variables::{Budget, LimitExceeded, Variables};
+use crate::readers::interpolation::{Budget, LimitExceeded, Variables};
 
 /// What `RUN` and `COPY` take from the budget, since they follow scripts and list directories.
 const LAYER_COST_BYTES: usize = 16 << 10;

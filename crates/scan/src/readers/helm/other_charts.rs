@@ -12,7 +12,7 @@ use cachewright_servers::text::code_lines;
 
 use super::values::without_template_lines;
 use super::{MAX_CHARTS, Release};
-use crate::kind::is_server_config;
+use crate::config_kind::is_server_config;
 use crate::process::shell::split_words;
 use crate::process::{Container, FileEntry};
 use crate::readers::kubernetes::{mark_placeholders, mark_variables, with_limits};

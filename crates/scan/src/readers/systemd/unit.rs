@@ -4,7 +4,7 @@
 use cachewright_diagnostic::{MappedText, Span};
 
 use crate::process::{Environment, shell};
-use crate::readers::variables::name_length;
+use crate::readers::interpolation::name_length;
 use crate::server::mark_placeholders;
 
 /// The usual `ARG_MAX`. It keeps repeated variables from using unbounded memory.
