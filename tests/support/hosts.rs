@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
-use cachewright_test_servers::files::{repo_path, sha256};
+use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::tools::{run_successfully, tool_path};
 use cachewright_test_servers::wait::until;
 use tempfile::TempDir;
@@ -165,10 +165,8 @@ fn image(tool: &str) -> String {
     let archive = tool_path(&format!("{tool}/root.tar"));
     let lock = std::fs::File::open(&archive).unwrap();
     lock.lock().unwrap();
-    let tag = format!(
-        "cachewright-test-host:{}",
-        &sha256(std::fs::read(archive.with_file_name(".fetched")).unwrap())[..12]
-    );
+    let id = std::fs::read_to_string(archive.with_file_name("root.id")).unwrap();
+    let tag = format!("cachewright-test-host:{id}");
     if !archive.with_file_name("usr").exists() {
         let staging = TempDir::new_in(archive.with_file_name("")).unwrap();
         run_successfully(Command::new("tar").arg("-xf").arg(&archive).arg("./usr").current_dir(&staging));

@@ -12,6 +12,7 @@ pub mod files;
 pub mod fleet;
 pub mod launch;
 pub mod modules;
+pub mod optional;
 pub mod port;
 pub mod probe;
 pub mod random;

@@ -6,9 +6,9 @@ use std::process::Command;
 use crate::files::repo_path;
 use crate::tools::{run_successfully, tool_path};
 
-/// Debian's `redis-redisearch` 1.2.2, which has key types of its own, and loads on every version.
+/// Debian's `redis-redisearch` 1.2, which has key types of its own, and loads on every version.
 pub fn search() -> PathBuf {
-    tool_path("redisearch/usr/lib/redis/modules/redisearch.so")
+    tool_path("redisearch/root/usr/lib/redis/modules/redisearch.so")
 }
 
 /// Compiles `notes.c` into a directory, and returns its file. It loads on Redis 7.4 and Valkey 8.0, and later.

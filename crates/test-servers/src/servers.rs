@@ -8,6 +8,8 @@ use std::sync::OnceLock;
 
 use cachewright_servers::catalog;
 
+use crate::files::repo_path;
+use crate::optional;
 use crate::sampling::is_exhaustive;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -100,6 +102,11 @@ impl Server {
         })
     }
 
+    /// Its name in `scripts/downloads/items.toml`, or for memcached the name that stands for all of them.
+    fn item(&self) -> String {
+        item(self.engine, &self.minor())
+    }
+
     /// Panics for Redict, which is not in the catalog.
     pub fn catalog_engine(&self) -> catalog::Engine {
         match self.engine {
@@ -139,14 +146,17 @@ impl Server {
 ///
 /// Behaviour is tested on the oldest and the newest server of each engine, which are [`Servers::selected`], and on
 /// specific versions where something changed. `scripts/test --long` uses all of them.
+///
+/// A machine may lack the servers that only Debian has. Lists of servers then leave them out. A test that cannot do
+/// without one is skipped: see [`optional`].
 pub struct Servers;
 
 impl Servers {
-    /// All servers, for facts that differ between versions. Panics if an engine is missing.
+    /// All servers, for facts that differ between versions. Panics if Redis or Valkey is missing.
     pub fn all() -> &'static [Server] {
         static ALL: OnceLock<Vec<Server>> = OnceLock::new();
-        let all = ALL.get_or_init(|| find_in(&crate::files::repo_path(".servers")));
-        for engine in Engine::ALL {
+        let all = ALL.get_or_init(find_servers);
+        for engine in [Engine::Redis, Engine::Valkey] {
             assert!(
                 all.iter().any(|s| s.engine == engine),
                 "{} is missing: run scripts/fetch",
@@ -179,7 +189,12 @@ impl Servers {
 
     /// The selected servers of one engine.
     pub fn by_engine(engine: Engine) -> impl Iterator<Item = &'static Server> {
-        Self::selected().filter(move |s| s.engine == engine)
+        if matches!(engine, Engine::Memcached | Engine::Redict) {
+            optional::require(engine.name());
+        }
+        let servers: Vec<_> = Self::selected().filter(|s| s.engine == engine).collect();
+        assert!(!servers.is_empty(), "{} is missing: run scripts/fetch", engine.name());
+        servers.into_iter()
     }
 
     /// The selected Redis and Valkey servers.
@@ -187,19 +202,54 @@ impl Servers {
         Self::redis_like().filter(|s| s.engine != Engine::Redict)
     }
 
-    /// One server for each of these minor versions.
+    /// One server for each of these minor versions that is available. At least one must be from conda-forge, so that a
+    /// loop over them cannot be empty.
     pub fn get_each(minors: &[(Engine, &str)]) -> Vec<&'static Server> {
-        minors.iter().map(|(engine, minor)| Self::get(*engine, minor)).collect()
+        let is_guaranteed = |(engine, minor): &(Engine, &str)| optional::is_guaranteed(&item(*engine, minor));
+        assert!(minors.iter().any(is_guaranteed), "a machine may lack all of {minors:?}: use `Servers::get`");
+        let mut servers = Vec::new();
+        for wanted @ (engine, minor) in minors {
+            if is_guaranteed(wanted) {
+                servers.push(Self::get(*engine, minor));
+            } else {
+                servers.extend(Self::find(*engine, minor));
+            }
+        }
+        servers
     }
 
     /// The newest server of an engine whose version is `prefix` or begins with it: "7.0" finds 7.0.15, not 7.2.1.
+    #[track_caller]
     pub fn get(engine: Engine, prefix: &str) -> &'static Server {
+        let Some(server) = Self::find(engine, prefix) else {
+            panic!("{} {prefix} is missing: run scripts/fetch", engine.name())
+        };
+        optional::require(&server.item());
+        server
+    }
+
+    /// A minor version of Redis or Valkey, or the next newer one if that is missing. For a test that prefers an old
+    /// server, but is not about that version.
+    pub fn get_or_newer(engine: Engine, minor: &str) -> &'static Server {
+        let first: Version = format!("{minor}.0").parse().unwrap();
+        let mut servers = Self::all().iter();
+        servers.find(|s| s.engine == engine && s.version >= first).expect("a server: run scripts/fetch")
+    }
+
+    /// Like [`Self::get`], for a test that can do without the server.
+    pub fn find(engine: Engine, prefix: &str) -> Option<&'static Server> {
         Self::all()
             .iter()
             .filter(|s| s.engine == engine)
             .filter(|s| format!("{}.", s.version).starts_with(&format!("{prefix}.")))
             .max_by_key(|s| s.version)
-            .unwrap_or_else(|| panic!("{} {prefix} is missing: run scripts/fetch", engine.name()))
+    }
+}
+
+fn item(engine: Engine, minor: &str) -> String {
+    match engine {
+        Engine::Redis | Engine::Valkey => format!("{}-{minor}", engine.name()),
+        Engine::Redict | Engine::Memcached => engine.name().to_owned(),
     }
 }
 
@@ -216,14 +266,20 @@ fn oldest_and_newest(servers: &[&'static Server]) -> impl Iterator<Item = &'stat
     selected.into_iter()
 }
 
-fn find_in(dir: &Path) -> Vec<Server> {
-    let mut found: Vec<Server> = std::fs::read_dir(dir)
-        .into_iter()
-        .flatten()
-        .filter_map(|entry| Server::from_dir(&entry.ok()?.path()))
-        .collect();
+fn find_servers() -> Vec<Server> {
+    let mut found = find_in(&repo_path(".servers"));
+    if is_exhaustive() {
+        found.extend(find_in(&repo_path(".servers/sid")));
+    }
     found.sort_by_key(|s| (s.engine, s.version));
+    // Two items can be the same program from `PATH`.
+    found.dedup_by_key(|s| (s.engine, s.version));
     found
+}
+
+fn find_in(dir: &Path) -> Vec<Server> {
+    let entries = std::fs::read_dir(dir).into_iter().flatten();
+    entries.filter_map(|entry| Server::from_dir(&entry.ok()?.path())).collect()
 }
 
 /// Parses the output of `--version` that `scripts/fetch` saved: `Redis server v=7.0.15 sha=…` or `memcached 1.6.18`.

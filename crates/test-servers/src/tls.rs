@@ -124,7 +124,9 @@ impl Certificates {
 
     /// Runs the command and returns its output.
     fn openssl(&self, arguments: &str) -> String {
-        let output = Command::new("openssl")
+        // `cargo test` downloads nothing, so it uses the openssl of the system.
+        let program = crate::tools::tool_if_available("openssl").unwrap_or_else(|| "openssl".into());
+        let output = Command::new(program)
             .args(arguments.split(' '))
             .current_dir(self.dir.path())
             .output()

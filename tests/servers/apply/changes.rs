@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::optional;
 use cachewright_test_servers::servers::{Engine, Server, Servers, in_parallel};
 
 use crate::support::cli::{Run, cachewright, capture};
@@ -65,6 +66,7 @@ fn a_spec_for_a_managed_service_runs_without_drift() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn memcached_changes_live_or_one_server_at_a_time() {
+    optional::require("memcached");
     let dir = tempfile::tempdir().unwrap();
     let run = |config: &str, args: &[&str]| {
         let hosts = "hosts = { a.address = \"10.0.0.1\", b.address = \"10.0.0.2\" }";
@@ -171,7 +173,8 @@ fn a_switchover_on_redis_6_0_is_a_named_risk() {
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_a_cluster_grows_is_upgraded_and_shrinks() {
-    in_parallel([Servers::get(Engine::Redis, "6.0"), Servers::get(Engine::Valkey, "8.0")], |server| {
+    let servers = [Servers::get_or_newer(Engine::Redis, "6.0"), Servers::get_or_newer(Engine::Valkey, "8.0")];
+    in_parallel(servers, |server| {
         let mut site = Site::local(Spec::new(server, Topology::Cluster));
         let writer = site.writer();
         site.pin();

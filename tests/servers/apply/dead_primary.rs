@@ -71,7 +71,8 @@ pub(super) fn replica_of(site: &Site, primary: &str) -> String {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_replica_replaces_a_crashed_primary_without_sentinel() {
-    let snapshots = with_snapshots(Spec::new(Servers::get(Engine::Redis, "6.0"), Topology::Replicated));
+    let snapshots =
+        with_snapshots(Spec::new(Servers::get_or_newer(Engine::Redis, "6.0"), Topology::Replicated));
     let aof = Spec { persists: true, ..Spec::new(newest(Engine::Valkey), Topology::Replicated) };
     for spec in [snapshots, aof] {
         let (site, keys) = site_with_unsaved_keys(spec);
@@ -152,7 +153,7 @@ fn a_primary_that_has_saved_everything_just_starts() {
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_a_whole_set_comes_back_after_a_power_failure() {
     for (server, topology, persists) in [
-        (Servers::get(Engine::Redis, "6.0"), Topology::Sentinel, true),
+        (Servers::get_or_newer(Engine::Redis, "6.0"), Topology::Sentinel, true),
         (newest(Engine::Valkey), Topology::Cluster, true),
         (newest(Engine::Redis), Topology::Replicated, false),
     ] {
@@ -190,7 +191,7 @@ fn failover_does_what_sentinel_does_not() {
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_crashed_primaries_of_a_cluster_hand_over_without_a_majority() {
-    let cache = Spec::new(Servers::get(Engine::Redis, "6.0"), Topology::Cluster);
+    let cache = Spec::new(Servers::get_or_newer(Engine::Redis, "6.0"), Topology::Cluster);
     for spec in [cache, with_snapshots(Spec::new(newest(Engine::Valkey), Topology::Cluster))] {
         let (site, keys) = site_with_unsaved_keys(spec);
         let crashed = &site.primaries()[..2];

@@ -53,7 +53,8 @@ fn a_sentinel_set_is_deployed_changed_and_upgraded_as_root() {
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults --long"]
 fn long_run_a_cluster_grows_and_shrinks_as_root() {
-    let mut site = Site::on_hosts(Spec::new(Servers::get(Engine::Valkey, "8.1"), Topology::Cluster), 4);
+    let mut site =
+        Site::on_hosts(Spec::new(Servers::get_or_newer(Engine::Valkey, "8.1"), Topology::Cluster), 4);
     // Unlike `reload`, `restart` waits until sshd listens again.
     host(&site, 2)
         .run("echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/no.conf && systemctl restart ssh");

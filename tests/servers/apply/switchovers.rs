@@ -18,7 +18,7 @@ use crate::support::site::{Site, Spec, Topology};
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_the_sentinels_follow_a_switchover() {
-    let oldest = Servers::get(Engine::Redis, "6.0");
+    let oldest = Servers::get_or_newer(Engine::Redis, "6.0");
     let mut specs = vec![
         Spec::new(oldest, Topology::Sentinel),
         Spec { sentinels: vec![1], ..Spec::new(newest(Engine::Valkey), Topology::Sentinel) },

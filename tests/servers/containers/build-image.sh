@@ -1,9 +1,9 @@
 #!/bin/sh
-# Usage: build-image.sh TAG REDIS_DIR MEMCACHED_DIR
+# Usage: build-image.sh TAG REDIS_DIR [MEMCACHED_DIR]
 #
-# Builds a stand-in for the official images without a registry, from two test servers and this host's shell.
+# Builds a stand-in for the official images without a registry, from test servers and this host's shell.
 set -eu
-tag=$1 redis=$2 memcached=$3
+tag=$1 redis=$2 memcached=${3-}
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 chmod 755 "$root"
@@ -17,7 +17,8 @@ add() {
         [ -e "$root/lib/${library##*/}" ] || cp "$library" "$root/lib/"
     done
 }
-cp /lib64/ld-linux-* "$root/lib64/"
+loader=$(ldd /bin/sh | awk '$1 ~ /^\// { print $1 }')
+cp "$loader" "$root$loader"
 if [ -e "$redis/bin/valkey-server" ]; then
     add "$redis/bin/valkey-server" bin
     add "$redis/bin/valkey-cli" bin
@@ -29,7 +30,9 @@ for tool in awk bash cat chmod cp cut date df find getent grep head id ln ls mkd
     sha256sum sleep sort sync tail timeout tr true uname wc; do
     add "$(PATH=/usr/bin:/bin which $tool)" bin
 done
-add "$memcached/root/usr/bin/memcached" opt "$memcached/root/usr/lib/$(uname -m)-linux-gnu"
+if [ -n "$memcached" ]; then
+    add "$memcached/root/usr/bin/memcached" opt "$memcached/root/usr/lib/$(uname -m)-linux-gnu"
+fi
 printf '%s\n' 'root:x:0:0::/:/bin/sh' 'redis:x:999:999::/data:/bin/sh' > "$root/etc/passwd"
 chown 999:999 "$root/data"
 

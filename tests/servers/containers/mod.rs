@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use cachewright_test_servers::files::{repo_path, tree, write};
+use cachewright_test_servers::optional;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
 use cachewright_test_servers::tls::Certificates;
 use cachewright_test_servers::tools::{run_successfully, tool_path};
@@ -33,9 +34,18 @@ pub(crate) struct Image {
 impl Image {
     /// `server` must be one of the conda builds.
     pub(crate) fn build(server: &Server) -> Self {
+        Self::from_dirs(&[server.binary.ancestors().nth(2).unwrap()])
+    }
+
+    /// The image has the C library of this machine, which may be too old for a newer memcached than bookworm's.
+    pub(crate) fn with_memcached(server: &Server) -> Self {
+        optional::require("memcached-bookworm");
+        let memcached = repo_path(".servers/memcached-bookworm");
+        Self::from_dirs(&[server.binary.ancestors().nth(2).unwrap(), &memcached])
+    }
+
+    fn from_dirs(dirs: &[&Path]) -> Self {
         let tag = format!("cachewright-test:{}-{}", std::process::id(), fastrand::u32(..));
-        let servers = [server, Servers::get(Engine::Memcached, "1.6.18")];
-        let dirs = servers.map(|server| server.binary.ancestors().nth(2).unwrap());
         let script = repo_path("tests/servers/containers/build-image.sh");
         run_successfully(Command::new("sh").arg(script).arg(&tag).args(dirs));
         Image { tag }
@@ -101,7 +111,8 @@ impl Drop for Project {
 #[ignore = "needs Docker: run scripts/test --faults"]
 fn only_faulty_cases_show_their_symptom_as_root() {
     let symptoms: BTreeMap<String, Symptom> = toml::from_str(include_str!("symptoms.toml")).unwrap();
-    let (image, tls) = (Image::build(Servers::get(Engine::Redis, "7.4")), Certificates::generate());
+    let image = Image::with_memcached(Servers::get(Engine::Redis, "7.4"));
+    let tls = Certificates::generate();
     let confirm = |(name, Symptom { observe, faulty, fixed }): (&String, &Symptom)| {
         for (variant, expected, other) in [("", faulty, fixed), ("fixed", fixed, faulty)] {
             let case = repo_path("tests/data/cases").join(name).join(variant);
@@ -122,7 +133,8 @@ fn only_faulty_cases_show_their_symptom_as_root() {
 fn only_faulty_units_fail_under_systemd_as_root() {
     let hosts = TestHosts::start(1);
     let host = &hosts.hosts[0];
-    let binary = Servers::get(Engine::Redis, "7.0").binary.canonicalize().unwrap();
+    // Only Debian's builds can notify systemd.
+    let binary = Servers::get(Engine::Redis, "8.0").binary.canonicalize().unwrap();
     host.run("install -d -o redis /var/lib/redis");
     host.write("/etc/systemd/system/redis.service.d/test.conf", "[Service]\nTimeoutStartSec=5");
     let start = |case: &Path| {

@@ -55,7 +55,9 @@ fn fixes(report: &str, kind: &str) -> Option<Vec<String>> {
 #[track_caller]
 pub(crate) fn run(server: &Server, lines: &str) {
     let dir = tempfile::tempdir().unwrap();
-    std::os::unix::fs::symlink(tool("busybox"), dir.path().join("nc")).unwrap();
+    if !server.engine.is_redis_like() {
+        std::os::unix::fs::symlink(tool("busybox"), dir.path().join("nc")).unwrap();
+    }
     let programs = server.binary.parent().unwrap().display();
     let path = format!("{programs}:{}:/usr/bin:/bin", dir.path().display());
     let mut shell = with_passwords(Command::new("sh"));

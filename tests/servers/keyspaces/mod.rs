@@ -64,7 +64,7 @@ fn render_shop_fleet(
 
 /// `filter` selects tests by their names, as `pytest -k` does. With `--long`, all run everywhere.
 fn run_pytest(engine: Engine, minor: &str, topology: &str, with_tls: bool, filter: &str) {
-    let (mut python, server) = (python(), Servers::get(engine, minor));
+    let (mut python, server) = (python(), Servers::get_or_newer(engine, minor));
     let (ports, file) = (Port::reserve_range(6, true), tempfile::NamedTempFile::new().unwrap());
     fs::write(&file, format!("{PASSWORD}\n")).unwrap();
     let (certificates, mut tls) = (Arc::new(Certificates::generate()), String::new());
@@ -221,7 +221,8 @@ fn another_language_is_another_template() {
 fn the_example_shows_a_miss_a_hit_an_invalidation_and_an_outage() {
     let (ports, dir) = (Port::reserve_range(2, false), tempfile::tempdir().unwrap());
     let mut demo = Command::new("examples/local/demo.sh");
-    demo.env("PYTHONPATH", tool_path("python")).env("CACHEWRIGHT", BINARY).env("TMPDIR", dir.path());
+    let path = format!("{}:{}", tool_path("python/bin").display(), std::env::var("PATH").unwrap());
+    demo.env("PATH", path).env("CACHEWRIGHT", BINARY).env("TMPDIR", dir.path());
     demo.env("CACHEWRIGHT_SERVERS", Servers::get(Engine::Redis, "7.0").binary.parent().unwrap());
     demo.env("PORT", ports[0].number().to_string()).env("HTTP_PORT", ports[1].number().to_string());
     let text = run_successfully(&mut demo);

@@ -30,7 +30,8 @@ fn fleets(topologies: &[&str]) -> Vec<Fleet> {
 }
 
 fn server_of(fleet: &Fleet) -> &'static Server {
-    Servers::get(if fleet.engine == "valkey" { Engine::Valkey } else { Engine::Redis }, fleet.version)
+    let engine = if fleet.engine == "valkey" { Engine::Valkey } else { Engine::Redis };
+    Servers::get_or_newer(engine, fleet.version)
 }
 
 /// The servers that `up` has started for a generated spec, which is in `spec.toml`.

@@ -14,7 +14,8 @@ use cachewright_test_servers::wait;
 
 use crate::support::site::{SENTINELS, Site, Spec, Topology};
 
-const ALL: [&str; 6] = ["bullmq", "celery", "django", "redis-exporter", "rq", "sidekiq"];
+/// Sidekiq and the exporter have tests of their own, because a machine may lack them.
+const PYTHON: [&str; 4] = ["bullmq", "celery", "django", "rq"];
 const SERVERS: [(Engine, &str); 3] =
     [(Engine::Redis, "6.2"), (Engine::Redis, "7.0"), (Engine::Valkey, "9.1")];
 
@@ -60,12 +61,13 @@ fn run(site: &Site, library: &str) {
 }
 
 fn ruby() -> Command {
-    let usr = tool_path("libraries/root/usr");
+    let usr = tool_path("sidekiq/root/usr");
     let gems = std::fs::read_dir(usr.join("share/rubygems-integration/all/gems")).unwrap();
     let gems =
         gems.flat_map(|gem| ["lib", "lib/concurrent-ruby"].map(|dir| gem.as_ref().unwrap().path().join(dir)));
-    let standard = ["lib/ruby/3.3.0", "lib/x86_64-linux-gnu/ruby/3.3.0"].map(|dir| usr.join(dir));
-    let mut ruby = Command::new(tool_path("libraries/bin/ruby3.3"));
+    let native = format!("lib/{}-linux-gnu/ruby/3.3.0", std::env::consts::ARCH);
+    let standard = [usr.join("lib/ruby/3.3.0"), usr.join(native)];
+    let mut ruby = Command::new(tool_path("sidekiq/bin/ruby3.3"));
     ruby.env("RUBYLIB", std::env::join_paths(standard.into_iter().chain(gems)).unwrap());
     ruby
 }
@@ -73,7 +75,7 @@ fn ruby() -> Command {
 fn scrape(url: &str) {
     let port = Port::reserve();
     let address = format!("127.0.0.1:{}", port.number());
-    let mut exporter = Command::new(tool_path("libraries/bin/prometheus-redis-exporter"))
+    let mut exporter = Command::new(tool_path("exporter/bin/prometheus-redis-exporter"))
         .args(["-redis.addr", url, "-web.listen-address", &address])
         .stderr(Stdio::null())
         .spawn()
@@ -92,23 +94,65 @@ fn scrape(url: &str) {
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_on_one_server() {
-    assert_permissions_suffice(Topology::Standalone, (Engine::Redis, "6.2"), &ALL);
+    assert_permissions_suffice(Topology::Standalone, (Engine::Redis, "6.2"), &PYTHON);
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_sidekiq_on_one_server() {
+    assert_permissions_suffice(Topology::Standalone, (Engine::Redis, "6.2"), &["sidekiq"]);
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_exporter_on_one_server() {
+    assert_permissions_suffice(Topology::Standalone, (Engine::Redis, "6.2"), &["redis-exporter"]);
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test --long"]
 fn long_run_with_replicas() {
-    assert_permissions_suffice(Topology::Replicated, (Engine::Redis, "7.0"), &ALL);
+    assert_permissions_suffice(Topology::Replicated, (Engine::Redis, "7.0"), &PYTHON);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test --long"]
+fn long_run_sidekiq_with_replicas() {
+    assert_permissions_suffice(Topology::Replicated, (Engine::Redis, "7.0"), &["sidekiq"]);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test --long"]
+fn long_run_exporter_with_replicas() {
+    assert_permissions_suffice(Topology::Replicated, (Engine::Redis, "7.0"), &["redis-exporter"]);
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn behind_sentinel() {
-    assert_permissions_suffice(Topology::Sentinel, (Engine::Valkey, "9.1"), &ALL);
+    assert_permissions_suffice(Topology::Sentinel, (Engine::Valkey, "9.1"), &PYTHON);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn sidekiq_behind_sentinel() {
+    assert_permissions_suffice(Topology::Sentinel, (Engine::Valkey, "9.1"), &["sidekiq"]);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn exporter_behind_sentinel() {
+    assert_permissions_suffice(Topology::Sentinel, (Engine::Valkey, "9.1"), &["redis-exporter"]);
 }
 
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_in_a_cluster() {
-    assert_permissions_suffice(Topology::Cluster, (Engine::Redis, "7.0"), &["bullmq", "redis-exporter"]);
+    assert_permissions_suffice(Topology::Cluster, (Engine::Redis, "7.0"), &["bullmq"]);
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_exporter_in_a_cluster() {
+    assert_permissions_suffice(Topology::Cluster, (Engine::Redis, "7.0"), &["redis-exporter"]);
 }

@@ -22,8 +22,7 @@ struct Project {
 }
 
 impl Project {
-    fn new(server: &Server, spec: impl Fn(&str) -> String) -> Self {
-        let image = Image::build(server);
+    fn new(image: Image, spec: impl Fn(&str) -> String) -> Self {
         let dir = TempDir::with_prefix("cachewright-").unwrap();
         set_mode(dir.path(), 0o755);
         std::fs::write(dir.path().join("cachewright.toml"), spec(&image.tag)).unwrap();
@@ -101,7 +100,7 @@ impl Drop for Project {
 
 /// The first start, a replacement of each container with a new address, and a restart of all with exchanged addresses.
 fn loses_no_write(topology: Topology, server: &Server) {
-    let project = Project::new(server, |image| spec("compose", topology, server, image));
+    let project = Project::new(Image::build(server), |image| spec("compose", topology, server, image));
     let (nodes, network) = (topology.nodes(), &project.network);
     nodes.iter().zip(10..).for_each(|(node, number)| drop(network.assign(node, number)));
     let writer = Writer::spawn(topology.route(str::to_owned), network.access.clone());
@@ -142,7 +141,7 @@ fn a_cluster_loses_no_write_as_root() {
 #[ignore = "needs Docker: run scripts/test --faults"]
 fn a_cache_cluster_survives_the_crash_of_most_primaries_as_root() {
     let server = Servers::get(Engine::Redis, "7.4");
-    let project = Project::new(server, |image| {
+    let project = Project::new(Image::build(server), |image| {
         spec("compose", Topology::Cluster, server, image).replace("appendonly = true", "save = []")
     });
     let network = &project.network;
@@ -173,7 +172,7 @@ fn long_run_other_versions_lose_no_write_as_root() {
 #[test]
 #[ignore = "needs Docker: run scripts/test --faults"]
 fn a_loading_server_is_alive_but_not_ready_as_root() {
-    let project = Project::new(Servers::get(Engine::Redis, "7.4"), |image| {
+    let project = Project::new(Image::with_memcached(Servers::get(Engine::Redis, "7.4")), |image| {
         format!(
             "format = 1\nname = 'test'\nplatform = 'compose'\n[redis.cache]\nversion = '7.4'\ntopology = 'standalone'\n\
              container.image = '{image}'\nusers.app = {{ passwords.env = 'APP_PASSWORD', rules = '~* +@all' }}\n\

@@ -140,5 +140,5 @@ fn an_application_is_tested_as_the_docs_say() {
     team.write("test_sessions.py", block("python"));
     // The package is that of production.
     team.run("cachewright render prod.toml -o out; cp -R out/clients/python/web .", 0);
-    team.run(&format!("export PYTHONPATH='{}'\n{}", tool_path("python").display(), block("sh")), 0);
+    team.run(&format!("PATH='{}':$PATH\n{}", tool_path("python/bin").display(), block("sh")), 0);
 }

@@ -109,7 +109,7 @@ fn predicted_changes_match_real_upgrades() {
     let before_valkey = find_run(Engine::Redis, "7.2");
     let migrations = ["8.", "9."].map(|valkey| before_valkey.zip(find_run(Engine::Valkey, valkey)));
     let (mut pairs, mut differing) = (0, 0);
-    for (old, new) in neighbours.chain(migrations.map(Option::unwrap)) {
+    for (old, new) in neighbours.chain(migrations.into_iter().flatten()) {
         for (old, new) in [(old, new), (new, old)] {
             let transition = format!("{} to {}", old.server, new.server);
             assert_eq!(old.actual_changes(new), old.predicted_changes(new), "{transition}");

@@ -332,8 +332,11 @@ fn systemd_understands_every_unit() {
         }
     }
     let mut analyze = Command::new(tool("systemd-analyze"));
-    // The units depend on the targets that come with systemd.
-    analyze.env("SYSTEMD_UNIT_PATH", tool_path("debian/root/lib/systemd/system"));
+    // The units depend on the targets that come with systemd. A systemd from `PATH` finds its own.
+    let targets = tool_path("systemd-analyze").join("root/lib/systemd/system");
+    if targets.exists() {
+        analyze.env("SYSTEMD_UNIT_PATH", targets);
+    }
     let output = analyze.args(["verify", "--man=no"]).args(&units).output().unwrap();
     let printed = [output.stdout, output.stderr].concat();
     assert_eq!(String::from_utf8_lossy(&printed), "", "of {} units", units.len());

@@ -2,10 +2,12 @@
 
 use cachewright_servers::errors::{PAGES, fragments};
 use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::optional;
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn every_fragment_is_in_a_server_binary() {
+    optional::require("memcached");
     let mut missing: Vec<&str> = PAGES.iter().flat_map(|(_, page)| fragments(page)).collect();
     assert!(PAGES.iter().all(|(_, page)| fragments(page).next().is_some()));
     for pattern in ["*/bin/*-server", "*/bin/*-cli", "*/root/usr/bin/*-check-rdb", "*/root/usr/bin/memcached"]

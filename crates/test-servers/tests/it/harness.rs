@@ -27,7 +27,7 @@ fn versions_are_read_from_the_output_of_programs() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_server_is_found_by_its_version() {
     let found = Servers::get(Engine::Redis, "7.0");
-    assert_eq!(found.version, Version(7, 0, 15));
+    assert!((Version(7, 0, 0)..Version(7, 1, 0)).contains(&found.version));
     assert!(Servers::get(Engine::Redis, "7").version >= found.version);
     assert!(std::panic::catch_unwind(|| Servers::get(Engine::Redis, "0.7")).is_err());
 }
@@ -120,7 +120,7 @@ fn a_start_that_fails_after_parsing_says_why() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_crash_is_detected() {
     // `hz 0` divides by zero in 6.0; later versions raise it to 1.
-    let server = Servers::get(Engine::Redis, "6.0");
+    let server = Servers::get_or_newer(Engine::Redis, "6.0");
     let failure = server.launch().line("dynamic-hz no").line("hz 0").try_start();
     assert!(failure.is_err_and(|failure| failure.is_crash()));
 }

@@ -51,7 +51,7 @@ impl Cluster {
             &container,
             tags[2],
         ]);
-        let exporter = tool_path("libraries/root/usr/bin/prometheus-redis-exporter");
+        let exporter = tool_path("exporter/root/usr/bin/prometheus-redis-exporter").canonicalize().unwrap();
         docker(&["cp", exporter.to_str().unwrap(), &format!("{container}:/bin/exporter")]);
         docker(&["commit", r#"--change=ENTRYPOINT ["exporter"]"#, &container, tags[3]]);
         docker(&["rm", "--volumes", &container]);

@@ -183,7 +183,7 @@ sandbox_image = "pause:test"
 # Lowering the score needs CAP_SYS_RESOURCE, which a sandbox may lack.
 restrict_oom_score_adj = true
 disable_apparmor = true
-cni = { bin_dir = "$KUBE_TOOLS/cni/usr/lib/cni", conf_dir = "$home/cni" }
+cni = { bin_dir = "$KUBE_TOOLS/kubernetes/lib/cni", conf_dir = "$home/cni" }
 END
     cat >kubelet.yaml <<END
 apiVersion: kubelet.config.k8s.io/v1beta1

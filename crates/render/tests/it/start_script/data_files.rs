@@ -91,10 +91,9 @@ fn assert_keys(instance: &RunningServer, count: i64) {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn keys_survive_changes_of_data_files() {
-    for (engine, version) in
-        [(Engine::Redis, "6.0"), (Engine::Redis, "7.0"), (Engine::Redis, "8.0"), (Engine::Valkey, "9.1")]
-    {
-        let server = Servers::get(engine, version);
+    let versions =
+        [(Engine::Redis, "6.0"), (Engine::Redis, "7.0"), (Engine::Redis, "8.0"), (Engine::Valkey, "9.1")];
+    for server in Servers::get_each(&versions) {
         let testbed = Testbed::new(server);
         let mut instance = testbed.start();
         let fill = "for i = 1, 1000 do redis.call('SET', 'key' .. i, i) end";
@@ -109,7 +108,7 @@ fn keys_survive_changes_of_data_files() {
         assert_keys(&instance, 1001);
 
         let mut names = "dbfilename = \"a new.rdb\"\nappendfilename = \"new.aof\"\n".to_owned();
-        if version != "6.0" {
+        if server.minor() != "6.0" {
             names += "appenddirname = \"new\"\n";
         }
         testbed.roll_out(&format!("appendonly = true\n{names}"));

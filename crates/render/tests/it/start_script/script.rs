@@ -6,17 +6,24 @@ use std::process::{Command, Output};
 use std::sync::OnceLock;
 
 use cachewright_servers::text::conf::ConfDoc;
-use cachewright_test_servers::tools::{run_successfully, tool};
+use cachewright_test_servers::tools::{run_successfully, tool_if_available};
 use tempfile::TempDir;
 
 use super::testbed::{render, write};
 
-/// Commands of the shells that scripts must support.
+/// Commands of the shells that scripts must support, as far as this machine has them.
 pub(crate) fn shells() -> &'static [Vec<&'static str>] {
     static FOUND: OnceLock<Vec<Vec<&str>>> = OnceLock::new();
     FOUND.get_or_init(|| {
-        let path = |name| -> &str { tool(name).display().to_string().leak() };
-        vec![vec![path("dash")], vec![path("busybox"), "sh"], vec!["bash", "--posix"]]
+        let mut shells = Vec::new();
+        if let Some(dash) = tool_if_available("dash") {
+            shells.push(vec![&*dash.display().to_string().leak()]);
+        }
+        if let Some(busybox) = tool_if_available("busybox") {
+            shells.push(vec![&*busybox.display().to_string().leak(), "sh"]);
+        }
+        shells.push(vec!["bash", "--posix"]);
+        shells
     })
 }
 

@@ -177,7 +177,7 @@ fn passwords_survive_config_rewrite() {
     for (engine, version, expected_accepted) in
         [(Engine::Redis, "6.0", 1), (Engine::Valkey, "8.1", 3), (Engine::Redis, "7.0", 5)]
     {
-        let server = Servers::get(engine, version);
+        let Some(server) = Servers::find(engine, version) else { continue };
         let mut accepted = 0;
         for secret in ["a b", "it's", "a\"b", "a\\b", "a\r\nb"] {
             let port = Port::reserve();
