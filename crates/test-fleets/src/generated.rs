@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use cachewright_test_servers::random;
 use cachewright_test_servers::sampling::is_exhaustive;
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
@@ -65,8 +66,7 @@ pub fn fleet(topology: &'static str) -> impl Strategy<Value = Fleet> {
 
 /// Fleets of every topology. `PROPTEST_RNG_SEED` picks others, and `scripts/test --long` takes more.
 pub fn sample() -> Vec<Fleet> {
-    let number: u64 = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
-    let seed = number.to_le_bytes().repeat(4);
+    let seed = random::seed().to_le_bytes().repeat(4);
     let mut runner =
         TestRunner::new_with_rng(Config::default(), TestRng::from_seed(RngAlgorithm::ChaCha, &seed));
     let count = if is_exhaustive() { 25 } else { 2 };

@@ -1,5 +1,12 @@
 //! Random choices from a seed.
 
+/// The seed of this run. proptest reads the same variable, and `.cargo/config.toml` fixes it.
+pub fn seed() -> u64 {
+    let text = std::env::var("PROPTEST_RNG_SEED").expect("PROPTEST_RNG_SEED is set, as cargo does");
+    eprintln!("PROPTEST_RNG_SEED={text}");
+    text.parse().expect("PROPTEST_RNG_SEED is a number")
+}
+
 /// A small generator (splitmix64): the same seed gives the same spec on every machine.
 #[derive(Debug, Clone)]
 pub struct Random(u64);

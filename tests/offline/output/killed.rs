@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
+use cachewright_test_servers::random;
+
 use super::{Tree, WORK_DIR, Workspace, spec};
 use crate::support::cli::{cachewright, capture};
 
@@ -58,7 +60,7 @@ fn assert_old_or_new(current: &Tree, renders: &[&Tree]) {
 #[ignore = "is heavy: run scripts/test --faults"]
 fn heavy_a_killed_run_leaves_every_file_old_or_new() {
     let workspace = Workspace::new();
-    let mut rng = fastrand::Rng::with_seed(7);
+    let mut rng = fastrand::Rng::with_seed(random::seed());
     // The same nodes with other settings, more and fewer nodes, and a different deployment.
     let texts = [spec(80, 10), spec(80, 20), spec(50, 30), super::spec_with_deployment("other", 30, 10)];
     let specs: Vec<PathBuf> = texts

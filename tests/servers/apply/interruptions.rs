@@ -6,7 +6,7 @@ use std::process::Stdio;
 use std::sync::mpsc;
 use std::time::Duration;
 
-use cachewright_test_servers::random::Random;
+use cachewright_test_servers::random::{self, Random};
 use cachewright_test_servers::servers::{Engine, Servers};
 
 use super::changes::newest;
@@ -59,7 +59,7 @@ fn interrupt(site: &Site, risks: &str, random: &mut Random) -> bool {
 }
 
 fn survive(spec: Spec) {
-    let mut random = Random::new(std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap()));
+    let mut random = Random::new(random::seed());
     let mut site = Site::local(spec);
     let writer = site.writer();
     let (keys, mut kills) = (site.key_count(), 0);

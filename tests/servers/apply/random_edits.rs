@@ -1,7 +1,7 @@
 //! For random edits: an empty diff means no drift, `diff` predicts the restarts, and after `apply` there is no drift, even
 //! after another restart.
 
-use cachewright_test_servers::random::Random;
+use cachewright_test_servers::random::{self, Random};
 use cachewright_test_servers::sampling::is_exhaustive;
 use cachewright_test_servers::servers::{Servers, in_parallel};
 use cachewright_test_servers::wait::until;
@@ -61,7 +61,7 @@ fn restarts(report: &Value) -> usize {
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_diff_drift_and_apply_agree_on_random_edits() {
-    let seed: u64 = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
+    let seed = random::seed();
     in_parallel(Servers::redis_and_valkey(), |server| {
         let mut random =
             Random::new(seed + 100 * u64::from(server.version.0) + 10 * u64::from(server.version.1));

@@ -2,7 +2,7 @@
 //! every directive, set or not.
 //!
 //! The seeds are fixed and differ for each server, so failures are reproducible on every machine. `PROPERTY_CASES`
-//! sets the number of specs per server, `PROPERTY_SEED` the first seed.
+//! sets the number of specs per server, `PROPTEST_RNG_SEED` the first seed.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,6 +13,7 @@ use cachewright_test_fleets::local_fleet::{LocalFleet, LocalFleetError, with_adm
 use cachewright_test_fleets::passwords::Passwords;
 use cachewright_test_fleets::random_spec;
 use cachewright_test_fleets::spec_files::SpecFiles;
+use cachewright_test_servers::random;
 use cachewright_test_servers::sampling::is_exhaustive;
 use cachewright_test_servers::servers::{Server, Servers};
 use cachewright_test_servers::tls::Certificates;
@@ -45,7 +46,7 @@ fn valid_specs_start_and_match_the_model() {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<usize>().expect("a number"));
     let default_cases = if is_exhaustive() { CASES_IN_LONG_RUNS } else { CASES };
     let cases = number("PROPERTY_CASES").unwrap_or(default_cases);
-    let mut seeds = number("PROPERTY_SEED").unwrap_or(1) as u64..;
+    let mut seeds = random::seed()..;
     let certificates = Arc::new(Certificates::generate());
     let (mut specs, mut rejected, mut mismatches) = (0, 0, 0);
     for server in Servers::redis_and_valkey() {

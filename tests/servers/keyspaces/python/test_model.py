@@ -2,7 +2,8 @@
 
 The model is a counter for each fact in the database. A write raises the counter, and publishes it when the client has
 returned. A read must not see less than what was published before it began. After the kills, every read must equal the
-database, and every acknowledged write-behind write must get there. `SEED` and `ROUNDS` change the run.
+database, and every acknowledged write-behind write must get there. `PROPTEST_RNG_SEED` and `ROUNDS`
+change the run.
 """
 
 import contextlib
@@ -253,6 +254,7 @@ def work(world, process, seed):
             os.write(2, traceback.format_exc().encode())
             os._exit(1)
 
+    random.seed(f"{seed} {process}")
     for index in range(process, ACTORS, PROCESSES):
         threading.Thread(target=act, args=[index]).start()
     keyspaces = [world.module.profile, world.module.settings, world.module.product]
@@ -272,7 +274,7 @@ def audit(world):
 
 
 def test_nothing_is_stale_or_lost(module, cache, servers, tmp_path):
-    seed, world = os.getenv("SEED", "1"), World(module, tmp_path / "db")
+    seed, world = os.environ["PROPTEST_RNG_SEED"], World(module, tmp_path / "db")
     choices, auditor = random.Random(seed), Actor(world, Client(module, False), 0)
     for round in range(ROUNDS):
         world.disconnect()

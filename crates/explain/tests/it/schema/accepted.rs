@@ -3,6 +3,7 @@
 use cachewright_compile::example::compile_example;
 use cachewright_servers::catalog::{Build, Engine, Modules, Target, supported_minors};
 use cachewright_test_fleets::random_spec;
+use cachewright_test_servers::random;
 use cachewright_test_servers::tls::Certificates;
 
 use super::validator::{Schema, layer_as_json};
@@ -15,10 +16,11 @@ fn random_valid_specs_satisfy_the_schema() {
     let schema = Schema::new();
     let build = Build { tls: true, defrag: true, systemd: false, modules: Modules::NONE };
     let certificates = Certificates::generate();
+    let first_seed = random::seed();
     let (mut accepted, mut mismatches) = (0, Vec::new());
     for engine in [Engine::Redis, Engine::Valkey] {
         for minor in supported_minors(engine) {
-            for seed in 1..=CASES {
+            for seed in first_seed..first_seed + CASES {
                 let spec = random_spec::spec(seed, &Target::new(engine, minor.range, build), &certificates);
                 if compile_example(&spec.text, &[]).checked_model().is_none() {
                     continue;

@@ -6,7 +6,7 @@ use cachewright_compile::Compiled;
 use cachewright_diagnostic::Level;
 use cachewright_test_fleets::mutations::mutate::mutations;
 use cachewright_test_fleets::mutations::specs;
-use cachewright_test_servers::random::Random;
+use cachewright_test_servers::random::{self, Random};
 
 use super::validator::{Schema, layer_as_json};
 
@@ -29,7 +29,7 @@ fn heavy_one_wrong_token_is_rejected_only_where_check_refuses_it() {
     let mut mismatches = Vec::new();
     for spec in specs::all() {
         for path in spec.files.keys() {
-            for mutation in mutations(&spec, path, &mut Random::new(1)) {
+            for mutation in mutations(&spec, path, &mut Random::new(random::seed())) {
                 let Some(layer) = layer_as_json(path, &mutation.text) else { continue };
                 let stats = kinds.entry(mutation.kind).or_default();
                 stats.tried += 1;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use cachewright_test_servers::random::Random;
+use cachewright_test_servers::random::{self, Random};
 use cachewright_test_servers::sampling::is_exhaustive;
 
 use super::operation::Operation;
@@ -34,11 +34,10 @@ pub(crate) struct Batch {
 
 /// A random sequence with every operation twice, different for each auth mode and `server` index. Long runs also have
 /// shorter ones and every ordered pair of operations, each beginning with a first start; with `SEQUENCES=all`, every
-/// triple too. `SEQUENCES_SEED` changes the seed.
+/// triple too.
 pub(crate) fn batches(server: u64) -> Vec<Batch> {
     let length = if std::env::var("SEQUENCES").is_ok_and(|sequences| sequences == "all") { 3 } else { 2 };
-    let seed =
-        std::env::var("SEQUENCES_SEED").map_or(0, |seed| seed.parse().expect("SEQUENCES_SEED is a number"));
+    let seed = random::seed();
     let mut batches = Vec::new();
     for (index, auth) in AuthMode::ALL.into_iter().enumerate() {
         // The auth modes split the permutations between them.

@@ -10,7 +10,7 @@ use cachewright_compile::Compiled;
 use cachewright_diagnostic::{Diagnostic, Span};
 use cachewright_test_fleets::mutations::mutate::{Mutation, mutations};
 use cachewright_test_fleets::mutations::specs::{self, Spec};
-use cachewright_test_servers::random::Random;
+use cachewright_test_servers::random::{self, Random};
 use cachewright_test_servers::sampling::{is_exhaustive, is_sampled};
 
 /// How often each token is mutated, with different random letters each time; `CACHEWRIGHT_ROUNDS` overrides it.
@@ -26,6 +26,7 @@ fn a_mutated_token_is_reported_at_its_span() {
     let mut violations: BTreeMap<(&str, &str), Vec<String>> = BTreeMap::new();
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let rounds = number("CACHEWRIGHT_ROUNDS").unwrap_or(ROUNDS);
+    let seed = random::seed();
     for spec in specs::all() {
         if !spec.compile().diagnostics.is_empty() {
             violations.entry(("as it is", "it has findings")).or_default().push(spec.main_path.to_owned());
@@ -33,7 +34,7 @@ fn a_mutated_token_is_reported_at_its_span() {
         }
         for path in spec.files.keys() {
             for round in 0..rounds {
-                let mut random = Random::new(round * 7919 + 1);
+                let mut random = Random::new(round * 7919 + seed);
                 let mutations = mutations(&spec, path, &mut random).into_iter().enumerate();
                 for (_, mutation) in mutations.filter(|(number, _)| is_sampled(*number, SAMPLE_ONE_IN, 0)) {
                     *tried.entry(mutation.kind).or_default() += 1;
