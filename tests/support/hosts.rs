@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
 use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::logs;
 use cachewright_test_servers::tools::{run_successfully, tool_path};
 use cachewright_test_servers::wait::until;
 use tempfile::TempDir;
@@ -14,6 +15,17 @@ use tempfile::TempDir;
 const BOOT: &str = "for user in redis valkey memcache; do useradd --system --user-group $user; done
     useradd --create-home ops && echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops
     umount -R /sys/fs/cgroup && mount -t cgroup2 cgroup2 /sys/fs/cgroup && exec /lib/systemd/systemd";
+
+/// The name and the command of each log of a host. In the whole journal, ssh and sudo drown out the servers.
+const LOGS: [(&str, &str); 2] = [
+    ("journal", "journalctl -o short-precise"),
+    (
+        "servers",
+        "journalctl -q -o short-precise -u 'redis*' -u 'valkey*' -u 'memcached*'
+        find /var/log /var/lib -name '*.log' ! -name dpkg.log ! -name alternatives.log ! -path '*/apt/*' \\
+            -exec tail -v -n +1 {} +",
+    ),
+];
 
 pub(crate) struct TestHosts {
     network: String,
@@ -108,10 +120,23 @@ impl TestHosts {
     pub(crate) fn ssh_config(&self) -> PathBuf {
         self.dir.path().join("config")
     }
+
+    pub(crate) fn keep_logs(&self) {
+        for TestHost { container, .. } in &self.hosts {
+            for (name, script) in LOGS {
+                let mut docker = Command::new("docker");
+                docker.args(["exec", container, "sh", "-c", script]);
+                logs::keep_output(&format!("{container}-{name}"), &mut docker);
+            }
+        }
+    }
 }
 
 impl Drop for TestHosts {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.keep_logs();
+        }
         let containers = self.hosts.iter().map(|host| &host.container);
         let _ = Command::new("docker").args(["rm", "--force", "--volumes"]).args(containers).output();
         let _ = Command::new("docker").args(["network", "rm", &self.network]).output();

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+use cachewright_test_servers::logs;
 use cachewright_test_servers::servers::Server;
 use tempfile::TempDir;
 
@@ -56,10 +57,17 @@ impl LocalDir {
             .env("CACHEWRIGHT_SERVERS", server.binary.parent().unwrap());
         command
     }
+
+    pub(crate) fn keep_logs(&self) {
+        logs::keep_files(&self.path().file_name().unwrap_or_default().to_string_lossy(), self.path());
+    }
 }
 
 impl Drop for LocalDir {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.keep_logs();
+        }
         drop(self.janitor.stdin.take());
         let _ = self.janitor.wait();
     }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::logs;
 use tempfile::TempDir;
 
 use super::cli::{BINARY, capture};
@@ -62,6 +63,9 @@ impl Team {
 
 impl Drop for Team {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            logs::keep_files("up", &self.path(".local/state/cachewright"));
+        }
         let stop = r#"for link in ~/.local/state/cachewright/*/spec; do cachewright down "$(readlink "$link")" || :; done"#;
         let _ = self.shell(stop).output();
     }

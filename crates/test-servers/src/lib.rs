@@ -11,6 +11,7 @@ pub mod corpus;
 pub mod files;
 pub mod fleet;
 pub mod launch;
+pub mod logs;
 pub mod modules;
 pub mod optional;
 pub mod port;

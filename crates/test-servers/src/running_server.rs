@@ -13,7 +13,7 @@ use crate::launch::{ReadyCheck, read, spawn_and_wait};
 use crate::port::Port;
 use crate::servers::Server;
 use crate::tls::TlsClient;
-use crate::{wait, watchdog};
+use crate::{logs, wait, watchdog};
 
 /// How the harness logs in.
 #[derive(Clone, Debug)]
@@ -205,10 +205,7 @@ impl Drop for RunningServer {
         let _ = self.child.wait();
         watchdog::unregister(pid);
         if std::thread::panicking() {
-            let log = self.log();
-            let skipped = log.lines().count().saturating_sub(20);
-            eprintln!("---- last lines of {} on port {} ----", self.server, self.port());
-            log.lines().skip(skipped).for_each(|line| eprintln!("{line}"));
+            logs::keep_files(&format!("{}-{}", self.server, self.socket_addr), self.dir());
         }
     }
 }

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use cachewright_test_servers::files::{repo_path, tree, write};
+use cachewright_test_servers::logs;
 use cachewright_test_servers::optional;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
 use cachewright_test_servers::tls::Certificates;
@@ -103,6 +104,10 @@ impl Project {
 
 impl Drop for Project {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            let name = self.dir.path().file_name().unwrap_or_default().to_string_lossy();
+            logs::keep_output(&name, &mut self.shell("logs"));
+        }
         let _ = self.shell(r#""$COMPOSE" down --volumes --timeout 0"#).output();
     }
 }
@@ -116,7 +121,8 @@ fn only_faulty_cases_show_their_symptom_as_root() {
     let confirm = |(name, Symptom { observe, faulty, fixed }): (&String, &Symptom)| {
         for (variant, expected, other) in [("", faulty, fixed), ("fixed", fixed, faulty)] {
             let case = repo_path("tests/data/cases").join(name).join(variant);
-            let output = Project::start(&case, &image, &tls).observe(observe, expected);
+            let project = Project::start(&case, &image, &tls);
+            let output = project.observe(observe, expected);
             assert!(output.contains(expected) && !output.contains(other), "{name}/{variant}: {output}");
         }
     };

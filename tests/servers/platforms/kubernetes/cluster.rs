@@ -3,6 +3,7 @@
 use std::process::Command;
 
 use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::logs;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
 use cachewright_test_servers::tools::{run_successfully, tool_path};
 use tempfile::TempDir;
@@ -65,6 +66,9 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            logs::keep_files("cluster", &self.dir.path().join("state"));
+        }
         let _ = self.command("down").status();
     }
 }

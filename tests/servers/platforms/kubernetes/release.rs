@@ -4,6 +4,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cachewright_test_servers::logs;
 use cachewright_test_servers::servers::Engine;
 use cachewright_test_servers::tools::run_successfully;
 use cachewright_test_servers::wait::try_until;
@@ -163,12 +164,13 @@ pub(super) fn wait_for_round(writer: &Writer) {
 impl Drop for Release {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            let selector = "--selector=app.kubernetes.io/managed-by=cachewright";
-            let logs = format!(
-                "logs --prefix --timestamps --all-containers --tail=40 --max-log-requests=20 {selector}"
-            );
-            for line in ["get pods --output=wide", "get events --field-selector=type=Warning", &logs] {
-                eprintln!("{}: {}", self.namespace, self.try_kubectl(line));
+            let keep = |name: &str, line: &str| {
+                logs::keep_output(&format!("{}-{name}", self.namespace), &mut self.command(line));
+            };
+            keep("pods", "get pods --output=wide");
+            keep("events", "get events --field-selector=type=Warning");
+            for pod in self.try_kubectl("get pods --output=name").lines() {
+                keep(pod, &format!("logs --prefix --timestamps --all-containers {pod}"));
             }
         }
         self.try_kubectl("delete statefulset,pod --all --force --grace-period=0 --wait=false");
