@@ -9,7 +9,7 @@ use std::sync::{Arc, RwLock};
 use cachewright_test_servers::servers::Server;
 use cachewright_test_servers::tls::Certificates;
 use cachewright_test_servers::tools::run_successfully;
-use cachewright_test_servers::wait::until;
+use cachewright_test_servers::wait::{self, until};
 use redis::{ClientTlsConfig, Connection, FromRedisValue, TlsCertificates};
 use serde_json::Value;
 
@@ -20,6 +20,8 @@ use super::writer::{Access, Load, Route, Writer};
 
 /// The group of the sentinels. That of the servers is `cache`.
 pub(crate) const SENTINELS: &str = "sentinels-main";
+/// What a sentinel logs when it starts to replace a primary that has timed out.
+pub(crate) const SENTINEL_ELECTED: &str = "+elected-leader";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Topology {
@@ -371,15 +373,19 @@ impl Site {
         }
     }
 
-    /// A connection to a node of `cache`, as `admin`.
-    pub(crate) fn try_connect(&self, node: &str) -> redis::RedisResult<Connection> {
+    fn admin(&self) -> Access {
         self.access("admin", &format!("ADMIN_{}", self.spec.secrets))
-            .connect(&self.addresses("cache")[node], true)
     }
 
+    /// A connection to a node of `cache`, as `admin`. Its timeout is short, because the node may be frozen.
+    pub(crate) fn try_connect(&self, node: &str) -> redis::RedisResult<Connection> {
+        self.admin().connect(&self.addresses("cache")[node], true)
+    }
+
+    /// Like [`Self::try_connect`], for a node that must respond, however busy the machine is.
     #[track_caller]
     pub(crate) fn connect(&self, node: &str) -> Connection {
-        self.try_connect(node).unwrap()
+        self.admin().connect_within(wait::TIMEOUT, &self.addresses("cache")[node], true).unwrap()
     }
 
     /// The sentinels have no password of their own.
@@ -438,6 +444,14 @@ impl Site {
         match self.host_of(node) {
             Some(host) => host.run(&format!("journalctl -q -o cat -u {}", self.unit_name(group, node))),
             None => std::fs::read_to_string(self.unit_path(group, node, "log")).unwrap(),
+        }
+    }
+
+    /// For a failure that is no panic. After a panic, dropping the site keeps its logs.
+    pub(crate) fn keep_logs(&self) {
+        match &self.hosts {
+            Some(hosts) => hosts.keep_logs(),
+            None => self.dir.keep_logs(),
         }
     }
 

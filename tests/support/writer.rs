@@ -59,7 +59,12 @@ impl Access {
         self.connect_within(TIMEOUT, address, logs_in)
     }
 
-    fn connect_within(&self, timeout: Duration, address: &str, logs_in: bool) -> RedisResult<Connection> {
+    pub(crate) fn connect_within(
+        &self,
+        timeout: Duration,
+        address: &str,
+        logs_in: bool,
+    ) -> RedisResult<Connection> {
         let (host, port) = address.rsplit_once(':').unwrap();
         let host = self.names.read().unwrap().get(host).map_or(host, String::as_str).to_owned();
         let login = if logs_in { format!("{}:{}@", self.user, self.password) } else { String::new() };

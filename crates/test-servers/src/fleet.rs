@@ -57,7 +57,8 @@ pub fn sentinels(
             server
                 .launch_sentinel()
                 .line(format!("sentinel monitor {name} 127.0.0.1 {} {quorum}", monitored.primary.port()))
-                .line(format!("sentinel down-after-milliseconds {name} 1000"))
+                // A slow response on a busy machine must not start a failover.
+                .line(format!("sentinel down-after-milliseconds {name} 5000"))
                 .start()
         })
         .collect();

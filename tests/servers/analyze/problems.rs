@@ -110,8 +110,7 @@ fn replica_and_sentinel_failures_are_reported() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_cluster_loses_a_replica_and_a_shard() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let mut nodes =
-            cluster_nodes(server, 4, &["repl-diskless-sync-delay 0", "cluster-node-timeout 2000"]);
+        let mut nodes = cluster_nodes(server, 4, &["repl-diskless-sync-delay 0"]);
         assert_fires(&nodes[3], "cluster-down", "not part of a cluster");
         join_into_cluster(&nodes[..3]);
         run(&nodes[3], &format!("CLUSTER MEET 127.0.0.1 {}", nodes[0].port()));

@@ -284,8 +284,7 @@ fn heavy_failover_repairs_a_cluster_without_a_majority() {
     let primaries = site.primaries();
     // Its replica still has a link, so this primary may only be cut off from us.
     site.signal(&primaries[0], "STOP");
-    let frozen =
-        site.run(&["failover", "cache", "--yes", "--accept=data-loss,split-brain", "--timeout=500ms"]);
+    let frozen = site.run(&["failover", "cache", "--yes", "--accept=data-loss,split-brain", "--timeout=3s"]);
     assert!(frozen.err.contains("its primary runs"), "{}", frozen.combined_output());
 
     primaries[..2].iter().for_each(|node| site.crash(node));

@@ -72,7 +72,7 @@ fn an_unhealthy_set_is_left_alone_and_a_second_run_is_refused() {
     site.spec.set("databases", 20);
     site.signal("h3", "STOP");
     let args = ["apply", "--yes", "--accept=downtime"];
-    let frozen = site.run(&[&args[..], &["--timeout=500ms", "--wait=1s"]].concat());
+    let frozen = site.run(&[&args[..], &["--timeout=3s", "--wait=1s"]].concat());
     assert_eq!(frozen.code, Some(3));
     assert!(frozen.err.contains("`cache` is not healthy: h3 does not respond"), "{}", frozen.err);
     assert_eq!(site.info("h2", "run_id"), process);

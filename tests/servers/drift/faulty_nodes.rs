@@ -3,7 +3,7 @@
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cachewright_live::{ConnectOptions, Credentials, Error, ServerState, Timeouts};
 use cachewright_servers::secret::Secret;
@@ -14,8 +14,7 @@ use cachewright_test_servers::wait;
 use super::fixture::{DriftOptions, differences, render, version_and_build};
 
 /// Short, for servers that never respond.
-const SHORT_TIMEOUTS: Timeouts =
-    Timeouts { connect: Duration::from_millis(500), reply: Duration::from_millis(500), retries: 1 };
+const SHORT_TIMEOUTS: Timeouts = Timeouts { reply: Duration::from_millis(500), ..LONG_TIMEOUTS };
 
 /// Long, for servers that respond, even on slow machines.
 const LONG_TIMEOUTS: Timeouts =
@@ -55,6 +54,11 @@ fn read_request(stream: &mut TcpStream) {
     let _ = stream.read(&mut buffer);
 }
 
+/// Closing first could reset the connection before the client has read the response.
+fn wait_for_close(stream: &mut TcpStream) {
+    let _ = std::io::copy(stream, &mut std::io::sink());
+}
+
 #[test]
 fn errors_are_distinguished() {
     let unused = Port::reserve();
@@ -87,7 +91,7 @@ fn errors_are_distinguished() {
     let web = fake_server(|mut stream| {
         read_request(&mut stream);
         let _ = stream.write_all(b"HTTP/1.1 400 Bad Request\r\nConnection: keep-alive\r\n\r\n<html>");
-        std::thread::sleep(Duration::from_secs(1));
+        wait_for_close(&mut stream);
     });
     assert_eq!(observe_error(web), Error::UnknownServer("it says `HTTP/1.1 400 Bad Request`".to_owned()));
 
@@ -117,7 +121,7 @@ fn errors_are_distinguished() {
         let port = fake_server(move |mut stream| {
             read_request(&mut stream);
             let _ = stream.write_all(reply.repeat(10).as_bytes());
-            std::thread::sleep(Duration::from_millis(100));
+            wait_for_close(&mut stream);
         });
         assert_eq!(observe_error(port).kind().name(), expected, "{reply}");
     }
@@ -179,24 +183,39 @@ fn errors_of_real_servers() {
     }
 }
 
-/// Servers that hang do not delay the others: all timeouts run in parallel.
-#[test]
-fn timeouts_run_in_parallel() {
-    let held = std::sync::Mutex::new(Vec::new());
-    let silent = fake_server(move |stream| held.lock().unwrap().push(stream));
-    let nodes = 40;
+/// How many nodes of a fleet time out if they all have this port.
+fn count_timeouts(nodes: usize, port: u16, timeouts: Timeouts) -> usize {
     let hosts = vec!["\"a\""; nodes].join(", ");
     let fleet = render(&format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
          [redis.dead]\nversion = \"7.0\"\ntopology = \"standalone\"\nhosts = [{hosts}]\nport = 7000\n"
     ));
-    let to: cachewright_live::Address = format!("127.0.0.1:{silent}").parse().unwrap();
+    let to: cachewright_live::Address = format!("127.0.0.1:{port}").parse().unwrap();
     let via = (7000..).take(nodes).map(|port| (format!("127.0.0.1:{port}"), to.clone())).collect();
-    let started = Instant::now();
-    let reported =
-        differences(&fleet, &DriftOptions { via, timeouts: SHORT_TIMEOUTS, ..DriftOptions::default() });
-    assert_eq!(reported.iter().filter(|line| line.ends_with(&Error::Timeout.to_string())).count(), nodes);
-    assert!(started.elapsed() < SHORT_TIMEOUTS.reply * 20, "{:?}", started.elapsed());
+    let reported = differences(&fleet, &DriftOptions { via, timeouts, ..DriftOptions::default() });
+    assert_eq!(reported.len(), nodes, "{reported:#?}");
+    reported.iter().filter(|line| line.ends_with(&Error::Timeout.to_string())).count()
+}
+
+/// Servers that hang do not delay the others: all timeouts run in parallel.
+#[test]
+fn timeouts_run_in_parallel() {
+    const AT_ONCE: usize = 16;
+
+    let held = std::sync::Mutex::new(Vec::new());
+    let silent = fake_server(move |stream| held.lock().unwrap().push(stream));
+    assert_eq!(count_timeouts(40, silent, SHORT_TIMEOUTS), 40);
+
+    // This server hangs until all nodes wait for it. A client that waits for one node after another runs into its timeout.
+    let held = std::sync::Mutex::new(Vec::new());
+    let barrier = fake_server(move |stream| {
+        let mut held = held.lock().unwrap();
+        held.push(stream);
+        if held.len() == AT_ONCE {
+            held.clear();
+        }
+    });
+    assert_eq!(count_timeouts(AT_ONCE, barrier, Timeouts { retries: 0, ..LONG_TIMEOUTS }), 0);
 }
 
 /// If the addresses of two nodes lead to the same server, it is unknown which node that server is. Both get an error

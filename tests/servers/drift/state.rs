@@ -70,11 +70,11 @@ fn a_loading_server_is_not_reported_as_clean() {
         let launch =
             if server.version.0 == 6 { launch } else { launch.arg("--enable-debug-command").arg("yes") };
         let instance = launch.start();
-        let script = "for i = 1, 20 do redis.call('SET', i, string.rep('x', 1000000)) end";
+        let script = "for i = 1, 80 do redis.call('SET', i, string.rep('x', 1000000)) end";
         instance.command(&["EVAL", script, "0"]);
-        // While it loads, it responds to clients after every 2 MB of the file.
+        // While it loads, it responds to clients after every 2 MB of the file. The test does not wait for the end.
         instance.command(&["CONFIG", "SET", "rdbcompression", "no"]);
-        instance.command(&["CONFIG", "SET", "key-load-delay", "100000"]);
+        instance.command(&["CONFIG", "SET", "key-load-delay", "250000"]);
         let mut connection = instance.connect().unwrap();
         let loading = thread::spawn(move || redis::cmd("DEBUG").arg("RELOAD").query::<()>(&mut connection));
         wait::until("it loads", || instance.info_field("loading").as_deref() == Some("1"));
@@ -85,7 +85,8 @@ fn a_loading_server_is_not_reported_as_clean() {
             ),
             "{server}: {reported:?}"
         );
-        loading.join().unwrap().unwrap();
+        drop(instance);
+        let _ = loading.join().unwrap();
     }
 }
 

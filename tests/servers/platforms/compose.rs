@@ -3,6 +3,7 @@
 use std::process::Command;
 
 use cachewright_test_servers::files::set_mode;
+use cachewright_test_servers::logs;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
 use cachewright_test_servers::tools::tool_path;
 use cachewright_test_servers::wait::{TIMEOUT, try_until, until};
@@ -13,6 +14,7 @@ use super::{Network, PASSWORD, Topology, VARIABLES, render, spec};
 use crate::apply::dead_primary::pause_writes;
 use crate::containers::Image;
 use crate::support::cli::{cachewright, capture, stdout_and_stderr};
+use crate::support::site::SENTINEL_ELECTED;
 use crate::support::writer::{Route, Writer};
 
 struct Project {
@@ -53,15 +55,28 @@ impl Project {
         command
     }
 
+    /// Returns its output.
     #[track_caller]
-    fn run(&self, args: &[&str]) {
+    fn run(&self, args: &[&str]) -> String {
         let output = self.command(args).output().unwrap();
         assert!(output.status.success(), "{args:?}: {}", stdout_and_stderr(&output));
+        stdout_and_stderr(&output)
     }
 
     #[track_caller]
     fn up(&self, services: &[&str]) {
         self.run(&[&["up", "--wait", "--wait-timeout=180", "--no-deps"], services].concat());
+    }
+
+    /// A primary must hand over its role before it exits. Otherwise clients wait for a failover by timeout.
+    #[track_caller]
+    fn stop_without_failover(&self, service: &str) {
+        self.run(&["stop", service]);
+        let log = self.run(&["logs", service]);
+        // Each line of a server has its role after its process ID: `M` for a primary.
+        let exit = log.lines().rfind(|line| line.contains("ready to exit"));
+        assert!(exit.is_some_and(|line| !line.contains(":M ")), "{service} did not hand over: {exit:?}");
+        assert!(!log.contains(SENTINEL_ELECTED), "{service} had to replace a primary");
     }
 
     fn probe(&self, service: &str, probe: &str) -> (bool, String) {
@@ -92,7 +107,9 @@ impl Project {
 impl Drop for Project {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("{}", stdout_and_stderr(&self.command(&["logs", "--tail=60"]).output().unwrap()));
+            for service in self.network.addresses().keys() {
+                logs::keep_output(service, &mut self.command(&["logs", "--timestamps", service]));
+            }
         }
         let _ = self.command(&["down", "--volumes", "--timeout=0"]).output();
     }
@@ -108,13 +125,12 @@ fn loses_no_write(topology: Topology, server: &Server) {
     writer.wait_for_round();
 
     for (node, number) in nodes.iter().zip(20..) {
+        project.stop_without_failover(node);
         network.assign(node, number);
         project.up(&[node]);
+        writer.wait_for_round();
     }
-    writer.wait_for_round();
-    // A failover by timeout would take longer.
     let stall = writer.longest_stall();
-    assert!(stall.as_secs() < 10, "no writes for {stall:?}");
 
     project.run(&["down"]);
     // Every replica finds another shard's node, or a sentinel, at the old address of its primary.

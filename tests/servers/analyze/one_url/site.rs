@@ -111,10 +111,6 @@ impl Site {
 fn sentinel_set(server: &Server) -> Vec<RunningServer> {
     let servers = replicated(server, 2, &LINES);
     let sentinels = sentinels(server, &servers, "shop", 3, 2);
-    for sentinel in &sentinels {
-        // Several sites run at once, and a slow answer must not start a failover.
-        sentinel.command(&["SENTINEL", "SET", "shop", "down-after-milliseconds", "5000"]);
-    }
     std::iter::once(servers.primary).chain(servers.replicas).chain(sentinels).collect()
 }
 

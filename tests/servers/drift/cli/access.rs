@@ -105,9 +105,7 @@ fn nodes_can_have_other_addresses() {
     // The network in the spec cannot be reached from here.
     std::fs::write(&elsewhere, text.replace("\"127.0.0.1\"", "\"192.0.2.7\"")).unwrap();
     let drift = |args: &[&str]| {
-        let mut cli = cachewright();
-        cli.arg("drift").arg(&elsewhere).args(args).env("PASSWORD", CANARY);
-        capture(cli.args(["--connect-timeout", "500ms"]))
+        capture(cachewright().arg("drift").arg(&elsewhere).args(args).env("PASSWORD", CANARY))
     };
     let [from_first, from_second] =
         [&first, &second].map(|address| address.replace("127.0.0.1", "192.0.2.7"));

@@ -7,7 +7,6 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 
 import pytest
 from app._runtime.housekeeper import Invalidation
@@ -39,18 +38,16 @@ def test_a_missing_password_is_not_an_outage(bare, cache):
 
 
 def test_a_frozen_cache_delays_only_the_first_calls(app, cache, db, servers):
-    cache.budget, cache.cooldown = 0.6, 60
+    cache.budget, cache.cooldown = 0.6, 10 * LONG
     until(lambda: db.is_hit(app.profile, 1) or setattr(cache.breaker, "failures", 0))
     with frozen(servers):
-        start = time.monotonic()
         assert in_parallel(50, lambda _: app.profile.get(1)) == [Row(0)] * 50
-        print(f"50 callers took {time.monotonic() - start:.2f} s")
-        start = time.monotonic()
+        timeouts = cache.breaker.failures
         for value in range(1, 21):
             with app.user.changing(1):
                 db.rows[1] = value
             assert not app.user.invalidate(1) and app.profile.get(1) == Row(value)
-        assert time.monotonic() - start < 10 * cache.budget, "they have waited for the cache"
+        assert cache.breaker.failures == timeouts > 0, "they have waited for the cache"
     # The retry of the invalidation notices that it is back.
     until(lambda: not cache.housekeeper.owed)
     cache.cooldown = cache.breaker.retry_at = 0

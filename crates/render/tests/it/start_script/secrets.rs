@@ -2,7 +2,6 @@
 
 use std::os::unix::ffi::OsStrExt;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use cachewright_test_servers::files::{set_mode, sha256};
 use cachewright_test_servers::port::Port;
@@ -209,10 +208,17 @@ fn long_secrets_are_fast() {
         let mut script = script(shell, "7.0");
         let secret = "it's a \"long\" \\ one, ".repeat(1000);
         script.set_env("PASSWORD", &secret);
-        let started = Instant::now();
-        script.prepare();
+        // Quoting each character by itself would take many minutes. A busy machine does not add to the processor time.
+        let start = script.command(&[]);
+        let mut limited = Command::new("sh");
+        limited
+            .args(["-c", "ulimit -t 30 && exec \"$@\"", "sh"])
+            .arg(start.get_program())
+            .args(start.get_args());
+        limited.env_clear().envs(start.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        let output = limited.output().unwrap();
+        assert!(output.status.success() && output.stderr.is_empty(), "{shell:?}: {output:?}");
         assert_eq!(script.directive_values("redis.conf", "requirepass"), [secret.as_bytes()], "{shell:?}");
-        assert!(started.elapsed() < Duration::from_secs(30), "{shell:?}: {:?}", started.elapsed());
     }
 }
 

@@ -61,7 +61,7 @@ fn heavy_sentinels_fail_over_with_tls() {
         let port = spec.reserve_ports(1);
         let keys = format!(
             "topology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\nport = {port}\n\
-             sentinel = {{ set = \"main\", quorum = 2, down-after-milliseconds = 2000, failover-timeout = 10000 }}\n"
+             sentinel = {{ set = \"main\", quorum = 2, down-after-milliseconds = 5000, failover-timeout = 10000 }}\n"
         );
         spec.add_deployment("sessions", &(keys + &spec.tls_table("")));
         spec.add_users("sessions");

@@ -1,24 +1,14 @@
-//! Malformed input: truncated, random, deeply nested, long. They must neither panic nor take long.
+//! Malformed input: truncated, random, deeply nested, long. It must not cause a panic. If it takes exponential time,
+//! the timeout in .config/nextest.toml ends the test.
 
 use std::fmt::Write as _;
-use std::time::{Duration, Instant};
 
 use cachewright_test_fleets::mutations::specs::{all, compile_text};
-use cachewright_test_servers::random::Random;
-
-/// Much more time than any of these texts needs, but much less than anything exponential.
-const TIME_LIMIT: Duration = Duration::from_mins(5);
-
-fn compile_within_time_limit(text: String) -> cachewright_compile::Compiled {
-    let (length, start) = (text.len(), Instant::now());
-    let compiled = compile_text(text);
-    assert!(start.elapsed() < TIME_LIMIT, "{length} bytes took {:?}", start.elapsed());
-    compiled
-}
+use cachewright_test_servers::random::{self, Random};
 
 #[test]
 fn truncated_input_gives_few_diagnostics() {
-    let mut random = Random::new(11);
+    let mut random = Random::new(random::seed());
     for spec in all() {
         for (path, text) in &spec.files {
             for _ in 0..120 {
@@ -35,7 +25,7 @@ fn truncated_input_gives_few_diagnostics() {
 
 #[test]
 fn random_text_is_rejected_without_panic() {
-    let mut random = Random::new(12);
+    let mut random = Random::new(random::seed());
     let pieces = [
         "[",
         "]",
@@ -71,38 +61,35 @@ fn random_text_is_rejected_without_panic() {
     for _ in 0..600 {
         let length = random.below(120);
         let text: String = (0..length).map(|_| *random.pick(&pieces)).collect();
-        compile_within_time_limit(text);
+        compile_text(text);
     }
     for _ in 0..200 {
         let bytes: Vec<u8> = (0..random.below(400)).map(|_| random.next().to_le_bytes()[0]).collect();
-        compile_within_time_limit(String::from_utf8_lossy(&bytes).into_owned());
+        compile_text(String::from_utf8_lossy(&bytes).into_owned());
     }
 }
 
 #[test]
 fn deep_and_long_texts_are_safe() {
     for deep in ["[", "{ a = ", "[{ a = "] {
-        compile_within_time_limit(format!("x = {}", deep.repeat(20_000)));
+        compile_text(format!("x = {}", deep.repeat(20_000)));
     }
-    compile_within_time_limit(format!("[{}]\nx = 1\n", vec!["a"; 20_000].join(".")));
-    compile_within_time_limit(format!("{} = 1\n", "k".repeat(1_000_000)));
-    compile_within_time_limit(format!("name = \"{}\"\n", "n".repeat(1_000_000)));
-    compile_within_time_limit(format!("format = {}\n", "9".repeat(100_000)));
-    compile_within_time_limit(format!("format = 1e{}\n", "9".repeat(100_000)));
-    compile_within_time_limit("a = 1\n".repeat(20_000));
-    compile_within_time_limit("[a\n".repeat(20_000));
-    compile_within_time_limit("x = \"\"\"\n".to_owned() + &"y = 1\n".repeat(20_000));
-    compile_within_time_limit("!\n".repeat(20_000));
-    compile_within_time_limit("\"".repeat(1_000_000));
+    compile_text(format!("[{}]\nx = 1\n", vec!["a"; 20_000].join(".")));
+    compile_text(format!("{} = 1\n", "k".repeat(1_000_000)));
+    compile_text(format!("name = \"{}\"\n", "n".repeat(1_000_000)));
+    compile_text(format!("format = {}\n", "9".repeat(100_000)));
+    compile_text(format!("format = 1e{}\n", "9".repeat(100_000)));
+    compile_text("a = 1\n".repeat(20_000));
+    compile_text("[a\n".repeat(20_000));
+    compile_text("x = \"\"\"\n".to_owned() + &"y = 1\n".repeat(20_000));
+    compile_text("!\n".repeat(20_000));
+    compile_text("\"".repeat(1_000_000));
     let mut deployments = String::new();
     for n in 0..300 {
         let version = "version = \"7.2\"\ntopology = \"standalone\"\n";
         writeln!(deployments, "[redis.d{n}]\n{version}hosts = [\"h{n}\"]").unwrap();
     }
-    assert_eq!(
-        compile_within_time_limit(format!("format = 1\nname = \"x\"\n{deployments}")).diagnostics.len(),
-        300
-    );
+    assert_eq!(compile_text(format!("format = 1\nname = \"x\"\n{deployments}")).diagnostics.len(), 300);
 }
 
 #[test]
@@ -113,7 +100,7 @@ fn huge_numbers_are_reported() {
                         version = \"7.2\"\ntopology = \"cluster\"\nhosts = [\"a\"]\nshards = 3\n\
                         replicas = 0\nsurvives = \"nothing\"\n";
             let text = text.replace(&format!("{key} = "), "unset = []\n#") + &format!("{key} = {number}\n");
-            let compiled = compile_within_time_limit(text);
+            let compiled = compile_text(text);
             let plausible = key == "write-rate" && number.starts_with("92");
             assert_eq!(
                 compiled.diagnostics.is_empty(),
