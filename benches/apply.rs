@@ -1,13 +1,42 @@
-//! How long clients stall during a rolling restart, and how long a cluster takes to grow, against
+//! How long clients stall during a rolling restart and after a fault, and how long a cluster takes to grow, against
 //! `redis-cli --cluster rebalance`. Needs the servers of `scripts/fetch`. docs/performance.md has the numbers.
 //!
 //!     cargo bench --bench apply | grep RESULT
+//!     cargo bench --bench apply -- faults     # or `stall`, or `growth`
+//!
+//! It fails if clients stall for too long. The tests have no such limit, because a busy machine can miss it.
 
 // Benchmarks print, and panic on errors.
-#![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
+#![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr, missing_docs)]
 
 #[path = "../tests/support/mod.rs"]
 mod support;
+
+/// The enumeration of the tests, without the tests.
+#[path = "../tests/servers/apply/faults"]
+mod faults {
+    mod enumeration;
+    mod gate;
+    mod operation;
+    mod recovery;
+    mod report;
+    mod scenario;
+    mod testbed;
+    mod trial;
+
+    use super::{Duration, Server, Topology};
+
+    /// Few enough that they do not slow each other down.
+    const TESTBEDS: usize = 3;
+
+    /// After any fault of `apply` or of one sentinel, at any point.
+    pub(super) fn longest_stall(server: &'static Server, topology: Topology) -> Duration {
+        let setup = scenario::Setup::local(server, topology);
+        let results = enumeration::enumerate(&[setup], TESTBEDS, |scenario| scenario.fault.spares_servers());
+        let outcomes = results.into_iter().filter_map(|(_, verdict)| verdict.outcome);
+        outcomes.map(|outcome| outcome.longest_stall).max().unwrap_or(Duration::ZERO)
+    }
+}
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -19,24 +48,44 @@ use support::site::{Site, Spec, Topology};
 const RESTARTS: usize = 2;
 const MEGABYTES: usize = 50;
 const VALUE_BYTES: usize = 200;
+/// While all servers with data run, clients must hardly notice `apply`, even if it or a sentinel fails.
+const MAX_STALL: Duration = Duration::from_secs(5);
 
 fn main() {
     let versions =
         [(Engine::Redis, "6.2"), (Engine::Redis, "8.8"), (Engine::Valkey, "8.0"), (Engine::Valkey, "9.1")];
     let only = std::env::args().skip(1).find(|arg| arg != "--bench").unwrap_or_default();
+    let mut stalls = Vec::new();
     for server in Servers::get_each(&versions) {
         if "stall".contains(&only) {
-            let [sentinel, replicated, cluster] =
-                [Topology::Sentinel, Topology::Replicated, Topology::Cluster]
-                    .map(|kind| longest_stall(server, kind));
-            println!(
-                "RESULT {server}: clients stall {sentinel:.2?} with Sentinel, {replicated:.2?} without, {cluster:.2?} in a cluster"
-            );
+            stalls.extend(measure_stalls(server, "in a rolling restart", longest_stall));
         }
         if "growth".contains(&only) {
             growth(server);
         }
     }
+    if "faults".contains(&only) {
+        for server in Servers::get_each(&[(Engine::Redis, "8.8"), (Engine::Valkey, "9.1")]) {
+            stalls.extend(measure_stalls(server, "after a fault", faults::longest_stall));
+        }
+    }
+    assert!(stalls.iter().all(|stall| *stall <= MAX_STALL), "clients stalled for more than {MAX_STALL:?}");
+}
+
+/// Prints and returns the stall of each topology.
+fn measure_stalls(
+    server: &'static Server,
+    when: &str,
+    measure: fn(&'static Server, Topology) -> Duration,
+) -> [Duration; 3] {
+    let stalls =
+        [Topology::Sentinel, Topology::Replicated, Topology::Cluster].map(|kind| measure(server, kind));
+    let [sentinel, replicated, cluster] = stalls;
+    println!(
+        "RESULT {server}: {when}, clients stall {sentinel:.2?} with Sentinel, {replicated:.2?} without, \
+         {cluster:.2?} in a cluster"
+    );
+    stalls
 }
 
 fn longest_stall(server: &'static Server, topology: Topology) -> Duration {

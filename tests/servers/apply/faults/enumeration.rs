@@ -21,12 +21,14 @@ pub(super) fn enumerate(
     setups: &[Setup],
     max_testbeds: usize,
     is_selected: impl Fn(&Scenario) -> bool + Sync,
-) {
+) -> Vec<(Scenario, Verdict)> {
     let filter = Regex::new(&std::env::var(FILTER_VARIABLE).unwrap_or_default()).unwrap();
     let results = map_in_parallel(setups, setups.len(), |setup| {
         let mut testbed = Testbed::new(*setup);
         let mut scenarios = record(&mut testbed);
-        scenarios.retain(|scenario| is_selected(scenario) && filter.is_match(&scenario.to_string()));
+        scenarios.retain(&is_selected);
+        assert!(!scenarios.is_empty(), "no scenario is selected for {}", setup.kind());
+        scenarios.retain(|scenario| filter.is_match(&scenario.to_string()));
         // Faults of servers take longest, so they start first.
         scenarios.sort_by_key(|scenario| std::cmp::Reverse(scenario.fault));
         run_all(&scenarios, testbed, max_testbeds)
@@ -37,6 +39,7 @@ pub(super) fn enumerate(
     let failed = results.iter().filter(|(_, verdict)| !verdict.failures.is_empty());
     let failed: String = failed.map(|(scenario, verdict)| report::line(scenario, verdict) + "\n").collect();
     assert!(failed.is_empty(), "to repeat a scenario, put its name into {FILTER_VARIABLE}:\n{failed}");
+    results
 }
 
 /// A testbed serves one scenario after another, until one fails.
@@ -63,7 +66,7 @@ fn record(testbed: &mut Testbed) -> Vec<Scenario> {
     for &job in setup.jobs {
         let task = testbed.prepare(job);
         let mut run = testbed.start(&task, wait::TIMEOUT, None);
-        assert_eq!(run.wait(), Some(0), "{}{}", run.output(), testbed.logs());
+        assert_eq!(run.wait(), Some(0), "{}", run.output());
         let trace: Vec<Point> = run.trace().into_iter().map(|(_, point)| point).collect();
         // The gate would be blind if the binary used another way to send, signal or write.
         let has = |operation: &str| trace.iter().any(|point| point.operation.contains(operation));
@@ -74,6 +77,8 @@ fn record(testbed: &mut Testbed) -> Vec<Scenario> {
             Job::SlotMove => &["MIGRATE"],
         };
         assert!(expected.iter().all(|operation| has(operation)), "{job:?}: {trace:#?}");
+        // The pause of `FAILOVER` ends with the handover. This one would go on after a fault of the run.
+        assert!(!has("CLIENT PAUSE"), "{job:?}: {trace:#?}");
         for point in trace {
             // The second switchover of a restart goes the other way, with the same commands.
             let is_same = |(other_job, other): &(Job, Point)| {

@@ -30,18 +30,15 @@ use crate::support::site::{Site, Spec, Topology};
 const ENGINES: [Engine; 2] = [Engine::Redis, Engine::Valkey];
 
 fn local(engine: Engine, topology: Topology) -> Setup {
-    let jobs: &'static [Job] = match topology {
-        Topology::Cluster => &[Job::Switchover, Job::Restart, Job::SlotMove],
-        _ => &[Job::Switchover, Job::Restart],
-    };
-    Setup { server: newest(engine), topology, is_on_hosts: false, jobs }
+    Setup::local(newest(engine), topology)
 }
 
 fn on_hosts(engine: Engine, topology: Topology) -> Setup {
     Setup { server: newest(engine), topology, is_on_hosts: true, jobs: &[Job::Switchover] }
 }
 
-/// How many local scenarios of one setup run at a time. They mostly wait. These tests run alone: see .config/nextest.toml.
+/// How many local scenarios of one setup run at a time. They mostly wait. Tests with many of them run alone: see
+/// .config/nextest.toml.
 fn concurrency() -> usize {
     let threads = std::env::var("NEXTEST_TEST_THREADS").ok().and_then(|threads| threads.parse().ok());
     threads.unwrap_or(5_usize).min(9) + 3
@@ -49,6 +46,13 @@ fn concurrency() -> usize {
 
 /// What once lost writes, or stalled them for half a minute.
 fn is_regression(Scenario { setup, point, fault, .. }: &Scenario) -> bool {
+    if point.operation == "MIGRATE" {
+        // On Redis, the successor of the source served the slot without the keys that had moved.
+        // A killed source belongs here too, but it often shows an open defect: each later run waits in vain for the
+        // successor and the target to agree about a slot. Until that is fixed, only the long run has it.
+        let is_redis = setup.server.engine == Engine::Redis;
+        return is_redis && point.is_after && *fault == Fault::Frozen(Victim::Primary);
+    }
     if !point.is_handover() || setup.topology != Topology::Sentinel {
         return false;
     }
@@ -61,6 +65,25 @@ fn is_regression(Scenario { setup, point, fault, .. }: &Scenario) -> bool {
 
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_regressions() {
+    let setups = [
+        local(Engine::Valkey, Topology::Sentinel),
+        Setup { jobs: &[Job::SlotMove], ..local(Engine::Redis, Topology::Cluster) },
+    ];
+    enumerate(&setups, concurrency(), is_regression);
+}
+
+/// Only hosts restart a killed primary, and have a connection to cut.
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn regressions_as_root() {
+    enumerate(&[on_hosts(Engine::Redis, Topology::Sentinel)], 1, |scenario| {
+        is_regression(scenario) && matches!(scenario.fault, Fault::Killed(_) | Fault::ApplyCutOff)
+    });
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_sample_of_faults() {
     // By its name, so that a new kind of change leaves the rest of the sample as it is.
     let is_sampled = |scenario: &Scenario| sha256(scenario.to_string()).as_str() < "10";
@@ -69,16 +92,7 @@ fn heavy_sample_of_faults() {
         local(Engine::Redis, Topology::Replicated),
         local(Engine::Valkey, Topology::Cluster),
     ];
-    enumerate(&setups, concurrency(), |scenario| is_regression(scenario) || is_sampled(scenario));
-}
-
-/// Only hosts restart a killed primary, and have a connection to cut.
-#[test]
-#[ignore = "needs root and Docker: run scripts/test --faults"]
-fn sample_of_faults_as_root() {
-    enumerate(&[on_hosts(Engine::Redis, Topology::Sentinel)], 1, |scenario| {
-        is_regression(scenario) && matches!(scenario.fault, Fault::Killed(_) | Fault::ApplyCutOff)
-    });
+    enumerate(&setups, concurrency(), is_sampled);
 }
 
 #[test]
@@ -129,8 +143,9 @@ fn the_client_notices_each_lost_write_and_a_stall() {
     writer.wait_for_round();
     let mut removed: Vec<usize> = redis::cmd("SPOP").arg(key).arg(2).query(&mut server).unwrap();
     removed.sort_unstable();
-    site.query::<()>("h1", "CLIENT PAUSE 500");
+    site.query::<()>("h1", "CLIENT PAUSE 1000");
     let outcome = writer.check();
     assert_eq!(outcome.lost.iter().map(|write| write.number).collect::<Vec<_>>(), [removed[0], removed[1]]);
+    // A client that gets no processor for a while can see the pause in two parts.
     assert!(outcome.longest_stall > Duration::from_millis(400), "{outcome:?}");
 }

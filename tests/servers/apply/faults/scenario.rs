@@ -18,6 +18,15 @@ pub(super) struct Setup {
 }
 
 impl Setup {
+    /// On this machine, with every job that the topology has.
+    pub(super) fn local(server: &'static Server, topology: Topology) -> Self {
+        let jobs: &'static [Job] = match topology {
+            Topology::Cluster => &[Job::Switchover, Job::Restart, Job::SlotMove],
+            _ => &[Job::Switchover, Job::Restart],
+        };
+        Setup { server, topology, is_on_hosts: false, jobs }
+    }
+
     pub(super) fn faults(self) -> impl Iterator<Item = Fault> {
         let servers = [Victim::Primary, Victim::Target, Victim::Sentinel];
         let victims = servers

@@ -7,7 +7,7 @@ use redis::Connection;
 
 use super::gate::{GatedRun, Point};
 use super::scenario::{Job, Setup};
-use crate::support::site::{SENTINELS, Site, Spec, Topology};
+use crate::support::site::{SENTINEL_ELECTED, SENTINELS, Site, Spec, Topology};
 use crate::support::writer::{Load, Writer};
 
 /// When Sentinel or a cluster takes a server for dead. Less would cause failovers on a busy machine.
@@ -150,37 +150,16 @@ impl Testbed {
         entries.any(|entry| entry["flags"].contains("s_down"))
     }
 
+    /// How often the sentinels have started to replace a primary by themselves.
+    pub(super) fn count_sentinel_failovers(&self) -> usize {
+        let sentinels = self.site.addresses(SENTINELS).into_keys();
+        sentinels.map(|node| self.site.log(SENTINELS, &node).matches(SENTINEL_ELECTED).count()).sum()
+    }
+
     fn sentinel_entries(&self, sentinel: &str, list: &str) -> Vec<BTreeMap<String, String>> {
         let words: Vec<&str> = list.split(' ').collect();
         let query = |mut sentinel: Connection| redis::cmd("SENTINEL").arg(words).query(&mut sentinel);
         self.site.connect_sentinel(sentinel).and_then(query).unwrap()
-    }
-
-    /// The end of each node's log, without the lines that every start and sync has.
-    pub(super) fn logs(&self) -> String {
-        const LINES: usize = 25;
-        const NOISE: [&str; 9] = [
-            "RDB",
-            "WARNING",
-            "sync:",
-            "configuration saved",
-            "connect for SYNC",
-            "PING",
-            "oO0",
-            "lock",
-            "REWRITE",
-        ];
-        let mut text = String::new();
-        for group in ["cache", SENTINELS] {
-            for (node, address) in self.site.addresses(group) {
-                let log = self.site.log(group, &node);
-                let lines: Vec<&str> =
-                    log.lines().filter(|line| !NOISE.iter().any(|noise| line.contains(noise))).collect();
-                let end = lines[lines.len().saturating_sub(LINES)..].join("\n");
-                text += &format!("--- {group}/{node} at {address}\n{end}\n");
-            }
-        }
-        text
     }
 }
 

@@ -4,6 +4,9 @@
 //! victim is a primary without a replica: it has just got its role, or its only replica restarts. The writes between
 //! that handover or stop and the fault may then be lost, and the run must not end with a plain "done". Any other loss is a
 //! failure.
+//!
+//! After a fault of `apply` or of one sentinel, clients must go on without a second run, and without a failover by timeout.
+//! How long they stall depends on the machine, so only `benches/apply.rs` has a limit for that.
 
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -19,8 +22,6 @@ use super::testbed::{Task, Testbed};
 use crate::support::site::{SENTINELS, Topology};
 use crate::support::writer::{Outcome, Write, Writer};
 
-/// For a fault of `apply` or of one sentinel.
-const MAX_STALL: Duration = Duration::from_secs(5);
 /// Sentinel replaces a primary that has turned into a replica 20 seconds later than a dead one.
 const SETTLE_TIMEOUT: Duration = Duration::from_mins(1);
 /// How much longer than their timeout the others get to replace a server. Not every server can be replaced.
@@ -38,7 +39,7 @@ pub(super) struct Verdict {
     pub(super) ending: String,
     pub(super) ways_out: Vec<String>,
     pub(super) failures: Vec<&'static str>,
-    /// The output of all runs, and after a failure the logs of the servers.
+    /// The output of all runs.
     pub(super) details: String,
 }
 
@@ -53,7 +54,7 @@ pub(super) fn run(mut testbed: Option<Testbed>, scenario: &Scenario) -> (Verdict
     if let Some(testbed) = &testbed
         && !verdict.failures.is_empty()
     {
-        verdict.details += &testbed.logs();
+        testbed.site.keep_logs();
     }
     (verdict, testbed)
 }
@@ -66,13 +67,22 @@ fn carry_out(testbed: &mut Testbed, scenario: &Scenario, verdict: &mut Verdict) 
         testbed.site.query::<()>(node, "SAVE");
     }
 
+    let earlier_failovers = testbed.count_sentinel_failovers();
+
     // A run spends all of this time on a server that stays dead, or that it cannot reach.
     let wait = match scenario.fault {
         Fault::Killed(_) | Fault::ApplyCutOff => testbed.down_after() + FAILOVER_TIME,
         _ => wait::TIMEOUT,
     };
     let (start, mut run) = (Instant::now(), testbed.start(&task, wait, Some(scenario.point.clone())));
-    let mut trial = Trial { testbed, scenario, task: &task, writer: &writer, without_replica: None };
+    let mut trial = Trial {
+        testbed,
+        scenario,
+        task: &task,
+        writer: &writer,
+        without_replica: None,
+        is_client_stuck: false,
+    };
     let is_reached = run.wait_until_held();
     verdict.skipped = if is_reached { trial.inject(&mut run).err() } else { Some("point not reached") };
     run.release();
@@ -91,7 +101,7 @@ fn carry_out(testbed: &mut Testbed, scenario: &Scenario, verdict: &mut Verdict) 
     }
     // An operator takes longer than the servers. A second run right away would hide a stall.
     trial.settle(|| true);
-    let without_replica = trial.without_replica;
+    let Trial { without_replica, is_client_stuck, .. } = trial;
 
     let mut recovery = Recovery::new(testbed);
     let finished = recovery.finish(&task, scenario.fault);
@@ -110,7 +120,11 @@ fn carry_out(testbed: &mut Testbed, scenario: &Scenario, verdict: &mut Verdict) 
     let checks = [
         (verdict.avoidable_losses > 0, "lost writes that the servers would have kept"),
         (!outcome.lost.is_empty() && verdict.ending == "done", "the run did not report the loss"),
-        (spares_servers && outcome.longest_stall > MAX_STALL, "writes stalled for too long"),
+        (spares_servers && is_client_stuck, "writes did not go on by themselves"),
+        (
+            spares_servers && testbed.count_sentinel_failovers() > earlier_failovers,
+            "clients had to wait for a failover by timeout",
+        ),
         (
             spares_servers && verdict.ways_out.iter().any(|way| way != "--accept unchecked"),
             "it took manual steps",
@@ -129,12 +143,15 @@ struct Trial<'t> {
     writer: &'t Writer,
     /// The time before the fault in which the victim was a primary without a replica.
     without_replica: Option<Range<Instant>>,
+    /// Whether the client still could not write at the end of a [`Self::settle`].
+    is_client_stuck: bool,
 }
 
 impl Trial<'_> {
     /// Returns when the fault is over, or why it is not possible at this point.
     fn inject(&mut self, run: &mut GatedRun) -> Result<(), &'static str> {
-        let site = &self.testbed.site;
+        let testbed = self.testbed;
+        let site = &testbed.site;
         match self.scenario.fault {
             Fault::ApplyKilled => {
                 // It may have forked already, to start a program.
@@ -155,9 +172,10 @@ impl Trial<'_> {
             Fault::Frozen(victim) => {
                 let (group, node) = self.strike(run, victim, "STOP")?;
                 run.release();
-                self.settle(|| match self.scenario.setup.topology {
+                let topology = self.scenario.setup.topology;
+                self.settle(|| match topology {
                     Topology::Replicated => run.has_ended(),
-                    _ => self.testbed.has_noticed_a_failure(),
+                    _ => testbed.has_noticed_a_failure(),
                 });
                 site.signal_in(group, &node, "CONT");
             }
@@ -202,7 +220,7 @@ impl Trial<'_> {
     }
 
     /// Waits until the client can write again and `condition` holds, if the servers get there by themselves.
-    fn settle(&self, mut condition: impl FnMut() -> bool) {
+    fn settle(&mut self, mut condition: impl FnMut() -> bool) {
         let (Scenario { setup, fault, .. }, has_written) = (self.scenario, self.writer.next_round());
         let timeout = match fault {
             _ if fault.spares_servers() => SETTLE_TIMEOUT,
@@ -217,5 +235,6 @@ impl Trial<'_> {
         let is_of_apply = !matches!(fault, Fault::Killed(_) | Fault::Frozen(_));
         let has_settled = || !is_of_apply || self.testbed.sentinels_have_settled();
         try_until(timeout, || (has_written() && condition() && has_settled()).then_some(()));
+        self.is_client_stuck |= !has_written();
     }
 }
