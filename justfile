@@ -3,9 +3,9 @@
 default:
     @just --list
 
-# All checks that a change must pass, as in CI
-ready:
-    bash .ci/run
+# All checks that a change must pass, as in CI; or some of `static`, `tests` and `faults`
+ready *groups:
+    bash .ci/run {{groups}}
 
 # Tests with real servers too; `just test --faults` runs the next tier
 test *args:
