@@ -11,7 +11,7 @@ use cachewright_servers::catalog;
 use cachewright_servers::catalog::acl;
 use cachewright_servers::text::SyntaxErrorKind;
 use cachewright_servers::text::acl::{AclFile, write_acl_line};
-use cachewright_test_servers::random::{self, Random};
+use cachewright_test_servers::random;
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Server, Servers};
 
@@ -313,9 +313,13 @@ fn catalog_lines() -> Vec<String> {
     lines.into_iter().collect()
 }
 
+/// A small random generator that gives the same lines for the same seed.
 fn random_lines(count: usize) -> Vec<String> {
-    let mut random = Random::new(random::seed());
-    let mut next = |end: usize| random.below(end);
+    let mut state = 0x2545_f491_4f6c_dd1c ^ random::seed();
+    let mut next = |below: usize| {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        usize::try_from(state >> 33).unwrap() % below
+    };
     let mut line = || {
         let words: Vec<String> = (0..=next(5))
             .map(|_| {
