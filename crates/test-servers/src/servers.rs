@@ -231,6 +231,9 @@ impl Servers {
     /// A minor version of Redis or Valkey, or the next newer one if that is missing. For a test that prefers an old
     /// server, but is not about that version.
     pub fn get_or_newer(engine: Engine, minor: &str) -> &'static Server {
+        if let Some(server) = Self::find(engine, minor) {
+            return server;
+        }
         let first: Version = format!("{minor}.0").parse().unwrap();
         let mut servers = Self::all().iter();
         servers.find(|s| s.engine == engine && s.version >= first).expect("a server: run scripts/fetch")

@@ -38,10 +38,8 @@ fn promtool_accepts_the_rules_and_the_queries_of_the_dashboard() {
     fs::write(dir.join("queries.yml"), json!({ "groups": [{ "name": "a", "rules": queries }] }).to_string())
         .unwrap();
     fs::copy("tests/servers/analyze/alerts.yml", dir.join("alerts.yml")).unwrap();
-    for args in ["check rules rules.yml queries.yml", "test rules alerts.yml"] {
-        let printed = run_successfully(Command::new(&promtool).args(args.split(' ')).current_dir(&dir));
-        // This promtool has no `--lint-fatal`, and only warns of duplicate rules.
-        assert!(!printed.contains("duplicate"), "{printed}");
+    for args in ["check rules --lint-fatal rules.yml queries.yml", "test rules alerts.yml"] {
+        run_successfully(Command::new(&promtool).args(args.split(' ')).current_dir(&dir));
     }
 }
 

@@ -149,6 +149,7 @@ fn every_format_shows_problems_and_unchecked_nodes() {
     let filters = vec![
         (r"[\d.]+[KM]B(/64MB)? *", "SIZE "),
         ("(MEMORY|unknown  -) +", "$1 "),
+        (r"redis 7\.0\.\d+", "redis 7.0.NN"),
         (r#"(usedBytes":|peakBytes":|Percent":|seconds\{.*\}) \d+"#, "$1 N"),
         (r"cachewright_analyze_finding.* 0\n", ""),
     ];

@@ -32,6 +32,7 @@ pub(super) fn newest(engine: Engine) -> &'static Server {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn the_shop_example_runs_without_drift() {
+    optional::require("memcached");
     let dir = tempfile::tempdir().unwrap();
     let run = |args: &[&str]| run_locally(dir.path(), &repo_path("examples/shop/production.toml"), args);
     let up = run(&["up"]);
