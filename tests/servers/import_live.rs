@@ -26,16 +26,16 @@ fn import(scheme: &str, first: &RunningServer) -> String {
     let dir = tempfile::tempdir().unwrap();
     let address = format!("{scheme}://127.0.0.1:{}", first.port());
     let run = |args: &[&str]| {
-        let output = run_cli(dir.path(), args);
+        let mut args = args.to_vec();
+        // Debian's stable releases have a memcached before 1.6.40, whose settings are only read with this confirmation.
+        if scheme == "memcached" && matches!(args[0], "import" | "drift") {
+            args.push("--without-napi-ids");
+        }
+        let output = run_cli(dir.path(), &args);
         let text = [output.stdout, output.stderr].concat();
         (output.status.success(), String::from_utf8(text).unwrap())
     };
-    let mut args = vec!["import", "--url", &address, "--follow", "-o", "shop.toml"];
-    // Debian's stable releases have a memcached before 1.6.40, whose settings are only read with this confirmation.
-    if scheme == "memcached" {
-        args.push("--without-napi-ids");
-    }
-    let (succeeded, printed) = run(&args);
+    let (succeeded, printed) = run(&["import", "--url", &address, "--follow", "-o", "shop.toml"]);
     let spec = std::fs::read_to_string(dir.path().join("shop.toml")).unwrap_or_default();
     // The only thing that these servers hide is a sentinel's `bind`.
     let mut serious =
