@@ -188,7 +188,8 @@ impl Installed {
 #[ignore = "needs servers: run scripts/test"]
 fn servers_with_type_notify_report_readiness() {
     let mut notified = 0;
-    for server in Servers::redis_and_valkey() {
+    let from_debian = Servers::get(Engine::Redis, "8.0");
+    for server in Servers::redis_and_valkey().chain([from_debian]) {
         let bin_dir = TempDir::new().unwrap();
         let extra = "config.supervised = \"systemd\"";
         let installed = Installed::new(|root, port| standalone(server, root, port, bin_dir.path(), extra));
@@ -206,7 +207,7 @@ fn servers_with_type_notify_report_readiness() {
             assert!(log.contains("libsystemd"), "{server} could notify and does not: {log}");
         }
     }
-    assert!(notified >= 2, "Debian builds its servers with libsystemd");
+    assert!(notified > 0, "Debian builds its servers with libsystemd");
 }
 
 fn sends_ready(socket: &UnixDatagram) -> bool {

@@ -120,7 +120,7 @@ fn a_start_that_fails_after_parsing_says_why() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_crash_is_detected() {
     // `hz 0` divides by zero in 6.0; later versions raise it to 1.
-    let server = Servers::get_or_newer(Engine::Redis, "6.0");
+    let server = Servers::get(Engine::Redis, "6.0");
     let failure = server.launch().line("dynamic-hz no").line("hz 0").try_start();
     assert!(failure.is_err_and(|failure| failure.is_crash()));
 }
