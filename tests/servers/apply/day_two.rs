@@ -13,8 +13,10 @@ use crate::support::site::{Site, Spec, Topology, password_on_hosts};
 /// Runs `apply`, and kills it once it has finished a step with this text.
 fn interrupt_after(site: &Site, args: &[&str], step: &str) {
     let mut child = site.command(args).stdout(Stdio::piped()).spawn().unwrap();
-    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
-    assert!(lines.any(|line| line.contains(step) && line.contains("done")), "no step `{step}`");
+    let lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
+    // A step that has to wait prints its result on a later line.
+    let mut from_step = lines.skip_while(|line| !(line.contains(step) && line.contains(" ...")));
+    assert!(from_step.any(|line| line.contains(" done (")), "no step `{step}`");
     child.kill().unwrap();
     child.wait().unwrap();
 }
