@@ -634,7 +634,7 @@ fn shellcheck_finds_nothing_in_the_scripts() {
         read("container-namespace"),
     ];
     for program in programs {
-        let mut child = Command::new(format!("{dir}/.tools/debian/bin/shellcheck"))
+        let mut child = Command::new(format!("{dir}/.tools/shellcheck/bin/shellcheck"))
             // It cannot follow `.`, and so also not see that a part replaces a step, or who else uses a variable.
             .args(["--shell=sh", "--exclude=SC1090,SC1091,SC1128,SC2034,SC2317", "-"])
             .stdin(Stdio::piped())
