@@ -209,7 +209,9 @@ impl NodeSizes<'_> {
     /// `None` also for a value that the service rejects.
     fn number(&self, name: &str) -> Option<u64> {
         let parameter = self.parameters.iter().find(|parameter| parameter.name == name)?;
-        self.values.number_as(name).filter(|number: &u64| parameter.allows(&number.to_string()))
+        // The parameters of a service are not in the catalog of settings.
+        let number = self.values.value(name)?.as_number()?;
+        u64::try_from(number).ok().filter(|number| parameter.allows(&number.to_string()))
     }
 
     fn usable(&self, node_type: &NodeType) -> u64 {
