@@ -120,7 +120,9 @@ impl Outline {
     }
 
     fn visit_record(&mut self, record: &'static Record, kind: SectionKind, path: &str) {
-        match self.sections.iter_mut().find(|section| std::ptr::eq(section.record, record)) {
+        // A record is a constant, so each use of it can have another address.
+        let is_same = |other: &Record| other.expecting == record.expecting && other.doc == record.doc;
+        match self.sections.iter_mut().find(|section| is_same(section.record)) {
             Some(section) if section.paths.iter().any(|other| other == path) => return,
             Some(section) => section.paths.push(path.to_owned()),
             None => self.sections.push(Section { record, paths: vec![path.to_owned()], kind }),
