@@ -8,6 +8,8 @@
 
 // Benchmarks print, and panic on errors.
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr, missing_docs)]
+// As in the tests, whose modules this shares.
+#![allow(clippy::format_push_string, clippy::format_collect)]
 
 #[path = "../tests/support/mod.rs"]
 mod support;

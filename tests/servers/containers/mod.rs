@@ -6,12 +6,11 @@ use std::path::Path;
 use std::process::Command;
 
 use cachewright_test_servers::files::{repo_path, tree, write};
-use cachewright_test_servers::logs;
-use cachewright_test_servers::optional;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
 use cachewright_test_servers::tls::Certificates;
 use cachewright_test_servers::tools::{run_successfully, tool_path};
 use cachewright_test_servers::wait::{TIMEOUT, try_until, until};
+use cachewright_test_servers::{logs, optional};
 use regex::Regex;
 use serde::Deserialize;
 use tempfile::TempDir;
