@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use cachewright_live::{Link, Role};
+use cachewright_model::Slots;
 
-use super::group::{Activity, Group, GroupKind, Member, PeerView, SentinelView, Status};
+use super::group::{Activity, Group, GroupKind, Member, OpenSlot, PeerView, SentinelView, Status};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
@@ -202,7 +203,8 @@ impl Group {
                 ensure(seen.is_some(), observer, Problem::Unreachable(name.clone()))?;
                 // A former replica stays known with the epoch of its old primary, which may be higher than its own.
                 let is_current = |seen: &PeerView| {
-                    (&seen.primary_id, &seen.slots) == (&own.primary_id, &own.slots)
+                    seen.primary_id == own.primary_id
+                        && are_same_slots(&seen.slots, &own.slots, &other.open_slots)
                         && seen.epoch >= own.epoch
                 };
                 ensure(seen.is_some_and(is_current), observer, Problem::Disagrees(name.clone()))?;
@@ -210,6 +212,19 @@ impl Group {
         }
         Ok(())
     }
+}
+
+/// Whether an observer with these open slots knows the slots of a node as well as it can.
+///
+/// A node ignores all claims to a slot that it is importing (`clusterUpdateSlotsConfigWith` in cluster.c). So if the source
+/// of a move fails over, the target does not learn about the successor's slot until the move ends.
+fn are_same_slots(seen: &Slots, own: &Slots, open_slots: &[OpenSlot]) -> bool {
+    if seen == own {
+        return true;
+    }
+    let is_importing = |slot: u16| open_slots.iter().any(|open| open.slot == slot && !open.is_migrating);
+    let seen = seen.iter().filter(|slot| !is_importing(*slot));
+    seen.eq(own.iter().filter(|slot| !is_importing(*slot)))
 }
 
 fn sentinel_name(node: &str) -> String {

@@ -364,6 +364,18 @@ fn an_open_slot_is_finished_first() {
 }
 
 #[test]
+fn the_target_of_a_move_need_not_know_who_owns_the_open_slot() {
+    let mut group = two_shards(["a", "b"]);
+    let target = group.members[1].cluster.as_mut().unwrap();
+    target.view.get_mut("a").unwrap().slots = slots(0..8191);
+    assert!(group.check(&[Condition::Agreed], &[]).is_err());
+
+    let importing = OpenSlot { slot: 8191, is_migrating: false, peer: Some("a".to_owned()) };
+    group.members[1].cluster.as_mut().unwrap().open_slots.push(importing);
+    assert!(group.check(&[Condition::Agreed], &[]).is_ok());
+}
+
+#[test]
 fn lost_slots_are_only_assigned_in_an_empty_cluster() {
     let mut group = cluster(&[("a", slots(0..100), slots(0..SLOT_COUNT))]);
     assert_eq!(first_operation(&group), Operation::AssignSlots(slots(100..SLOT_COUNT)));

@@ -47,11 +47,12 @@ fn concurrency() -> usize {
 /// What once lost writes, or stalled them for half a minute.
 fn is_regression(Scenario { setup, point, fault, .. }: &Scenario) -> bool {
     if point.operation == "MIGRATE" {
-        // On Redis, the successor of the source served the slot without the keys that had moved.
-        // A killed source belongs here too, but it often shows an open defect: each later run waits in vain for the
-        // successor and the target to agree about a slot. Until that is fixed, only the long run has it.
+        // On Redis, the successor of the source served the slot without the keys that had moved. And with a slot
+        // still open, each later run waited in vain for the successor and the target to agree.
         let is_redis = setup.server.engine == Engine::Redis;
-        return is_redis && point.is_after && *fault == Fault::Frozen(Victim::Primary);
+        return is_redis
+            && point.is_after
+            && matches!(fault, Fault::Frozen(Victim::Primary) | Fault::Killed(Victim::Primary));
     }
     if !point.is_handover() || setup.topology != Topology::Sentinel {
         return false;
