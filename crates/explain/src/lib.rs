@@ -11,7 +11,7 @@
 //!
 //! let page = explain("maxmemory-policy", VersionFilter::default(), Some(80))?;
 //! assert!(matches!(page, Page::Text(text) if text.contains("allkeys-lru")));
-//! # Ok::<(), crate::LookupError>(())
+//! # Ok::<(), cachewright_explain::LookupError>(())
 //! ```
 
 mod catalog;
