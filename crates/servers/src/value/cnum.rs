@@ -2,13 +2,13 @@
 
 /// What `strtoll` found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct StrtollResult<'a> {
+pub(crate) struct StrtollResult<'a> {
     /// The number; after an overflow, the nearest limit; without digits, 0.
-    pub(super) value: i64,
+    pub(crate) value: i64,
     /// The text after the number; the whole text if there is no number.
-    pub(super) rest: &'a [u8],
+    pub(crate) rest: &'a [u8],
     /// Whether there was at least one digit.
-    pub(super) has_digits: bool,
+    pub(crate) has_digits: bool,
     /// Whether the number does not fit (`ERANGE`).
     pub(super) overflow: bool,
 }
@@ -38,7 +38,7 @@ pub(super) fn is_space(byte: u8) -> bool {
 }
 
 /// `strtoll(text, &rest, base)` for base 8 and 10: leading whitespace, one sign, digits.
-pub(super) fn strtoll(text: &[u8], base: u8) -> StrtollResult<'_> {
+pub(crate) fn strtoll(text: &[u8], base: u8) -> StrtollResult<'_> {
     let text = until_nul(text);
     let start = text.iter().position(|&b| !is_space(b)).unwrap_or(text.len());
     let (negative, digits_start) = match text.get(start) {

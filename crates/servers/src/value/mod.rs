@@ -7,7 +7,7 @@
 
 mod atoi;
 mod bind;
-mod cnum;
+pub(crate) mod cnum;
 mod config_get;
 mod context;
 mod defaults;

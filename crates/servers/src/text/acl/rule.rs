@@ -1,6 +1,7 @@
 use crate::secret::Secret;
 use crate::text::SyntaxErrorKind;
 use crate::text::lines::is_space;
+use crate::value::cnum::strtoll;
 
 /// One ACL rule.
 ///
@@ -206,12 +207,13 @@ fn read_command(allow: bool, command: &[u8]) -> Result<AclRule, SyntaxErrorKind>
 }
 
 fn read_databases(list: &[u8]) -> Result<AclRule, SyntaxErrorKind> {
-    // `parse` alone would accept a sign.
+    // Valkey 9.1 takes leading whitespace and a sign, as `strtoll` does.
     let number = |text: &[u8]| {
-        if !text.iter().all(u8::is_ascii_digit) {
+        let found = strtoll(text, 10);
+        if !found.has_digits || !found.rest.is_empty() {
             return None;
         }
-        std::str::from_utf8(text).ok()?.parse().ok()
+        u32::try_from(found.value).ok()
     };
     list.split(|&byte| byte == b',')
         .map(number)
@@ -280,7 +282,8 @@ mod tests {
     #[test]
     fn databases() {
         assert_eq!(read("db=0,15"), Ok(AclRule::Databases(vec![0, 15])));
-        for word in ["db=", "db=1,", "db=-1", "db=+1", "db=a", "db=99999999999"] {
+        assert_eq!(read("db=\t0,+1,-0"), Ok(AclRule::Databases(vec![0, 1, 0])));
+        for word in ["db=", "db=1,", "db=-1", "db=a", "db=99999999999"] {
             assert_eq!(read(word), Err(SyntaxErrorKind::AclDatabases), "{word}");
         }
     }
