@@ -148,14 +148,16 @@ copy_snapshot() {
 
 # When the AOF is read, commands for a database that no longer exists would be executed in another one.
 refuse_fewer_databases() {
-    databases=$(setting databases 16 "$next")
-    [ "$databases" -lt "$(setting databases 16 "${last:-$next}")" ] || return 0
+    limit=databases default=16
+    [ "$kind" != cluster ] || limit=cluster-databases default=1
+    databases=$(setting $limit $default "$next")
+    [ "$databases" -lt "$(setting $limit $default "${last:-$next}")" ] || return 0
     used=$(find "$aof" -type f -name "$aof_prefix*" -exec awk -v count="$databases" '
         /^SELECT\r?$/ { at = NR + 2 }
         NR == at && $0 + 0 >= count { print $0 + 0; exit }
     ' {} \;)
     [ -z "$used" ] ||
-        give_up "the AOF has keys in database ${used%%"$newline"*}, which 'databases $databases' removes, and they would end up in another database: delete or move them and send BGREWRITEAOF, or keep the databases"
+        give_up "the AOF has keys in database ${used%%"$newline"*}, which '$limit $databases' removes, and they would end up in another database: delete or move them and send BGREWRITEAOF, or keep the databases"
 }
 
 install_data_files() {
