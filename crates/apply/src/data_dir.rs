@@ -14,6 +14,8 @@ use super::secrets::SECRETS_FILE;
 /// Prints the files in a directory and in its subdirectories. `ls` fails if it cannot be read.
 const LIST_FILES: &str = r#"ls "$1" >/dev/null &&
 cd "$1" && for path in * */*; do [ ! -f "$path" ] || printf '%s\n' "$path"; done"#;
+/// Fails if a process works in a directory, as a server does in that of its data.
+const CHECK_IDLE: &str = r#"for cwd in /proc/[0-9]*/cwd; do ! [ "$cwd" -ef "$1" ] || exit 1; done"#;
 /// More than the header of any snapshot.
 const HEADER_BYTES: &str = "512";
 
@@ -33,6 +35,25 @@ impl DeclaredNode<'_> {
         let names = listing.lines().filter(|name| owns(&self.node, name)).map(str::to_owned).collect();
         let user = host.switches_user().then(|| self.service().user.clone());
         Ok(DataFiles { user, dir, names, working_file })
+    }
+
+    /// Whether no other server, such as one on another port, may be using its files. In a shared directory, the names
+    /// tell them apart.
+    pub(super) fn has_idle_data_dir(&self, host: &dyn Host) -> bool {
+        let Some(dir) = &self.layout.data_dir else { return false };
+        self.node.deployment.spec.shares_data_dir()
+            || host.run(self.service(), &["sh", "-c", CHECK_IDLE, "sh", dir]).is_ok()
+    }
+
+    /// Moves its data files and its working file into a new directory. A certificate or module beside them stays.
+    pub(super) fn set_files_aside(&self, host: &dyn Host) -> Result<(), HostError> {
+        let mut files = self.data_files(host)?;
+        let dir = files.dir.clone();
+        files.names.retain(|name| !self.layout.required_files.contains(&format!("{dir}/{name}")));
+        let script = files
+            .set_aside_script()
+            .ok_or_else(|| HostError::Failed(format!("cannot move the files in {dir}")))?;
+        host.run(self.service(), &["sh", "-c", &script]).map(drop)
     }
 
     /// Whether it would write the same files as another node on its host, of which we have rendered this unit.

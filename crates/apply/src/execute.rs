@@ -201,6 +201,7 @@ impl<'a> Fleet<'a> {
             Operation::Snapshot => {
                 on_host().and_then(|(node, host)| self.keep_snapshot(group, node, host, console))
             }
+            Operation::SetAside => on_host().and_then(|(node, host)| Ok(node.set_files_aside(host)?)),
             Operation::Retire(unit) => {
                 let (node, host) = on_host()?;
                 Ok(host.retire(unit, &node.layout.unit)?)

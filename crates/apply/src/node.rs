@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use cachewright_change::Subject;
 use cachewright_change::compatibility::Obstacle;
+use cachewright_change::running::DriftContext;
 use cachewright_model::peers::Address;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Model, Service};
@@ -21,6 +22,8 @@ use super::host::{Host, HostError, HostFile, RESTART_REQUESTED};
 use super::secrets::{NodeSecrets, SECRETS_FILE};
 
 const PRIVATE_MODE: u32 = 0o600;
+/// The start of the `marker` in templates/scripts/start.sh. `CONFIG REWRITE` keeps that comment.
+const WORKING_FILE_MARKER: &[u8] = b"# Working file, made by start.sh";
 
 /// Prints what the service's user lacks. Arguments: directories to write to, `--`, and files to read.
 const CHECK_PATHS: &str = r#"for path; do
@@ -106,6 +109,14 @@ impl<'m> DeclaredNode<'m> {
 
     pub(super) fn service(&self) -> &'m Service {
         self.node.service()
+    }
+
+    pub(super) fn drift_context(&self) -> DriftContext<'_> {
+        DriftContext {
+            secrets: &self.secrets,
+            certificate_file: self.certificate.as_deref(),
+            now: time::OffsetDateTime::now_utc(),
+        }
     }
 
     pub(super) fn secret_references(&self) -> BTreeSet<&SecretRef> {
@@ -201,10 +212,14 @@ impl<'m> DeclaredNode<'m> {
             None => data_files.names.iter().any(|name| is_working_file(name)),
         };
         // The unit is the last of the files.
+        let unit_file = found.last().cloned().flatten();
+        let was_removed = unit_file.is_none()
+            && working_file.as_ref().is_some_and(|bytes| bytes.starts_with(WORKING_FILE_MARKER))
+            && self.has_idle_data_dir(host);
         let has_moved = self
             .layout
             .working_file()
-            .zip(found.last().cloned().flatten())
+            .zip(unit_file)
             .is_some_and(|(path, unit)| !String::from_utf8_lossy(&unit).contains(&path));
         let has_saved_data =
             unit.state == UnitState::Stopped && self.node.deployment.is_server() && (has_moved || has_data);
@@ -234,6 +249,7 @@ impl<'m> DeclaredNode<'m> {
                 || unit.needs_reload
                 || (unit.state == UnitState::Active && !unit.is_enabled),
             is_new: is_new && data_dir_error.is_none(),
+            was_removed: was_removed && data_dir_error.is_none(),
             has_saved_data: has_saved_data || data_dir_error.is_some(),
             data_dir_error,
             has_unsaved_writes: has_saved_data && self.has_unsaved_note(),

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::SystemTime;
 
-use cachewright_change::running::DriftContext;
+use ::redis::Value;
+use cachewright_change::running::compare_alone;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{
-    ClientError, ClusterNode, ClusterNodes, ConnectOptions, ErrorKind, NodeState, Observed, Timeouts, Tunnel,
-    Upstream, declared_address, observe_node, run_concurrently,
+    ClientError, ClusterNode, ClusterNodes, ConnectOptions, ErrorKind, HELLO_CHANNEL, NodeState, Observed,
+    Timeouts, Tunnel, Upstream, declared_address, observe_node, run_concurrently,
 };
 use cachewright_model::peers::{self, Endpoint};
 use cachewright_model::users::DEFAULT_USER;
@@ -205,6 +206,14 @@ fn with_connection<T>(
     Some(reply)
 }
 
+/// Whether a sentinel subscribes to a server's hello channel.
+fn is_monitored(options: &ConnectOptions, timeouts: Timeouts) -> bool {
+    let reply = with_connection(&mut None, options, timeouts, |client| {
+        client.command(&["PUBSUB", "NUMSUB", HELLO_CHANNEL])
+    });
+    matches!(reply, Some(Value::Array(fields)) if matches!(fields[..], [_, Value::Int(1..)]))
+}
+
 impl<'a> Fleet<'a> {
     fn probe(&self) -> Probe<'a> {
         // A closed port is a normal state here, and `Run` observes again anyway.
@@ -315,20 +324,20 @@ impl<'a> Fleet<'a> {
         for ((node, key), (result, kept)) in due.into_iter().zip(results) {
             self.kept.extend(kept.map(|kept| (key.clone(), kept)));
             let ((state, options), on_host) = result.map_err(|error| self.host_error(node, &error))?;
-            let context = DriftContext {
-                secrets: &node.secrets,
-                certificate_file: node.certificate.as_deref(),
-                now: time::OffsetDateTime::now_utc(),
+            let mut server = match compare_alone(model, &node.node, &state, &node.drift_context()) {
+                Ok(changes) => ObservedNode::new(model, node.node, state, changes),
+                Err(error) => ObservedNode::new(model, node.node, NodeState::Unknown(error), Vec::new()),
             };
-            let mut server =
-                match cachewright_change::running::compare_alone(model, &node.node, &state, &context) {
-                    Ok(changes) => ObservedNode::new(model, node.node, state, changes),
-                    Err(error) => ObservedNode::new(model, node.node, NodeState::Unknown(error), Vec::new()),
-                };
             let password =
                 node.node.setting(REQUIREPASS).and_then(|setting| node.secrets.get(setting.secret()?));
             server.accepts_requirepass = password.is_some_and(|password| accepts(&server.state, &password.0));
             server.is_verified = node.is_verified.load(Ordering::Relaxed);
+            if node.node.deployment.is_standalone()
+                && server.upstream().is_some()
+                && let Some(options) = &options
+            {
+                server.has_former_sentinels = is_monitored(options, probe.timeouts);
+            }
             node.leave_refused_to_restart(&mut server.changes);
             server.obstacles.clone_from(&node.obstacles);
             let resolved = self.addresses.get(&server.host);
@@ -549,6 +558,9 @@ impl<'a> Fleet<'a> {
         let host = self.hosts.get(&server.host).and_then(Option::as_deref);
         let (state, options) =
             self.probe().read(&peer.node, &ways.iter().map(moved).collect::<Vec<_>>(), host)?;
+        // With an error, the server is unknown, and its status says so.
+        server.changes =
+            compare_alone(self.model, &peer.node, &state, &peer.drift_context()).unwrap_or_default();
         server.state = state;
         server.refuses_new_logins = server.config().is_some_and(|config| self.refuses_peers_of(peer, config));
         self.connections

@@ -62,8 +62,17 @@ impl Fleet<'_> {
                     .iter()
                     .any(|change| matches!(&change.subject, Subject::Setting(name) if name == APPENDONLY))
             });
+            // `start.sh` would judge files with which the server is not going to start.
+            let loses_files = steps.iter().any(|step| {
+                step.operation == Operation::SetAside
+                    && step.group == group
+                    && step.nodes.iter().any(|node| node == name)
+            });
             // A trial start would only repeat a problem with the host or a missing secret.
-            if found.is_empty() && !changes_aof && node.secret_references().len() == node.secrets.wanted.len()
+            if found.is_empty()
+                && !changes_aof
+                && !loses_files
+                && node.secret_references().len() == node.secrets.wanted.len()
             {
                 match node.preview_start(host, self.seed(node).as_deref()) {
                     Err(HostError::Failed(reason)) => found.push(format!("{group}/{name}: {reason}")),

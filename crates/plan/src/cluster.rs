@@ -16,12 +16,13 @@ impl Group {
         choose_seed(&self.running().collect::<Vec<_>>(), Member::knows, Member::has_slots)
     }
 
-    /// Whether the servers of the spec replicate from this member until they take over.
+    /// Whether the servers of the spec get the keys of this member: as its replicas, or with its slots.
     pub(super) fn is_copied(&self, member: &Member) -> bool {
         match self.kind {
             GroupKind::Replicated { .. } => member.is_primary(),
             GroupKind::Cluster(_) => {
-                self.shards().iter().any(|(_, primary)| primary.as_ref() == Some(&member.name))
+                member.has_slots()
+                    || self.shards().iter().any(|(_, primary)| primary.as_ref() == Some(&member.name))
             }
             GroupKind::Standalone | GroupKind::Sentinels | GroupKind::Memcached => false,
         }

@@ -179,6 +179,7 @@ impl<'m> Specs<'m> {
             is_declared: true,
             wanted_priority: declared.wanted_priority,
             min_replicas: declared.min_replicas,
+            has_former_sentinels: self.old.sentinels_of(old.deployment).is_some(),
             takes_writes_as_replica: declared.takes_writes_as_replica
                 || Member::declared(old).takes_writes_as_replica,
             work,
@@ -206,6 +207,7 @@ impl<'m> Specs<'m> {
             name: sentinel.name.clone(),
             is_selected: true,
             status: sentinel.status.clone(),
+            is_new: sentinel.is_new,
             view: if sentinel.is_new { None } else { view.clone() },
         };
         sentinels().filter(|sentinel| sentinel.is_declared).map(watcher).collect()

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cachewright_live::{Contender, Link, Role, choose_primary};
 use cachewright_model::peers::Address;
-use cachewright_model::{AnyNode, Model, ReadConfig, Shard, Slots, Topology, sentinels_dir};
+use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT, Shard, Slots, Topology, sentinels_dir};
 use cachewright_servers::names::{
     MAXMEMORY, MAXMEMORY_POLICY, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY,
     REPLICA_READ_ONLY,
@@ -67,6 +67,8 @@ pub struct Member {
     pub has_unit: bool,
     /// Whether it has never run, and has no data.
     pub is_new: bool,
+    /// Whether it is stopped, and has the files of an earlier run, but no unit any more.
+    pub was_removed: bool,
     pub status: Status,
     /// Whether it is unresponsive because it turns our connection, certificate or login down.
     pub refuses_us: bool,
@@ -89,6 +91,8 @@ pub struct Member {
     pub is_unlisted: bool,
     /// Whether it has `replica-read-only no`, in the spec or on the server.
     pub takes_writes_as_replica: bool,
+    /// Whether the spec has it standalone, but it is a replica that sentinels still monitor.
+    pub has_former_sentinels: bool,
     /// Whether it has the `FAILOVER` command.
     pub can_hand_over: bool,
     pub data: Data,
@@ -217,6 +221,8 @@ pub struct Watcher {
     pub name: String,
     pub is_selected: bool,
     pub status: Status,
+    /// Whether it has never run.
+    pub is_new: bool,
     /// `None` if it does not run, or does not monitor the deployment.
     pub view: Option<SentinelView>,
 }
@@ -363,9 +369,22 @@ impl Group {
         (data.has_keys && bytes > 0).then_some(Transfer::FullSync { bytes })
     }
 
+    /// Whether the running servers have the data: a primary with keys, or in a cluster an owner for each slot.
+    pub(super) fn serves_all_keys(&self) -> bool {
+        if self.is_cluster() {
+            return self.running().flat_map(Member::slots).count() >= usize::from(SLOT_COUNT);
+        }
+        self.running().any(|member| member.is_primary() && member.data.has_keys)
+    }
+
     /// Whether the command applies to all of its nodes.
     pub(crate) fn is_fully_selected(&self) -> bool {
         self.members.iter().all(|member| member.is_selected || !member.is_declared)
+    }
+
+    /// Whether its servers share their keys, as primaries and replicas or as shards.
+    pub(super) fn has_roles(&self) -> bool {
+        matches!(self.kind, GroupKind::Replicated { .. } | GroupKind::Cluster(_))
     }
 
     pub fn is_cluster(&self) -> bool {

@@ -14,6 +14,7 @@
 //! | a kind of step, and the order of steps across deployments | [`Operation`] and `Phase` in `step.rs` |
 //! | when a step is due | the file for its job, such as `restart.rs`, `switchover.rs`, `cluster.rs`, `slot_moves.rs`, `replication.rs` or `migration.rs` |
 //! | when a stopped primary may start | `crashes.rs`, and templates/scripts/crashes.sh with it |
+//! | what a server that returns to the spec starts with | `returning.rs` |
 //! | which changes are live, in which order, and which need a proof | `work.rs` |
 //! | what a step waits for; when that is a resync loop | `condition.rs`; `resync.rs` |
 //! | what counts as a possible loss of writes | `losses.rs` |
@@ -37,6 +38,7 @@ mod replication;
 pub mod report;
 mod restart;
 mod resync;
+mod returning;
 mod slot_moves;
 mod step;
 mod switchover;
@@ -164,6 +166,9 @@ impl Planner<'_> {
     fn plan_all(&mut self) -> Result<(), Unpredictable> {
         self.settle()?;
         self.require_trust()?;
+        if *self.goal == Goal::Everything {
+            self.set_outdated_files_aside();
+        }
         self.repair_roles()?;
         if let Goal::Failover { to, .. } = self.goal {
             self.fail_over(to);

@@ -4,9 +4,12 @@ use cachewright_change::Risk;
 
 use super::crashes::StartVerdict;
 use super::group::{Activity, GroupKind, Member, Status};
-use super::step::{Operation, Phase, Warning};
+use super::step::{Blocker, Operation, Phase, Step, Warning};
 use super::work::Update;
 use super::{Condition, Goal, Planner, Unpredictable};
+
+const MORE_MAY_FOLLOW: &str = "a stopped server only shows its role and data once it runs, so more steps may follow. \
+                               `apply` stops before any that has a risk which you have not accepted";
 
 impl Planner<'_> {
     /// Stops at whatever needs a person, or hides the state of a server.
@@ -23,6 +26,7 @@ impl Planner<'_> {
             }
             outcome?;
             self.refuse_unknown_data()?;
+            self.refuse_unread_predecessor()?;
         }
 
         let expects_all = !matches!(self.goal, Goal::Promote { .. });
@@ -41,6 +45,24 @@ impl Planner<'_> {
             self.group.watchers.iter().any(|watcher| watcher.status == Status::Busy(Activity::FailingOver));
         if in_failover {
             self.wait(Phase::Settle, self.names(|member| member.is_declared), &[Condition::NoFailover])?;
+        }
+        Ok(())
+    }
+
+    /// New servers can only copy the keys of one that leaves if we can read it. Otherwise they would start an empty
+    /// deployment beside it.
+    fn refuse_unread_predecessor(&mut self) -> Result<(), Unpredictable> {
+        if !self.group.has_roles() || self.group.serves_all_keys() {
+            return Ok(());
+        }
+        // The planner waits for a server that others report as their primary, or as the owner of slots.
+        if self.group.running().any(|member| member.data.has_keys) {
+            return Ok(());
+        }
+        for member in self.members(|member| !member.is_declared && member.data.has_keys) {
+            if let Status::Unresponsive(error) = member.status {
+                return Err(self.block(&member.name, Blocker::UnreadPredecessor(error)));
+            }
         }
         Ok(())
     }
@@ -135,8 +157,14 @@ impl Planner<'_> {
         }
 
         // The real role and data of a server that has run before are unknown until it is up again.
-        let has_roles = matches!(self.group.kind, GroupKind::Replicated { .. } | GroupKind::Cluster(_));
-        if has_roles && !old.is_empty() { Err(Unpredictable) } else { Ok(()) }
+        if !self.group.has_roles() || old.is_empty() {
+            return Ok(());
+        }
+        let is_start = |step: &&mut Step| step.operation == Operation::Start && !step.nodes.is_empty();
+        if let Some(step) = self.steps.iter_mut().rfind(is_start) {
+            step.note = Some(MORE_MAY_FOLLOW);
+        }
+        Err(Unpredictable)
     }
 
     fn start_again<'m>(&mut self, phase: Phase, stopped: impl Iterator<Item = &'m Member>) {
@@ -178,6 +206,9 @@ impl Planner<'_> {
         for member in self.members(|member| !member.is_declared && member.has_unit) {
             let mut risks = Vec::from_iter(self.loss_by_removal(&member));
             risks.extend(member.work.removal_risks.clone());
+            if self.group.kind == GroupKind::Standalone && member.is_primary() {
+                risks.extend(member.work.handover_risks.clone());
+            }
             if member.status == Status::Stopped {
                 self.add(Phase::Remove, [member.name], Operation::Remove).risks(risks);
                 continue;
@@ -189,18 +220,25 @@ impl Planner<'_> {
         }
     }
 
-    /// In a set or a cluster, a server only leaves once others have its keys. A standalone server at a new address starts
-    /// empty, and so does a deployment that replaces one with another name.
+    /// In a set or a cluster, a server normally only leaves once others have its keys. A standalone server at a new
+    /// address starts empty, and so does a deployment that replaces one with another name.
     fn loss_by_removal(&self, member: &Member) -> Option<Warning> {
-        if self.group.kind != GroupKind::Standalone {
-            return None;
-        }
-        let is_replaced = self.group.declared().any(|other| other.is_new);
-        let is_last_copy = member.is_primary() || self.group.declared().next().is_none();
-        let loses_keys = match member.status {
+        let group = &self.group;
+        let loses_keys = match (&group.kind, &member.status) {
+            (GroupKind::Sentinels | GroupKind::Memcached, _) => false,
             // Its clients have done without it, but would now get an empty server.
-            Status::Stopped => is_replaced,
-            _ => is_last_copy && member.data.has_keys,
+            (GroupKind::Standalone, Status::Stopped) => group.declared().any(|other| other.is_new),
+            (GroupKind::Standalone, _) => {
+                member.data.has_keys && (member.is_primary() || group.declared().next().is_none())
+            }
+            // No server had the keys when the new ones started.
+            (_, Status::Stopped) => {
+                group.declared().all(|other| other.is_new)
+                    && !group.members.iter().any(|other| other.data.has_keys)
+            }
+            // It has handed nothing over, so it was never part of the set or cluster.
+            (_, Status::Running) => member.data.has_keys && member.is_primary() && member.cluster.is_none(),
+            _ => false,
         };
         let reason = "no server in the spec has its keys, and a new one starts empty";
         loses_keys.then(|| Warning::new(Risk::DataLoss, reason))

@@ -1,12 +1,12 @@
 //! The roles in a replicated deployment, and what its sentinels know.
 
 use cachewright_change::Risk;
-use cachewright_live::Link;
+use cachewright_live::{Link, Role};
 use cachewright_model::peers::Address;
 
 use super::group::{Group, GroupKind, Member, SentinelView, Status, Watcher};
 use super::step::{Blocker, Operation, Phase, Warning};
-use super::{Condition, Planner, Unpredictable};
+use super::{Condition, Goal, Planner, Unpredictable};
 
 impl Group {
     fn views(&self) -> impl Iterator<Item = &SentinelView> {
@@ -43,35 +43,32 @@ impl Planner<'_> {
     pub(super) fn repair_roles(&mut self) -> Result<(), Unpredictable> {
         match self.group.kind {
             GroupKind::Replicated { .. } => {}
-            GroupKind::Standalone => {
-                let replica = self.names(|member| {
-                    member.is_selected && member.is_declared && member.is_running() && !member.is_primary()
-                });
-                return replica
-                    .first()
-                    .map_or(Ok(()), |name| Err(self.block(name, Blocker::UnexpectedReplica)));
-            }
+            GroupKind::Standalone => return self.end_replication(),
             _ => return Ok(()),
         }
         let Some(primary) = self.group.primary().cloned() else { return self.find_primary() };
-        let others = self.members(|member| member.is_declared && member.name != primary.name);
-        let is_watched = !self.group.watchers.is_empty();
+        // Sentinels that only begin to monitor the set never hear of a server that is not a replica.
+        let may_know_rival = |watcher: &Watcher| {
+            watcher.view.is_some() || watcher.status != Status::Running && !watcher.is_new
+        };
+        let is_watched = self.group.watchers.iter().any(may_know_rival);
         // A stopped primary asks for its successor when it starts.
-        let is_rival = |member: &&Member| member.is_primary() && member.data.has_keys && member.is_running();
-        match others.iter().find(is_rival) {
-            // Sentinel turns a second primary into a replica by itself.
-            Some(rival) if is_watched => {
-                self.wait_for_sentinels(vec![rival.name.clone()], &[Condition::Synchronized])?;
+        let is_other =
+            |member: &Member| member.is_declared && member.is_running() && member.name != primary.name;
+        let is_rival = |member: &Member| is_other(member) && member.is_primary() && member.data.has_keys;
+        for rival in self.names(is_rival) {
+            if is_watched {
+                // Sentinel turns a second primary into a replica by itself.
+                return self.wait_for_sentinels(vec![rival], &[Condition::Synchronized]);
             }
-            // Either may have writes that the other lacks, and only a person can choose.
-            Some(rival) => return Err(self.block(&rival.name, Blocker::TwoPrimaries(primary.name))),
-            None => {}
+            // Either may have writes that the other lacks, and only a person can choose. The plan goes on, because `diff`
+            // assumes that every server has keys, and must also show the steps for one that has none.
+            self.block(&rival, Blocker::TwoPrimaries(primary.name.clone()));
+            self.simulate_replica(&rival, &primary.name);
         }
         self.announce(&primary)?;
 
-        for stray in
-            others.iter().filter(|member| member.is_running() && member.primary() != Some(&primary.name))
-        {
+        for stray in self.members(|member| is_other(member) && member.primary() != Some(&primary.name)) {
             // With a replication ID that the primary has or had, its keys come from the same data set.
             let is_copy = stray.data.history.first().is_some_and(|id| primary.data.history.contains(id));
             let transfer = if is_copy { None } else { self.group.full_sync(&primary.name, 1) };
@@ -87,6 +84,49 @@ impl Planner<'_> {
             self.simulate_replica(&stray.name, &primary.name);
         }
         self.add(Phase::Repair, self.names(|member| member.has_unsaved_role), Operation::SaveRole);
+        Ok(())
+    }
+
+    /// Makes a primary of each server that the spec has standalone, as after the deployment has lost its replicas.
+    fn end_replication(&mut self) -> Result<(), Unpredictable> {
+        if !matches!(self.goal, Goal::Everything | Goal::Topology) {
+            return Ok(());
+        }
+        let replicas = self.names(|member| {
+            member.is_selected && member.is_declared && member.is_running() && !member.is_primary()
+        });
+        for name in replicas {
+            // A switchover for an earlier replica may have changed its primary.
+            let primary = self.group.member(&name).and_then(|replica| self.group.member(replica.primary()?));
+            // Somebody is filling it from a server outside the deployment, and only they know when that is done.
+            let Some(primary) = primary.cloned() else {
+                return Err(self.block(&name, Blocker::UnexpectedReplica));
+            };
+            // The primary is about to be removed, so its last writes must arrive.
+            if !primary.is_declared && primary.is_running() && primary.is_primary() {
+                self.switch_over(Phase::Repair, &primary, &name, false);
+                // A stopped server only starts later. The switchover itself waits until the replica keeps up.
+                if !self.group.declared().all(Member::is_running)
+                    && let Some(step) = self.steps.last_mut()
+                {
+                    step.requires.clear();
+                }
+                continue;
+            }
+            if self.group.member(&name).is_some_and(|replica| replica.has_former_sentinels) {
+                return Err(self.block(&name, Blocker::FormerSentinels));
+            }
+            let reason = format!("{name} keeps its keys, but no longer gets the writes of {}", primary.name);
+            let mut risks = vec![Warning::new(Risk::DataLoss, reason)];
+            if primary.is_declared {
+                let reason = "to join the two servers again, you must choose which one drops its keys";
+                risks.push(Warning::new(Risk::Irreversible, reason));
+            }
+            self.add(Phase::Repair, [&name], Operation::Promote).until(&[Condition::Primary]).risks(risks);
+            self.simulate(&name, |member| member.role = Role::Primary);
+        }
+        let unsaved = self.names(|member| member.is_selected && member.has_unsaved_role);
+        self.add(Phase::Repair, unsaved, Operation::SaveRole);
         Ok(())
     }
 

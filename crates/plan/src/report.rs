@@ -25,6 +25,7 @@ pub fn describe(step: &Step) -> String {
         Operation::Manual(blocker) => format!("by hand, on {nodes}: {blocker}"),
         Operation::Wait => format!("wait for {nodes}; the next steps depend on the result"),
         Operation::Install => format!("install files for {nodes}"),
+        Operation::SetAside => format!("move the outdated data files of {nodes} into a directory `old.*`"),
         Operation::Retire(unit) => format!("disable {unit}, which wants the port of {nodes}"),
         Operation::Configure(updates) => format!("{} on {nodes}", list(updates.iter().map(describe_update))),
         Operation::SetPriority { priority, ends_stand_in: true } => {

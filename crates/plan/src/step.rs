@@ -58,6 +58,8 @@ pub enum Operation {
     Wait,
     /// Installs the rendered files, the unit and the secrets.
     Install,
+    /// Moves the data files and the working file of a stopped server into a new directory, so that it starts as a new one.
+    SetAside,
     /// Stops and disables another unit that wants the node's port, and keeps it from starting again.
     Retire(String),
     /// Changes running servers, in a way that survives a restart.
@@ -197,10 +199,20 @@ pub enum Blocker {
     )]
     LeavesDuringLoginChange,
     #[error(
-        "it leaves the spec, and a new server with the other engine could not copy its keys: apply the change of the engine \
-         first, and then that of the hosts or ports"
+        "it leaves the spec, and a server with the other engine could not copy its keys: apply the change of the engine \
+         first, and then that of the hosts, ports or shards"
     )]
     LeavesDuringMigration,
+    #[error(
+        "it leaves the spec and may have the only copy of the keys, but cannot be read: {0}. If its login has changed, apply \
+         that first, and then the change of the hosts or ports. To give up its keys, stop its unit"
+    )]
+    UnreadPredecessor(String),
+    #[error(
+        "the spec has it standalone, but sentinels still monitor it, and would make it a replica again: first apply the \
+         topology `replicated` without those sentinels"
+    )]
+    FormerSentinels,
     #[error(
         "it is the primary, and its replicas report a link to it: fix the connection to its host. If that is down, they notice within `repl-timeout`"
     )]

@@ -118,6 +118,9 @@ impl Planner<'_> {
         let is_return = self.group.replaced_by(primary).is_some_and(|original| original.name == to);
         let is_requested = matches!(self.goal, super::Goal::Failover { .. });
         let mut risks = Vec::new();
+        if *self.goal == super::Goal::Everything {
+            risks.extend(primary.work.handover_risks.clone());
+        }
         // In a rolling restart, the restarts have this risk.
         if *self.goal != super::Goal::Everything
             && self.group.member(to).is_some_and(|to| self.group.is_on_trial(to))

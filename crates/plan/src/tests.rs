@@ -5,6 +5,7 @@ mod day_two;
 mod dead_primary;
 mod losses;
 mod nodes;
+mod returning;
 mod shards;
 mod slot_moves;
 mod specs;

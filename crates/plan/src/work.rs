@@ -11,8 +11,8 @@ use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, NodeKind, Topology};
 use cachewright_servers::catalog::{Release, Target, VersionRange};
 use cachewright_servers::names::{
-    APPENDONLY, BIND, BIND_SOURCE_ADDR, CLUSTER_ENABLED, DIR, MAXCLIENTS, PROTECTED_MODE, REPLICA_PRIORITY,
-    REQUIREPASS, SAVE, TLS_CLUSTER, TLS_REPLICATION,
+    APPENDDIRNAME, APPENDFILENAME, APPENDONLY, BIND, BIND_SOURCE_ADDR, CLUSTER_ENABLED, DBFILENAME, DIR,
+    MAXCLIENTS, PROTECTED_MODE, REPLICA_PRIORITY, REPLICAOF, REQUIREPASS, SAVE, TLS_CLUSTER, TLS_REPLICATION,
 };
 
 use super::migration::MIGRATION_SETTINGS;
@@ -22,6 +22,9 @@ use super::takeover::Rival;
 const PERSISTENCE: [&str; 2] = [APPENDONLY, SAVE];
 /// Besides logins, ports and TLS, the settings that decide whether a server takes a new connection.
 const ACCESS_SETTINGS: [&str; 5] = [BIND, BIND_SOURCE_ADDR, MAXCLIENTS, PROTECTED_MODE, REQUIREPASS];
+/// Besides ports and announced addresses, the settings that differ between the servers of one deployment.
+const OWN_SETTINGS: [&str; 7] =
+    [APPENDDIRNAME, APPENDFILENAME, BIND, BIND_SOURCE_ADDR, DBFILENAME, DIR, REPLICAOF];
 
 /// What a node needs in order to match the spec.
 #[derive(Debug, Clone, Default)]
@@ -31,9 +34,11 @@ pub struct Work {
     pub restart: Vec<RestartReason>,
     pub restart_risks: Vec<Warning>,
     pub blockers: Vec<Blocker>,
-    /// For a server that is not in the spec: why the servers of the spec could not replicate from it.
+    /// For a server that is not in the spec: why the servers of the spec could not get its keys.
     pub copy_blocker: Option<Blocker>,
     pub removal_risks: Vec<Warning>,
+    /// For a server that is not in the spec: what its clients notice once a server of the spec takes over.
+    pub handover_risks: Vec<Warning>,
     pub rivals: Vec<Rival>,
     /// Whether its restart changes its engine while it has replicas or is one; see [`super::migration`].
     pub migrates: bool,
@@ -134,6 +139,28 @@ impl Work {
             work.removal_risks.push(Warning::new(Risk::Irreversible, no_way_back(from, to)));
         }
         work
+    }
+
+    /// `changes` are the differences between a server that leaves and `heir`.
+    pub(super) fn add_handover_risks(&mut self, model: &Model, heir: &AnyNode<'_>, changes: &[Change]) {
+        for change in changes {
+            let is_unnoticed = match &change.subject {
+                Subject::Setting(name) => {
+                    is_about_listeners(&change.subject)
+                        || name.contains("-announce-")
+                        || OWN_SETTINGS.contains(&name.as_str())
+                        || REPLICATION_LOGIN.contains(&name.as_str())
+                }
+                Subject::User(name) => {
+                    name != DEFAULT_USER && internal_users(model, heir).any(|user| user == name)
+                }
+                _ => continue,
+            };
+            // Any new server has another address and other files. That only matters if it lets more clients in.
+            let mut risks = warnings(change);
+            risks.retain(|warning| !is_unnoticed || warning.risk == Risk::Exposure);
+            self.handover_risks.extend(risks);
+        }
     }
 
     fn add(&mut self, model: &Model, node: &AnyNode<'_>, change: &Change, known: &Circumstances) {

@@ -7,7 +7,7 @@ use cachewright_live::{
     ClusterNode, ClusterNodes, Instance, Link, ListedReplica, NodeState, Observed, ObservedSet, Role,
 };
 use cachewright_model::peers::Endpoint;
-use cachewright_model::{AnyNode, Model, ReadConfig};
+use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT};
 use cachewright_render::NodeLayout;
 use cachewright_servers::names::{DIR, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY};
 
@@ -139,8 +139,12 @@ impl<'a, 'm> Servers<'a, 'm> {
             has_snapshot: host.is_some_and(|host| host.has_snapshot),
             is_migrating: host.is_some_and(|host| host.is_migrating),
             is_verified: server.is_verified,
+            has_former_sentinels: server.has_former_sentinels,
             has_unit: host.is_some(),
             is_new: status == Status::Stopped && host.is_some_and(|host| host.is_new),
+            // Another unit may be using the files.
+            was_removed: status == Status::Stopped
+                && host.is_some_and(|host| host.was_removed && host.foreign_unit.is_none()),
             can_hand_over: replication.is_some_and(|state| state.is_handing_over.is_some())
                 || server.server().is_none(),
             data: server.data(),
@@ -204,6 +208,20 @@ impl<'a, 'm> Servers<'a, 'm> {
         for server in declared {
             let nodes = server.cluster_nodes().into_iter().flat_map(ClusterNodes::all);
             known.extend(nodes.map(|node| (node.id.as_str(), (&server.endpoint, node))));
+        }
+        // If all nodes get new addresses, only those that leave know the cluster.
+        let known_slots: usize = known.values().map(|(_, node)| usize::from(node.slots.count())).sum();
+        if known_slots < usize::from(SLOT_COUNT) {
+            for server in self.nodes.iter().filter(|server| server.node.is_none() && server.on_host.is_some())
+            {
+                let Some(nodes) = server.cluster_nodes().filter(|nodes| nodes.myself().slots.count() > 0)
+                else {
+                    continue;
+                };
+                for node in nodes.all() {
+                    known.entry(node.id.as_str()).or_insert((&server.endpoint, node));
+                }
+            }
         }
         // Each member's own line, or else what the others know about it.
         let mut lines: Vec<Option<&ClusterNode>> = views
@@ -323,6 +341,7 @@ impl<'a, 'm> Servers<'a, 'm> {
             name: sentinel.name.clone(),
             is_selected: sentinel.is_selected,
             status: sentinel.status(),
+            is_new: sentinel.on_host.as_ref().is_some_and(|host| host.is_new),
             view,
         }
     }

@@ -44,6 +44,7 @@ pub struct ObservedNode<'m> {
     /// All addresses that others may know it by.
     pub endpoint: Endpoint,
     pub state: NodeState,
+    /// How it differs from its node in the spec. If it has none, from another node of its deployment.
     pub changes: Vec<Change>,
     /// Whether its default user already accepts the `requirepass` of the spec.
     pub accepts_requirepass: bool,
@@ -51,6 +52,8 @@ pub struct ObservedNode<'m> {
     pub refuses_new_logins: bool,
     /// See [`Member::is_verified`](super::Member::is_verified).
     pub is_verified: bool,
+    /// See [`Member::has_former_sentinels`](super::Member::has_former_sentinels).
+    pub has_former_sentinels: bool,
     /// What it holds or does that the server of the spec would refuse, or why that is unknown. Empty if nothing was read.
     pub obstacles: Result<Vec<Obstacle>, String>,
     /// `None` without access to its host.
@@ -66,6 +69,8 @@ pub struct OnHost {
     pub needs_install: bool,
     /// Whether its data directory has neither a working file nor data.
     pub is_new: bool,
+    /// Whether `start.sh` has made its working file, but its unit is not installed.
+    pub was_removed: bool,
     /// Whether it is stopped, and has data files or an installed unit with another data directory.
     pub has_saved_data: bool,
     /// For a unit that is not in the spec: whether it runs a server, and not a sentinel or memcached. Unless that
@@ -137,6 +142,7 @@ impl<'m> ObservedNode<'m> {
             accepts_requirepass: false,
             refuses_new_logins: false,
             is_verified: false,
+            has_former_sentinels: false,
             obstacles: Ok(Vec::new()),
             on_host: None,
         }
@@ -162,6 +168,7 @@ impl<'m> ObservedNode<'m> {
             accepts_requirepass: false,
             refuses_new_logins: false,
             is_verified: false,
+            has_former_sentinels: false,
             obstacles: Ok(Vec::new()),
             on_host: None,
         }
@@ -378,7 +385,8 @@ impl<'m> ObservedNode<'m> {
     /// a full sync (`rdbLoadRio` in rdb.c).
     fn lost_database(&self, node: &AnyNode<'_>) -> Option<u32> {
         let (&last, _) = self.state.observed()?.counters.databases.last_key_value()?;
-        if !node.saves_data() && !node.deployment.has_replicas() {
+        // The keys of a server that leaves are copied, whether or not they are saved.
+        if self.node.is_some() && !node.saves_data() && !node.deployment.has_replicas() {
             return None;
         }
         let count: u32 = if node.deployment.in_cluster() {
@@ -400,13 +408,14 @@ impl<'m> ObservedNode<'m> {
             work.copy_blocker.get_or_insert(Blocker::LeavesDuringLoginChange);
         }
 
+        if let Some(database) = self.lost_database(heir) {
+            work.copy_blocker.get_or_insert(Blocker::DatabaseInUse(database));
+        }
+        work.add_handover_risks(model, heir, &self.changes);
+
         let is_open = |config: &ServerConfig| config.users.get(DEFAULT_USER).is_some_and(Account::is_open);
-        // Its password may have left the spec together with it.
-        let needs_login = matches!(self.state, NodeState::Unknown(Error::NoAuth))
-            || self
-                .config()
-                .is_some_and(|config| config.users.incomplete_reason().is_none() && !is_open(config));
-        if needs_login
+        // Its password has left the spec together with it, so it could not be compared.
+        if matches!(self.state, NodeState::Unknown(Error::NoAuth))
             && heir.deployment.is_server()
             && heir.setting(REQUIREPASS).is_none()
             && is_open(&ServerConfig::from_node(model, heir, *heir.target(), &NoSecrets))

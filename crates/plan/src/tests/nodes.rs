@@ -131,9 +131,15 @@ fn an_ordinary_priority_is_only_set_on_a_selected_node() {
 }
 
 #[test]
-fn a_standalone_server_that_replicates_needs_a_person() {
-    let mut group = independent(GroupKind::Standalone);
-    group.members[1].role = follows("a");
+fn a_standalone_server_only_stops_replicating_from_its_own_deployment() {
+    let mut group = Group { kind: GroupKind::Standalone, ..replicated() };
+    assert_eq!(outline(&group), ["promote b !data-loss !irreversible", "promote c !data-loss !irreversible"]);
+    group.members[0].is_declared = false;
+    assert_eq!(
+        outline(&group),
+        ["switch-over b !downtime", "promote c !data-loss !irreversible", "remove a !removal"]
+    );
+    group.members[1].role = Role::Replica { primary: None, link: Link::Up };
     assert_eq!(first_operation(&group), Operation::Manual(Blocker::UnexpectedReplica));
 }
 
@@ -226,4 +232,51 @@ fn only_a_leaving_primary_needs_heirs_that_can_copy_it() {
         group.members[leaving].work.copy_blocker = Some(Blocker::LeavesDuringMigration);
         assert_eq!(first_operation(&group) == Operation::Manual(Blocker::LeavesDuringMigration), is_blocked);
     }
+}
+
+#[test]
+fn a_switchover_to_a_standalone_server_does_not_wait_for_one_that_starts_later() {
+    let mut group = Group { kind: GroupKind::Standalone, ..replicated() };
+    group.members[0].is_declared = false;
+    group.members[2] = Member { status: Status::Stopped, is_new: true, ..primary("c") };
+    assert_eq!(outline(&group), ["switch-over b !downtime", "start c", "remove a !removal"]);
+    assert_eq!(steps(&group)[0].requires, []);
+}
+
+#[test]
+fn a_standalone_server_saves_its_promotion() {
+    let mut group = independent(GroupKind::Standalone);
+    group.members[1].has_unsaved_role = true;
+    assert_eq!(outline(&group), ["save-role b"]);
+}
+
+#[test]
+fn a_server_that_was_never_part_of_the_set_takes_its_keys_along() {
+    let mut group = replicated();
+    group.members[2] = Member { is_declared: false, ..primary("c") };
+    assert_eq!(outline(&group), ["remove c !removal !data-loss"]);
+}
+
+#[test]
+fn new_sentinels_cannot_demote_a_second_primary() {
+    let mut group = watched(replicated());
+    group.members[2].role = Role::Primary;
+    for watcher in &mut group.watchers {
+        *watcher = Watcher { status: Status::Stopped, is_new: true, view: None, ..watcher.clone() };
+    }
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::TwoPrimaries("a".to_owned())));
+}
+
+#[test]
+fn new_servers_do_not_start_empty_beside_an_old_one_without_a_risk() {
+    let mut group = replicated();
+    group.members.truncate(1);
+    group.members[0] =
+        Member { status: Status::Stopped, is_new: true, data: Data::default(), ..primary("a") };
+    let status = Status::Unresponsive("wrong password".to_owned());
+    group.members.push(Member { is_declared: false, status, ..primary("old") });
+    assert_eq!(outline(&group), ["manual old"]);
+    group.members[1].status = Status::Stopped;
+    group.members[1].data = Data::default();
+    assert_eq!(outline(&group), ["start a", "remove old !data-loss"]);
 }

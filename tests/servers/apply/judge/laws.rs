@@ -56,8 +56,6 @@ pub(super) struct Verdict {
     pub(super) ending: Ending,
     /// Those of the plan.
     pub(super) risks: BTreeSet<String>,
-    /// Whether `apply` stopped halfway to ask for more risks.
-    pub(super) asked_again: bool,
     pub(super) experience: Experience,
     pub(super) violations: Vec<Violation>,
 }
@@ -67,21 +65,6 @@ impl Verdict {
         self.ending = ending;
         self.violations.extend(violation);
         self
-    }
-
-    /// A plan with `unchecked` ends at the start of a server with old data, because the rest depends on what that server
-    /// has. `apply` then asks for the risks of the rest. Adds those to `named`, and returns whether a second run finishes.
-    fn accept_the_rest(&mut self, fleet: &mut Fleet, new: &Draft, named: &mut BTreeSet<String>) -> bool {
-        if !self.risks.contains("unchecked") {
-            return false;
-        }
-        let Some(rest) = fleet.plan(new).filter(|rest| !rest.risks().is_subset(&self.risks)) else {
-            return false;
-        };
-        self.asked_again = true;
-        self.risks.extend(rest.risks());
-        named.extend(rest.risks_of_this_run());
-        fleet.apply(new, &self.risks)
     }
 
     /// For a run after which the servers have the same spec as before.
@@ -124,7 +107,7 @@ pub(super) fn judge(fleet: &mut Fleet, new: &Draft, warnings: &BTreeSet<String>,
     verdict.risks = plan.as_ref().map(Plan::risks).unwrap_or_default();
     let mut named = plan.as_ref().map(Plan::risks_of_this_run).unwrap_or_default();
 
-    let has_succeeded = fleet.apply(new, &verdict.risks) || verdict.accept_the_rest(fleet, new, &mut named);
+    let has_succeeded = fleet.apply(new, &verdict.risks);
     let has_no_drift = has_succeeded && fleet.adopt(new);
     // The risk has come true, and `drift` reports a server that refuses writes.
     if !has_no_drift && named.contains("eviction") && fleet.is_only_out_of_memory(new) {
@@ -227,8 +210,7 @@ fn expect_no_change(fleet: &mut Fleet, new: &Draft) -> Verdict {
 fn go_back(fleet: &mut Fleet, old: &Draft, risks: &mut BTreeSet<String>) -> bool {
     let Some(plan) = fleet.plan(old) else { return false };
     risks.extend(plan.risks_of_this_run());
-    let mut verdict = Verdict { risks: plan.risks(), ..Verdict::default() };
-    (fleet.apply(old, &verdict.risks) || verdict.accept_the_rest(fleet, old, risks)) && fleet.adopt(old)
+    fleet.apply(old, &plan.risks()) && fleet.adopt(old)
 }
 
 /// Whether `apply` would start on the way back. It is much cheaper than going there.

@@ -4,8 +4,7 @@
 //! Edits come from the spec's `schema`, from the catalog of `settings`, and from a list of changes of `structure`. After
 //! each of them, these `laws` hold:
 //!
-//! - `apply` refused before it changed anything, or it finished without drift. Only after `unchecked` may it stop in between
-//!   to ask for more risks.
+//! - `apply` refused before it changed anything, or it finished without drift.
 //! - Each harm that the `clients` saw was a risk in the plan.
 //! - A set that could fail over still can, unless `check` warns of that or the edit asks for it.
 //! - The previous spec can be applied again, unless the plan said `irreversible`.

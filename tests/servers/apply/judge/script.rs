@@ -45,6 +45,10 @@ pub(super) fn edit(draft: &mut Draft, layer: &Value) {
     if let Some(sentinels) = remove(&mut layer, "sentinels") {
         merge(draft.sentinels_mut().unwrap(), &sentinels);
     }
+    // Pinned nodes would keep their ports.
+    if layer.get("port").is_some() {
+        draft.pins.clear();
+    }
     merge(draft.cache_mut(), &layer);
 }
 

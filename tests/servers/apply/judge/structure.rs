@@ -71,6 +71,8 @@ fn replicas(draft: &mut Draft, _: &mut Random) -> Option<()> {
 fn port(draft: &mut Draft, random: &mut Random) -> Option<()> {
     let table = if random.one_in(3) { draft.sentinels_mut()? } else { draft.cache_mut() };
     table["port"] = json!(8000 + 100 * random.below(10));
+    // Pinned nodes would keep their ports.
+    draft.pins.clear();
     Some(())
 }
 

@@ -15,7 +15,6 @@ pub(super) struct Tally {
     /// Those that `apply` had to carry out or refuse, by server.
     edits: BTreeMap<String, usize>,
     refused: usize,
-    asked_again: usize,
     not_tried: usize,
     without_effect: usize,
     /// The edits whose plan had noticeable risks, none of which happened.
@@ -45,7 +44,6 @@ impl Tally {
             Ending::Refused => self.refused += 1,
             Ending::Applied | Ending::TakenBack | Ending::Broken => self.add_risks(verdict),
         }
-        self.asked_again += usize::from(verdict.asked_again);
         *self.edits.entry(server).or_default() += 1;
         true
     }
@@ -71,7 +69,7 @@ impl Tally {
     /// Most risks are about other clients and more data than the judge has, so a part of them never happens here.
     pub(super) fn assert_bounds(&self) {
         let total = self.total();
-        assert!(self.refused + self.asked_again <= total / 6 + SLACK, "too many edits were refused");
+        assert!(self.refused <= total / 6 + SLACK, "too many edits were refused");
         assert!(self.false_alarms <= total * 2 / 5 + SLACK, "too many plans had risks that did not happen");
         assert!(self.not_tried <= total / 10 + SLACK, "too many edits found clients that did not work");
     }
@@ -81,7 +79,6 @@ impl fmt::Display for Tally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{} edits: {:?}", self.total(), self.edits)?;
         writeln!(f, "  {} refused, {} with risks of which none happened", self.refused, self.false_alarms)?;
-        writeln!(f, "  {} stopped after `unchecked` to ask for more risks", self.asked_again)?;
         for (risk, (named, happened)) in &self.risks {
             writeln!(f, "  {risk}: named {named} times, happened {happened} times")?;
         }

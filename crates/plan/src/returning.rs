@@ -1,0 +1,48 @@
+//! Servers that were removed from the spec, and are now in it again.
+//!
+//! A removal leaves the data files on the host, and with them the role or the cluster that the server had then. Started with
+//! those, it would follow a primary that is long gone, or bring back nodes and slots that the cluster has forgotten.
+
+use cachewright_change::Risk;
+use cachewright_live::Role;
+
+use super::Planner;
+use super::group::{Data, Group, GroupKind, Member};
+use super::step::{Operation, Phase, Warning};
+
+impl Group {
+    /// Whether others have taken over from a member since its removal. If not, its files may be the only copy of the keys,
+    /// and it starts with them.
+    fn has_outdated_files(&self, member: &Member) -> bool {
+        match self.kind {
+            GroupKind::Standalone => !member.is_primary(),
+            GroupKind::Replicated { .. } => {
+                self.serves_all_keys() || !member.is_primary() && self.running().any(Member::is_primary)
+            }
+            GroupKind::Cluster(_) => member.cluster.is_none() && self.serves_all_keys(),
+            GroupKind::Sentinels | GroupKind::Memcached => false,
+        }
+    }
+}
+
+impl Planner<'_> {
+    /// Makes such servers new ones. This comes before their units are installed, which ends [`Member::was_removed`].
+    pub(super) fn set_outdated_files_aside(&mut self) {
+        let names = self.names(|member| {
+            member.is_selected && member.was_removed && self.group.has_outdated_files(member)
+        });
+        let mut risks = Vec::new();
+        if !self.group.serves_all_keys() {
+            let reason = "no running server has keys, so these files may be the last copy, and the server starts without them";
+            risks.push(Warning::new(Risk::DataLoss, reason));
+        }
+        for name in &names {
+            self.simulate(name, |member| {
+                member.is_new = true;
+                member.role = Role::Primary;
+                member.data = Data::default();
+            });
+        }
+        self.add(Phase::Repair, names, Operation::SetAside).risks(risks);
+    }
+}

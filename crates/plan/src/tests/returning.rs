@@ -1,0 +1,40 @@
+use super::*;
+
+/// A server as its removal has left it.
+fn removed(name: &str, role: Role) -> Member {
+    let mut member = Member { status: Status::Stopped, was_removed: true, role, ..primary(name) };
+    member.work.needs_install = true;
+    member
+}
+
+#[test]
+fn a_server_returns_as_a_new_one_and_the_plan_goes_on() {
+    for role in [Role::Primary, follows("b")] {
+        let mut group = replicated();
+        group.members[1].is_declared = false;
+        group.members[2] = removed("c", role);
+        assert_eq!(outline(&group), ["set-aside c", "install c", "start c", "remove b !removal"]);
+    }
+}
+
+#[test]
+fn files_stay_if_no_running_server_has_the_keys() {
+    let mut group = replicated();
+    group.members.iter_mut().for_each(|member| member.data.has_keys = false);
+    group.members[2] = removed("c", Role::Primary);
+    assert_eq!(outline(&group), ["install c !unchecked", "start c"]);
+    assert!(steps(&group)[1].note.is_some());
+
+    let mut group = independent(GroupKind::Standalone);
+    group.members = vec![removed("a", Role::Primary), removed("b", follows("a"))];
+    assert_eq!(outline(&group), ["set-aside b !data-loss", "install a,b !unchecked", "start a", "start b"]);
+}
+
+#[test]
+fn a_cluster_node_keeps_its_files_while_slots_have_no_owner() {
+    let mut group = with_replica(two_shards(["a", "b"]), "c", "a");
+    group.members[2] = removed("c", Role::Primary);
+    assert_eq!(first_operation(&group), Operation::SetAside);
+    group.members[1].cluster.as_mut().unwrap().slots = Slots::default();
+    assert_eq!(first_operation(&group), Operation::Install);
+}
