@@ -72,12 +72,16 @@ impl Planner<'_> {
         let is_due =
             |member: &Member| member.is_selected && member.work.needs_install && !member.work.migrates;
         let stopped =
-            self.names(|member| is_due(member) && member.status == Status::Stopped && member.data.has_keys);
-        let unchecked = stopped.iter().map(|name| {
-            let reason = format!(
-                "{name} is stopped, so the effect of the new files on its data and clients is unknown. To see it, start \
-                 its unit first"
-            );
+            self.members(|member| is_due(member) && member.status == Status::Stopped && member.data.has_keys);
+        let unchecked = stopped.iter().map(|Member { name, was_removed, .. }| {
+            let reason = if *was_removed {
+                format!("{name} starts with the data that it had when it was removed, which may be outdated")
+            } else {
+                format!(
+                    "{name} is stopped, so the effect of the new files on its data and clients is unknown. To see it, \
+                     start its unit first"
+                )
+            };
             Warning::new(Risk::Unchecked, reason)
         });
         // After a crash, `start.sh` only asks the replicas that its files name. So a primary keeps the name of one that

@@ -101,7 +101,8 @@ pub(crate) fn size(bytes: u64) -> String {
 fn describe_update(update: &Update) -> String {
     match (&update.subject, &update.value) {
         (Subject::Setting(name), Some(value)) => format!("set {name} to {value}"),
-        (Subject::Setting(name), None) => format!("set {name}"),
+        // With "set", the value of the next update in the list would seem to be this password's too.
+        (Subject::Setting(name), None) => format!("change {name}"),
         (Subject::Certificate, _) => "reload the certificate".to_owned(),
         (Subject::Password(name), _) => format!("add a password for {name}"),
         (subject, _) if update.is_revocation() => format!("revoke old access of {subject}"),

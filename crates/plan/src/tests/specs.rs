@@ -96,16 +96,16 @@ fn protected_mode_is_only_on_while_there_is_a_password() {
             described(&between(&open, &closed))[..3],
             [
                 "install files for a, b",
-                "set masterauth on b, a",
-                "set requirepass, set protected-mode to yes on b, a"
+                "change masterauth on b, a",
+                "change requirepass, set protected-mode to yes on b, a"
             ]
         );
         assert_eq!(
             described(&between(&closed, &open))[..3],
             [
-                "set protected-mode to no, set requirepass on b, a",
+                "set protected-mode to no, change requirepass on b, a",
                 "install files for a, b",
-                "set masterauth on b, a"
+                "change masterauth on b, a"
             ]
         );
     }
