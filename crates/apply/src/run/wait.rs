@@ -13,6 +13,8 @@ use crate::rollback::Rollback;
 use crate::scope::{Depth, Scope};
 
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The time for a message between two nodes of a cluster.
+const GOSSIP_DELAY: Duration = Duration::from_millis(10);
 /// How often a wait for one server looks at the others. That notices a failover, and shows other runs that this one is alive.
 const SURVEY_INTERVAL: Duration = Duration::from_secs(5);
 /// The unit of a server that was not taken over is not ours, so it seems stopped until it answers.
@@ -35,6 +37,12 @@ impl<B: Backend> Run<'_, B> {
         // This sends commands, so it must wait until the operator has approved a plan.
         if matches!(reason.problem, Problem::Disagrees(_)) && self.is_approved() {
             self.fleet.spread_news(group);
+            // That usually settles it at once, so the first look comes early.
+            if self.timer.is_none() {
+                self.track(group, &reason);
+                self.sleep(GOSSIP_DELAY);
+                return self.read(scope);
+            }
         }
         loop {
             let is_job_running = self.track(group, &reason);
