@@ -19,6 +19,14 @@ const CHECK_IDLE: &str = r#"for cwd in /proc/[0-9]*/cwd; do ! [ "$cwd" -ef "$1" 
 /// More than the header of any snapshot.
 const HEADER_BYTES: &str = "512";
 
+/// Which files of a node to set aside.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Aside {
+    Everything,
+    /// With its working file and its cluster file, it is still the same node.
+    OnlyData,
+}
+
 impl DeclaredNode<'_> {
     /// Empty for memcached.
     pub(super) fn data_files(&self, host: &dyn Host) -> Result<DataFiles, HostError> {
@@ -37,23 +45,27 @@ impl DeclaredNode<'_> {
         Ok(DataFiles { user, dir, names, working_file })
     }
 
-    /// Whether no other server, such as one on another port, may be using its files. In a shared directory, the names
-    /// tell them apart.
+    /// Whether no server works in its data directory: neither it, nor one on another port.
     pub(super) fn has_idle_data_dir(&self, host: &dyn Host) -> bool {
         let Some(dir) = &self.layout.data_dir else { return false };
-        self.node.deployment.spec.shares_data_dir()
-            || host.run(self.service(), &["sh", "-c", CHECK_IDLE, "sh", dir]).is_ok()
+        host.run(self.service(), &["sh", "-c", CHECK_IDLE, "sh", dir]).is_ok()
     }
 
-    /// Moves its data files and its working file into a new directory. A certificate or module beside them stays.
-    pub(super) fn set_files_aside(&self, host: &dyn Host) -> Result<(), HostError> {
+    /// Moves its files into a new directory. A certificate or module beside them stays.
+    pub(super) fn set_files_aside(&self, host: &dyn Host, which: Aside) -> Result<(), HostError> {
         let mut files = self.data_files(host)?;
         let dir = files.dir.clone();
-        files.names.retain(|name| !self.layout.required_files.contains(&format!("{dir}/{name}")));
-        let script = files
-            .set_aside_script()
-            .ok_or_else(|| HostError::Failed(format!("cannot move the files in {dir}")))?;
-        host.run(self.service(), &["sh", "-c", &script]).map(drop)
+        let cluster_file = self.node.config().and_then(|config| config.text(CLUSTER_CONFIG_FILE));
+        files.names.retain(|name| {
+            let is_identity = name.contains(".conf") || Some(name.as_str()) == cluster_file;
+            let is_required = self.layout.required_files.contains(&format!("{dir}/{name}"));
+            !is_required && (which == Aside::Everything || !is_identity)
+        });
+        match files.set_aside_script() {
+            Some(script) => host.run(self.service(), &["sh", "-c", &script]).map(drop),
+            None if files.names.is_empty() => Ok(()),
+            None => Err(HostError::Failed(format!("cannot quote the names of the files in {dir}"))),
+        }
     }
 
     /// Whether it would write the same files as another node on its host, of which we have rendered this unit.

@@ -18,11 +18,12 @@ use cachewright_plan::{
 use cachewright_render::meet_address;
 use cachewright_servers::names::{
     APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_DATABASES, DATABASES, DBFILENAME,
-    DIR, REPLICA_PRIORITY, SAVE,
+    DIR, REPLICA_PRIORITY, SAVE, SHUTDOWN_ON_SIGTERM,
 };
 use cachewright_servers::text::conf::write_directive;
 
 use super::Console;
+use super::data_dir::Aside;
 use super::fleet::{Fleet, in_parallel};
 use super::host::{Host, HostError};
 use super::lockout::Lockout;
@@ -201,25 +202,15 @@ impl<'a> Fleet<'a> {
             Operation::Snapshot => {
                 on_host().and_then(|(node, host)| self.keep_snapshot(group, node, host, console))
             }
-            Operation::SetAside => on_host().and_then(|(node, host)| Ok(node.set_files_aside(host)?)),
+            Operation::SetAside => {
+                on_host().and_then(|(node, host)| Ok(node.set_files_aside(host, Aside::Everything)?))
+            }
             Operation::Retire(unit) => {
                 let (node, host) = on_host()?;
                 Ok(host.retire(unit, &node.layout.unit)?)
             }
             Operation::Restart(reasons) => {
-                let (node, host) = on_host()?;
-                // Check first, so that the server keeps running if the new files are refused.
-                if !node.is_restart_postponed.swap(false, Ordering::Relaxed) {
-                    node.check_start(host, self.seed(node).as_deref())?;
-                }
-                node.renew_at_next_start(host)?;
-                if let Some(member) = group.member(name).filter(|member| member.work.migrates) {
-                    self.hand_over_files(group, member, node, host)?;
-                }
-                let result = self.start(group, node, host, replaced_unit(reasons), console);
-                node.is_restart_postponed
-                    .store(matches!(result, Err(StepError::Outdated(_))), Ordering::Relaxed);
-                result
+                on_host().and_then(|(node, host)| self.restart(group, node, host, reasons, console))
             }
             Operation::Remove => match self.leftovers.get(&(group.name.clone(), name.to_owned())) {
                 Some((host, unit)) => Ok(host.remove(unit, self.stop_deadline(group, name, &**host)?)?),
@@ -353,8 +344,11 @@ impl<'a> Fleet<'a> {
         let (on_host, group) = (server.on_host.as_ref()?, self.group(&server.group)?);
         let primary_of = |group: &Group| self.replication_address(group, &group.primary()?.name).ok();
 
-        // `data-dir-shared` was turned on or off.
-        let moves_working_file = server.config().and_then(|config| config.text(DIR)) == node.layout.data_dir
+        // `data-dir-shared` was turned on or off. A sentinel also keeps its ID in another data directory, or the others
+        // would remember the old one for ever.
+        let keeps_state = node.node.deployment.is_sentinel()
+            || server.config().and_then(|config| config.text(DIR)) == node.layout.data_dir;
+        let moves_working_file = keeps_state
             && server.config_file().and_then(|path| Some(path.rsplit_once('/')?.0))
                 != node.layout.work_dir.as_deref();
         // As in a takeover, the server must keep its role, and find the data files that it has now.
@@ -412,6 +406,65 @@ impl<'a> Fleet<'a> {
         }
     }
 
+    fn restart(
+        &self,
+        group: &Group,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+        reasons: &[RestartReason],
+        console: &mut dyn Console,
+    ) -> Result<(), StepError> {
+        let name = &node.node.id().0;
+        let member = group.member(name).ok_or_else(|| StepError::NotConnected(name.clone()))?;
+        // Check first, so that the server keeps running if the new files are refused.
+        if !node.is_restart_postponed.swap(false, Ordering::Relaxed) {
+            // The check would prefer a working file from an earlier time to the seed.
+            if node.layout.working_file().is_some_and(|path| node.read(&path).is_some()) {
+                self.write_seed(node, host)?;
+            }
+            node.check_start(host, self.seed(node).as_deref())?;
+        }
+        node.renew_at_next_start(host)?;
+        if member.work.migrates {
+            self.hand_over_files(group, member, node, host)?;
+        }
+        // With an AOF, or without its files, it copies all data anyway.
+        if group.may_have_skipped_writes(member) && !member.data.loses_offset {
+            self.keep_skipped_writes_out_of_snapshot(group, node, host)?;
+        }
+        let result = self.start(group, node, host, replaced_unit(reasons), console);
+        node.is_restart_postponed.store(matches!(result, Err(StepError::Outdated(_))), Ordering::Relaxed);
+        result
+    }
+
+    /// Makes a replica stop without saving. It then starts from an earlier snapshot, whose offset is true, and gets all
+    /// later writes again. See [`Group::may_have_skipped_writes`].
+    fn keep_skipped_writes_out_of_snapshot(
+        &self,
+        group: &Group,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+    ) -> Result<(), StepError> {
+        let mut client = self.client(&group.name, &node.node.id().0)?;
+        client.command(&["CONFIG", "SET", SAVE, ""])?;
+        // Versions before 7.0 lack this setting, and only go by `save`.
+        let _ = client.command(&["CONFIG", "SET", SHUTDOWN_ON_SIGTERM, "default"]);
+        // Its last snapshot may be from after the first of them.
+        if client.info()?.counters.integer("unexpected_error_replies") != Some(0) {
+            node.set_files_aside(host, Aside::OnlyData)?;
+        }
+        Ok(())
+    }
+
+    /// Gives a node its [`Self::seed`], unless it already runs on its working file, which has more than a seed would.
+    fn write_seed(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
+        let server = self.observed(&node.node.group_dir(), &node.node.id().0);
+        if server.and_then(ObservedNode::config_file) == node.layout.working_file().as_deref() {
+            return Ok(());
+        }
+        self.seed(node).map_or(Ok(()), |seed| node.seed(host, &seed))
+    }
+
     fn start(
         &self,
         group: &Group,
@@ -421,15 +474,10 @@ impl<'a> Fleet<'a> {
         console: &mut dyn Console,
     ) -> Result<(), StepError> {
         let name = &node.node.id().0;
-        let own_file = self.observed(&group.name, name).and_then(ObservedNode::config_file);
         if replaces.is_some() && node.node.deployment.is_server() {
             self.send_and_save(&group.name, name, Vec::new())?;
         }
-        // A server that already runs on our working file has more in it than a seed would.
-        let runs_on_working_file = own_file == node.layout.working_file().as_deref();
-        if !runs_on_working_file && let Some(seed) = self.seed(node) {
-            node.seed(host, &seed)?;
-        }
+        self.write_seed(node, host)?;
         let deadline = self.stop_deadline(group, name, host)?;
         // systemd may have started it, and by now it may have any role.
         let was_stopped = group.member(name).is_some_and(|member| member.status == Status::Stopped);

@@ -18,6 +18,7 @@ use cachewright_servers::names::{
     REPLICA_PRIORITY,
 };
 
+use super::data_dir::Aside;
 use super::execute::{StepError, replaced_unit, words};
 use super::fleet::Fleet;
 use super::host::{Host, HostError, HostFile};
@@ -73,12 +74,8 @@ impl DeclaredNode<'_> {
         if let Some(script) = script.filter(|script| self.read(script).is_some()) {
             host.run(self.service(), &["sh", &script])?;
         } else {
-            // With its working file and its cluster file, it is still the same node if this is interrupted.
-            let mut files = self.data_files(host)?;
-            files.names.retain(|name| !name.contains(".conf"));
-            if let Some(script) = files.set_aside_script() {
-                host.run(self.service(), &["sh", "-c", &script])?;
-            }
+            // It must still be the same node if this is interrupted.
+            self.set_files_aside(host, Aside::OnlyData)?;
         }
         self.copy_files(host, &self.old_files_dir(), &self.layout.install_dir)?;
         host.start(old_unit, Some(&self.layout.unit), None)?;

@@ -213,14 +213,15 @@ impl<'m> DeclaredNode<'m> {
         };
         // The unit is the last of the files.
         let unit_file = found.last().cloned().flatten();
-        let was_removed = unit_file.is_none()
-            && working_file.as_ref().is_some_and(|bytes| bytes.starts_with(WORKING_FILE_MARKER))
-            && self.has_idle_data_dir(host);
+        let is_installed = unit_file.is_some();
         let has_moved = self
             .layout
             .working_file()
             .zip(unit_file)
             .is_some_and(|(path, unit)| !String::from_utf8_lossy(&unit).contains(&path));
+        let has_abandoned_files = (has_moved || !is_installed)
+            && working_file.as_ref().is_some_and(|bytes| bytes.starts_with(WORKING_FILE_MARKER))
+            && self.has_idle_data_dir(host);
         let has_saved_data =
             unit.state == UnitState::Stopped && self.node.deployment.is_server() && (has_moved || has_data);
 
@@ -249,7 +250,7 @@ impl<'m> DeclaredNode<'m> {
                 || unit.needs_reload
                 || (unit.state == UnitState::Active && !unit.is_enabled),
             is_new: is_new && data_dir_error.is_none(),
-            was_removed: was_removed && data_dir_error.is_none(),
+            has_abandoned_files: has_abandoned_files && data_dir_error.is_none(),
             has_saved_data: has_saved_data || data_dir_error.is_some(),
             data_dir_error,
             has_unsaved_writes: has_saved_data && self.has_unsaved_note(),

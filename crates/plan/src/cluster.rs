@@ -16,13 +16,12 @@ impl Group {
         choose_seed(&self.running().collect::<Vec<_>>(), Member::knows, Member::has_slots)
     }
 
-    /// Whether the servers of the spec get the keys of this member: as its replicas, or with its slots.
+    /// Whether the servers of the spec replicate from this member until they take over.
     pub(super) fn is_copied(&self, member: &Member) -> bool {
         match self.kind {
             GroupKind::Replicated { .. } => member.is_primary(),
             GroupKind::Cluster(_) => {
-                member.has_slots()
-                    || self.shards().iter().any(|(_, primary)| primary.as_ref() == Some(&member.name))
+                self.shards().iter().any(|(_, primary)| primary.as_ref() == Some(&member.name))
             }
             GroupKind::Standalone | GroupKind::Sentinels | GroupKind::Memcached => false,
         }

@@ -165,7 +165,7 @@ impl<'m> Specs<'m> {
             restart,
             lacks_open_files: client_files(old) < client_files(node),
             accepts_requirepass: false,
-            loads_data: old.deployment.has_replicas() || old.saves_data(),
+            loads_data: old.deployment.has_replicas() || old.saves_data() || node.saves_data(),
             is_migrating: false,
         };
         let entry = edits.get(&node.name());

@@ -67,8 +67,8 @@ pub struct Member {
     pub has_unit: bool,
     /// Whether it has never run, and has no data.
     pub is_new: bool,
-    /// Whether it is stopped, and has the files of an earlier run, but no unit any more.
-    pub was_removed: bool,
+    /// Whether its data directory has files that it left there when it was removed, or moved to another directory.
+    pub has_abandoned_files: bool,
     pub status: Status,
     /// Whether it is unresponsive because it turns our connection, certificate or login down.
     pub refuses_us: bool,

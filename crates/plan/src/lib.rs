@@ -116,9 +116,10 @@ pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
         }
         if *goal == Goal::Everything {
             for member in &group.members {
-                if let Some(blocker) = &member.work.copy_blocker
-                    && group.is_copied(member)
-                {
+                let Some(blocker) = &member.work.copy_blocker else { continue };
+                // Keys that move with their slots must fit their target too, but need no login for replicas.
+                let moves_keys = member.has_slots() && *blocker != Blocker::LeavesDuringLoginChange;
+                if group.is_copied(member) || moves_keys {
                     planner.block(&member.name, blocker.clone());
                 }
             }

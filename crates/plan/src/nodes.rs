@@ -73,9 +73,9 @@ impl Planner<'_> {
             |member: &Member| member.is_selected && member.work.needs_install && !member.work.migrates;
         let stopped =
             self.members(|member| is_due(member) && member.status == Status::Stopped && member.data.has_keys);
-        let unchecked = stopped.iter().map(|Member { name, was_removed, .. }| {
-            let reason = if *was_removed {
-                format!("{name} starts with the data that it had when it was removed, which may be outdated")
+        let unchecked = stopped.iter().map(|Member { name, has_abandoned_files, .. }| {
+            let reason = if *has_abandoned_files {
+                format!("{name} starts with the data that it has left in its directory, which may be outdated")
             } else {
                 format!(
                     "{name} is stopped, so the effect of the new files on its data and clients is unknown. To see it, \

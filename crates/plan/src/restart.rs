@@ -4,7 +4,7 @@ use cachewright_change::Risk;
 use cachewright_change::risks::ONLY_SERVER_RESTARTS;
 use cachewright_live::Link;
 
-use super::group::{GroupKind, Member};
+use super::group::{Group, GroupKind, Member};
 use super::step::{Blocker, Operation, Phase, Warning};
 use super::{Condition, Planner};
 
@@ -13,6 +13,17 @@ const WAY_BACK: &str = "`cachewright explain upgrade#go-back` shows how to resto
 
 const COLD_CACHE: &str = "every memcached server comes back empty, and the next restart does not wait until it has filled again. \
                           To spread the misses, apply to one node at a time";
+
+impl Group {
+    /// Whether a replica is about to be upgraded, and has followed a primary that already is: after a switchover, the old
+    /// primary does. It skips the commands that its version lacks, but counts them in its offset. With that offset in its
+    /// snapshot, it would never get them. Redis 6.2 skips parts of each `XREADGROUP` of Redis 8.8, for example.
+    pub fn may_have_skipped_writes(&self, replica: &Member) -> bool {
+        let primary = replica.primary().and_then(|name| self.member(name));
+        replica.work.changes_minor_version()
+            && primary.is_some_and(|primary| primary.is_declared && !primary.work.changes_minor_version())
+    }
+}
 
 impl Planner<'_> {
     /// All of them come before the first irreversible restart, while every server still writes the old format.
@@ -122,7 +133,9 @@ impl Planner<'_> {
 
         let is_memcached = self.group.kind == GroupKind::Memcached;
         let transfer = match member.primary() {
-            Some(primary) if data.loses_offset => self.group.full_sync(primary, 1),
+            Some(primary) if data.loses_offset || self.group.may_have_skipped_writes(member) => {
+                self.group.full_sync(primary, 1)
+            }
             // It gets a new replication ID, and its replicas only continue if it remembers the old one.
             None if data.loses_offset => self.group.full_sync(name, self.group.replicas_of(name).count()),
             _ => None,

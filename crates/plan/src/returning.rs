@@ -1,7 +1,7 @@
-//! Servers that were removed from the spec, and are now in it again.
+//! Servers that return to the spec, or to a data directory that they had before.
 //!
-//! A removal leaves the data files on the host, and with them the role or the cluster that the server had then. Started with
-//! those, it would follow a primary that is long gone, or bring back nodes and slots that the cluster has forgotten.
+//! A removal or a move leaves the data files behind, and with them the role or the cluster that the server had then. Started
+//! with those, it would follow a primary that is long gone, or bring back nodes and slots that the cluster has forgotten.
 
 use cachewright_change::Risk;
 use cachewright_live::Role;
@@ -14,6 +14,10 @@ impl Group {
     /// Whether others have taken over from a member since its removal. If not, its files may be the only copy of the keys,
     /// and it starts with them.
     fn has_outdated_files(&self, member: &Member) -> bool {
+        // It is about to restart in that directory. A server that has no peers goes back there for its old data.
+        if member.is_running() {
+            return self.has_roles() && self.members.len() > 1;
+        }
         match self.kind {
             GroupKind::Standalone => !member.is_primary(),
             GroupKind::Replicated { .. } => {
@@ -26,10 +30,10 @@ impl Group {
 }
 
 impl Planner<'_> {
-    /// Makes such servers new ones. This comes before their units are installed, which ends [`Member::was_removed`].
+    /// Makes such servers new ones. This comes before their units are installed, which ends [`Member::has_abandoned_files`].
     pub(super) fn set_outdated_files_aside(&mut self) {
         let names = self.names(|member| {
-            member.is_selected && member.was_removed && self.group.has_outdated_files(member)
+            member.is_selected && member.has_abandoned_files && self.group.has_outdated_files(member)
         });
         let mut risks = Vec::new();
         if !self.group.serves_all_keys() {
@@ -38,9 +42,11 @@ impl Planner<'_> {
         }
         for name in &names {
             self.simulate(name, |member| {
-                member.is_new = true;
-                member.role = Role::Primary;
-                member.data = Data::default();
+                if !member.is_running() {
+                    member.is_new = true;
+                    member.role = Role::Primary;
+                    member.data = Data::default();
+                }
             });
         }
         self.add(Phase::Repair, names, Operation::SetAside).risks(risks);

@@ -336,6 +336,15 @@ impl Work {
         self.restart_risks.iter().any(|warning| warning.risk == Risk::Irreversible)
     }
 
+    /// Whether it restarts on another engine or minor version, and so gets other commands.
+    pub(super) fn changes_minor_version(&self) -> bool {
+        let minor =
+            |release: &Release| (release.engine, release.versions.first.major, release.versions.first.minor);
+        self.restart
+            .iter()
+            .any(|reason| matches!(reason, RestartReason::Version { from, to } if minor(from) != minor(to)))
+    }
+
     /// Whether the server gets the persistence of the spec before it restarts.
     pub(super) fn changes_persistence(&self) -> bool {
         self.updates.iter().any(|update| matches!(&update.subject, Subject::Setting(name) if PERSISTENCE.contains(&name.as_str())))

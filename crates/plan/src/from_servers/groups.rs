@@ -142,9 +142,6 @@ impl<'a, 'm> Servers<'a, 'm> {
             has_former_sentinels: server.has_former_sentinels,
             has_unit: host.is_some(),
             is_new: status == Status::Stopped && host.is_some_and(|host| host.is_new),
-            // Another unit may be using the files.
-            was_removed: status == Status::Stopped
-                && host.is_some_and(|host| host.was_removed && host.foreign_unit.is_none()),
             can_hand_over: replication.is_some_and(|state| state.is_handing_over.is_some())
                 || server.server().is_none(),
             data: server.data(),
@@ -170,6 +167,10 @@ impl<'a, 'm> Servers<'a, 'm> {
             member.work = server.work(model, node, &status);
             member.keeps_data_dir =
                 server.config().and_then(|config| config.text(DIR)) == NodeLayout::new(model, node).data_dir;
+            let runs_elsewhere =
+                status == Status::Running && server.server().is_some() && !member.keeps_data_dir;
+            member.has_abandoned_files = (status == Status::Stopped || runs_elsewhere)
+                && host.is_some_and(|host| host.has_abandoned_files && host.foreign_unit.is_none());
             let keeps_files =
                 member.keeps_data_dir && (server.is_saving_data() || member.work.changes_persistence());
             member.data.survives_restart = node.saves_data() && (keeps_files || status == Status::Stopped);

@@ -69,8 +69,8 @@ pub struct OnHost {
     pub needs_install: bool,
     /// Whether its data directory has neither a working file nor data.
     pub is_new: bool,
-    /// Whether `start.sh` has made its working file, but its unit is not installed.
-    pub was_removed: bool,
+    /// Whether `start.sh` has made a working file in its data directory, which neither its unit nor any process uses.
+    pub has_abandoned_files: bool,
     /// Whether it is stopped, and has data files or an installed unit with another data directory.
     pub has_saved_data: bool,
     /// For a unit that is not in the spec: whether it runs a server, and not a sentinel or memcached. Unless that
@@ -429,7 +429,9 @@ impl<'m> ObservedNode<'m> {
     fn work(&self, model: &Model, node: &AnyNode<'_>, status: &Status) -> Work {
         let mut known = Circumstances {
             accepts_requirepass: self.accepts_requirepass,
-            loads_data: self.server().is_some() && (self.is_saving_data() || node.deployment.has_replicas()),
+            // A server gets the persistence of the spec before it restarts.
+            loads_data: self.server().is_some()
+                && (self.is_saving_data() || node.saves_data() || node.deployment.has_replicas()),
             is_migrating: self.on_host.as_ref().is_some_and(|host| host.is_migrating),
             ..Circumstances::default()
         };

@@ -2,7 +2,7 @@ use super::*;
 
 /// A server as its removal has left it.
 fn removed(name: &str, role: Role) -> Member {
-    let mut member = Member { status: Status::Stopped, was_removed: true, role, ..primary(name) };
+    let mut member = Member { status: Status::Stopped, has_abandoned_files: true, role, ..primary(name) };
     member.work.needs_install = true;
     member
 }
@@ -37,4 +37,15 @@ fn a_cluster_node_keeps_its_files_while_slots_have_no_owner() {
     assert_eq!(first_operation(&group), Operation::SetAside);
     group.members[1].cluster.as_mut().unwrap().slots = Slots::default();
     assert_eq!(first_operation(&group), Operation::Install);
+}
+
+#[test]
+fn a_running_server_does_not_restart_on_the_files_that_it_once_left() {
+    for (mut group, expected) in
+        [(replicated(), "set-aside b"), (independent(GroupKind::Standalone), "restart b !downtime")]
+    {
+        group.members[1].has_abandoned_files = true;
+        group.members[1].work.restart.push(RestartReason::Startup);
+        assert_eq!(outline(&group)[0], expected);
+    }
 }
