@@ -93,7 +93,7 @@ impl Planner<'_> {
         self.add(Phase::Join, forgotten, Operation::ResetNode);
         self.add(Phase::Join, outsiders.into_iter().map(|member| member.name), Operation::Meet)
             .until(&[Condition::Agreed]);
-        self.close_open_slots();
+        self.close_open_slots()?;
         if !self.group.is_fully_selected() {
             return Ok(());
         }

@@ -9,7 +9,7 @@ use cachewright_servers::names::MAXMEMORY;
 
 use super::group::{Data, Group, Member};
 use super::step::{Blocker, Operation, Phase, Step, Transfer, Warning};
-use super::{Condition, Planner, report};
+use super::{Condition, Planner, Unpredictable, report};
 
 /// The memory of a server, in bytes.
 #[derive(Debug, Clone, Copy, Default)]
@@ -207,8 +207,17 @@ impl Planner<'_> {
     }
 
     /// Open slots come before all other moves, because commands with several keys fail in them.
-    pub(super) fn close_open_slots(&mut self) {
-        for (state, slots) in self.group.open_slots() {
+    pub(super) fn close_open_slots(&mut self) -> Result<(), Unpredictable> {
+        // A primary that thaws after its failover still claims its slots. If it counted as their owner, the move of its
+        // successor would seem to be over, and closing that would hide the keys that are on the target.
+        let open = self.group.open_slots();
+        let has_slot =
+            |member: &Member, slot| member.cluster.as_ref().is_some_and(|state| state.slots.contains(slot));
+        let owners = |slot: &u16| self.names(|member| member.is_running() && has_slot(member, *slot));
+        let rivals = open.values().flatten().map(owners).find(|owners| owners.len() > 1);
+        self.wait(Phase::Join, rivals.unwrap_or_default(), &[Condition::Agreed])?;
+
+        for (state, slots) in open {
             let slots: Slots = slots.into_iter().collect();
             match state {
                 OpenState::Ended { node } => _ = self.add(Phase::Join, [node], Operation::CloseSlots(slots)),
@@ -229,6 +238,7 @@ impl Planner<'_> {
                 }
             }
         }
+        Ok(())
     }
 
     fn return_slots(&mut self, from: &str, to: &str, slots: Slots) {

@@ -83,6 +83,14 @@ fn a_slot_that_has_its_owner_is_only_closed() {
 }
 
 #[test]
+fn an_open_slot_stays_open_while_two_nodes_claim_it() {
+    let mut group = two_shards(["a", "b"]);
+    open(&mut group, "b", 7, true);
+    group.members[1].cluster.as_mut().unwrap().slots = slots(7..SLOT_COUNT);
+    assert_eq!(outline(&group), ["wait a,b"]);
+}
+
+#[test]
 fn a_migration_of_the_servers_is_cancelled_before_its_target_is_removed() {
     let mut group = cluster(&[("a", slots(0..SLOT_COUNT), slots(0..SLOT_COUNT))]);
     group = with_replica(group, "b", "a");
