@@ -16,6 +16,9 @@ const LIST_FILES: &str = r#"ls "$1" >/dev/null &&
 cd "$1" && for path in * */*; do [ ! -f "$path" ] || printf '%s\n' "$path"; done"#;
 /// Fails if a process works in a directory, as a server does in that of its data.
 const CHECK_IDLE: &str = r#"for cwd in /proc/[0-9]*/cwd; do ! [ "$cwd" -ef "$1" ] || exit 1; done"#;
+const WORKING_FILES: [&str; 3] = ["redis.conf", "valkey.conf", "sentinel.conf"];
+/// In a shared data directory, the working file is in a directory with this name and the port.
+const WORK_DIR_PREFIX: &str = "cachewright-";
 /// More than the header of any snapshot.
 const HEADER_BYTES: &str = "512";
 
@@ -43,6 +46,13 @@ impl DeclaredNode<'_> {
         let names = listing.lines().filter(|name| owns(&self.node, name)).map(str::to_owned).collect();
         let user = host.switches_user().then(|| self.service().user.clone());
         Ok(DataFiles { user, dir, names, working_file })
+    }
+
+    /// Where an earlier spec may have had its working file: with another engine, or another `data-dir-shared`.
+    pub(super) fn possible_working_files(&self) -> Vec<String> {
+        let Some(dir) = &self.layout.data_dir else { return Vec::new() };
+        let work_dirs = [dir.clone(), format!("{dir}/{WORK_DIR_PREFIX}{}", self.node.node.port)];
+        work_dirs.iter().flat_map(|dir| WORKING_FILES.map(|name| format!("{dir}/{name}"))).collect()
     }
 
     /// Whether no server works in its data directory: neither it, nor one on another port.
@@ -78,7 +88,7 @@ impl DeclaredNode<'_> {
         let working_file = rest.split([' ', '"']).next().unwrap_or(rest);
         match working_file.split_once('/') {
             None => true,
-            Some((work_dir, _)) if work_dir.starts_with("cachewright-") => {
+            Some((work_dir, _)) if work_dir.starts_with(WORK_DIR_PREFIX) => {
                 let Some(text) = self.read(&format!("{dir}/{working_file}")) else { return true };
                 let settings = ConfDoc::parse(text);
                 let line = settings.directives().filter(|(_, line)| line.has_name(DBFILENAME)).last();
@@ -143,7 +153,7 @@ fn owns(node: &AnyNode<'_>, name: &str) -> bool {
 
 /// Also that of another engine, from which `start.sh` takes the role.
 pub(super) fn is_working_file(path: &str) -> bool {
-    matches!(path.rsplit('/').next(), Some("redis.conf" | "valkey.conf" | "sentinel.conf"))
+    path.rsplit('/').next().is_some_and(|name| WORKING_FILES.contains(&name))
 }
 
 /// Whether an RDB file has nothing but auxiliary fields (`rdbSaveRio` in rdb.c). False for anything unexpected.

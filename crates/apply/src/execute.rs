@@ -428,10 +428,6 @@ impl<'a> Fleet<'a> {
         if member.work.migrates {
             self.hand_over_files(group, member, node, host)?;
         }
-        // With an AOF, or without its files, it copies all data anyway.
-        if group.may_have_skipped_writes(member) && !member.data.loses_offset {
-            self.keep_skipped_writes_out_of_snapshot(group, node, host)?;
-        }
         let result = self.start(group, node, host, replaced_unit(reasons), console);
         node.is_restart_postponed.store(matches!(result, Err(StepError::Outdated(_))), Ordering::Relaxed);
         result
@@ -483,6 +479,14 @@ impl<'a> Fleet<'a> {
         let was_stopped = group.member(name).is_some_and(|member| member.status == Status::Stopped);
         if was_stopped && host.unit(&node.layout.unit)?.state != UnitState::Stopped {
             return Err(StepError::Outdated(format!("{name} has started by itself")));
+        }
+        // Last, so that no file gets these settings, and a postponed restart leaves a replica that still saves. With an
+        // AOF, or without its files, it copies all data anyway.
+        let has_wrong_offset = |member: &Member| {
+            member.is_running() && group.may_have_skipped_writes(member) && !member.data.loses_offset
+        };
+        if group.member(name).is_some_and(has_wrong_offset) {
+            self.keep_skipped_writes_out_of_snapshot(group, node, host)?;
         }
         let unit = &node.layout.unit;
         Ok(self.watch_stop(group, name, console, || host.start(unit, replaces, Some(deadline)))?)

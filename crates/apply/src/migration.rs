@@ -3,14 +3,15 @@
 //! Each node that moves has a note beside its rendered files, which `start.sh` appends to the configuration. It names the
 //! old unit, and has the settings of the migration. A note without text means that there is no migration.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use cachewright_change::compatibility::{Compatibility, DataFormat, describe_keys};
 use cachewright_diagnostic::pluralize;
-use cachewright_live::Link;
 use cachewright_live::contents::Contents;
 use cachewright_live::redis::RedisClient;
+use cachewright_live::{Link, ServerState};
 use cachewright_model::{NoSecrets, ReadConfig, ServerConfig};
 use cachewright_plan::{Condition, Group, Member, ObservedNode, Operation, Problem, RestartReason, Unmet};
 use cachewright_servers::names::{
@@ -86,35 +87,63 @@ impl DeclaredNode<'_> {
 impl Fleet<'_> {
     /// Finds what keeps each selected server from becoming the one in the spec. It may scan all keys, so a run does it once.
     pub(super) fn find_obstacles(&mut self) -> Result<(), Error> {
-        let mut has_read = false;
+        // By group and server.
+        let mut scans = BTreeMap::new();
         for index in 0..self.nodes.len() {
             let node = &self.nodes[index];
-            let (group, name) = (node.node.group_dir(), &node.node.id().0);
-            let Some(running) = self.observed(&group, name).and_then(ObservedNode::server) else { continue };
-            let wanted = ServerConfig::from_node(self.model, &node.node, *node.node.target(), &NoSecrets);
-            let compatibility = Compatibility::new(&running.config, &wanted);
-            // A server that comes back empty has nothing to load.
-            let keeps_data = node.node.deployment.has_replicas() || running.config.persists() != Some(false);
-            if !node.is_selected || node.host.is_none() || !keeps_data || !compatibility.depends_on_contents()
-            {
+            let group = node.node.group_dir();
+            if !node.is_selected || node.host.is_none() {
                 continue;
             }
-            // A primary has the data and gets the writes. If it is selected too, it is read for itself.
-            let members = self.group(&group);
-            let primary = members.and_then(|members| members.member(members.member(name)?.primary()?));
-            let (source, is_primary) = match primary {
-                Some(primary) if !primary.is_selected && primary.is_running() => (&primary.name, true),
-                _ => (name, running.observed.is_primary()),
-            };
-            let contents = self
-                .connect(&group, source)
-                .and_then(|mut client| Ok(Contents::read(&mut client, is_primary)?));
-            self.nodes[index].obstacles = contents
-                .map(|contents| compatibility.obstacles(&contents))
-                .map_err(|error| error.to_string());
-            has_read = true;
+            let wanted = ServerConfig::from_node(self.model, &node.node, *node.node.target(), &NoSecrets);
+            let mut obstacles = Ok(Vec::new());
+            for (name, running) in self.predecessors(node) {
+                let compatibility = Compatibility::new(&running.config, &wanted);
+                if !compatibility.depends_on_contents() {
+                    continue;
+                }
+                // A primary has the data and gets the writes. If it is selected too, it is read for itself.
+                let members = self.group(&group);
+                let primary = members.and_then(|members| members.member(members.member(name)?.primary()?));
+                let (source, is_primary) = match primary {
+                    Some(primary) if !primary.is_selected && primary.is_running() => (&primary.name, true),
+                    _ => (name, running.observed.is_primary()),
+                };
+                let contents = scans.entry((group.clone(), source.clone())).or_insert_with(|| {
+                    self.connect(&group, source)
+                        .and_then(|mut client| Ok(Contents::read(&mut client, is_primary)?))
+                        .map_err(|error| error.to_string())
+                });
+                match (&mut obstacles, contents) {
+                    (Ok(found), Ok(contents)) => found.extend(compatibility.obstacles(contents)),
+                    (_, Err(error)) => obstacles = Err(error.clone()),
+                    (Err(_), Ok(_)) => {}
+                }
+            }
+            self.nodes[index].obstacles = obstacles;
         }
-        if has_read { self.observe(&Scope::Everything) } else { Ok(()) }
+        if scans.is_empty() { Ok(()) } else { self.observe(&Scope::Everything) }
+    }
+
+    /// The running servers whose keys a node has to load, with their names: itself, or else the primaries that leave.
+    fn predecessors(&self, node: &DeclaredNode<'_>) -> Vec<(&String, &ServerState)> {
+        let group = node.node.group_dir();
+        let deployment = node.node.deployment;
+        if let Some(own) = self.observed(&group, &node.node.id().0)
+            && let Some(running) = own.server()
+        {
+            // A server that comes back empty has nothing to load.
+            let keeps_data = deployment.has_replicas()
+                || node.node.saves_data()
+                || running.config.persists() != Some(false);
+            return Vec::from_iter(keeps_data.then_some((&own.name, running)));
+        }
+        if deployment.is_standalone() {
+            return Vec::new();
+        }
+        let leaving = self.observed.iter().filter(|server| server.group == group && server.node.is_none());
+        let running = leaving.filter_map(|server| Some((&server.name, server.server()?)));
+        running.filter(|(_, running)| running.observed.is_primary()).collect()
     }
 
     /// Keeps the installed files of a node, before those for the new engine replace them.

@@ -219,9 +219,20 @@ impl<'m> DeclaredNode<'m> {
             .working_file()
             .zip(unit_file)
             .is_some_and(|(path, unit)| !String::from_utf8_lossy(&unit).contains(&path));
-        let has_abandoned_files = (has_moved || !is_installed)
-            && working_file.as_ref().is_some_and(|bytes| bytes.starts_with(WORKING_FILE_MARKER))
-            && self.has_idle_data_dir(host);
+        let is_ours = |bytes: &Vec<u8>| bytes.starts_with(WORKING_FILE_MARKER);
+        let has_run_here = || match &working_file {
+            Some(bytes) => is_ours(bytes),
+            None => {
+                has_data
+                    && self
+                        .possible_working_files()
+                        .iter()
+                        .filter_map(|path| self.read(path))
+                        .any(|bytes| is_ours(&bytes))
+            }
+        };
+        let has_abandoned_files =
+            (has_moved || !is_installed) && has_run_here() && self.has_idle_data_dir(host);
         let has_saved_data =
             unit.state == UnitState::Stopped && self.node.deployment.is_server() && (has_moved || has_data);
 

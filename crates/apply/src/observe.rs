@@ -548,7 +548,8 @@ impl<'a> Fleet<'a> {
             self.nodes.iter().zip(&self.logins).filter(|(node, _)| {
                 node.node.group_dir() == server.group && node.node.deployment.is_server()
             });
-        let Some((peer, Ok(ways))) = peers.max_by_key(|(_, ways)| ways.as_ref().map_or(0, Vec::len)) else {
+        let Some((peer, Ok(ways))) = peers.clone().max_by_key(|(_, ways)| ways.as_ref().map_or(0, Vec::len))
+        else {
             return Ok(server);
         };
         let moved = |way: &ConnectOptions| ConnectOptions {
@@ -558,9 +559,11 @@ impl<'a> Fleet<'a> {
         let host = self.hosts.get(&server.host).and_then(Option::as_deref);
         let (state, options) =
             self.probe().read(&peer.node, &ways.iter().map(moved).collect::<Vec<_>>(), host)?;
-        // With an error, the server is unknown, and its status says so.
-        server.changes =
-            compare_alone(self.model, &peer.node, &state, &peer.drift_context()).unwrap_or_default();
+        for (heir, _) in peers {
+            // With an error, the server is unknown, and its status says so.
+            let changes = compare_alone(self.model, &heir.node, &state, &heir.drift_context());
+            server.heirs.push((heir.node, changes.unwrap_or_default()));
+        }
         server.state = state;
         server.refuses_new_logins = server.config().is_some_and(|config| self.refuses_peers_of(peer, config));
         self.connections

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cachewright_change::Subject;
 use cachewright_plan::{Operation, Step};
-use cachewright_servers::names::APPENDONLY;
+use cachewright_servers::names::{APPENDONLY, DIR};
 
 use super::fleet::{Fleet, KeptConnection};
 use super::host::HostError;
@@ -56,12 +56,12 @@ impl Fleet<'_> {
                 found.push(format!("`{group}` has no user that may change its servers: declare one with `rules = \"~* +@all\"`"));
             }
             // `start.sh` would refuse until the running server has the new value. Each restart is checked again.
-            let changes_aof = self.observed(group, name).is_some_and(|server| {
-                server
-                    .changes
-                    .iter()
-                    .any(|change| matches!(&change.subject, Subject::Setting(name) if name == APPENDONLY))
-            });
+            // In another directory, it finds the files as they are now.
+            let changes = |setting: &str| {
+                let mut changes = self.observed(group, name).into_iter().flat_map(|server| &server.changes);
+                changes.any(|change| matches!(&change.subject, Subject::Setting(name) if name == setting))
+            };
+            let changes_aof = changes(APPENDONLY) && !changes(DIR);
             // `start.sh` would judge files with which the server is not going to start.
             let loses_files = steps.iter().any(|step| {
                 step.operation == Operation::SetAside

@@ -69,6 +69,8 @@ pub struct Member {
     pub is_new: bool,
     /// Whether its data directory has files that it left there when it was removed, or moved to another directory.
     pub has_abandoned_files: bool,
+    /// Whether the working file in its data directory makes it a replica.
+    pub has_saved_primary: bool,
     pub status: Status,
     /// Whether it is unresponsive because it turns our connection, certificate or login down.
     pub refuses_us: bool,

@@ -211,7 +211,12 @@ impl Planner<'_> {
             let mut risks = Vec::from_iter(self.loss_by_removal(&member));
             risks.extend(member.work.removal_risks.clone());
             if self.group.kind == GroupKind::Standalone && member.is_primary() {
-                risks.extend(member.work.handover_risks.clone());
+                // Its clients may go to any of the others.
+                for risk in member.work.handover_risks.values().flatten() {
+                    if !risks.contains(risk) {
+                        risks.push(risk.clone());
+                    }
+                }
             }
             if member.status == Status::Stopped {
                 self.add(Phase::Remove, [member.name], Operation::Remove).risks(risks);

@@ -14,9 +14,10 @@ impl Group {
     /// Whether others have taken over from a member since its removal. If not, its files may be the only copy of the keys,
     /// and it starts with them.
     fn has_outdated_files(&self, member: &Member) -> bool {
-        // It is about to restart in that directory. A server that has no peers goes back there for its old data.
+        // It is about to restart in that directory. A server that has no peers goes back there for its old data,
+        // unless it was a replica then.
         if member.is_running() {
-            return self.has_roles() && self.members.len() > 1;
+            return self.has_roles() && self.members.len() > 1 || member.has_saved_primary;
         }
         match self.kind {
             GroupKind::Standalone => !member.is_primary(),

@@ -119,7 +119,7 @@ impl Planner<'_> {
         let is_requested = matches!(self.goal, super::Goal::Failover { .. });
         let mut risks = Vec::new();
         if *self.goal == super::Goal::Everything {
-            risks.extend(primary.work.handover_risks.clone());
+            risks.extend(primary.work.handover_risks.get(to).cloned().unwrap_or_default());
         }
         // In a rolling restart, the restarts have this risk.
         if *self.goal != super::Goal::Everything

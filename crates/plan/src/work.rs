@@ -1,5 +1,7 @@
 //! Sorts the differences of one node into live updates and reasons for a restart.
 
+use std::collections::BTreeMap;
+
 use cachewright_change::compatibility::{DataFormat, can_share_cluster};
 use cachewright_change::order::protected_mode;
 use cachewright_change::risks::{no_way_back, refills_new_data_dir};
@@ -37,8 +39,8 @@ pub struct Work {
     /// For a server that is not in the spec: why the servers of the spec could not get its keys.
     pub copy_blocker: Option<Blocker>,
     pub removal_risks: Vec<Warning>,
-    /// For a server that is not in the spec: what its clients notice once a server of the spec takes over.
-    pub handover_risks: Vec<Warning>,
+    /// For a server that is not in the spec: what its clients notice once a server of the spec takes over, by its name.
+    pub handover_risks: BTreeMap<String, Vec<Warning>>,
     pub rivals: Vec<Rival>,
     /// Whether its restart changes its engine while it has replicas or is one; see [`super::migration`].
     pub migrates: bool,
@@ -159,7 +161,7 @@ impl Work {
             // Any new server has another address and other files. That only matters if it lets more clients in.
             let mut risks = warnings(change);
             risks.retain(|warning| !is_unnoticed || warning.risk == Risk::Exposure);
-            self.handover_risks.extend(risks);
+            self.handover_risks.entry(heir.id().to_string()).or_default().extend(risks);
         }
     }
 

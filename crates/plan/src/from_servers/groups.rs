@@ -181,6 +181,7 @@ impl<'a, 'm> Servers<'a, 'm> {
         // A server that does not answer will start with the role in its working file.
         let saved = host.and_then(|host| host.saved_primary.clone());
         let upstream = if server.server().is_some() { server.upstream() } else { saved.clone() };
+        member.has_saved_primary = saved.is_some();
         member.has_unsaved_role = server.node.is_some()
             && status == Status::Running
             && host.is_some_and(|host| host.unit == UnitState::Active)

@@ -44,8 +44,10 @@ pub struct ObservedNode<'m> {
     /// All addresses that others may know it by.
     pub endpoint: Endpoint,
     pub state: NodeState,
-    /// How it differs from its node in the spec. If it has none, from another node of its deployment.
+    /// How it differs from its node in the spec.
     pub changes: Vec<Change>,
+    /// If it is not in the spec: each node of its deployment that is, and how it differs from that node.
+    pub heirs: Vec<(AnyNode<'m>, Vec<Change>)>,
     /// Whether its default user already accepts the `requirepass` of the spec.
     pub accepts_requirepass: bool,
     /// Whether it is not in the spec, and would turn down a login that the spec gives to replicas or sentinels.
@@ -139,6 +141,7 @@ impl<'m> ObservedNode<'m> {
             endpoint: Endpoint::from_node(model, &node),
             state,
             changes,
+            heirs: Vec::new(),
             accepts_requirepass: false,
             refuses_new_logins: false,
             is_verified: false,
@@ -165,6 +168,7 @@ impl<'m> ObservedNode<'m> {
             endpoint: Endpoint::at(kind, host, ports),
             state: NodeState::Unknown(Error::Unsupported("it is not in the spec".to_owned())),
             changes: Vec::new(),
+            heirs: Vec::new(),
             accepts_requirepass: false,
             refuses_new_logins: false,
             is_verified: false,
@@ -408,10 +412,13 @@ impl<'m> ObservedNode<'m> {
             work.copy_blocker.get_or_insert(Blocker::LeavesDuringLoginChange);
         }
 
-        if let Some(database) = self.lost_database(heir) {
-            work.copy_blocker.get_or_insert(Blocker::DatabaseInUse(database));
+        // Single nodes can have settings of their own.
+        for (heir, changes) in &self.heirs {
+            if let Some(database) = self.lost_database(heir) {
+                work.copy_blocker.get_or_insert(Blocker::DatabaseInUse(database));
+            }
+            work.add_handover_risks(model, heir, changes);
         }
-        work.add_handover_risks(model, heir, &self.changes);
 
         let is_open = |config: &ServerConfig| config.users.get(DEFAULT_USER).is_some_and(Account::is_open);
         // Its password has left the spec together with it, so it could not be compared.

@@ -47,5 +47,7 @@ fn a_running_server_does_not_restart_on_the_files_that_it_once_left() {
         group.members[1].has_abandoned_files = true;
         group.members[1].work.restart.push(RestartReason::Startup);
         assert_eq!(outline(&group)[0], expected);
+        group.members[1].has_saved_primary = true;
+        assert_eq!(first_operation(&group), Operation::SetAside);
     }
 }
