@@ -11,6 +11,10 @@ use super::group::{Data, Group, Member};
 use super::step::{Blocker, Operation, Phase, Step, Transfer, Warning};
 use super::{Condition, Planner, Unpredictable, report};
 
+/// What a new node needs for its connections once slots arrive. It tells each peer about each slot, and Redis 6.2 never
+/// shrinks those buffers. Measured there with seven peers.
+const BUFFER_BYTES: u64 = 2 << 20;
+
 /// The memory of a server, in bytes.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Memory {
@@ -125,7 +129,7 @@ impl Member {
         let mut used = self.data.memory.used;
         // It has not started yet. Without keys, it will need as much as the source does.
         if self.data.run_id.is_none() {
-            used += source.data.memory.used.saturating_sub(source.data.dataset_size);
+            used += source.data.memory.used.saturating_sub(source.data.dataset_size) + BUFFER_BYTES;
         }
         Memory { used, limit: self.wanted_memory_limit }.room()
     }

@@ -33,6 +33,7 @@ fn one_heavy_slot_is_a_risk_or_blocks_the_plan() {
     group.members[0].data.percent_with_ttl = 50;
     assert_eq!(outline(&group), ["move-slots b !eviction"]);
     group.members[0].data.percent_with_ttl = 10;
+    group.members[1].data.run_id = Some("started".to_owned());
     assert_eq!(first_operation(&group), Operation::Manual(Blocker::NoRoom { size: 90 * MB, room: 54 * MB }));
     // The same edit raises the limit.
     group.members[1].data.memory = Memory { used: MB, limit: 60 * MB };
