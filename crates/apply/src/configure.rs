@@ -2,11 +2,12 @@
 
 use std::sync::PoisonError;
 
-use cachewright_change::{Action, Change};
+use cachewright_change::{Action, Change, Subject};
 use cachewright_live::ClientError;
 use cachewright_live::memcached::MemcachedClient;
 use cachewright_live::redis::RedisClient;
-use cachewright_plan::{Group, Update};
+use cachewright_plan::{Group, ObservedNode, Update};
+use cachewright_servers::names::DBFILENAME;
 
 use crate::Console;
 use crate::execute::{StepError, Words, with_password};
@@ -37,7 +38,16 @@ impl Fleet<'_> {
             // `CONFIG REWRITE` changes the working file. The next start must build it from the rendered files again.
             node.renew_at_next_start(host)?;
             let restarts = group.member(name).is_some_and(|member| !member.work.restart.is_empty());
-            for (update, reply) in self.configure_server(node, updates, &names[..index])? {
+            let refused = self.configure_server(node, updates, &names[..index])?;
+            let renames_snapshot =
+                |update: &Update| matches!(&update.subject, Subject::Setting(name) if name == DBFILENAME);
+            if updates.iter().any(renames_snapshot)
+                && !refused.iter().any(|(update, _)| renames_snapshot(update))
+                && let Some(before) = self.observed(&group.name, name).and_then(ObservedNode::config)
+            {
+                node.rename_snapshot(host, before)?;
+            }
+            for (update, reply) in refused {
                 // It may only work with the next program, user or unit. A rolling restart needs the logins before.
                 if !restarts || update.is_internal_login {
                     return Err(ClientError::Rejected(reply).into());

@@ -1,9 +1,9 @@
 //! Finds out which files in a data directory belong to a node. Other servers may use it too, or have directories in it.
 
-use cachewright_model::{AnyNode, ReadConfig};
+use cachewright_model::{AnyNode, ReadConfig, ServerConfig};
 use cachewright_plan::DataFiles;
 use cachewright_servers::names::{
-    APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, DBFILENAME,
+    APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, DBFILENAME, DIR,
 };
 use cachewright_servers::text::conf::ConfDoc;
 
@@ -16,6 +16,8 @@ const LIST_FILES: &str = r#"ls "$1" >/dev/null &&
 cd "$1" && for path in * */*; do [ ! -f "$path" ] || printf '%s\n' "$path"; done"#;
 /// Fails if a process works in a directory, as a server does in that of its data.
 const CHECK_IDLE: &str = r#"for cwd in /proc/[0-9]*/cwd; do ! [ "$cwd" -ef "$1" ] || exit 1; done"#;
+/// Renames a file, unless it is missing or the server has already saved under the new name.
+const RENAME_IF_NEWER: &str = r#"[ ! -e "$1" ] || [ "$2" -nt "$1" ] || mv -f "$1" "$2""#;
 const WORKING_FILES: [&str; 3] = ["redis.conf", "valkey.conf", "sentinel.conf"];
 /// In a shared data directory, the working file is in a directory with this name and the port.
 const WORK_DIR_PREFIX: &str = "cachewright-";
@@ -76,6 +78,21 @@ impl DeclaredNode<'_> {
             None if files.names.is_empty() => Ok(()),
             None => Err(HostError::Failed(format!("cannot quote the names of the files in {dir}"))),
         }
+    }
+
+    /// Gives its snapshot the name in the spec, after `CONFIG SET dbfilename`. Otherwise a crash before the next save would
+    /// find no data, and the old file would be in the way of a return to its name. `before` has the earlier settings.
+    pub(super) fn rename_snapshot(&self, host: &dyn Host, before: &ServerConfig) -> Result<(), HostError> {
+        // Another server may have used the same name.
+        if self.node.deployment.spec.shares_data_dir() {
+            return Ok(());
+        }
+        let wanted = self.node.config().and_then(|config| config.text(DBFILENAME));
+        let (Some(dir), Some(old), Some(new)) = (before.text(DIR), before.text(DBFILENAME), wanted) else {
+            return Ok(());
+        };
+        let [old, new] = [old.as_str(), new].map(|name| format!("{dir}/{name}"));
+        host.run(self.service(), &["sh", "-c", RENAME_IF_NEWER, "sh", &old, &new]).map(drop)
     }
 
     /// Whether it would write the same files as another node on its host, of which we have rendered this unit.
