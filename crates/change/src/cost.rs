@@ -7,8 +7,9 @@ use cachewright_model::{
 };
 use cachewright_servers::catalog::{Target, directive, memcached, sentinel};
 use cachewright_servers::names::{
-    DENY_SCRIPTS_RECONFIG, DIR, HOT_LRU_PCT, HOT_MAX_FACTOR, KEY_MEMORY_HISTOGRAMS, LOGLEVEL, PORT,
-    TLS_CLUSTER, TLS_PORT, TLS_REPLICATION, WARM_LRU_PCT, WARM_MAX_FACTOR,
+    CLUSTER_SLOT_STATS_ENABLED, DENY_SCRIPTS_RECONFIG, DIR, HOT_LRU_PCT, HOT_MAX_FACTOR,
+    KEY_MEMORY_HISTOGRAMS, LOGLEVEL, PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION, WARM_LRU_PCT,
+    WARM_MAX_FACTOR,
 };
 use cachewright_servers::text::acl::read_rules;
 use cachewright_servers::value::{Value, validate_directive};
@@ -19,8 +20,14 @@ use super::types::{Action, Change, ComparedValue, ServerCommand};
 /// server to its peers, one with another directory must find its data there, and links use TLS on both ends or on none.
 const ONLY_WITH_RESTART: [&str; 5] = [DIR, PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION];
 
-/// Settings that a running server can disable, but not enable ("cannot be enabled at runtime", Redis 8.10.2).
-const DISABLE_ONLY: [&str; 1] = [KEY_MEMORY_HISTOGRAMS];
+/// Whether a value turns on the tracking of memory by key, which "cannot be enabled at runtime" (Redis 8.8.0 and 8.10.2).
+fn enables_memory_tracking(name: &str, value: &Value) -> bool {
+    match (name, value) {
+        (KEY_MEMORY_HISTOGRAMS, Value::Bool(is_on)) => *is_on,
+        (CLUSTER_SLOT_STATS_ENABLED, Value::Flags(flags)) => flags.contains(&"mem") || flags.contains(&"yes"),
+        _ => false,
+    }
+}
 
 pub(super) fn action(difference: &SettingDifference, new: &ServerConfig) -> Action {
     let SettingDifference { key, old, new: wanted, .. } = difference;
@@ -65,7 +72,7 @@ fn config_set(key: &SettingKey, wanted: &ConfigEntry, new: &ServerConfig) -> Opt
     let version = new.target.versions.last;
     let directive = directive(new.target, key.name())?;
     let facts = directive.at(version)?;
-    let is_refused = DISABLE_ONLY.contains(&facts.name) && wanted.value.known() == Some(&Value::Bool(true));
+    let is_refused = wanted.value.known().is_some_and(|value| enables_memory_tracking(facts.name, value));
     if !facts.runtime || facts.protected || is_refused || ONLY_WITH_RESTART.contains(&directive.name) {
         return None;
     }
