@@ -101,9 +101,10 @@ impl Planner<'_> {
         let is_only_copy =
             member.is_primary() && !is_sentinel && (!self.group.is_cluster() || member.has_slots());
         let loses_data = is_only_copy && data.has_keys && !data.survives_restart;
-        // It would come back empty, and its replicas would copy that.
+        // It would come back empty, and its replicas would copy that. Those that the plan removes do not matter.
         // A primary that migrates must hand over first, because it may be unable to load its own files.
-        if loses_data && self.group.replicas_of(name).next().is_some() || is_only_copy && member.work.migrates
+        let is_staying = |replica: &Member| replica.is_declared || !replica.has_unit;
+        if loses_data && self.group.replicas_of(name).any(is_staying) || is_only_copy && member.work.migrates
         {
             self.block(name, Blocker::NoSuccessor);
         }
