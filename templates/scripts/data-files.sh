@@ -51,6 +51,7 @@ plan_data_files() {
     [ -z "$last" ] || grep -qv -e '^replicaof ' -e '^$' "$last" || last=''
     renames=''
     follow_setting cluster-config-file nodes.conf
+    cluster_state=$data/$name
     follow_setting dbfilename dump.rdb
     rdb=$data/$name
     follow_setting appendfilename appendonly.aof
@@ -69,6 +70,7 @@ plan_data_files() {
         begin_aof
     else
         refuse_old_snapshot
+        skip_snapshot_of_replica
     fi
 }
 
@@ -108,6 +110,17 @@ refuse_old_snapshot() {
     has_aof && aof_was_on || return 0
     [ ! -e "$rdb" ] || aof_is_newer "$rdb" || return 0
     give_up "the AOF ($aof) is newer than the snapshot, and with 'appendonly no', the server only reads the snapshot: before you stop the server, send it CONFIG SET appendonly no, CONFIG REWRITE and then SAVE; if it has stopped, start it for that as $(id -un) with '${file%.conf}-server $working --appendonly yes'"
+}
+
+# A replica in a Valkey cluster forgets which database its primary had selected. If it resumed from its snapshot, it would
+# put the next writes into database 0 (seen with 9.0.3 and 9.1.0). Without the snapshot, it copies all keys again.
+skip_snapshot_of_replica() {
+    [ "$kind" = cluster ] && [ -e "$rdb" ] && [ "$(setting cluster-databases 1 "$next")" -gt 1 ] || return 0
+    grep -Eqs ' myself,(slave|replica)' "$cluster_state" || return 0
+    name=$(setting dbfilename dump.rdb "$next")
+    renames=$renames$name$newline$name.old$newline
+    [ -n "$only_check" ] ||
+        printf '%s: a replica with several databases needs a full sync: its snapshot is kept as %s\n' "$0" "$data/$name.old" >&2
 }
 
 # Whether a server runs without writing its AOF, because CONFIG SET turned it off. Its files look the same as with an

@@ -9,7 +9,9 @@ use cachewright_live::{
 use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT};
 use cachewright_render::NodeLayout;
-use cachewright_servers::names::{DIR, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY};
+use cachewright_servers::names::{
+    CLUSTER_DATABASES, DIR, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY,
+};
 
 use super::unknown::{untrusted_member, with_untrusted_members};
 use super::{ObservedNode, UnitState};
@@ -174,8 +176,12 @@ impl<'a, 'm> Servers<'a, 'm> {
             let keeps_files =
                 member.keeps_data_dir && (server.is_saving_data() || member.work.changes_persistence());
             member.data.survives_restart = node.saves_data() && (keeps_files || status == Status::Stopped);
-            member.data.loses_offset =
-                !member.data.survives_restart || !node.config().is_some_and(|config| config.is_rdb_only());
+            let resumes = node.config().is_some_and(|config| {
+                // See `skip_snapshot_of_replica` in `start.sh`.
+                let databases: u32 = config.number_as(CLUSTER_DATABASES).unwrap_or(1);
+                config.is_rdb_only() && !(node.deployment.in_cluster() && databases > 1)
+            });
+            member.data.loses_offset = !member.data.survives_restart || !resumes;
         }
 
         // A server that does not answer will start with the role in its working file.

@@ -214,6 +214,35 @@ fn data_files_get_their_new_names() {
     }
 }
 
+#[test]
+#[ignore = "needs tools: run scripts/test"]
+fn only_a_cluster_replica_with_several_databases_starts_without_its_snapshot() {
+    for shell in shells() {
+        for (databases, flags, expected) in [
+            (4, "myself,slave", "dump.rdb.old"),
+            (4, "myself,master", "dump.rdb"),
+            (1, "myself,slave", "dump.rdb"),
+        ] {
+            let spec = format!(
+                "format = 1\nname = \"test\"\n[hosts]\na.address = \"127.0.0.1\"\nb.address = \"127.0.0.2\"\n\
+                 c.address = \"127.0.0.3\"\n[valkey.cache]\nversion = \"9.0\"\ntopology = \"cluster\"\n\
+                 hosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = 0\nport = 7000\n\
+                 nodes.a-7000.data-dir = \"DATA\"\nconfig.cluster-databases = {databases}\n"
+            );
+            let script = StartScript::new(shell, &spec, "cache", "a-7000");
+            script.prepare();
+            write(&script.data_dir.join("dump.rdb"), b"data", 0o600);
+            let line = format!("1234 127.0.0.1:7000@17000 {flags} - 0 0 0 connected\n");
+            write(&script.data_dir.join("nodes.conf"), line.as_bytes(), 0o600);
+            let output = script.run();
+            assert!(output.status.success(), "{shell:?}: {output:?}");
+            let mut snapshots = files(&script.data_dir);
+            snapshots.retain(|name, _| name.starts_with("dump"));
+            assert_eq!(snapshots.keys().collect::<Vec<_>>(), [expected], "{shell:?} {databases} {flags}");
+        }
+    }
+}
+
 /// Redis 6 writes to the first part of the AOF, so it must be a copy.
 #[test]
 #[ignore = "needs tools: run scripts/test"]
