@@ -209,7 +209,8 @@ fn heavy_reordering_the_hosts_of_a_cluster_moves_its_slots_and_functions() {
     let plan = |text: &str| {
         text.lines()
             .filter(|line| line.trim_start().starts_with(char::is_numeric) && line.contains(". cache:"))
-            .map(str::to_owned)
+            // Only `plan` knows how much data a step copies.
+            .map(|line| line.split_once(" (").map_or(line, |(step, _)| step).to_owned())
             .collect::<Vec<_>>()
     };
     assert_eq!(plan(&diff), plan(&printed));
