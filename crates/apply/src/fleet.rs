@@ -10,7 +10,7 @@ use cachewright_live::redis::RedisClient;
 use cachewright_live::{ConnectOptions, FleetAccess, KnownSecrets, NodeState, TrustedServers};
 use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Checked, Model};
-use cachewright_plan::{Group, ObservedNode};
+use cachewright_plan::{DataSize, Group, ObservedNode};
 use cachewright_render::Artifact;
 
 use super::host::{Connector, Host, HostError};
@@ -69,7 +69,7 @@ pub struct Fleet<'a> {
     /// Whether a run has [`Risk::Eviction`](cachewright_change::Risk::Eviction) among its accepted risks.
     pub(super) accepts_eviction: bool,
     /// By group, the [`Group::slot_sizes`] that this run has weighed.
-    pub(super) slot_sizes: BTreeMap<String, BTreeMap<u16, u64>>,
+    pub(super) slot_sizes: BTreeMap<String, BTreeMap<u16, DataSize>>,
     /// Whether an atomic slot migration has failed in this run.
     pub(super) moves_slots_by_keys: AtomicBool,
     pub groups: Vec<Group>,

@@ -11,7 +11,7 @@ use cachewright_servers::names::{
 };
 
 use super::DataFiles;
-use super::slot_moves::{Evictable, Memory};
+use super::slot_moves::{DataSize, Evictable, Memory};
 use super::step::Transfer;
 use super::work::Work;
 
@@ -27,8 +27,8 @@ pub struct Group {
     pub watchers: Vec<Watcher>,
     /// The servers that its members or watchers report, and that we have not contacted.
     pub unknown: Vec<cachewright_live::Address>,
-    /// The bytes that the keys of a slot need, for those slots that were weighed.
-    pub slot_sizes: BTreeMap<u16, u64>,
+    /// The keys of those slots that were weighed.
+    pub slot_sizes: BTreeMap<u16, DataSize>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -172,7 +172,7 @@ pub struct Data {
     pub buffer_overflows: u64,
     /// In bytes.
     pub dataset_size: u64,
-    pub percent_with_ttl: u64,
+    pub has_keys_with_ttl: bool,
     pub memory: Memory,
 }
 

@@ -1,13 +1,14 @@
 //! Moves slots if their keys fit, and ends the moves that an earlier run has left. `cluster.rs` chooses the slots.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::AddAssign;
 
 use cachewright_change::Risk;
 use cachewright_live::Observed;
 use cachewright_model::Slots;
 use cachewright_servers::names::MAXMEMORY;
 
-use super::group::{Data, Group, Member};
+use super::group::{Group, Member};
 use super::step::{Blocker, Operation, Phase, Step, Transfer, Warning};
 use super::{Condition, Planner, Unpredictable, report};
 
@@ -59,25 +60,36 @@ impl Evictable {
         }
     }
 
-    /// How many of `bytes` it can evict, if they are like the keys in `data`.
-    fn share_of(self, bytes: u64, data: &Data) -> u64 {
+    /// How many bytes of these keys can be evicted.
+    fn share_of(self, keys: DataSize) -> u64 {
         match self {
             Evictable::Nothing => 0,
-            Evictable::KeysWithTtl => bytes * data.percent_with_ttl / 100,
-            Evictable::AllKeys => bytes,
+            Evictable::KeysWithTtl => keys.bytes_with_ttl,
+            Evictable::AllKeys => keys.bytes,
         }
     }
 }
 
-/// The share of a server's keys that have a TTL, rounded up.
-pub fn percent_with_ttl(observed: &Observed) -> u64 {
-    let databases = || observed.counters.databases.values();
-    let keys: u64 = databases().filter_map(|database| database.keys).sum();
-    let expiring: u64 = databases().filter_map(|database| database.expiring_keys).sum();
-    (100 * expiring).div_ceil(keys.max(1))
+pub fn has_keys_with_ttl(observed: &Observed) -> bool {
+    observed.counters.databases.values().any(|database| database.expiring_keys > Some(0))
 }
 
-/// Slots that a plan moves, and whose size it has only guessed.
+/// The memory that some keys need.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct DataSize {
+    pub bytes: u64,
+    /// The part of `bytes` that is in keys with a TTL. It does not follow from their number: one key can be most of the data.
+    pub bytes_with_ttl: u64,
+}
+
+impl AddAssign for DataSize {
+    fn add_assign(&mut self, other: Self) {
+        self.bytes += other.bytes;
+        self.bytes_with_ttl += other.bytes_with_ttl;
+    }
+}
+
+/// Slots whose size a plan depends on, and has only guessed.
 #[derive(Debug, PartialEq, Eq)]
 pub struct UnweighedSlots {
     pub group: String,
@@ -103,20 +115,24 @@ pub fn unweighed_slots(groups: &[Group], steps: &[Step]) -> Vec<UnweighedSlots> 
             let received = received.entry(&target.name).or_default();
             // The source of the step may only become their owner in an earlier one.
             for owner in group.running() {
-                let Some(state) = &owner.cluster else { continue };
-                let own = state.slots.intersection(slots);
-                let unweighed: Slots =
-                    own.iter().filter(|slot| !group.slot_sizes.contains_key(slot)).collect();
-                if unweighed.count() > 0 {
-                    let is_open = !state.open_slots.is_empty();
-                    found.push(UnweighedSlots {
-                        group: group.name.clone(),
-                        owner: owner.name.clone(),
-                        slots: unweighed,
-                        is_tight: is_open || *received + owner.data.dataset_size > target.room(owner),
-                    });
+                let own = owner.own_slots().intersection(slots);
+                if own.count() == 0 {
+                    continue;
                 }
-                *received += group.size_of(owner, &own);
+                let is_open = owner.cluster.as_ref().is_some_and(|state| !state.open_slots.is_empty());
+                let may_fill_target = *received + owner.data.dataset_size > target.room(owner);
+                found.extend(group.unweighed(owner, &own, is_open || may_fill_target));
+
+                *received += group.size_of(owner, &own).bytes;
+                // The target may have the keys of its shard as a replica, and only take over in an earlier step.
+                if *received > target.room(owner)
+                    && target.evictable == Evictable::KeysWithTtl
+                    && let Some(primary) = group.member(target.primary().unwrap_or(&target.name))
+                    && let Some(unweighed) = group.unweighed(primary, &primary.own_slots(), true)
+                    && !found.contains(&unweighed)
+                {
+                    found.push(unweighed);
+                }
             }
         }
     }
@@ -126,21 +142,54 @@ pub fn unweighed_slots(groups: &[Group], steps: &[Step]) -> Vec<UnweighedSlots> 
 impl Member {
     /// Its [`Memory::room`] under the limit of the spec, which it gets before any slot moves.
     fn room(&self, source: &Member) -> u64 {
-        let mut used = self.data.memory.used;
+        self.room_after_evicting(0, source)
+    }
+
+    fn room_after_evicting(&self, evicted_bytes: u64, source: &Member) -> u64 {
+        let mut used = self.data.memory.used.saturating_sub(evicted_bytes);
         // It has not started yet. Without keys, it will need as much as the source does.
         if self.data.run_id.is_none() {
             used += source.data.memory.used.saturating_sub(source.data.dataset_size) + BUFFER_BYTES;
         }
         Memory { used, limit: self.wanted_memory_limit }.room()
     }
+
+    fn own_slots(&self) -> Slots {
+        self.slots().collect()
+    }
 }
 
 impl Group {
-    /// The bytes of the keys in some slots of a primary. A slot that was not weighed counts as an average one.
-    pub fn size_of(&self, owner: &Member, slots: &Slots) -> u64 {
+    /// The keys in some slots of a primary. A slot that was not weighed counts as an average one.
+    pub fn size_of(&self, owner: &Member, slots: &Slots) -> DataSize {
         let count = owner.cluster.as_ref().map_or(0, |state| state.slots.count());
-        let average = owner.data.dataset_size / u64::from(count.max(1));
-        slots.iter().map(|slot| self.slot_sizes.get(&slot).copied().unwrap_or(average)).sum()
+        let bytes = owner.data.dataset_size / u64::from(count.max(1));
+        // `drift` weighs nothing, and should not show a refusal that `apply` may not make.
+        let average =
+            DataSize { bytes, bytes_with_ttl: if owner.data.has_keys_with_ttl { bytes } else { 0 } };
+        let mut size = DataSize::default();
+        for slot in slots.iter() {
+            size += self.slot_sizes.get(&slot).copied().unwrap_or(average);
+        }
+        size
+    }
+
+    /// `None` if all of these slots were weighed.
+    fn unweighed(&self, owner: &Member, slots: &Slots, is_tight: bool) -> Option<UnweighedSlots> {
+        let slots: Slots = slots.iter().filter(|slot| !self.slot_sizes.contains_key(slot)).collect();
+        if slots.count() == 0 {
+            return None;
+        }
+        Some(UnweighedSlots { group: self.name.clone(), owner: owner.name.clone(), slots, is_tight })
+    }
+
+    /// The bytes that a primary can free by evicting its own keys.
+    fn evictable_bytes(&self, primary: &Member) -> u64 {
+        let keys = self.size_of(primary, &primary.own_slots());
+        let now = primary.data.dataset_size;
+        // Slots are weighed once in a run, and a lower `maxmemory` may have evicted keys since. Those without a TTL stay.
+        let bytes_with_ttl = keys.bytes_with_ttl.min(now.saturating_sub(keys.bytes - keys.bytes_with_ttl));
+        primary.evictable.share_of(DataSize { bytes: now, bytes_with_ttl })
     }
 
     /// The open slots, by what each of them needs.
@@ -262,19 +311,17 @@ impl Planner<'_> {
 
     fn fits(&self, from: &str, to: &str, slots: &Slots) -> bool {
         let members = self.group.member(from).zip(self.group.member(to));
-        members.is_none_or(|(source, target)| self.group.size_of(source, slots) <= target.room(source))
+        members.is_none_or(|(source, target)| self.group.size_of(source, slots).bytes <= target.room(source))
     }
 
     fn add_move(&mut self, phase: Phase, from: &str, to: &str, slots: &Slots, requires: &[Condition]) {
         let Some((source, target)) = self.group.member(from).zip(self.group.member(to)) else { return };
-        let size = self.group.size_of(source, slots);
+        let keys = self.group.size_of(source, slots);
+        let size = keys.bytes;
         let room = target.room(source);
         let mut risks = Vec::new();
-        let policy = target.evictable;
-        let evictable =
-            policy.share_of(size, &source.data) + policy.share_of(target.data.dataset_size, &target.data);
-        let incoming_with_ttl = size * source.data.percent_with_ttl;
-        if size > room.saturating_add(evictable) {
+        let must_stay = size - target.evictable.share_of(keys);
+        if must_stay > target.room_after_evicting(self.group.evictable_bytes(target), source) {
             // The plan goes on, so that it names every target that is too small.
             self.block(to, Blocker::NoRoom { size, room });
         } else if size > room {
@@ -298,9 +345,8 @@ impl Planner<'_> {
             data.memory.used = data.memory.used.saturating_sub(size);
         });
         self.simulate(to, |Member { data, .. }| {
-            let with_ttl = data.dataset_size * data.percent_with_ttl + incoming_with_ttl;
             data.dataset_size += size;
-            data.percent_with_ttl = with_ttl / data.dataset_size.max(1);
+            data.has_keys_with_ttl |= keys.bytes_with_ttl > 0;
             data.memory.used += size;
         });
     }

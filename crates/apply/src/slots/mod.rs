@@ -16,7 +16,7 @@ use ::redis::{FromRedisValue, Value, from_redis_value};
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, Observed};
 use cachewright_model::Slots;
-use cachewright_plan::{Evictable, Group, Memory, percent_with_ttl};
+use cachewright_plan::{Evictable, Group, Memory, has_keys_with_ttl};
 
 use super::execute::StepError;
 use super::fence::Leased;
@@ -127,7 +127,7 @@ impl SlotMove<'_> {
 fn can_evict(server: &Observed) -> bool {
     match Evictable::from_policy(server.eviction_policy.as_deref()) {
         Evictable::Nothing => false,
-        Evictable::KeysWithTtl => percent_with_ttl(server) > 0,
+        Evictable::KeysWithTtl => has_keys_with_ttl(server),
         Evictable::AllKeys => true,
     }
 }
@@ -146,7 +146,7 @@ impl Fleet<'_> {
         console: &mut dyn Console,
     ) -> Result<(), StepError> {
         let source = group.member(from).ok_or_else(|| StepError::NotConnected(from.to_owned()))?;
-        let size_of = |slot: u16| group.size_of(source, &[slot].into_iter().collect());
+        let size_of = |slot: u16| group.size_of(source, &[slot].into_iter().collect()).bytes;
         let pending: VecDeque<(u16, u64)> = slots.iter().map(|slot| (slot, size_of(slot))).collect();
         let progress = Progress { done: 0, total: pending.iter().map(|(_, size)| size).sum() };
         let accepts_eviction = self.accepts_eviction;

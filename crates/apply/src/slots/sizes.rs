@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use ::redis::Value;
 use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use cachewright_model::Slots;
-use cachewright_plan::{Goal, Step, UnweighedSlots, unweighed_slots};
+use cachewright_plan::{DataSize, Goal, Step, UnweighedSlots, unweighed_slots};
 
 use super::{databases, decode, list_keys};
 use crate::execute::StepError;
@@ -43,7 +44,7 @@ impl Fleet<'_> {
         if has_weighed { self.plan(goal) } else { steps }
     }
 
-    fn weigh(&self, unweighed: &UnweighedSlots) -> Result<BTreeMap<u16, u64>, StepError> {
+    fn weigh(&self, unweighed: &UnweighedSlots) -> Result<BTreeMap<u16, DataSize>, StepError> {
         let UnweighedSlots { group, owner, slots, is_tight } = unweighed;
         let mut client = self.connect(group, owner)?;
         let total_keys: u64 =
@@ -52,13 +53,15 @@ impl Fleet<'_> {
         let average = member.map_or(0, |member| member.data.dataset_size) / total_keys.max(1);
 
         let slots: Vec<u16> = slots.iter().collect();
-        let mut sizes: BTreeMap<u16, u64> = slots.iter().map(|slot| (*slot, 0)).collect();
+        let mut sizes: BTreeMap<u16, DataSize> =
+            slots.iter().map(|slot| (*slot, DataSize::default())).collect();
         for database in databases(&mut client)? {
             client.command(&["SELECT", &database])?;
             let counts = count_keys(&mut client, &slots)?;
             let measured = if *is_tight { measure_slots(&mut client, &counts)? } else { BTreeMap::new() };
             for (slot, count) in counts {
-                *sizes.entry(slot).or_default() += count * measured.get(&slot).copied().unwrap_or(average);
+                let guess = DataSize { bytes: count * average, bytes_with_ttl: 0 };
+                *sizes.entry(slot).or_default() += measured.get(&slot).copied().unwrap_or(guess);
             }
         }
         Ok(sizes)
@@ -66,36 +69,66 @@ impl Fleet<'_> {
 }
 
 /// The slots that have keys in the selected database, each with their number.
-fn count_keys(client: &mut RedisClient, slots: &[u16]) -> Result<Vec<(u16, u64)>, ClientError> {
-    let mut counts = Vec::new();
+fn count_keys(client: &mut RedisClient, slots: &[u16]) -> Result<BTreeMap<u16, u64>, ClientError> {
+    let mut counts = BTreeMap::new();
     for slots in slots.chunks(MAX_COMMANDS) {
         let request = |slot: &u16| ["CLUSTER".to_owned(), "COUNTKEYSINSLOT".to_owned(), slot.to_string()];
         for (slot, reply) in slots.iter().zip(client.pipeline(slots.iter().map(request))?) {
-            counts.push((*slot, decode::<u64>(reply)?));
+            counts.insert(*slot, decode::<u64>(reply)?);
         }
     }
-    counts.retain(|(_, count)| *count > 0);
+    counts.retain(|_, count| *count > 0);
     Ok(counts)
 }
 
-/// The average bytes of a key in each of these slots. A slot is missing if none of its keys could be measured.
-fn measure_slots(client: &mut RedisClient, counts: &[(u16, u64)]) -> Result<BTreeMap<u16, u64>, ClientError> {
-    let total: u64 = counts.iter().map(|(_, count)| count).sum();
+/// The sizes of the slots that have so many keys. A slot is missing if none of its keys could be measured.
+fn measure_slots(
+    client: &mut RedisClient,
+    counts: &BTreeMap<u16, u64>,
+) -> Result<BTreeMap<u16, DataSize>, ClientError> {
+    let total: u64 = counts.values().sum();
     let share = |count: u64| count.div_ceil(total.div_ceil(MAX_MEASURED_KEYS)).min(MAX_KEYS_PER_SLOT);
     let samples: Vec<(u16, u64)> = counts.iter().map(|(slot, count)| (*slot, share(*count))).collect();
 
-    let mut averages = BTreeMap::new();
+    let mut sizes = BTreeMap::new();
     for samples in split_by_weight(&samples, MAX_COMMANDS as u64) {
         let lists = list_keys(client, samples.iter().copied())?;
-        let mut sizes = key_sizes(client, &lists.concat())?.into_iter();
+        let mut measured = measure_keys(client, &lists.concat())?.into_iter();
         for ((slot, _), keys) in samples.iter().zip(&lists) {
-            let known: Vec<u64> = sizes.by_ref().take(keys.len()).flatten().collect();
-            if let Some(average) = known.iter().sum::<u64>().checked_div(known.len() as u64) {
-                averages.insert(*slot, average);
+            let mut sum = DataSize::default();
+            let mut known = 0;
+            for key in measured.by_ref().take(keys.len()).flatten() {
+                sum += key;
+                known += 1;
+            }
+            if known > 0 {
+                let scale = |bytes: u64| bytes / known * counts[slot];
+                sizes.insert(
+                    *slot,
+                    DataSize { bytes: scale(sum.bytes), bytes_with_ttl: scale(sum.bytes_with_ttl) },
+                );
             }
         }
     }
-    Ok(averages)
+    Ok(sizes)
+}
+
+/// Like [`key_sizes`], and also asks which keys have a TTL.
+fn measure_keys(client: &mut RedisClient, keys: &[Vec<u8>]) -> Result<Vec<Option<DataSize>>, ClientError> {
+    let mut measured = Vec::new();
+    for keys in keys.chunks(MAX_COMMANDS) {
+        let ttls = match client.pipeline_each(keys.iter().map(|key| [b"PTTL", key.as_slice()])) {
+            // `rename-command` has disabled it, so no key counts as evictable.
+            Err(ClientError::Rejected(_)) => Vec::new(),
+            other => other?,
+        };
+        for (index, bytes) in key_sizes(client, keys)?.into_iter().enumerate() {
+            let has_ttl = matches!(ttls.get(index), Some(Ok(Value::Int(0..))));
+            measured
+                .push(bytes.map(|bytes| DataSize { bytes, bytes_with_ttl: if has_ttl { bytes } else { 0 } }));
+        }
+    }
+    Ok(measured)
 }
 
 fn memory_usage(key: &[u8]) -> [&[u8]; 5] {

@@ -19,7 +19,7 @@ use cachewright_servers::names::{CLUSTER_DATABASES, DATABASES, REQUIREPASS};
 pub use self::groups::{for_drift, groups};
 use super::DataFiles;
 use super::group::{Activity, Data, Saved, Status};
-use super::slot_moves::{Memory, percent_with_ttl};
+use super::slot_moves::{Memory, has_keys_with_ttl};
 use super::step::{Blocker, Warning};
 use super::takeover::Rival;
 use super::work::{Circumstances, RestartReason, Work};
@@ -380,7 +380,7 @@ impl<'m> ObservedNode<'m> {
             dataset_size: bytes("used_memory")
                 .saturating_sub(bytes("used_memory_startup"))
                 .saturating_sub(bytes("mem_replication_backlog")),
-            percent_with_ttl: percent_with_ttl(observed),
+            has_keys_with_ttl: has_keys_with_ttl(observed),
             memory: Memory::from_observed(observed),
         }
     }

@@ -16,6 +16,14 @@ fn growing() -> Group {
     group
 }
 
+fn size(bytes: u64, bytes_with_ttl: u64) -> DataSize {
+    DataSize { bytes, bytes_with_ttl }
+}
+
+fn weigh_as_empty(group: &mut Group, slots: &Slots) {
+    group.slot_sizes.extend(slots.iter().map(|slot| (slot, DataSize::default())));
+}
+
 fn open(group: &mut Group, name: &str, slot: u16, is_migrating: bool) {
     let peer = Some(if name == "a" { "b" } else { "a" }.to_owned());
     let member = group.members.iter_mut().find(|member| member.name == name).unwrap();
@@ -26,19 +34,43 @@ fn open(group: &mut Group, name: &str, slot: u16, is_migrating: bool) {
 fn one_heavy_slot_is_a_risk_or_blocks_the_plan() {
     let mut group = growing();
     assert_eq!(outline(&group), ["move-slots b"]);
-    group.slot_sizes = slots(8192..SLOT_COUNT).iter().map(|slot| (slot, 0)).collect();
-    group.slot_sizes.insert(9000, 90 * MB);
+    weigh_as_empty(&mut group, &slots(8192..SLOT_COUNT));
+    group.slot_sizes.insert(9000, size(90 * MB, 0));
     assert_eq!(outline(&group), ["move-slots b !eviction"]);
     group.members[1].evictable = Evictable::KeysWithTtl;
-    group.members[0].data.percent_with_ttl = 50;
+    group.slot_sizes.insert(9000, size(90 * MB, 45 * MB));
     assert_eq!(outline(&group), ["move-slots b !eviction"]);
-    group.members[0].data.percent_with_ttl = 10;
+    group.slot_sizes.insert(9000, size(90 * MB, 9 * MB));
     group.members[1].data.run_id = Some("started".to_owned());
     assert_eq!(first_operation(&group), Operation::Manual(Blocker::NoRoom { size: 90 * MB, room: 54 * MB }));
     // The same edit raises the limit.
     group.members[1].data.memory = Memory { used: MB, limit: 60 * MB };
     group.members[1].wanted_memory_limit = 200 * MB;
     assert_eq!(outline(&group), ["move-slots b"]);
+}
+
+#[test]
+fn a_lower_limit_is_refused_at_once_if_the_target_cannot_evict_enough_for_it() {
+    let mut group = growing();
+    weigh_as_empty(&mut group, &slots(8192..SLOT_COUNT - 1));
+    group.slot_sizes.insert(9000, size(10 * MB, 0));
+    let target = &mut group.members[1];
+    target.evictable = Evictable::KeysWithTtl;
+    target.data.run_id = Some("started".to_owned());
+    target.data.dataset_size = 100 * MB;
+    target.data.memory = Memory { used: 100 * MB, limit: 200 * MB };
+    let unweighed = unweighed_slots(std::slice::from_ref(&group), &steps(&group));
+    assert_eq!(unweighed.iter().map(|slots| &slots.owner).collect::<Vec<_>>(), ["b"]);
+
+    for (bytes_with_ttl, expected) in [(60 * MB, "move-slots b !eviction"), (45 * MB, "manual b")] {
+        group.slot_sizes.insert(SLOT_COUNT - 1, size(100 * MB, bytes_with_ttl));
+        // The plan is the same before and after the limit has evicted keys.
+        for used in [100 * MB, 60 * MB] {
+            group.members[1].data.dataset_size = used;
+            group.members[1].data.memory.used = used;
+            assert_eq!(outline(&group)[0], expected);
+        }
+    }
 }
 
 #[test]
@@ -54,7 +86,7 @@ fn keys_are_only_measured_if_the_whole_source_would_not_fit() {
     assert_eq!(unweighed(&group), [expected(true)]);
     group.members[1].wanted_memory_limit = 200 * MB;
     assert_eq!(unweighed(&group), [expected(false)]);
-    group.slot_sizes = slots(0..SLOT_COUNT).iter().map(|slot| (slot, 0)).collect();
+    weigh_as_empty(&mut group, &slots(0..SLOT_COUNT));
     assert_eq!(unweighed(&group), []);
 }
 
@@ -64,7 +96,7 @@ fn an_unwanted_open_slot_is_finished_and_undone_or_else_returned() {
     open(&mut group, "a", 7, true);
     open(&mut group, "b", 7, false);
     assert_eq!(outline(&group), ["move-slots b", "move-slots a"]);
-    group.slot_sizes.insert(7, 2 * MB);
+    group.slot_sizes.insert(7, size(2 * MB, 0));
     group.members[1].wanted_memory_limit = MB;
     assert_eq!(outline(&group), ["return-slots a !downtime"]);
 
