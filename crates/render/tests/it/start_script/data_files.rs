@@ -214,6 +214,32 @@ fn data_files_get_their_new_names() {
     }
 }
 
+fn valkey_cluster(config: &str) -> String {
+    format!(
+        "format = 1\nname = \"test\"\n[hosts]\na.address = \"127.0.0.1\"\nb.address = \"127.0.0.2\"\n\
+         c.address = \"127.0.0.3\"\n[valkey.cache]\nversion = \"9.0\"\ntopology = \"cluster\"\n\
+         hosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = 0\nport = 7000\n\
+         nodes.a-7000.data-dir = \"DATA\"\n[valkey.cache.config]\n{config}\n"
+    )
+}
+
+#[test]
+#[ignore = "needs tools: run scripts/test"]
+fn a_cluster_node_keeps_the_databases_that_its_aof_uses() {
+    let spec = |databases: u8| valkey_cluster(&format!("appendonly = true\ncluster-databases = {databases}"));
+    for shell in shells() {
+        let script = StartScript::new(shell, &spec(8), "cache", "a-7000");
+        script.prepare();
+        let aof = script.data_dir.join("appendonlydir");
+        write(&aof.join("appendonly.aof.manifest"), b"file appendonly.aof.1.incr.aof seq 1 type i\n", 0o600);
+        write(&aof.join("appendonly.aof.1.incr.aof"), b"*2\r\n$6\r\nSELECT\r\n$1\r\n3\r\n", 0o600);
+        script.roll_out(&spec(4), "cache", "a-7000");
+        assert!(script.run().status.success(), "{shell:?}");
+        script.roll_out(&spec(3), "cache", "a-7000");
+        script.assert_fails("keys in database 3, which 'cluster-databases 3' removes");
+    }
+}
+
 #[test]
 #[ignore = "needs tools: run scripts/test"]
 fn only_a_cluster_replica_with_several_databases_starts_without_its_snapshot() {
@@ -223,13 +249,12 @@ fn only_a_cluster_replica_with_several_databases_starts_without_its_snapshot() {
             (4, "myself,master", "dump.rdb"),
             (1, "myself,slave", "dump.rdb"),
         ] {
-            let spec = format!(
-                "format = 1\nname = \"test\"\n[hosts]\na.address = \"127.0.0.1\"\nb.address = \"127.0.0.2\"\n\
-                 c.address = \"127.0.0.3\"\n[valkey.cache]\nversion = \"9.0\"\ntopology = \"cluster\"\n\
-                 hosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = 0\nport = 7000\n\
-                 nodes.a-7000.data-dir = \"DATA\"\nconfig.cluster-databases = {databases}\n"
+            let script = StartScript::new(
+                shell,
+                &valkey_cluster(&format!("cluster-databases = {databases}")),
+                "cache",
+                "a-7000",
             );
-            let script = StartScript::new(shell, &spec, "cache", "a-7000");
             script.prepare();
             write(&script.data_dir.join("dump.rdb"), b"data", 0o600);
             let line = format!("1234 127.0.0.1:7000@17000 {flags} - 0 0 0 connected\n");
