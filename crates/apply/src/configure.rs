@@ -27,6 +27,13 @@ impl Fleet<'_> {
         console: &mut dyn Console,
     ) -> Result<(), StepError> {
         for (index, name) in names.iter().enumerate() {
+            // A server that leaves only gets logins, with the secrets of a node that replaces it.
+            if let Some(heir) = self.heir_of(&group.name, name) {
+                if let Some((_, reply)) = self.configure_server(heir, name, updates, &names[..index])?.pop() {
+                    return Err(ClientError::Rejected(reply).into());
+                }
+                continue;
+            }
             let (node, host) = self.on_host(&group.name, name)?;
             if node.node.deployment.is_memcached() {
                 let mut client = MemcachedClient::open(self.options(&group.name, name)?)?;
@@ -38,7 +45,7 @@ impl Fleet<'_> {
             // `CONFIG REWRITE` changes the working file. The next start must build it from the rendered files again.
             node.renew_at_next_start(host)?;
             let restarts = group.member(name).is_some_and(|member| !member.work.restart.is_empty());
-            let refused = self.configure_server(node, updates, &names[..index])?;
+            let refused = self.configure_server(node, name, updates, &names[..index])?;
             let renames_snapshot =
                 |update: &Update| matches!(&update.subject, Subject::Setting(name) if name == DBFILENAME);
             if updates.iter().any(renames_snapshot)
@@ -63,22 +70,29 @@ impl Fleet<'_> {
         Ok(())
     }
 
-    /// `changed` are the nodes that already have these updates.
+    /// `None` for a server that is in the spec.
+    fn heir_of(&self, group: &str, name: &str) -> Option<&DeclaredNode<'_>> {
+        let (heir, _) = self.observed(group, name)?.heirs.first()?;
+        self.declared(group, &heir.id().0)
+    }
+
+    /// Updates the server `name` with the secrets of `node`. `changed` are the servers that already have these updates.
     fn configure_server<'u>(
         &self,
         node: &DeclaredNode<'_>,
+        name: &str,
         updates: &'u [Update],
         changed: &[String],
     ) -> Result<Vec<Refused<'u>>, StepError> {
-        let mut client = self.client(&node.node.group_dir(), &node.node.id().0)?;
+        let mut client = self.client(&node.node.group_dir(), name)?;
         let (risky, others): (Vec<_>, Vec<_>) = updates.iter().partition(|update| update.affects_access);
         let mut refused = Vec::new();
         if !risky.is_empty() {
-            let guard = self.guard(node, &mut client, &risky)?;
-            refused = self.send_updates(node, &mut client, &risky)?;
-            self.prove_or_undo(node, &mut client, guard, changed)?;
+            let guard = self.guard(node, name, &mut client, &risky)?;
+            refused = self.send_updates(node, name, &mut client, &risky)?;
+            self.prove_or_undo(node, name, &mut client, guard, changed)?;
         }
-        refused.extend(self.send_updates(node, &mut client, &others)?);
+        refused.extend(self.send_updates(node, name, &mut client, &others)?);
         Ok(refused)
     }
 
@@ -86,6 +100,7 @@ impl Fleet<'_> {
     fn send_updates<'u>(
         &self,
         node: &DeclaredNode<'_>,
+        name: &str,
         client: &mut RedisClient,
         updates: &[&'u Update],
     ) -> Result<Vec<Refused<'u>>, StepError> {
@@ -102,7 +117,7 @@ impl Fleet<'_> {
         }
         let mut refused = Vec::new();
         for (update, commands) in updates.iter().zip(batches) {
-            match self.send_and_save_on(client, &node.node.group_dir(), &node.node.id().0, commands) {
+            match self.send_and_save_on(client, &node.node.group_dir(), name, commands) {
                 Err(StepError::Server(ClientError::Rejected(reply))) => refused.push((*update, reply)),
                 result => result?,
             }

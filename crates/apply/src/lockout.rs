@@ -59,10 +59,11 @@ pub(super) struct Guard {
 }
 
 impl Fleet<'_> {
-    /// Reads what it takes to undo these updates.
+    /// Reads what it takes to undo these updates on the server `name`, which is `node` or is replaced by it.
     pub(super) fn guard(
         &self,
         node: &DeclaredNode<'_>,
+        name: &str,
         client: &mut RedisClient,
         updates: &[&Update],
     ) -> Result<Guard, StepError> {
@@ -75,7 +76,7 @@ impl Fleet<'_> {
         // show in `ACL LOG`.
         let mut peers = Vec::new();
         if !updates.iter().all(|update| update.is_grant()) {
-            let options = self.options(&node.node.group_dir(), &node.node.id().0)?;
+            let options = self.options(&node.node.group_dir(), name)?;
             peers = self.peer_logins(node);
             peers.retain(|(_, login)| self.log_in(options, Some(login)).is_ok());
         }
@@ -89,12 +90,12 @@ impl Fleet<'_> {
     pub(super) fn prove_or_undo(
         &self,
         node: &DeclaredNode<'_>,
+        name: &str,
         client: &mut RedisClient,
         Guard { undo, peers }: Guard,
         changed: &[String],
     ) -> Result<(), StepError> {
         let group = node.node.group_dir();
-        let name = &node.node.id().0;
         let options = self.options(&group, name)?;
         let Err(refusal) = self.prove(node, options, &peers) else { return Ok(()) };
 
@@ -107,7 +108,7 @@ impl Fleet<'_> {
         };
         let (restored, problems) = self.restore_unproved(&group, changed);
         let lockout = Lockout {
-            node: name.clone(),
+            node: name.to_owned(),
             refusal,
             undo_error,
             changed: changed.to_vec(),
@@ -134,9 +135,10 @@ impl Fleet<'_> {
     /// The change may have replaced our password, so this tries the same logins as the next observation.
     fn prove_own_login(&self, node: &DeclaredNode<'_>, options: &ConnectOptions) -> Result<(), ClientError> {
         let own = self.nodes.iter().zip(&self.logins).find(|(other, _)| std::ptr::eq(*other, node));
-        let ways = own.and_then(|(_, ways)| ways.as_deref().ok()).unwrap_or(std::slice::from_ref(options));
+        let ways = own.and_then(|(_, ways)| ways.as_deref().ok()).unwrap_or_default();
         let mut outcome = Ok(());
-        for way in ways.iter().filter(|way| way.address.port == options.address.port) {
+        // A server that leaves may have been read with the login of another node.
+        for way in ways.iter().filter(|way| way.tls.is_some() == options.tls.is_some()).chain([options]) {
             match self.log_in(options, way.login.as_ref()).and_then(|mut client| client.config_get(PORT)) {
                 Ok(_) => return Ok(()),
                 Err(error) => outcome = outcome.and(Err(error)),

@@ -328,9 +328,7 @@ impl<'a> Fleet<'a> {
                 Ok(changes) => ObservedNode::new(model, node.node, state, changes),
                 Err(error) => ObservedNode::new(model, node.node, NodeState::Unknown(error), Vec::new()),
             };
-            let password =
-                node.node.setting(REQUIREPASS).and_then(|setting| node.secrets.get(setting.secret()?));
-            server.accepts_requirepass = password.is_some_and(|password| accepts(&server.state, &password.0));
+            server.accepts_requirepass = accepts_requirepass(&server.state, node);
             server.is_verified = node.is_verified.load(Ordering::Relaxed);
             if node.node.deployment.is_standalone()
                 && server.upstream().is_some()
@@ -548,22 +546,24 @@ impl<'a> Fleet<'a> {
             self.nodes.iter().zip(&self.logins).filter(|(node, _)| {
                 node.node.group_dir() == server.group && node.node.deployment.is_server()
             });
-        let Some((peer, Ok(ways))) = peers.clone().max_by_key(|(_, ways)| ways.as_ref().map_or(0, Vec::len))
-        else {
-            return Ok(server);
-        };
-        let moved = |way: &ConnectOptions| ConnectOptions {
-            tunnel: self.pod_tunnel(&server),
-            ..way.at(&server.host, server.port_for(way.tls.is_some()).unwrap_or_default())
-        };
+        let Some((peer, _)) = peers.clone().find(|(_, ways)| ways.is_ok()) else { return Ok(server) };
+        // Only a node that stays knows the previous logins, and only a new one tries its password without a user.
+        let mut ways: Vec<ConnectOptions> = Vec::new();
+        for way in peers.clone().flat_map(|(_, ways)| ways.iter().flatten()) {
+            if !ways.iter().any(|known| known.login == way.login && known.tls.is_some() == way.tls.is_some())
+            {
+                let port = server.port_for(way.tls.is_some()).unwrap_or_default();
+                ways.push(ConnectOptions { tunnel: self.pod_tunnel(&server), ..way.at(&server.host, port) });
+            }
+        }
         let host = self.hosts.get(&server.host).and_then(Option::as_deref);
-        let (state, options) =
-            self.probe().read(&peer.node, &ways.iter().map(moved).collect::<Vec<_>>(), host)?;
+        let (state, options) = self.probe().read(&peer.node, &ways, host)?;
         for (heir, _) in peers {
             // With an error, the server is unknown, and its status says so.
             let changes = compare_alone(self.model, &heir.node, &state, &heir.drift_context());
             server.heirs.push((heir.node, changes.unwrap_or_default()));
         }
+        server.accepts_requirepass = accepts_requirepass(&state, peer);
         server.state = state;
         server.refuses_new_logins = server.config().is_some_and(|config| self.refuses_peers_of(peer, config));
         self.connections
@@ -577,8 +577,9 @@ pub(super) fn has_same_process_and_role(before: &Observed, now: &Observed) -> bo
     before.run_id == now.run_id && before.process_id == now.process_id && upstream(before) == upstream(now)
 }
 
-/// Whether the default user has this password.
-fn accepts(state: &NodeState, password: &[u8]) -> bool {
-    let NodeState::Server(server) = state else { return false };
-    server.config.users.get(DEFAULT_USER).is_some_and(|user| user.has_password(password))
+/// Whether the default user has the `requirepass` of this node among its passwords.
+fn accepts_requirepass(state: &NodeState, node: &DeclaredNode<'_>) -> bool {
+    let password = node.node.setting(REQUIREPASS).and_then(|setting| node.secrets.get(setting.secret()?));
+    let (NodeState::Server(server), Some(password)) = (state, password) else { return false };
+    server.config.users.get(DEFAULT_USER).is_some_and(|user| user.has_password(&password.0))
 }

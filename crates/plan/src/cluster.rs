@@ -17,7 +17,7 @@ impl Group {
     }
 
     /// Whether the servers of the spec replicate from this member until they take over.
-    pub(super) fn is_copied(&self, member: &Member) -> bool {
+    pub(crate) fn is_copied(&self, member: &Member) -> bool {
         match self.kind {
             GroupKind::Replicated { .. } => member.is_primary(),
             GroupKind::Cluster(_) => {

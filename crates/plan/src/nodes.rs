@@ -55,12 +55,13 @@ impl Planner<'_> {
         if !self.group.has_roles() || self.group.serves_all_keys() {
             return Ok(());
         }
-        // The planner waits for a server that others report as their primary, or as the owner of slots.
-        if self.group.running().any(|member| member.data.has_keys) {
-            return Ok(());
-        }
+        // The planner waits for a server that others report as their primary, or as the owner of slots. No wait helps if that
+        // refuses our login.
+        let may_wait = self.group.running().any(|member| member.data.has_keys);
         for member in self.members(|member| !member.is_declared && member.data.has_keys) {
-            if let Status::Unresponsive(error) = member.status {
+            if let Status::Unresponsive(error) = member.status
+                && (member.refuses_us || !may_wait)
+            {
                 return Err(self.block(&member.name, Blocker::UnreadPredecessor(error)));
             }
         }

@@ -143,6 +143,28 @@ impl Work {
         work
     }
 
+    /// For a primary that leaves: the updates with which it, its successors and the sentinels can log in to each other until
+    /// the switchover. `changes` are its differences from `heir`.
+    pub(super) fn add_peer_logins(
+        &mut self,
+        model: &Model,
+        heir: &AnyNode<'_>,
+        changes: &[Change],
+        known: &Circumstances,
+    ) {
+        let mut changes: Vec<&Change> = changes.iter().collect();
+        changes.sort_by_key(|change| apply_rank(change));
+        for change in changes {
+            let mut work = Work::default();
+            work.add(model, heir, change, known);
+            // A server without a password refuses a client that sends one.
+            let toggles_password = opens_server(change) || sets_first_password(change);
+            work.updates
+                .retain(|update| toggles_password || update.is_internal_login && !update.is_revocation());
+            self.updates.extend(work.updates);
+        }
+    }
+
     /// `changes` are the differences between a server that leaves and `heir`.
     pub(super) fn add_handover_risks(&mut self, model: &Model, heir: &AnyNode<'_>, changes: &[Change]) {
         for change in changes {

@@ -96,6 +96,13 @@ pub fn groups(model: &Model, all: &[ObservedNode<'_>]) -> Vec<Group> {
             unknown.extend(servers.unknown_to_sentinels(&sentinels, master_name));
         }
         group.unknown = with_untrusted_members(unknown, &group);
+        // Of the servers that leave, only those that others copy need the new logins.
+        for index in 0..group.members.len() {
+            let member = &group.members[index];
+            if !member.is_declared && !group.is_copied(member) {
+                group.members[index].work.updates.clear();
+            }
+        }
         group
     };
     names.into_iter().map(group).collect()
@@ -152,7 +159,9 @@ impl<'a, 'm> Servers<'a, 'm> {
         if server.node.is_none()
             && let Some(heir) = self.nodes.iter().find_map(|other| other.node)
         {
-            member.work = server.work_for_leaving(model, &heir);
+            let has_running_heir =
+                self.nodes.iter().any(|other| other.node.is_some() && other.server().is_some());
+            member.work = server.work_for_leaving(model, &heir, has_running_heir);
         }
         if let (None, Some(observed)) = (&server.node, server.state.observed()) {
             member.wanted_memory_limit = member.data.memory.limit;

@@ -51,3 +51,17 @@ fn a_running_server_does_not_restart_on_the_files_that_it_once_left() {
         assert_eq!(first_operation(&group), Operation::SetAside);
     }
 }
+
+#[test]
+fn a_leaving_primary_that_refuses_our_login_blocks_the_plan() {
+    let mut group = two_shards(["a", "b"]);
+    let leaving = &mut group.members[0];
+    leaving.is_declared = false;
+    leaving.status = Status::Unresponsive("WRONGPASS".to_owned());
+    assert_eq!(outline(&group), ["wait a"]);
+    group.members[0].refuses_us = true;
+    assert_eq!(
+        first_operation(&group),
+        Operation::Manual(Blocker::UnreadPredecessor("WRONGPASS".to_owned()))
+    );
+}
