@@ -1,5 +1,6 @@
 //! Finds out which files in a data directory belong to a node. Other servers may use it too, or have directories in it.
 
+use cachewright_model::spec::DeploymentSpec;
 use cachewright_model::{AnyNode, ReadConfig, ServerConfig};
 use cachewright_plan::DataFiles;
 use cachewright_servers::names::{
@@ -19,8 +20,6 @@ const CHECK_IDLE: &str = r#"for cwd in /proc/[0-9]*/cwd; do ! [ "$cwd" -ef "$1" 
 /// Renames a file, unless it is missing or the server has already saved under the new name.
 const RENAME_IF_NEWER: &str = r#"[ ! -e "$1" ] || [ "$2" -nt "$1" ] || mv -f "$1" "$2""#;
 const WORKING_FILES: [&str; 3] = ["redis.conf", "valkey.conf", "sentinel.conf"];
-/// In a shared data directory, the working file is in a directory with this name and the port.
-const WORK_DIR_PREFIX: &str = "cachewright-";
 /// More than the header of any snapshot.
 const HEADER_BYTES: &str = "512";
 
@@ -53,7 +52,8 @@ impl DeclaredNode<'_> {
     /// Where an earlier spec may have had its working file: with another engine, or another `data-dir-shared`.
     pub(super) fn possible_working_files(&self) -> Vec<String> {
         let Some(dir) = &self.layout.data_dir else { return Vec::new() };
-        let work_dirs = [dir.clone(), format!("{dir}/{WORK_DIR_PREFIX}{}", self.node.node.port)];
+        let work_dirs =
+            [dir.clone(), format!("{dir}/{}{}", DeploymentSpec::WORK_DIR_PREFIX, self.node.node.port)];
         work_dirs.iter().flat_map(|dir| WORKING_FILES.map(|name| format!("{dir}/{name}"))).collect()
     }
 
@@ -105,7 +105,7 @@ impl DeclaredNode<'_> {
         let working_file = rest.split([' ', '"']).next().unwrap_or(rest);
         match working_file.split_once('/') {
             None => true,
-            Some((work_dir, _)) if work_dir.starts_with(WORK_DIR_PREFIX) => {
+            Some((work_dir, _)) if work_dir.starts_with(DeploymentSpec::WORK_DIR_PREFIX) => {
                 let Some(text) = self.read(&format!("{dir}/{working_file}")) else { return true };
                 let settings = ConfDoc::parse(text);
                 let line = settings.directives().filter(|(_, line)| line.has_name(DBFILENAME)).last();

@@ -94,6 +94,9 @@ record! {
 }
 
 impl DeploymentSpec {
+    /// With the port, the name of a node's [`Self::work_dir`] in a shared data directory.
+    pub const WORK_DIR_PREFIX: &str = "cachewright-";
+
     /// Its `modules`, under either spelling.
     pub fn declared_modules(&self) -> &[Spanned<DeclaredModule>] {
         match (&self.modules, self.build_modules()) {
@@ -131,7 +134,7 @@ impl DeploymentSpec {
     /// one. Only the port names it, so that it stays when the deployment gets another name or engine.
     pub fn work_dir(&self, data_dir: &str, port: u16) -> String {
         if self.shares_data_dir() {
-            format!("{}/cachewright-{port}", data_dir.trim_end_matches('/'))
+            format!("{}/{}{port}", data_dir.trim_end_matches('/'), Self::WORK_DIR_PREFIX)
         } else {
             data_dir.to_owned()
         }
