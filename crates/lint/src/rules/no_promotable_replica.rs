@@ -21,8 +21,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let diagnostic = match &deployment.topology {
             Topology::Sentinel { .. } => check_sentinel(deployment),
             Topology::Cluster { .. } => check_cluster(deployment),
-            Topology::Standalone | Topology::Replicated { .. } => None,
+            Topology::Standalone | Topology::Replicated { .. } => continue,
         };
+        let diagnostic = diagnostic.or_else(|| check_after_failover(deployment));
         diagnostics.extend(diagnostic.map(suggest_survives_nothing));
     }
 }
@@ -94,6 +95,34 @@ fn check_cluster(deployment: &Deployment) -> Option<Diagnostic> {
     )
 }
 
+/// A failover or a rolling restart makes the initial primary a replica, and nothing hands its role back.
+fn check_after_failover(deployment: &Deployment) -> Option<Diagnostic> {
+    let name = &deployment.name.value;
+    let (setting, help) = if deployment.in_cluster() {
+        (CLUSTER_REPLICA_NO_FAILOVER, "remove `cluster-replica-no-failover` from")
+    } else {
+        (REPLICA_PRIORITY, "set a `replica-priority` above 0 for")
+    };
+    for (primary, replicas) in replication_groups(deployment) {
+        let primary = deployment.nodes.get(primary)?;
+        let replicas = replicas.iter().filter_map(|replica| deployment.nodes.get(*replica));
+        let promotable: Vec<&Node> = replicas.filter(|node| can_be_promoted(deployment, node)).collect();
+        if let [successor] = promotable[..]
+            && !can_be_promoted(deployment, primary)
+        {
+            let title =
+                format!("once `{}` is the primary, no replica of `{name}` can replace it", successor.id);
+            return Some(
+                Diagnostic::new(RULE, deployment.config_for(primary).setting_or_node_span(setting), title)
+                    .help(format!("{help} `{}`", primary.id))
+                    .note(format!("after a failover, `{}` is a replica that is never promoted", primary.id))
+                    .owned_by(name),
+            );
+        }
+    }
+    None
+}
+
 fn suggest_survives_nothing(diagnostic: Diagnostic) -> Diagnostic {
     diagnostic.help_for_spec("or write `survives = \"nothing\"` if this is intended")
 }
@@ -125,6 +154,14 @@ mod tests {
     }
 
     #[test]
+    fn the_successor_of_the_initial_primary_needs_a_replica_too() {
+        let passes = &Example::passing(super::RULE).spec;
+        let primary = "[redis.sessions.nodes.cache-a.config]\nreplica-priority = 0\n";
+        assert_eq!(check_extended(passes, primary), FOUND);
+        assert_eq!(check_extended(&passes.replace("priority = 0", "priority = 1"), primary), NONE);
+    }
+
+    #[test]
     fn clusters_without_failover_are_reported_by_shard() {
         let cluster = |more: &str| {
             rule_names(&format!(
@@ -135,8 +172,8 @@ mod tests {
         };
         assert_eq!(cluster(""), NONE);
         assert_eq!(cluster("config.cluster-replica-no-failover = true\n"), FOUND);
-        // `a-6379` is a primary, and `a-6380` a replica.
-        assert_eq!(cluster("nodes.a-6379.config.cluster-replica-no-failover = true\n"), NONE);
+        // `a-6380` is a replica, and the primary `a-6379` becomes one in a failover.
+        assert_eq!(cluster("nodes.a-6379.config.cluster-replica-no-failover = true\n"), FOUND);
         assert_eq!(cluster("nodes.a-6380.config.cluster-replica-no-failover = true\n"), FOUND);
     }
 }
