@@ -8,17 +8,18 @@ use std::path::PathBuf;
 use cachewright_diagnostic::Span;
 use cachewright_model::spec::Platform;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
-use cachewright_model::{AnyNode, Model, Origin, Topology, is_loopback};
+use cachewright_model::{AnyNode, Model, Origin, Service, Topology, is_loopback};
 use cachewright_render::{NodeLayout, sha256_hex};
 use cachewright_servers::catalog::VersionRange;
 use cachewright_servers::names::{
     ACLFILE, AUTH_FILE, BIND, BIND_SOURCE_ADDR, CLUSTER_CONFIG_FILE, DAEMON, DAEMONIZE, DIR,
-    ENABLE_LARGEPAGES, ENABLE_SASL, INCLUDE, LISTEN, LOADMODULE, LOCK_MEMORY, LOGFILE, MAXMEMORY,
+    ENABLE_LARGEPAGES, ENABLE_SASL, INCLUDE, LISTEN, LOADMODULE, LOCK_MEMORY, LOGFILE, MAXCLIENTS, MAXMEMORY,
     MEMORY_FILE, MEMORY_LIMIT, NAPI_IDS, OOM_SCORE_ADJ, PIDFILE, REPLICAOF, SLAVEOF, SUPERVISED,
     TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE,
     TLS_DH_PARAMS_FILE, TLS_KEY_FILE, UNIX_SOCKET, UNIXSOCKET, UNIXSOCKETGROUP, USER,
 };
 use cachewright_servers::value::parse_size;
+use rustix::process::{Resource, getrlimit};
 
 use super::binaries::Binaries;
 use super::credentials::{CA_FILE, CERT_FILE, KEY_FILE, SERVER_NAME, create_dir};
@@ -128,6 +129,11 @@ fn text(value: impl std::fmt::Display) -> RawValue {
 
 fn small(bytes: u64) -> u64 {
     bytes.min(SMALL_LIMIT) + bytes.saturating_sub(SMALL_LIMIT) / LIMIT_DIVISOR
+}
+
+/// The highest `maxclients` that a server accepts here. On a host, its unit raises the limit of open files, which needs root.
+fn max_clients() -> u64 {
+    getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX).saturating_sub(Service::RESERVED_FDS)
 }
 
 fn group_table<'t>(root: &'t mut RawTable, node: &AnyNode<'_>) -> Option<&'t mut RawTable> {
@@ -332,6 +338,7 @@ impl Rewriter<'_> {
             *value = match (name.as_str(), number) {
                 (MAXMEMORY, Some(bytes)) => text(small(bytes).next_multiple_of(1024)),
                 (MEMORY_LIMIT, Some(megabytes)) => text(small(megabytes.saturating_mul(MEGABYTE)) / MEGABYTE),
+                (MAXCLIENTS, Some(clients)) if clients > max_clients() => text(max_clients()),
                 (TLS_CERT_FILE | TLS_CLIENT_CERT_FILE | "ssl-chain-cert", _) => self.tls_file(CERT_FILE),
                 (TLS_KEY_FILE | TLS_CLIENT_KEY_FILE | "ssl-key", _) => self.tls_file(KEY_FILE),
                 (TLS_CA_CERT_FILE | "ssl-ca-cert", _) => self.tls_file(CA_FILE),
