@@ -13,7 +13,7 @@ use cachewright_servers::catalog::{Engine, Version};
 
 use super::fleet::Fleet;
 
-/// Both in multiples of `cluster-node-timeout`.
+/// Both in multiples of `cluster-node-timeout`. The candidate and each voter go by their own.
 const BETWEEN_CANDIDACIES: u32 = 4;
 const BETWEEN_VOTES: u32 = 2;
 const FIRST_VALKEY_WITHOUT_LIMITS: Version = Version::new(8, 1, 0);
@@ -51,7 +51,7 @@ impl Fleet<'_> {
             } else {
                 return None;
             };
-            (timeouts * self.failure_timeout(group)).checked_sub(self.link_age(group, replica)?)
+            (timeouts * self.longest_failure_timeout(group)).checked_sub(self.link_age(group, replica)?)
         };
         group.replicas_of(&primary.name).filter_map(time_left).max().unwrap_or(Duration::ZERO)
     }
@@ -59,7 +59,7 @@ impl Fleet<'_> {
     /// How long a replica that has just lost an election cannot start another.
     pub(super) fn time_after_lost_election(&self, group: &Group) -> Duration {
         if self.limits_elections(group) {
-            BETWEEN_CANDIDACIES * self.failure_timeout(group)
+            BETWEEN_CANDIDACIES * self.longest_failure_timeout(group)
         } else {
             Duration::ZERO
         }

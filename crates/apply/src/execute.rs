@@ -21,6 +21,7 @@ use cachewright_servers::names::{
     DIR, REPLICA_PRIORITY, SAVE, SHUTDOWN_ON_SIGTERM,
 };
 use cachewright_servers::text::conf::write_directive;
+use cachewright_servers::value::Value;
 
 use super::Console;
 use super::data_dir::Aside;
@@ -452,6 +453,25 @@ impl<'a> Fleet<'a> {
         Ok(())
     }
 
+    /// With the flag `safe`, a Valkey primary with slots ignores SIGTERM, and systemd would kill it without a snapshot. A plan
+    /// only restarts such a primary with the risk `downtime`. The restart brings the flag back.
+    fn allow_shutdown(&self, group: &Group, name: &str) -> Result<(), StepError> {
+        const SAFE: &str = "safe";
+        let config = self.observed(&group.name, name).and_then(ObservedNode::config);
+        let Some(Value::Flags(flags)) = config.and_then(|config| config.value(SHUTDOWN_ON_SIGTERM)) else {
+            return Ok(());
+        };
+        if !flags.contains(&SAFE) || !group.member(name).is_some_and(Member::is_primary) {
+            return Ok(());
+        }
+        let others: Vec<&str> = flags.iter().copied().filter(|flag| *flag != SAFE).collect();
+        let value = if others.is_empty() { "default".to_owned() } else { others.join(" ") };
+        Ok(self
+            .client(&group.name, name)?
+            .command(&["CONFIG", "SET", SHUTDOWN_ON_SIGTERM, &value])
+            .map(drop)?)
+    }
+
     /// Gives a node its [`Self::seed`], unless it already runs on its working file, which has more than a seed would.
     fn write_seed(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
         let server = self.observed(&node.node.group_dir(), &node.node.id().0);
@@ -488,6 +508,7 @@ impl<'a> Fleet<'a> {
         if group.member(name).is_some_and(has_wrong_offset) {
             self.keep_skipped_writes_out_of_snapshot(group, node, host)?;
         }
+        self.allow_shutdown(group, name)?;
         let unit = &node.layout.unit;
         Ok(self.watch_stop(group, name, console, || host.start(unit, replaces, Some(deadline)))?)
     }

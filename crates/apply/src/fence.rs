@@ -256,11 +256,20 @@ impl Fleet<'_> {
     }
 
     /// How long a primary must be silent before it is replaced: `cluster-node-timeout` or `down-after-milliseconds`.
+    /// Nodes can have different ones, and this is the shortest.
     pub(super) fn failure_timeout(&self, group: &Group) -> Duration {
+        self.failure_timeouts(group).into_iter().min().unwrap_or(DEFAULT_FAILURE_TIMEOUT)
+    }
+
+    pub(super) fn longest_failure_timeout(&self, group: &Group) -> Duration {
+        self.failure_timeouts(group).into_iter().max().unwrap_or(DEFAULT_FAILURE_TIMEOUT)
+    }
+
+    fn failure_timeouts(&self, group: &Group) -> Vec<Duration> {
         let servers = self.observed.iter().filter(|server| group.is_cluster() && server.group == group.name);
         let of_cluster = servers.filter_map(|server| server.config()?.number_as(CLUSTER_NODE_TIMEOUT));
         let of_sentinels = self.views(group).into_iter().filter_map(|(_, view)| view.down_after_milliseconds);
-        let shortest = of_cluster.chain(of_sentinels).min();
-        shortest.map_or(DEFAULT_FAILURE_TIMEOUT, Duration::from_millis).max(MIN_FAILURE_TIMEOUT)
+        let timeouts = of_cluster.chain(of_sentinels).map(Duration::from_millis);
+        timeouts.map(|timeout| timeout.max(MIN_FAILURE_TIMEOUT)).collect()
     }
 }

@@ -96,6 +96,7 @@ impl<'m> Specs<'m> {
             is_selected: true,
             has_unit: true,
             priority: Member::declared(old).wanted_priority,
+            min_replicas: Member::declared(old).min_replicas,
             can_hand_over: old.target().versions.last >= HANDOVER_SINCE,
             data: Data { has_keys: !old.deployment.is_sentinel(), ..Data::default() },
             ..Member::default()

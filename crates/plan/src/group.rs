@@ -6,7 +6,7 @@ use cachewright_live::{Contender, Link, Role, choose_primary};
 use cachewright_model::peers::Address;
 use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT, Shard, Slots, Topology, sentinels_dir};
 use cachewright_servers::names::{
-    MAXMEMORY, MAXMEMORY_POLICY, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY,
+    IMPORT_MODE, MAXMEMORY, MAXMEMORY_POLICY, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY,
     REPLICA_READ_ONLY,
 };
 
@@ -84,7 +84,7 @@ pub struct Member {
     /// `replica-priority` on the server, and in the spec.
     pub priority: u32,
     pub wanted_priority: u32,
-    /// `min-replicas-to-write` in the spec.
+    /// `min-replicas-to-write`: as in the spec, or else as on the server.
     pub min_replicas: u32,
     /// `maxmemory` in bytes, and `maxmemory-policy`: as in the spec, or else as on the server. 0 means no limit.
     pub wanted_memory_limit: u64,
@@ -257,9 +257,13 @@ impl Member {
             wanted_priority: number(REPLICA_PRIORITY).unwrap_or_default(),
             min_replicas: number(MIN_REPLICAS_TO_WRITE).unwrap_or_default(),
             wanted_memory_limit: node.config().and_then(|config| config.bytes(MAXMEMORY)).unwrap_or(0),
-            evictable: Evictable::from_policy(
-                node.config().and_then(|config| config.enum_value(MAXMEMORY_POLICY)),
-            ),
+            evictable: match node.config() {
+                // Valkey then acts as with `noeviction` (`performEvictions` in evict.c).
+                Some(config) if config.bool_equals(IMPORT_MODE, true) => Evictable::Nothing,
+                config => {
+                    Evictable::from_policy(config.and_then(|config| config.enum_value(MAXMEMORY_POLICY)))
+                }
+            },
             ..Member::default()
         }
     }

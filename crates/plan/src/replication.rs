@@ -221,7 +221,11 @@ impl Planner<'_> {
         let Some(primary) = self.group.primary().filter(|primary| !primary.is_declared).cloned() else {
             return;
         };
-        match self.successor(&primary.name) {
+        // If Sentinel may promote no replica, the spec still names one server as the primary.
+        let is_initial = |replica: &&Member| matches!(&self.group.kind, GroupKind::Replicated { initial_primary } if *initial_primary == replica.name);
+        let initial =
+            self.group.replicas_of(&primary.name).find(is_initial).map(|replica| replica.name.clone());
+        match self.successor(&primary.name).or(initial) {
             Some(to) => self.switch_over(Phase::Reshape, &primary, &to, false),
             None => _ = self.block(&primary.name, Blocker::NoSuccessor),
         }

@@ -115,8 +115,8 @@ impl Planner<'_> {
             risks.push(Warning::new(Risk::Downtime, ONLY_SERVER_RESTARTS));
         }
         // The count includes this replica, so one fewer is left while it restarts.
-        if let Some(primary) = member.primary()
-            && self.group.replicas_of(primary).count() <= member.min_replicas as usize
+        if let Some(primary) = member.primary().and_then(|name| self.group.member(name))
+            && self.group.replicas_of(&primary.name).count() <= primary.min_replicas as usize
         {
             risks.push(Warning::new(
                 Risk::Downtime,

@@ -10,7 +10,7 @@ use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT};
 use cachewright_render::NodeLayout;
 use cachewright_servers::names::{
-    CLUSTER_DATABASES, DIR, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY,
+    CLUSTER_DATABASES, DIR, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY,
 };
 
 use super::unknown::{untrusted_member, with_untrusted_members};
@@ -164,6 +164,8 @@ impl<'a, 'm> Servers<'a, 'm> {
             member.work = server.work_for_leaving(model, &heir, has_running_heir);
         }
         if let (None, Some(observed)) = (&server.node, server.state.observed()) {
+            member.min_replicas =
+                server.config().and_then(|config| config.number_as(MIN_REPLICAS_TO_WRITE)).unwrap_or(0);
             member.wanted_memory_limit = member.data.memory.limit;
             member.evictable = Evictable::from_policy(observed.eviction_policy.as_deref());
         }

@@ -5,7 +5,9 @@ use cachewright_live::{Instance, Monitored, MonitoredPeers, NodeState, ObservedS
 use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, SettingValue};
 use cachewright_servers::catalog::sentinel::directive;
-use cachewright_servers::names::{AUTH_PASS, AUTH_USER, DENY_SCRIPTS_RECONFIG, REPLICA_ANNOUNCED};
+use cachewright_servers::names::{
+    AUTH_PASS, AUTH_USER, DENY_SCRIPTS_RECONFIG, PARALLEL_SYNCS, REPLICA_ANNOUNCED,
+};
 use cachewright_servers::text::conf::quote_conf;
 use cachewright_servers::value::Value;
 
@@ -369,6 +371,12 @@ pub fn monitor_commands(
     for setting in monitor.settings.list() {
         let facts = facts(&setting.name);
         let Some(option) = facts.and_then(|facts| facts.sentinel_set) else { continue };
+        // `SENTINEL SET` refuses this, but a file may have it. So it remains a difference until the sentinel restarts.
+        let is_below_one =
+            setting.first_arg().and_then(|text| text.parse::<i64>().ok()).is_some_and(|number| number < 1);
+        if setting.name == PARALLEL_SYNCS && is_below_one {
+            continue;
+        }
         if let Some(secret) = setting.secret() {
             commands.push(set(option).password("", secret));
         } else if scripts_allowed(sentinel_set, sentinel)
