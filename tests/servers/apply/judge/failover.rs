@@ -33,7 +33,7 @@ pub(super) fn is_possible(fleet: &Fleet) -> bool {
         let name = fleet.draft.master_name();
         return fleet.sentinels.iter().all(|address| sentinel_is_ready(&access, address, name));
     }
-    let access = fleet.access("admin");
+    let access = fleet.admin_access();
     let is_ready = |address: &String| {
         query::<String>(&access, address, &["CLUSTER", "NODES"]).is_some_and(|nodes| cluster_is_ready(&nodes))
     };
@@ -68,7 +68,7 @@ fn cluster_is_ready(nodes: &str) -> bool {
 
 /// Kills a primary, and returns whether a replica takes its place.
 pub(super) fn happens(fleet: &Fleet) -> bool {
-    let access = fleet.access("admin");
+    let access = fleet.admin_access();
     let primaries = || -> Vec<i32> {
         let infos =
             fleet.servers.values().filter_map(|address| query::<InfoDict>(&access, address, &["INFO"]));

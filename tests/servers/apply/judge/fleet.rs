@@ -178,6 +178,23 @@ impl Fleet {
         self.access_to(self.draft.cache(), user, secret)
     }
 
+    /// If an edit has disabled `admin` or taken its permissions, `up` has added another.
+    pub(super) fn admin_access(&self) -> Access {
+        const SPARE_SECRET: &str = "LOCAL_ADMIN_PASSWORD";
+        let access = self.access("admin");
+        let is_admin_on = |address: &String| {
+            let server = access.connect(address, true);
+            server
+                .and_then(|mut server| redis::cmd("CONFIG").arg("GET").arg("port").exec(&mut server))
+                .is_ok()
+        };
+        let has_spare = self.dir.path().join("site/secrets").join(SPARE_SECRET).exists();
+        if has_spare && !self.servers.values().any(is_admin_on) {
+            return self.access_to(self.draft.cache(), "local-admin", Some(SPARE_SECRET));
+        }
+        access
+    }
+
     pub(super) fn sentinel_access(&self) -> Option<Access> {
         let sentinels = self.draft.sentinels()?;
         Some(self.access_to(sentinels, "default", sentinels["config"]["requirepass"]["env"].as_str()))
@@ -206,7 +223,7 @@ impl Fleet {
     }
 
     pub(super) fn is_nearly_full(&self) -> bool {
-        let access = self.access("admin");
+        let access = self.admin_access();
         let is_full = |address: &String| {
             let mut server = access.connect(address, true).ok()?;
             let info: redis::InfoDict = redis::cmd("INFO").arg("memory").query(&mut server).ok()?;

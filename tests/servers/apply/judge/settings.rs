@@ -21,11 +21,16 @@ static TARGETS: LazyLock<BTreeMap<String, Target>> =
     LazyLock::new(|| servers().into_iter().map(|server| (server.to_string(), target(server))).collect());
 
 /// The settings, or single values of them, that are never used, and why. `values` leaves out more, also with reasons.
-const EXCLUDED: [(&str, &str); 5] = [
+const EXCLUDED: [(&str, &str); 7] = [
     ("cluster-node-timeout = 0", "the nodes would take each other for dead at once"),
     ("protocol = \"binary\"", "`drift` cannot read such a memcached, as its documentation says"),
     ("key-load-delay", "exists to make a server slow in tests"),
     ("rdb-key-save-delay", "exists to make a server slow in tests"),
+    (
+        "drop_privileges",
+        "Debian builds memcached without it, so `apply` rightly reports that it could not check it",
+    ),
+    ("no_drop_privileges", "the same"),
     ("enable-ssl", "the client for memcached has no TLS"),
 ];
 
