@@ -61,7 +61,9 @@ impl Probe<'_> {
         ways: &[ConnectOptions],
         host: Option<&dyn Host>,
     ) -> Result<Reading, HostError> {
-        let (mut first_error, mut closed_ports) = (None, Vec::new());
+        let mut first_error = None;
+        let mut closed_ports = Vec::new();
+        let mut partial_reading = None;
         for way in ways {
             let tunnel = || match host {
                 Some(host) => Ok(host.tunnel(&way.address)?.map(Tunnel::Socket)),
@@ -83,6 +85,10 @@ impl Probe<'_> {
                 state = self.query(node, &options);
             }
             match state {
+                // The user may have lost its permissions, and another one may still have them.
+                Ok(NodeState::Server(server)) if server.settings_error.is_some() => {
+                    partial_reading.get_or_insert((NodeState::Server(server), Some(options)));
+                }
                 Ok(state) => return Ok((state, Some(options))),
                 Err(error) if matches!(error.kind(), ErrorKind::WrongPassword | ErrorKind::Forbidden) => {
                     // A refused login says more than a closed port, because it shows that the server runs.
@@ -101,7 +107,8 @@ impl Probe<'_> {
                 Err(error) => return Ok((NodeState::Unknown(error), None)),
             }
         }
-        Ok((NodeState::Unknown(first_error.unwrap_or(cachewright_live::Error::NoAuth)), None))
+        let error = first_error.unwrap_or(cachewright_live::Error::NoAuth);
+        Ok(partial_reading.unwrap_or((NodeState::Unknown(error), None)))
     }
 
     fn query(
