@@ -200,6 +200,7 @@ impl<'m> Specs<'m> {
         let view = (Group::monitor(self.old, &group.name) == Some((set.clone(), master_name))).then(|| {
             SentinelView {
                 primary: group.primary().map(|primary| primary.name.clone()),
+                has_quorum: true,
                 has_stale: sentinels().chain(&group.members).any(|member| !member.is_declared),
                 ..SentinelView::default()
             }

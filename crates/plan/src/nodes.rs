@@ -21,7 +21,12 @@ impl Planner<'_> {
             let mut outcome = Ok(());
             for member in self.members(|member| member.is_selected) {
                 for blocker in member.work.blockers {
-                    outcome = Err(self.block(&member.name, blocker));
+                    // Only `diff` has this one. `apply` does not see such a server, and takes all other steps.
+                    let ends_plan = blocker != Blocker::HostRemoved;
+                    let end = self.block(&member.name, blocker);
+                    if ends_plan {
+                        outcome = Err(end);
+                    }
                 }
             }
             outcome?;

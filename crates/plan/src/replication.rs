@@ -5,7 +5,7 @@ use cachewright_live::{Link, Role};
 use cachewright_model::peers::Address;
 
 use super::group::{Group, GroupKind, Member, SentinelView, Status, Watcher};
-use super::step::{Blocker, Operation, Phase, Warning};
+use super::step::{Blocker, Operation, Phase, Step, Warning};
 use super::{Condition, Goal, Planner, Unpredictable};
 
 impl Group {
@@ -26,6 +26,17 @@ impl Group {
         Some((address, self.views().filter_map(|view| view.epoch).max()? + 1))
     }
 
+    /// The sentinels that reach all of the spec, and still lack a majority, because they also count those that leave. Those
+    /// refuse them if the edit changes their password too.
+    fn outvoted_watchers(&self) -> Vec<String> {
+        if self.check(&[Condition::Discovered], &[]).is_err() {
+            return Vec::new();
+        }
+        let is_outvoted =
+            |watcher: &&Watcher| watcher.view.as_ref().is_some_and(|view| view.has_stale && !view.has_quorum);
+        self.watchers.iter().filter(is_outvoted).map(|watcher| watcher.name.clone()).collect()
+    }
+
     /// The target of a switchover whose primary died after it had told the sentinels. They only replace it with another
     /// replica, and there may be none.
     fn announced_replica(&self) -> Option<&Member> {
@@ -35,6 +46,27 @@ impl Group {
         let offset = target.data.offset?;
         let is_newest = self.running().all(|member| member.data.offset.is_some_and(|other| other <= offset));
         (is_agreed && is_orphan && is_newest).then_some(target)
+    }
+}
+
+/// Restarts and switchovers wait for a majority of the sentinels. If those that leave prevent one, they go first.
+pub(super) fn restore_majorities_first(groups: &[Group], steps: &mut [Step]) {
+    let is_sentinel_set =
+        |name: &str| groups.iter().any(|group| group.name == name && group.kind == GroupKind::Sentinels);
+    for group in groups {
+        let outvoted = group.outvoted_watchers();
+        if outvoted.is_empty() {
+            continue;
+        }
+        for step in steps.iter_mut() {
+            match step.operation {
+                Operation::Remove if is_sentinel_set(&step.group) => step.phase = Phase::RemoveSentinels,
+                Operation::ResetSentinel if step.group == group.name && outvoted.contains(&step.nodes[0]) => {
+                    step.phase = Phase::ForgetSentinels;
+                }
+                _ => {}
+            }
+        }
     }
 }
 

@@ -25,7 +25,9 @@ impl Group {
                 self.serves_all_keys() || !member.is_primary() && self.running().any(Member::is_primary)
             }
             GroupKind::Cluster(_) => member.cluster.is_none() && self.serves_all_keys(),
-            GroupKind::Sentinels | GroupKind::Memcached => false,
+            // A new sentinel starts with the current primary.
+            GroupKind::Sentinels => true,
+            GroupKind::Memcached => false,
         }
     }
 }
@@ -37,7 +39,7 @@ impl Planner<'_> {
             member.is_selected && member.has_abandoned_files && self.group.has_outdated_files(member)
         });
         let mut risks = Vec::new();
-        if !self.group.serves_all_keys() {
+        if self.group.kind != GroupKind::Sentinels && !self.group.serves_all_keys() {
             let reason = "no running server has keys, so these files may be the last copy, and the server starts without them";
             risks.push(Warning::new(Risk::DataLoss, reason));
         }

@@ -341,6 +341,9 @@ pub(super) enum Phase {
     Revoke,
     /// For a primary whose replica is being replaced.
     InstallWhenSynchronized,
+    /// Only if sentinels that leave keep the others from a majority, for which the next phases would wait.
+    RemoveSentinels,
+    ForgetSentinels,
     /// Before `Reshape`, because an old version may be unable to load keys from a new one.
     Restart,
     Reshape,

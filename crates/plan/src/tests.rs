@@ -357,7 +357,7 @@ fn restarting_a_required_replica_is_downtime() {
     let mut group = replicated();
     group.members[2].work.restart.push(RestartReason::Startup);
     for (min_replicas, expected) in [(1, "restart c"), (2, "restart c !downtime")] {
-        group.members[2].min_replicas = min_replicas;
+        group.members[0].min_replicas = min_replicas;
         assert_eq!(outline(&group), [expected]);
     }
 }

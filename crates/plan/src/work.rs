@@ -14,8 +14,10 @@ use cachewright_model::{AnyNode, Model, NodeKind, Topology};
 use cachewright_servers::catalog::{Release, Target, VersionRange};
 use cachewright_servers::names::{
     APPENDDIRNAME, APPENDFILENAME, APPENDONLY, BIND, BIND_SOURCE_ADDR, CLUSTER_ENABLED, DBFILENAME, DIR,
-    MAXCLIENTS, PROTECTED_MODE, REPLICA_PRIORITY, REPLICAOF, REQUIREPASS, SAVE, TLS_CLUSTER, TLS_REPLICATION,
+    MAXCLIENTS, PROTECTED_MODE, REPLICA_PRIORITY, REPLICAOF, REQUIREPASS, SAVE, SLAVEOF, TLS_CLUSTER,
+    TLS_REPLICATION,
 };
+use cachewright_servers::text::acl::AclRule;
 
 use super::migration::MIGRATION_SETTINGS;
 use super::step::{Blocker, Phase, Warning};
@@ -418,8 +420,10 @@ fn precedes_restart(
     {
         return true;
     }
+    let enables_peers = is_internal_login && makes_user_fit_for_peers(change);
     // A server that fails to start gets its previous files back, and then needs the old logins.
     if phase == Phase::Revoke
+        && !enables_peers
         && (is_internal_login || is_default_login(&change.subject) || removes_user(change))
     {
         return false;
@@ -436,16 +440,26 @@ fn precedes_restart(
                     &Target { engine: release.engine, versions, catalog, ..*node.target() },
                 )
             };
-            (is_new_login || is_declared_setting && from.engine == to.engine)
+            (is_new_login || enables_peers || is_declared_setting && from.engine == to.engine)
                 && [from, to].into_iter().all(is_accepted)
         }
         // The other unit has its own user, and its own limit of open files.
         RestartReason::Takeover(_) => {
             is_new_login
+                || enables_peers
                 || is_declared_setting && setting != MAXCLIENTS && !is_about_listeners(&change.subject)
         }
         _ => true,
     })
+}
+
+/// Whether an existing user is turned on, or gains what a replica or a sentinel needs. Other gains may only come from how
+/// the next version reads its rules, and no update would end that difference.
+fn makes_user_fit_for_peers(change: &Change) -> bool {
+    let Some(access) = &change.access else { return false };
+    let is_for_peers =
+        |rule: &AclRule| matches!(rule, AclRule::Command { name, .. } if name == "psync" || name == SLAVEOF);
+    access.enabled == Some(true) || access.gained.iter().any(is_for_peers)
 }
 
 fn is_default_login(subject: &Subject) -> bool {

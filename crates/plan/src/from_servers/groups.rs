@@ -270,7 +270,14 @@ impl<'a, 'm> Servers<'a, 'm> {
             });
             lines[index] = Some(node);
             // Without a unit to look at, only the cluster can say that it is down.
-            if !node.is_reachable() && !group.members[index].is_declared && !group.members[index].has_unit {
+            // It may not have noticed yet that a server with another ID has taken its address.
+            let is_replaced = self
+                .set
+                .at(reporter, &node.address())
+                .and_then(|server| server.observed?.cluster_nodes())
+                .is_some();
+            let is_down = !node.is_reachable() || is_replaced && member.is_none();
+            if is_down && !group.members[index].is_declared && !group.members[index].has_unit {
                 group.members[index].status = Status::Stopped;
             }
         }

@@ -219,3 +219,14 @@ fn the_host_shows_reasons_for_a_restart_that_the_server_does_not() {
         assert_eq!(memcached(Error::Unsupported(String::new()), on_host).work.restart, [reason]);
     }
 }
+
+#[test]
+fn a_host_that_leaves_the_spec_hides_no_other_step() {
+    let old = SPEC
+        .replace("hosts = [\"a\"] }", "hosts = [\"a\", \"c\"] }")
+        .replace("hosts = { ", "hosts = { c.address = \"10.0.0.3\", ");
+    let new = SPEC.replace("hosts = [\"a\"] }", "hosts = [\"a\"], config.threads = 2 }");
+    let steps = between(&old, &new);
+    let operations: Vec<&str> = steps.iter().map(|step| step.operation.name()).collect();
+    assert_eq!(operations, ["manual", "install", "restart", "remove"]);
+}
