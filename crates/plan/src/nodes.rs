@@ -214,25 +214,32 @@ impl Planner<'_> {
 
     fn remove_units(&mut self) {
         for member in self.members(|member| !member.is_declared && member.has_unit) {
-            let mut risks = Vec::from_iter(self.loss_by_removal(&member));
-            risks.extend(member.work.removal_risks.clone());
-            if self.group.kind == GroupKind::Standalone && member.is_primary() {
-                // Its clients may go to any of the others.
-                for risk in member.work.handover_risks.values().flatten() {
-                    if !risks.contains(risk) {
-                        risks.push(risk.clone());
-                    }
+            self.remove_unit(Phase::Remove, member);
+        }
+    }
+
+    pub(super) fn remove_unit(&mut self, phase: Phase, member: Member) {
+        let mut risks = Vec::from_iter(self.loss_by_removal(&member));
+        risks.extend(member.work.removal_risks.clone());
+        if self.group.kind == GroupKind::Standalone && member.is_primary() {
+            // Its clients may go to any of the others.
+            for risk in member.work.handover_risks.values().flatten() {
+                if !risks.contains(risk) {
+                    risks.push(risk.clone());
                 }
             }
-            if member.status == Status::Stopped {
-                self.add(Phase::Remove, [member.name], Operation::Remove).risks(risks);
-                continue;
-            }
-            let reason = "clients that use its address can no longer connect";
-            risks.insert(0, Warning::new(Risk::Removal, reason));
-            self.add_disruptive(Phase::Remove, &member.name, Operation::Remove).risks(risks);
-            self.simulate(&member.name, |member| member.status = Status::Stopped);
         }
+        if member.status == Status::Stopped {
+            self.add(phase, [member.name], Operation::Remove).risks(risks);
+            return;
+        }
+        let reason = "clients that use its address can no longer connect";
+        risks.insert(0, Warning::new(Risk::Removal, reason));
+        self.add_disruptive(phase, &member.name, Operation::Remove).risks(risks);
+        self.simulate(&member.name, |member| {
+            member.status = Status::Stopped;
+            member.has_unit = false;
+        });
     }
 
     /// In a set or a cluster, a server normally only leaves once others have its keys. A standalone server at a new

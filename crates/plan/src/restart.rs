@@ -109,6 +109,15 @@ impl Planner<'_> {
             self.block(name, Blocker::NoSuccessor);
         }
 
+        // In another directory it is a new node, which cannot get the slots of the old one while that has a replica.
+        if is_only_copy && self.group.is_cluster() && !member.keeps_data_dir {
+            let is_leaving = |replica: &&Member| !is_staying(replica) && replica.is_selected;
+            let leaving: Vec<Member> = self.group.replicas_of(name).filter(is_leaving).cloned().collect();
+            for replica in leaving {
+                self.remove_unit(Phase::Restart, replica);
+            }
+        }
+
         let mut risks = member.work.restart_risks.clone();
         // Clients of memcached treat a missing server as a miss.
         if is_only_copy && self.group.kind != GroupKind::Memcached {

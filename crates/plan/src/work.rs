@@ -108,7 +108,7 @@ impl Work {
         let mut work = Work::default();
         let mut changes: Vec<&Change> = changes.iter().collect();
         changes.sort_by_key(|change| apply_rank(change));
-        for change in changes {
+        for change in &changes {
             work.add(model, node, change, &known);
         }
         for reason in known.restart {
@@ -117,6 +117,12 @@ impl Work {
                 work.restart_risks.extend(users::upgrade_changes(node, [from, to]).iter().flat_map(warnings));
             }
             work.add_restart(node, reason, known.loads_data);
+        }
+        // The files that it leaves behind should stay as the previous spec wrote them, because that is the way back.
+        if node.deployment.is_standalone() && changes.iter().any(|change| change.is_setting(DIR)) {
+            for update in work.updates.iter_mut().filter(|update| update.is_persistence()) {
+                update.precedes_restart = false;
+            }
         }
         if !work.restart.is_empty() {
             work.defer_to_restart();
@@ -373,7 +379,7 @@ impl Work {
 
     /// Whether the server gets the persistence of the spec before it restarts.
     pub(super) fn changes_persistence(&self) -> bool {
-        self.updates.iter().any(|update| matches!(&update.subject, Subject::Setting(name) if PERSISTENCE.contains(&name.as_str())))
+        self.updates.iter().any(Update::is_persistence)
     }
 }
 
@@ -524,6 +530,10 @@ impl Update {
             precedes_restart: true,
             ..self.clone()
         })
+    }
+
+    fn is_persistence(&self) -> bool {
+        matches!(&self.subject, Subject::Setting(name) if PERSISTENCE.contains(&name.as_str()))
     }
 
     /// Whether it turns protected mode on.
