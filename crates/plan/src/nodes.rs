@@ -60,8 +60,8 @@ impl Planner<'_> {
         if !self.group.has_roles() || self.group.serves_all_keys() {
             return Ok(());
         }
-        // The planner waits for a server that others report as their primary, or as the owner of slots. No wait helps if that
-        // refuses our login.
+        // The planner waits for a server that others report as their primary, or as the owner of slots. No wait helps if the
+        // server refuses our login.
         let may_wait = self.group.running().any(|member| member.data.has_keys);
         for member in self.members(|member| !member.is_declared && member.data.has_keys) {
             if let Status::Unresponsive(error) = member.status

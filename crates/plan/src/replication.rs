@@ -26,8 +26,8 @@ impl Group {
         Some((address, self.views().filter_map(|view| view.epoch).max()? + 1))
     }
 
-    /// The sentinels that reach all of the spec, and still lack a majority, because they also count those that leave. Those
-    /// refuse them if the edit changes their password too.
+    /// The sentinels that reach every node of the spec, and still lack a majority. They also count the sentinels that leave,
+    /// which refuse their login if the edit changes the sentinels' password too.
     fn outvoted_watchers(&self) -> Vec<String> {
         if self.check(&[Condition::Discovered], &[]).is_err() {
             return Vec::new();
@@ -253,11 +253,15 @@ impl Planner<'_> {
         let Some(primary) = self.group.primary().filter(|primary| !primary.is_declared).cloned() else {
             return;
         };
+        let mut successor = self.successor(&primary.name);
         // If Sentinel may promote no replica, the spec still names one server as the primary.
-        let is_initial = |replica: &&Member| matches!(&self.group.kind, GroupKind::Replicated { initial_primary } if *initial_primary == replica.name);
-        let initial =
-            self.group.replicas_of(&primary.name).find(is_initial).map(|replica| replica.name.clone());
-        match self.successor(&primary.name).or(initial) {
+        if successor.is_none()
+            && let GroupKind::Replicated { initial_primary } = &self.group.kind
+            && self.group.replicas_of(&primary.name).any(|replica| replica.name == *initial_primary)
+        {
+            successor = Some(initial_primary.clone());
+        }
+        match successor {
             Some(to) => self.switch_over(Phase::Reshape, &primary, &to, false),
             None => _ = self.block(&primary.name, Blocker::NoSuccessor),
         }

@@ -118,7 +118,7 @@ impl Work {
             }
             work.add_restart(node, reason, known.loads_data);
         }
-        // The files that it leaves behind should stay as the previous spec wrote them, because that is the way back.
+        // The previous spec can only use the old directory again if its files stay as that spec wrote them.
         if node.deployment.is_standalone() && changes.iter().any(|change| change.is_setting(DIR)) {
             for update in work.updates.iter_mut().filter(|update| update.is_persistence()) {
                 update.precedes_restart = false;
