@@ -10,7 +10,7 @@ use cachewright_servers::names::MAXMEMORY;
 
 use super::group::{Group, Member};
 use super::step::{Blocker, Operation, Phase, Step, Transfer, Warning};
-use super::{Condition, Planner, Unpredictable, report};
+use super::{Condition, Goal, Planner, Unpredictable, report};
 
 /// What a new node needs for its connections once slots arrive. It tells each peer about each slot, and Redis 6.2 never
 /// shrinks those buffers. Measured there with seven peers.
@@ -320,6 +320,10 @@ impl Planner<'_> {
         let size = keys.bytes;
         let room = target.room(source);
         let mut risks = Vec::new();
+        if *self.goal == Goal::Everything {
+            // The clients of a server that leaves follow its slots.
+            risks.extend(source.work.handover_risks.get(to).cloned().unwrap_or_default());
+        }
         let must_stay = size - target.evictable.share_of(keys);
         if must_stay > target.room_after_evicting(self.group.evictable_bytes(target), source) {
             // The plan goes on, so that it names every target that is too small.
