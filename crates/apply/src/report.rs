@@ -120,7 +120,7 @@ pub fn error(error: &Error, invocation: &Invocation<'_>, options: HumanOptions) 
 /// `refusal` and `is_running` are those of [`Error::DidNotStart`].
 fn failed_start(node: &str, refusal: Option<&str>, is_running: bool) -> String {
     let cause = match refusal {
-        Some(refusal) => format!("locked `apply` out after its restart ({})", first_sentence(refusal)),
+        Some(refusal) => format!("locked `apply` out when it started ({})", first_sentence(refusal)),
         None => "did not start".to_owned(),
     };
     let outcome = if is_running { "it runs again with its previous files" } else { "it is down" };

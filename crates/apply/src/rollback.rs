@@ -196,6 +196,22 @@ impl Fleet<'_> {
         self.known_secrets.mask(format!("{}\n{path}:\n{end}", unit_log.trim_end()))
     }
 
+    /// Removes the new servers of a step that refuse us. Every later run would wait for them, even with a corrected spec.
+    fn remove_locked_nodes(&self, step: &Step) -> Vec<HostProblem> {
+        let mut problems = Vec::new();
+        let Some(group) = self.group(&step.group) else { return problems };
+        for member in
+            group.members.iter().filter(|member| member.refuses_us && step.nodes.contains(&member.name))
+        {
+            let Ok((node, host)) = self.on_host(&group.name, &member.name) else { continue };
+            let deadline = host.deadline(self.failure_timeout(group));
+            if let Err(error) = deadline.and_then(|deadline| host.remove(&node.layout.unit, deadline)) {
+                problems.push(self.problem(node, error.to_string()));
+            }
+        }
+        problems
+    }
+
     /// Restores the files of all nodes after `name` has stopped right after its start, and starts that one as it was.
     pub(super) fn roll_back(&self, step: &Step, name: &str) -> Rollback {
         let failed = self.declared(&step.group, name).and_then(|node| Some((node, node.host.as_deref()?)));
@@ -211,6 +227,10 @@ impl Fleet<'_> {
                 Some(Err(error)) => problems.push(self.problem(node, error.to_string())),
                 Some(Ok(false)) | None => {}
             }
+        }
+
+        if step.is_first_start {
+            problems.extend(self.remove_locked_nodes(step));
         }
 
         let has_previous_files = restored.contains(&failed_name);

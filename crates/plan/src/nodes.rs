@@ -153,12 +153,14 @@ impl Planner<'_> {
             // replicas start. If some servers have run before, one of them may be the primary instead.
             let first: Vec<String> =
                 new.extract_if(.., |name| *name == initial_primary && old.is_empty()).collect();
-            self.add(phase, first, Operation::Start).until(&[Condition::Responds]);
+            self.add(phase, first, Operation::Start).until(&[Condition::Responds]).is_first_start = true;
             self.simulate(&initial_primary, |member| member.status = Status::Running);
             primary = Some(initial_primary);
         }
         let transfer = primary.as_ref().and_then(|primary| self.group.full_sync(primary, new.len()));
-        self.add(phase, &new, Operation::Start).until(&[Condition::Responds]).transfer = transfer;
+        let step = self.add(phase, &new, Operation::Start).until(&[Condition::Responds]);
+        step.is_first_start = true;
+        step.transfer = transfer;
         for name in new {
             self.simulate(&name, |member| member.status = Status::Running);
             if let Some(primary) = &primary {

@@ -28,6 +28,8 @@ pub struct Step {
     pub transfer: Option<Transfer>,
     /// Whether `failover` is the way around it.
     pub is_avoided_by_failover: bool,
+    /// Whether it starts servers that are new, and so have no data of their own.
+    pub is_first_start: bool,
     pub(super) phase: Phase,
 }
 
@@ -367,6 +369,7 @@ impl Step {
             note: None,
             transfer: None,
             is_avoided_by_failover: false,
+            is_first_start: false,
             phase: Phase::LeftOver,
         }
     }

@@ -177,7 +177,7 @@ fn a_sentinel_that_locks_everyone_out_after_its_restart_gets_its_previous_files_
     fleet.succeed("up");
     fleet.write_spec(&sentinel_set("config.protected-mode = true", OPEN));
     let run = fleet.run("apply --local --yes --accept=lockout --wait=10s");
-    assert_refused(&run, "sentinels-main/a locked `apply` out after its restart");
+    assert_refused(&run, "sentinels-main/a locked `apply` out when it started");
     assert_refused(&run, "it runs again with its previous files");
     assert_eq!(fleet.apply(&sentinel_set("", OPEN), "exposure").lines().last(), Some("nothing to do"));
 }

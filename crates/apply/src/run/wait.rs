@@ -112,11 +112,11 @@ impl<B: Backend> Run<'_, B> {
                     return Err(self.roll_back(step, &node, None));
                 }
                 Err(reason) => match self.pause(&step.group, reason) {
-                    // A restart has closed the old connection, so only the previous files can undo a lockout.
+                    // There is no open connection that could undo this lockout.
                     Err(Error::TimedOut {
                         reason: Unmet { node, problem: Problem::Unresponsive(refusal) },
                         ..
-                    }) if self.refuses_since_restart(step, &node) => {
+                    }) if self.refuses_since_start(step, &node) => {
                         return Err(self.roll_back(step, &node, Some(refusal)));
                     }
                     result => result?,
@@ -125,9 +125,10 @@ impl<B: Backend> Run<'_, B> {
         }
     }
 
-    fn refuses_since_restart(&self, step: &Step, name: &str) -> bool {
+    fn refuses_since_start(&self, step: &Step, name: &str) -> bool {
         let member = self.group(&step.group).and_then(|group| group.member(name));
-        matches!(step.operation, Operation::Restart(_)) && member.is_some_and(|member| member.refuses_us)
+        let can_undo = matches!(step.operation, Operation::Restart(_)) || step.is_first_start;
+        can_undo && member.is_some_and(|member| member.refuses_us)
     }
 
     /// For a node that has stopped right after its start, or that gives this `refusal` since.
