@@ -3,8 +3,9 @@
 use cachewright_model::spec::DeploymentSpec;
 use cachewright_model::{AnyNode, ReadConfig, ServerConfig};
 use cachewright_plan::DataFiles;
+use cachewright_servers::catalog::minor;
 use cachewright_servers::names::{
-    APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, DBFILENAME, DIR,
+    APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, DBFILENAME, DIR, RDB_VERSION_CHECK,
 };
 use cachewright_servers::text::conf::ConfDoc;
 
@@ -135,11 +136,27 @@ impl DeclaredNode<'_> {
 
     /// The replication offset of the snapshot that it will load. `None` with an AOF, which has none.
     pub(super) fn snapshot_offset(&self, host: &dyn Host, files: &DataFiles) -> Option<u64> {
+        replication_offset(&self.snapshot_header(host, files)?)
+    }
+
+    /// Whether it would exit at its start, because a newer version has written its snapshot.
+    pub(super) fn has_newer_snapshot(&self, host: &dyn Host, files: &DataFiles) -> bool {
+        let release = self.node.target().release();
+        let found = self.snapshot_header(host, files).and_then(|header| format_version(&header));
+        let versions = found.zip(minor(release.engine, release.versions.last));
+        versions.is_some_and(|(found, own)| {
+            found > own.rdb
+                && !self.node.config().is_some_and(|config| config.has_flag(RDB_VERSION_CHECK, "relaxed"))
+        })
+    }
+
+    /// The start of the snapshot that it will load. `None` with an AOF.
+    fn snapshot_header(&self, host: &dyn Host, files: &DataFiles) -> Option<Vec<u8>> {
         let config = self.node.config()?;
         if config.bool_equals(APPENDONLY, true) {
             return None;
         }
-        replication_offset(&self.header(host, files, config.text(DBFILENAME)?)?)
+        self.header(host, files, config.text(DBFILENAME)?)
     }
 
     fn header(&self, host: &dyn Host, files: &DataFiles, name: &str) -> Option<Vec<u8>> {
@@ -184,6 +201,12 @@ fn is_empty_snapshot(bytes: &[u8]) -> bool {
         rest = skip_string(field).and_then(skip_string);
     }
     matches!(rest, Some([END, ..]))
+}
+
+/// The number after the name of the format, as in `REDIS0012` and `VALKEY080`.
+fn format_version(header: &[u8]) -> Option<u8> {
+    let magic = str::from_utf8(header.get(..9)?).ok()?;
+    magic.strip_prefix("REDIS").or(magic.strip_prefix("VALKEY"))?.parse().ok()
 }
 
 /// The auxiliary field `repl-offset` of an RDB file.
