@@ -516,7 +516,7 @@ impl<'a> Fleet<'a> {
     /// All sentinels forget the old address first. Otherwise one with a higher epoch would spread it again.
     pub(super) fn monitor(&self, group: &Group, watchers: &[String], primary: &str) -> Result<(), StepError> {
         let (host, port) = self.replication_address(group, primary)?;
-        let set = Group::monitor(self.model, &group.name).map(|(set, _)| set).unwrap_or_default();
+        let set = group.sentinel_group.clone().unwrap_or_default();
         // First, because a missing secret must not leave the sentinels without any primary.
         let mut jobs = Vec::new();
         for node in watchers.iter().filter_map(|name| self.declared(&set, name)) {

@@ -227,7 +227,7 @@ impl Fleet<'_> {
 
     /// Sends `hello` to all sentinels at once. Has the answers of those that respond, and fails if none does.
     fn tell_sentinels(&self, group: &Group, hello: &Hello<'_>) -> Result<Vec<Answer>, StepError> {
-        let set = Group::monitor(self.model, &group.name).map(|(set, _)| set).unwrap_or_default();
+        let set = group.sentinel_group.clone().unwrap_or_default();
         let mut jobs = Vec::new();
         for (name, senders) in &hello.senders {
             if let Some(sender) = senders.first() {

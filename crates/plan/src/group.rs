@@ -23,6 +23,8 @@ pub struct Group {
     pub kind: GroupKind,
     /// The declared nodes in the order of the spec, then servers that are not declared.
     pub members: Vec<Member>,
+    /// The name of the group that its watchers belong to.
+    pub sentinel_group: Option<String>,
     /// The sentinels that should monitor it.
     pub watchers: Vec<Watcher>,
     /// The servers that its members or watchers report, and that we have not contacted.
@@ -335,6 +337,7 @@ impl Group {
             name: name.to_owned(),
             kind,
             members: Vec::new(),
+            sentinel_group: Group::monitor(model, name).map(|(group, _)| group),
             watchers: Vec::new(),
             unknown: Vec::new(),
             slot_sizes: BTreeMap::new(),

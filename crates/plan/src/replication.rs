@@ -51,8 +51,6 @@ impl Group {
 
 /// Restarts and switchovers wait for a majority of the sentinels. If those that leave prevent one, they go first.
 pub(super) fn restore_majorities_first(groups: &[Group], steps: &mut [Step]) {
-    let is_sentinel_set =
-        |name: &str| groups.iter().any(|group| group.name == name && group.kind == GroupKind::Sentinels);
     for group in groups {
         let outvoted = group.outvoted_watchers();
         if outvoted.is_empty() {
@@ -60,7 +58,9 @@ pub(super) fn restore_majorities_first(groups: &[Group], steps: &mut [Step]) {
         }
         for step in steps.iter_mut() {
             match step.operation {
-                Operation::Remove if is_sentinel_set(&step.group) => step.phase = Phase::RemoveSentinels,
+                Operation::Remove if group.sentinel_group.as_ref() == Some(&step.group) => {
+                    step.phase = Phase::RemoveSentinels
+                }
                 Operation::ResetSentinel if step.group == group.name && outvoted.contains(&step.nodes[0]) => {
                     step.phase = Phase::ForgetSentinels;
                 }

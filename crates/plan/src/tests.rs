@@ -50,6 +50,7 @@ fn replicated() -> Group {
         name: "cache".to_owned(),
         kind: GroupKind::Replicated { initial_primary: "a".to_owned() },
         members: vec![primary("a"), replica("b", "a"), replica("c", "a")],
+        sentinel_group: None,
         watchers: Vec::new(),
         unknown: Vec::new(),
         slot_sizes: [].into(),

@@ -139,6 +139,7 @@ impl<'s> Script<'s> {
             name: GROUP.to_owned(),
             kind: GroupKind::Cluster(Vec::new()),
             members: ["a1", "a2", "b1", "b2"].map(healthy).into(),
+            sentinel_group: None,
             watchers: Vec::new(),
             unknown: Vec::new(),
         };
