@@ -6,8 +6,7 @@ use cachewright_live::{Contender, Link, Role, choose_primary};
 use cachewright_model::peers::Address;
 use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT, Shard, Slots, Topology, sentinels_dir};
 use cachewright_servers::names::{
-    IMPORT_MODE, MAXMEMORY, MAXMEMORY_POLICY, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY,
-    REPLICA_READ_ONLY,
+    MAXMEMORY, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY,
 };
 
 use super::DataFiles;
@@ -259,13 +258,7 @@ impl Member {
             wanted_priority: number(REPLICA_PRIORITY).unwrap_or_default(),
             min_replicas: number(MIN_REPLICAS_TO_WRITE).unwrap_or_default(),
             wanted_memory_limit: node.config().and_then(|config| config.bytes(MAXMEMORY)).unwrap_or(0),
-            evictable: match node.config() {
-                // Valkey then acts as with `noeviction` (`performEvictions` in evict.c).
-                Some(config) if config.bool_equals(IMPORT_MODE, true) => Evictable::Nothing,
-                config => {
-                    Evictable::from_policy(config.and_then(|config| config.enum_value(MAXMEMORY_POLICY)))
-                }
-            },
+            evictable: node.config().map_or(Evictable::Nothing, |config| Evictable::from_config(&config)),
             ..Member::default()
         }
     }

@@ -5,8 +5,8 @@ use std::ops::AddAssign;
 
 use cachewright_change::Risk;
 use cachewright_live::Observed;
-use cachewright_model::Slots;
-use cachewright_servers::names::MAXMEMORY;
+use cachewright_model::{ReadConfig, Slots};
+use cachewright_servers::names::{IMPORT_MODE, MAXMEMORY, MAXMEMORY_POLICY};
 
 use super::group::{Group, Member};
 use super::step::{Blocker, Operation, Phase, Step, Transfer, Warning};
@@ -52,11 +52,24 @@ pub enum Evictable {
 }
 
 impl Evictable {
-    pub fn from_policy(policy: Option<&str>) -> Self {
-        match policy.and_then(|policy| policy.split_once('-')) {
+    pub(super) fn from_config(config: &impl ReadConfig) -> Self {
+        // Valkey then acts as with `noeviction` (`performEvictions` in evict.c).
+        if config.bool_equals(IMPORT_MODE, true) {
+            return Evictable::Nothing;
+        }
+        match config.enum_value(MAXMEMORY_POLICY).and_then(|policy| policy.split_once('-')) {
             Some(("allkeys", _)) => Evictable::AllKeys,
             Some(("volatile", _)) => Evictable::KeysWithTtl,
             _ => Evictable::Nothing,
+        }
+    }
+
+    /// Whether a server may drop any of the keys that it has now.
+    pub fn covers_keys_of(self, server: &Observed) -> bool {
+        match self {
+            Evictable::Nothing => false,
+            Evictable::KeysWithTtl => has_keys_with_ttl(server),
+            Evictable::AllKeys => true,
         }
     }
 
@@ -70,7 +83,7 @@ impl Evictable {
     }
 }
 
-pub fn has_keys_with_ttl(observed: &Observed) -> bool {
+pub(super) fn has_keys_with_ttl(observed: &Observed) -> bool {
     observed.counters.databases.values().any(|database| database.expiring_keys > Some(0))
 }
 

@@ -16,7 +16,7 @@ use ::redis::{FromRedisValue, Value, from_redis_value};
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, Observed};
 use cachewright_model::Slots;
-use cachewright_plan::{Evictable, Group, Memory, has_keys_with_ttl};
+use cachewright_plan::{Evictable, Group, Memory};
 
 use super::execute::StepError;
 use super::fence::Leased;
@@ -31,8 +31,8 @@ struct SlotMove<'m> {
     to: &'m str,
     /// The slots that have not moved yet, each with the estimated bytes of its keys.
     pending: VecDeque<(u16, u64)>,
-    /// Whether the operator has accepted that the keys do not fit.
-    accepts_eviction: bool,
+    /// The keys that the target may drop to make room.
+    evictable: Evictable,
     /// How long the move may go without progress.
     wait: Duration,
     progress: Progress,
@@ -71,11 +71,11 @@ impl SlotMove<'_> {
 
     /// The bytes of keys that the target may get now. Its clients also write, so each batch asks again.
     fn room(&self, target: &mut RedisClient) -> Result<u64, StepError> {
-        Ok(room(&target.info()?, self.accepts_eviction))
+        Ok(room(&target.info()?, self.evictable))
     }
 
     fn may_evict(&self, target: &Observed) -> bool {
-        self.accepts_eviction && can_evict(target)
+        self.evictable.covers_keys_of(target)
     }
 
     fn no_room(&self) -> StepError {
@@ -124,17 +124,9 @@ impl SlotMove<'_> {
     }
 }
 
-fn can_evict(server: &Observed) -> bool {
-    match Evictable::from_policy(server.eviction_policy.as_deref()) {
-        Evictable::Nothing => false,
-        Evictable::KeysWithTtl => has_keys_with_ttl(server),
-        Evictable::AllKeys => true,
-    }
-}
-
 /// The bytes of keys that a server may get.
-fn room(server: &Observed, accepts_eviction: bool) -> u64 {
-    if accepts_eviction && can_evict(server) { u64::MAX } else { Memory::from_observed(server).room() }
+fn room(server: &Observed, evictable: Evictable) -> u64 {
+    if evictable.covers_keys_of(server) { u64::MAX } else { Memory::from_observed(server).room() }
 }
 
 impl Fleet<'_> {
@@ -149,9 +141,9 @@ impl Fleet<'_> {
         let size_of = |slot: u16| group.size_of(source, &[slot].into_iter().collect()).bytes;
         let pending: VecDeque<(u16, u64)> = slots.iter().map(|slot| (slot, size_of(slot))).collect();
         let progress = Progress { done: 0, total: pending.iter().map(|(_, size)| size).sum() };
-        let accepts_eviction = self.accepts_eviction;
+        let evictable = self.evictable_on(group, to);
         let mut slot_move =
-            SlotMove { group, from, to, pending, accepts_eviction, wait: self.wait, progress, console };
+            SlotMove { group, from, to, pending, evictable, wait: self.wait, progress, console };
 
         copy_functions(&mut self.client(&group.name, from)?, &mut self.client(&group.name, to)?)?;
         self.move_atomically(&mut slot_move)?;
@@ -164,6 +156,14 @@ impl Fleet<'_> {
     pub(super) fn close_slots(&self, group: &Group, name: &str, slots: &Slots) -> Result<(), StepError> {
         let [mut node] = self.lease(group, [name], 1)?;
         Ok(by_keys::set_slots(&mut node, slots, &["STABLE"])?)
+    }
+
+    /// The keys that a member may drop for those that move to it. None, unless the operator has accepted that.
+    fn evictable_on(&self, group: &Group, name: &str) -> Evictable {
+        match group.member(name) {
+            Some(member) if self.accepts_eviction => member.evictable,
+            _ => Evictable::Nothing,
+        }
     }
 
     fn connect_to_replicas(&self, group: &Group, primary: &str) -> Result<Vec<RedisClient>, StepError> {

@@ -30,7 +30,7 @@ impl Fleet<'_> {
         set_slots(&mut keys.source, slots, &["IMPORTING", &keys.target_id])?;
         // Before the owner gives up the slots: if it refused their keys later, no node would serve them.
         let bytes = imported_bytes(keys.source.client(), slots)?;
-        if bytes > room(&keys.target.client().info()?, self.accepts_eviction) {
+        if bytes > room(&keys.target.client().info()?, self.evictable_on(group, to)) {
             return Err(StepError::NoRoom(to.to_owned()));
         }
         keys.renew()?;

@@ -163,11 +163,11 @@ impl<'a, 'm> Servers<'a, 'm> {
                 self.nodes.iter().any(|other| other.node.is_some() && other.server().is_some());
             member.work = server.work_for_leaving(model, &heir, has_running_heir);
         }
-        if let (None, Some(observed)) = (&server.node, server.state.observed()) {
+        if server.node.is_none() && server.state.observed().is_some() {
             member.min_replicas =
                 server.config().and_then(|config| config.number_as(MIN_REPLICAS_TO_WRITE)).unwrap_or(0);
             member.wanted_memory_limit = member.data.memory.limit;
-            member.evictable = Evictable::from_policy(observed.eviction_policy.as_deref());
+            member.evictable = server.config().map_or(Evictable::Nothing, Evictable::from_config);
         }
         let is_off = |name| server.config().is_some_and(|config| config.bool_equals(name, false));
         member.is_unlisted |= is_off(REPLICA_ANNOUNCED);
