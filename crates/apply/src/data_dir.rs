@@ -139,13 +139,14 @@ impl DeclaredNode<'_> {
         replication_offset(&self.snapshot_header(host, files)?)
     }
 
-    /// Whether it would exit at its start, because a newer version has written its snapshot.
-    pub(super) fn has_newer_snapshot(&self, host: &dyn Host, files: &DataFiles) -> bool {
+    /// Whether it would exit at its start, because its snapshot is from a newer version or from the other engine.
+    pub(super) fn has_unreadable_snapshot(&self, host: &dyn Host, files: &DataFiles) -> bool {
         let release = self.node.target().release();
         let found = self.snapshot_header(host, files).and_then(|header| format_version(&header));
         let versions = found.zip(minor(release.engine, release.versions.last));
         versions.is_some_and(|(found, own)| {
-            found > own.rdb
+            !own.can_load_rdb(found)
+                && !self.migrates_with_foreign_files()
                 && !self.node.config().is_some_and(|config| config.has_flag(RDB_VERSION_CHECK, "relaxed"))
         })
     }

@@ -47,6 +47,11 @@ impl DeclaredNode<'_> {
         String::from_utf8_lossy(&self.read(&self.migration_note_path()).unwrap_or_default()).into_owned()
     }
 
+    /// Whether an unfinished migration lets it load the data files of the other engine.
+    pub(super) fn migrates_with_foreign_files(&self) -> bool {
+        self.migration_note().contains(RELAXED)
+    }
+
     fn write_migration_note(&self, host: &dyn Host, text: &str) -> Result<(), HostError> {
         host.install(
             self.service(),

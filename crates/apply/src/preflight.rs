@@ -68,17 +68,22 @@ impl Fleet<'_> {
                     && step.group == group
                     && step.nodes.iter().any(|node| node == name)
             });
+            let migrates = self
+                .group(group)
+                .and_then(|group| group.member(name))
+                .is_some_and(|member| member.work.migrates);
             // A running server has been compared with the version in the spec.
             if let Some(on_host) = on_host
                 && on_host.has_saved_data
                 && on_host.foreign_unit.is_none()
                 && !loses_files
-                && node.has_newer_snapshot(host, &on_host.files)
+                && !migrates
+                && node.has_unreadable_snapshot(host, &on_host.files)
             {
                 let release = node.node.target().release();
                 let dir = &on_host.files.dir;
                 found.push(format!(
-                    "{group}/{name}: {release} cannot load the snapshot in {dir}, which a newer version wrote"
+                    "{group}/{name}: {release} cannot load the snapshot in {dir}: declare the version that wrote it, or move the file away if you do not need its keys"
                 ));
             }
             // A trial start would only repeat a problem with the host or a missing secret.

@@ -41,8 +41,12 @@ impl MinorVersion {
     /// Whether its servers load the data files of another minor version. If not, they refuse to start; only append-only
     /// files of 7.0 and later are silently ignored by 6.x.
     pub fn can_load_data_from(&self, other: &MinorVersion) -> bool {
-        other.rdb <= self.rdb
-            && (self.rdb < REDIS_ONLY_RDB_VERSIONS.end || !REDIS_ONLY_RDB_VERSIONS.contains(&other.rdb))
+        self.can_load_rdb(other.rdb)
+    }
+
+    /// Whether its servers load a snapshot with this RDB format version.
+    pub fn can_load_rdb(&self, rdb: u8) -> bool {
+        rdb <= self.rdb && (self.rdb < REDIS_ONLY_RDB_VERSIONS.end || !REDIS_ONLY_RDB_VERSIONS.contains(&rdb))
     }
 
     /// Whether its servers load those of another engine with `rdb-version-check relaxed`, as far as they know the types.
