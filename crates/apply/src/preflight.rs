@@ -4,11 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cachewright_change::Subject;
+use cachewright_model::peers::{LinkEnd, PeerCredentials};
+use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{SecretSource, ServerConfig};
 use cachewright_plan::{Operation, Step};
 use cachewright_servers::names::{APPENDONLY, DIR};
 
 use super::fleet::{Fleet, KeptConnection};
 use super::host::HostError;
+use super::node::DeclaredNode;
 use super::{Error, HostProblem};
 
 /// The start of the name of our connections.
@@ -27,13 +31,12 @@ impl Fleet<'_> {
             .filter(needs_host)
             .flat_map(|step| step.nodes.iter().map(|node| (step.group.as_str(), node.as_str())))
             .collect();
+        let mut problems = self.check_peer_passwords(steps);
         // A plan that installs and starts nothing is not held up by a missing secret.
-        if names.is_empty() {
-            return Ok(());
+        if !names.is_empty() {
+            problems.extend(self.secret_problems.iter().cloned());
         }
-
-        let mut problems: BTreeSet<HostProblem> = self.secret_problems.iter().cloned().collect();
-        for (group, name) in names {
+        for &(group, name) in &names {
             let Some((node, host)) =
                 self.declared(group, name).and_then(|node| Some((node, node.host.as_deref()?)))
             else {
@@ -101,10 +104,49 @@ impl Fleet<'_> {
             problems.extend(found.into_iter().map(|text| self.problem(node, text)));
         }
         // The check runs as the server's user, which may be one of the things that a host lacks.
-        if problems.is_empty() {
+        if problems.is_empty() && !names.is_empty() {
             problems.extend(self.check_room(steps)?);
         }
         if problems.is_empty() { Ok(()) } else { Err(Error::NotReady(problems.into_iter().collect())) }
+    }
+
+    /// Finds the replicas and sentinels that would get a password which their peer does not accept. `check` cannot see
+    /// that, because two secrets may have the same value.
+    fn check_peer_passwords(&self, steps: &[Step]) -> BTreeSet<HostProblem> {
+        // Wrong passwords that are already in place must not hold up a failover.
+        let gets_passwords = |node: &DeclaredNode<'_>| {
+            let mut own = steps.iter().filter(|step| step.group == node.node.group_dir());
+            own.any(|step| matches!(step.operation, Operation::Install | Operation::Configure(_)))
+        };
+        let declared =
+            |end: LinkEnd<'_>| self.declared(&end.config.deployment.dir_name(), &end.config.node.id.0);
+
+        let mut problems = BTreeSet::new();
+        for link in self.model.links() {
+            let (Some(client), Some(server)) = (declared(link.client), declared(link.server)) else {
+                continue;
+            };
+            let Some(PeerCredentials { user, password: Some(password) }) = link.credentials() else {
+                continue;
+            };
+            let Some(value) = client.secrets.get(password.secret) else { continue };
+            if !gets_passwords(client) && !gets_passwords(server) {
+                continue;
+            }
+            let user = user.map_or(DEFAULT_USER, |user| user.value);
+            let config =
+                ServerConfig::from_node(self.model, &server.node, *server.node.target(), &server.secrets);
+            if config.users.get(user).is_some_and(|account| account.has_only_other_passwords(&value.0)) {
+                let text = format!(
+                    "{} could not log in to `{}`: the secret {} is not a password of the user `{user}` there",
+                    client.node.name(),
+                    server.node.group_dir(),
+                    password.secret
+                );
+                problems.insert(self.problem(client, text));
+            }
+        }
+        problems
     }
 
     pub(super) fn client_name() -> String {

@@ -242,4 +242,10 @@ impl Account {
         let hash = Some(Secret(password_hash(password)));
         self.passwords.iter().any(|own| own.hash == hash)
     }
+
+    /// Whether it has passwords, and each of them is known to be another one.
+    pub fn has_only_other_passwords(&self, password: &[u8]) -> bool {
+        let are_all_known = self.passwords.iter().all(|own| own.hash.is_some());
+        !self.passwords.is_empty() && are_all_known && !self.has_password(password)
+    }
 }

@@ -13,6 +13,7 @@ use cachewright_servers::names::{
 
 use super::Peer;
 use crate::runtime::Runtime;
+use crate::spec::SecretRef;
 use crate::{EffectiveConfig, Host, Model, Monitor, Origin, ReadConfig, Setting};
 
 /// In a larger group, each member is only linked to this many others. Members are mostly the same, so all pairs would take
@@ -164,12 +165,13 @@ impl<'m> LinkEnd<'m> {
 pub struct PeerCredentials<'m> {
     /// `None` for the default user.
     pub user: Option<Spanned<&'m str>>,
-    pub password: Option<PeerPassword>,
+    pub password: Option<PeerPassword<'m>>,
 }
 
 /// Where a password is set.
 #[derive(Clone, Copy)]
-pub struct PeerPassword {
+pub struct PeerPassword<'m> {
+    pub secret: &'m SecretRef,
     pub origin: Span,
     /// `None` if it is derived.
     pub value: Option<Span>,
@@ -177,11 +179,11 @@ pub struct PeerPassword {
     pub is_derived: bool,
 }
 
-impl PeerPassword {
-    fn from_setting(setting: &Setting) -> Option<Self> {
-        setting.secret()?;
+impl<'m> PeerPassword<'m> {
+    fn from_setting(setting: &'m Setting) -> Option<Self> {
+        let secret = setting.secret()?;
         let is_derived = matches!(setting.origin, Origin::Derived(..));
-        Some(PeerPassword { origin: setting.origin.span()?, value: setting.value_span, is_derived })
+        Some(PeerPassword { secret, origin: setting.origin.span()?, value: setting.value_span, is_derived })
     }
 }
 
@@ -212,6 +214,7 @@ impl<'m> Link<'m> {
                 let derived_user = auth.and_then(|auth| auth.user.as_ref());
                 let derived_user = derived_user.map(|user| Spanned::new(user.value.as_str(), user.span));
                 let derived_password = auth.map(|auth| PeerPassword {
+                    secret: &auth.password.value,
                     origin: auth.password.span,
                     value: None,
                     is_derived: true,
