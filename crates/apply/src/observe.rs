@@ -10,8 +10,8 @@ use ::redis::Value;
 use cachewright_change::running::compare_alone;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{
-    ClientError, ClusterNode, ClusterNodes, ConnectOptions, ErrorKind, HELLO_CHANNEL, NodeState, Observed,
-    Timeouts, Tunnel, Upstream, declared_address, observe_node, run_concurrently,
+    ClientError, ClusterNode, ClusterNodes, ConnectOptions, Credentials, ErrorKind, HELLO_CHANNEL, NodeState,
+    Observed, Timeouts, Tunnel, Upstream, declared_address, observe_node, run_concurrently,
 };
 use cachewright_model::peers::{self, Endpoint};
 use cachewright_model::users::DEFAULT_USER;
@@ -26,6 +26,7 @@ use super::fleet::{Fleet, KeptConnection, in_parallel, related_groups};
 use super::host::{Host, HostError, UnitLabel};
 use super::node::DeclaredNode;
 use super::scope::{Depth, Scope};
+use super::secrets::logins_of_old_unit;
 
 /// A state, and the options with which it was read.
 type Reading = (NodeState, Option<ConnectOptions>);
@@ -43,6 +44,8 @@ pub(super) struct Leftover {
     group: String,
     node: String,
     ports: Vec<u16>,
+    /// Those of its admins. The spec may have other passwords by now.
+    logins: Vec<Credentials>,
 }
 
 /// What is needed to query a server from any thread.
@@ -433,7 +436,7 @@ impl<'a> Fleet<'a> {
     }
 
     fn observe_trusted(&mut self, server: ObservedNode<'a>) -> Result<(), HostError> {
-        let server = self.read_undeclared(server)?;
+        let server = self.read_undeclared(server, &[])?;
         // It may be another name of a server that we have. As a member, it would be a second primary.
         if self.observed.iter().any(|known| known.group == server.group && known.is_same_process(&server)) {
             self.connections.remove(&(server.group, server.name));
@@ -475,10 +478,23 @@ impl<'a> Fleet<'a> {
                     group,
                     node,
                     ports,
+                    logins: Vec::new(),
                 })
             };
             let units = host.rendered_units().map_err(|error| Error::unreachable(address, &error))?;
-            entry.insert(units.into_iter().filter_map(parse).collect());
+            let mut leftovers: Vec<Leftover> = units.into_iter().filter_map(parse).collect();
+            for leftover in &mut leftovers {
+                let is_heir = |node: &&DeclaredNode<'_>| {
+                    node.node.group_dir() == leftover.group && node.node.deployment.is_server()
+                };
+                let Some(heir) = self.nodes.iter().find(is_heir) else { continue };
+                leftover.logins = logins_of_old_unit(&**host, &leftover.unit, &leftover.text, heir)
+                    .map_err(|error| Error::unreachable(address, &error))?;
+                for login in &leftover.logins {
+                    self.known_secrets.add(&login.password);
+                }
+            }
+            entry.insert(leftovers);
         }
         Ok(())
     }
@@ -488,7 +504,7 @@ impl<'a> Fleet<'a> {
         leftover: Leftover,
         is_due: &dyn Fn(&String) -> bool,
     ) -> Result<(), HostError> {
-        let Leftover { host, address, unit, text, group, node, ports } = leftover;
+        let Leftover { host, address, unit, text, group, node, ports, logins } = leftover;
         let state = host.unit(&unit)?.state;
         let is_here =
             |node: &&DeclaredNode<'_>| node.host.as_ref().is_some_and(|own| Arc::ptr_eq(own, &host));
@@ -541,14 +557,19 @@ impl<'a> Fleet<'a> {
         self.former_leftovers.insert(key.clone(), server.endpoint.clone());
         self.leftovers.insert(key, (host, unit));
         if state == UnitState::Active {
-            server = self.read_undeclared(server)?;
+            server = self.read_undeclared(server, &logins)?;
         }
         self.observed.push(server);
         Ok(())
     }
 
-    /// Logs in as on the declared servers of its deployment. Of a sentinel or memcached, only the unit matters.
-    fn read_undeclared(&mut self, mut server: ObservedNode<'a>) -> Result<ObservedNode<'a>, HostError> {
+    /// Logs in as on the declared servers of its deployment, or with one of its `own_logins`. Of a sentinel or memcached,
+    /// only the unit matters.
+    fn read_undeclared(
+        &mut self,
+        mut server: ObservedNode<'a>,
+        own_logins: &[Credentials],
+    ) -> Result<ObservedNode<'a>, HostError> {
         let peers =
             self.nodes.iter().zip(&self.logins).filter(|(node, _)| {
                 node.node.group_dir() == server.group && node.node.deployment.is_server()
@@ -556,7 +577,11 @@ impl<'a> Fleet<'a> {
         let Some((peer, _)) = peers.clone().find(|(_, ways)| ways.is_ok()) else { return Ok(server) };
         // Only a node that stays knows the previous logins, and only a new one tries its password without a user.
         let mut ways: Vec<ConnectOptions> = Vec::new();
-        for way in peers.clone().flat_map(|(_, ways)| ways.iter().flatten()) {
+        let of_peers = peers.clone().flat_map(|(_, ways)| ways.iter().flatten());
+        let own = of_peers.clone().flat_map(|way| {
+            own_logins.iter().map(|login| ConnectOptions { login: Some(login.clone()), ..way.clone() })
+        });
+        for way in of_peers.cloned().chain(own) {
             if !ways.iter().any(|known| known.login == way.login && known.tls.is_some() == way.tls.is_some())
             {
                 let port = server.port_for(way.tls.is_some()).unwrap_or_default();

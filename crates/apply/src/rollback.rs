@@ -19,7 +19,7 @@ use super::host::{Host, HostError, HostFile};
 use super::node::DeclaredNode;
 
 /// In a node's install directory, the last files that are known to start.
-const PREVIOUS_DIR: &str = ".previous";
+pub(super) const PREVIOUS_DIR: &str = ".previous";
 /// In [`PREVIOUS_DIR`], the [`Backup`] in two lines. It is empty once the files are no longer needed.
 const LABEL_FILE: &str = ".label";
 const LOG_LINES: &str = "12";

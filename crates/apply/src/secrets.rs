@@ -10,15 +10,17 @@ use cachewright_files::parse_secrets;
 use cachewright_live::Credentials;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{Secret, SecretSource};
+use cachewright_model::{Secret, SecretSource, Service};
 use cachewright_render::start_script::passwords_in_start_vars;
 use cachewright_servers::names::REQUIREPASS;
 use cachewright_servers::text::conf::ConfDoc;
 use cachewright_servers::text::env_file::EnvFile;
 
-use super::host::{Host, HostError};
+use super::data_dir::is_working_file;
+use super::host::{Host, HostError, command_line};
 use super::logins::listed_rules;
 use super::node::DeclaredNode;
+use super::rollback::PREVIOUS_DIR;
 
 /// The file in a data directory from which `start.sh` reads `NAME=value` lines.
 pub(super) const SECRETS_FILE: &str = "secrets.env";
@@ -58,9 +60,73 @@ fn format<'s>(secrets: impl IntoIterator<Item = (&'s SecretRef, &'s Secret)>) ->
     secrets.into_iter().flat_map(line).collect()
 }
 
+/// Where a unit has its files on a host.
+struct Installation<'a> {
+    host: &'a dyn Host,
+    unit: &'a str,
+    service: &'a Service,
+    install_dir: &'a str,
+    /// `None` for memcached.
+    working_file: Option<&'a str>,
+}
+
+impl Installation<'_> {
+    fn read(&self, path: &str) -> Option<Vec<u8>> {
+        self.host.read(self.service, &[path]).ok()?.pop()?
+    }
+
+    fn read_secret(&self, reference: &SecretRef) -> Option<Secret> {
+        let SecretRef::File(path) = reference else { return None };
+        let mut bytes = self.read(path)?;
+        bytes.pop_if(|byte| *byte == b'\n');
+        Some(Secret(bytes))
+    }
+}
+
+/// The logins of the admins of a unit that has left the spec, from its own files. `heir` is a node of its deployment.
+pub(super) fn logins_of_old_unit(
+    host: &dyn Host,
+    unit: &str,
+    unit_text: &str,
+    heir: &DeclaredNode<'_>,
+) -> Result<Vec<Credentials>, HostError> {
+    let start_script = command_line(unit_text, "ExecStartPre").pop().unwrap_or_default();
+    let Some(install_dir) = start_script.strip_suffix("/start.sh") else { return Ok(Vec::new()) };
+    let working_file = command_line(unit_text, "ExecStart").into_iter().find(|word| is_working_file(word));
+    // Only its own user can read its data directory, and that of another engine has another name.
+    let mut service = heir.service().clone();
+    if let Some(user) = command_line(unit_text, "User").pop() {
+        service.user = user;
+        service.group = command_line(unit_text, "Group").pop();
+    }
+    let installation =
+        Installation { host, unit, service: &service, install_dir, working_file: working_file.as_deref() };
+    Ok(NodeSecrets::read_installed(&installation, heir)?.previous_logins)
+}
+
 impl NodeSecrets {
     pub(super) fn read(node: &DeclaredNode<'_>, host: &dyn Host) -> Result<Self, HostError> {
-        let from_unit = host.provided_secrets(&node.layout.unit)?;
+        let working_file = node.layout.working_file();
+        let installation = Installation {
+            host,
+            unit: &node.layout.unit,
+            service: node.service(),
+            install_dir: &node.layout.install_dir,
+            working_file: working_file.as_deref(),
+        };
+        let mut secrets = NodeSecrets::read_installed(&installation, node)?;
+        for reference in node.secret_references() {
+            secrets
+                .provided
+                .extend(installation.read_secret(reference).map(|value| (reference.clone(), value)));
+        }
+        Ok(secrets)
+    }
+
+    /// Reads the variables that a unit gets, and the logins of its admins. `node` says who the admin of the spec is.
+    fn read_installed(installation: &Installation<'_>, node: &DeclaredNode<'_>) -> Result<Self, HostError> {
+        let Installation { host, unit, service, install_dir, working_file } = *installation;
+        let from_unit = host.provided_secrets(unit)?;
         let mut provided = from_unit.secrets_file.as_deref().map(parse).unwrap_or_default();
         for entry in EnvFile::parse(from_unit.environment).entries() {
             provided.insert(
@@ -68,56 +134,35 @@ impl NodeSecrets {
                 Secret(entry.value.value.clone()),
             );
         }
-        for reference in node.secret_references() {
-            if let SecretRef::File(path) = reference
-                && let Some(mut bytes) = node.read(path)
-            {
-                bytes.pop_if(|byte| *byte == b'\n');
-                provided.insert(reference.clone(), Secret(bytes));
-            }
-        }
-        let own_file = |name| node.data_file(name).and_then(|path| node.read(&path)).unwrap_or_default();
-        let working = ConfDoc::parse(own_file(node.layout.conf_file));
-        let password = working.directives().filter(|(_, line)| line.has_name(REQUIREPASS)).last();
+        let work_dir = working_file.and_then(|path| path.rsplit_once('/')).map(|(dir, _)| dir);
+        let installed = work_dir.and_then(|dir| installation.read(&format!("{dir}/{SECRETS_FILE}")));
         let mut secrets = NodeSecrets {
             provided,
             is_file_provided: from_unit.secrets_file.is_some(),
-            installed: parse(&own_file(SECRETS_FILE)),
+            installed: parse(&installed.unwrap_or_default()),
             ..NodeSecrets::default()
         };
-        let (dir, admin) = (&node.layout.install_dir, node.node.deployment.admin());
+
+        let admin = node.node.deployment.admin().map(|admin| admin.name.as_str());
         // A server that has yet to restart may still have the logins of the files before these.
-        for dir in [dir.clone(), node.previous_dir()] {
-            let (vars, users) = (format!("{dir}/start.vars"), format!("{dir}/users.acl"));
-            let files = host.read(node.service(), &[&vars, &users])?;
+        for dir in [install_dir.to_owned(), format!("{install_dir}/{PREVIOUS_DIR}")] {
+            let files = host.read(service, &[&format!("{dir}/start.vars"), &format!("{dir}/users.acl")])?;
             let text = |index: usize| String::from_utf8_lossy(files[index].as_deref().unwrap_or_default());
-            secrets.add_logins(&text(0), &text(1), admin.map(|admin| admin.name.as_str()));
+            for (user, reference) in admin_passwords(&text(0), &text(1), admin) {
+                let known = secrets.provided.get(&reference).or(secrets.installed.get(&reference)).cloned();
+                let password = known.or_else(|| installation.read_secret(&reference));
+                secrets.previous_logins.extend(password.map(|password| Credentials { user, password }));
+            }
         }
+        let working =
+            ConfDoc::parse(working_file.and_then(|path| installation.read(path)).unwrap_or_default());
+        let password = working.directives().filter(|(_, line)| line.has_name(REQUIREPASS)).last();
         if let Some(password) = password.and_then(|(_, line)| line.args.first()) {
             secrets
                 .previous_logins
                 .push(Credentials { user: None, password: Secret(password.value.clone()) });
         }
         Ok(secrets)
-    }
-
-    /// Adds the logins of the admins in an installed `start.vars` and `users.acl`. `admin` is the one in the spec.
-    fn add_logins(&mut self, vars: &str, users: &str, admin: Option<&str>) {
-        for (user, reference) in passwords_in_start_vars(vars) {
-            let rules = listed_rules(users.lines(), user);
-            let is_admin = match rules {
-                _ if Some(user) == admin => true,
-                Some(rules) => rules.contains("+@all") && (user == DEFAULT_USER || !rules.contains(" -")),
-                // It has a `requirepass`.
-                None => user == DEFAULT_USER,
-            };
-            if is_admin
-                && let Some(password) = self.provided.get(&reference).or(self.installed.get(&reference))
-            {
-                let user = (user != DEFAULT_USER).then(|| user.to_owned());
-                self.previous_logins.push(Credentials { user, password: password.clone() });
-            }
-        }
     }
 
     /// The secrets file with the wanted values, or `None` if it has them. Old names stay, for the previous files.
@@ -146,6 +191,24 @@ impl NodeSecrets {
         let previous = self.previous_logins.iter().map(|login| &login.password);
         self.wanted.values().chain(self.installed.values()).chain(previous)
     }
+}
+
+/// The passwords of the admins in an installed `start.vars` and `users.acl`, each with its user unless that is the default
+/// one. `admin` is the one in the spec.
+fn admin_passwords(vars: &str, users: &str, admin: Option<&str>) -> Vec<(Option<String>, SecretRef)> {
+    let mut passwords = Vec::new();
+    for (user, reference) in passwords_in_start_vars(vars) {
+        let is_admin = match listed_rules(users.lines(), user) {
+            _ if Some(user) == admin => true,
+            Some(rules) => rules.contains("+@all") && (user == DEFAULT_USER || !rules.contains(" -")),
+            // It has a `requirepass`.
+            None => user == DEFAULT_USER,
+        };
+        if is_admin {
+            passwords.push(((user != DEFAULT_USER).then(|| user.to_owned()), reference));
+        }
+    }
+    passwords
 }
 
 /// A value that `start.sh` refuses for the same reasons as the secret: it is no SHA-256, or it has a kind of character
@@ -264,15 +327,12 @@ mod tests {
         let vars = "secrets='\nquoted  masterauth  REPLICA\nquoted  requirepass  DEFAULT\npassword  app  APP\n\
                     password  ops  OPS\npassword  root  ROOT\nhash  root  HASH\n'\n";
         let users = "user app on ~* +@all -@admin\nuser ops on ~* +@all -debug\nuser root on ~* +@all\n";
-        let installed = parse(b"REPLICA=1\nDEFAULT=2\nAPP=3\nOPS=4\nROOT=5\nHASH=6\nUNUSED=7\n");
-        let mut secrets = NodeSecrets { installed, ..NodeSecrets::default() };
-        secrets.add_logins(vars, users, Some("ops"));
-        let logins: Vec<_> = secrets
-            .previous_logins
-            .iter()
-            .map(|login| (login.user.as_deref(), login.password.0[0]))
-            .collect();
-        assert_eq!(logins, [(None, b'2'), (Some("ops"), b'4'), (Some("root"), b'5')]);
+        let password =
+            |user: Option<&str>, name: &str| (user.map(str::to_owned), SecretRef::Env(name.into()));
+        assert_eq!(
+            admin_passwords(vars, users, Some("ops")),
+            [password(None, "DEFAULT"), password(Some("ops"), "OPS"), password(Some("root"), "ROOT")]
+        );
     }
 
     #[test]

@@ -9,6 +9,7 @@ use std::time::Duration;
 use cachewright_live::{Address, KnownSecrets, Masked};
 use cachewright_model::Service;
 use cachewright_plan::UnitState;
+use cachewright_servers::text::conf::split_args;
 
 /// Opens the host with a name and an address in the spec. The flag is whether it may ask for a password or a host key.
 pub type Connector<'a> = dyn Fn(&str, &str, bool, &KnownSecrets) -> Result<Box<dyn Host>, HostError> + 'a;
@@ -142,6 +143,13 @@ impl UnitLabel {
             ports: words.filter_map(|port| port.parse().ok()).collect(),
         })
     }
+}
+
+/// The words of the first line with this key in a unit.
+pub(crate) fn command_line(unit_text: &str, key: &str) -> Vec<String> {
+    let line = unit_text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
+    let words = line.and_then(|line| split_args(line.as_bytes(), 0).ok()).unwrap_or_default();
+    words.iter().map(|word| word.to_string_lossy().replace("%%", "%").replace("$$", "$")).collect()
 }
 
 #[derive(Default)]

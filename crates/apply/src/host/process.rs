@@ -13,11 +13,10 @@ use cachewright_files::write_atomic;
 use cachewright_live::{KnownSecrets, Masked};
 use cachewright_model::Service;
 use cachewright_plan::UnitState;
-use cachewright_servers::text::conf::split_args;
 use cachewright_servers::text::shell;
 use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
 
-use super::{Deadline, Host, HostError, HostFile, RESTART_REQUESTED, Unit};
+use super::{Deadline, Host, HostError, HostFile, RESTART_REQUESTED, Unit, command_line};
 
 /// Arguments: the file for the process ID, the stamp, `start.sh`, and the server's command. Like systemd, it stays to
 /// report how the server ended.
@@ -61,13 +60,6 @@ fn clock() -> Duration {
 
 fn check(Deadline(time): Deadline) -> Result<(), HostError> {
     if clock() <= time { Ok(()) } else { Err(HostError::TooLate) }
-}
-
-/// The words of a command in a unit.
-fn command_line(unit_text: &str, key: &str) -> Vec<String> {
-    let line = unit_text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
-    let words = line.and_then(|line| split_args(line.as_bytes(), 0).ok()).unwrap_or_default();
-    words.iter().map(|word| word.to_string_lossy().replace("%%", "%").replace("$$", "$")).collect()
 }
 
 impl ProcessHost {

@@ -159,9 +159,7 @@ impl<'a, 'm> Servers<'a, 'm> {
         if server.node.is_none()
             && let Some(heir) = self.nodes.iter().find_map(|other| other.node)
         {
-            let has_running_heir =
-                self.nodes.iter().any(|other| other.node.is_some() && other.server().is_some());
-            member.work = server.work_for_leaving(model, &heir, has_running_heir);
+            member.work = server.work_for_leaving(model, &heir);
         }
         if server.node.is_none() && server.state.observed().is_some() {
             member.min_replicas =

@@ -401,26 +401,16 @@ impl<'m> ObservedNode<'m> {
         (last >= count).then_some(last)
     }
 
-    /// For a server that is not in the spec. `heir` is a node of its deployment that is, and `has_running_heir` whether any
-    /// of those runs.
-    fn work_for_leaving(&self, model: &Model, heir: &AnyNode<'_>, has_running_heir: bool) -> Work {
+    /// For a server that is not in the spec. `heir` is a node of its deployment that is.
+    fn work_for_leaving(&self, model: &Model, heir: &AnyNode<'_>) -> Work {
         let mut work = Work::default();
         if let Some(server) = self.server().filter(|server| server.identity.fork.is_none()) {
             let versions = VersionRange::exactly(server.identity.version);
             work = Work::for_leaving(Release { engine: server.identity.engine, versions }, heir);
         }
 
-        let is_open = |config: &ServerConfig| config.users.get(DEFAULT_USER).is_some_and(Account::is_open);
-        let is_heir_open = || {
-            heir.deployment.is_server()
-                && heir.setting(REQUIREPASS).is_none()
-                && is_open(&ServerConfig::from_node(model, heir, *heir.target(), &NoSecrets))
-        };
-        // With the previous spec, `apply` would have no login for the new servers: it only finds one in the files of a
-        // node that is in both specs.
-        let has_no_way_back = !has_running_heir && self.config().is_some_and(is_open) && !is_heir_open();
         // A server without a unit of this spec is not ours to change.
-        if self.is_selected && self.on_host.is_some() && !has_no_way_back {
+        if self.is_selected && self.on_host.is_some() {
             let known =
                 Circumstances { accepts_requirepass: self.accepts_requirepass, ..Circumstances::default() };
             if let Some((heir, changes)) = self.heirs.first() {
@@ -438,6 +428,12 @@ impl<'m> ObservedNode<'m> {
             work.add_handover_risks(model, heir, changes);
         }
 
+        let is_heir_open = || {
+            let users = || ServerConfig::from_node(model, heir, *heir.target(), &NoSecrets).users;
+            heir.deployment.is_server()
+                && heir.setting(REQUIREPASS).is_none()
+                && users().get(DEFAULT_USER).is_some_and(Account::is_open)
+        };
         // Its password has left the spec together with it, so it could not be compared.
         if matches!(self.state, NodeState::Unknown(Error::NoAuth)) && is_heir_open() {
             let reason = "it asks its clients for a password, and the servers of the spec do not";
