@@ -59,7 +59,7 @@ pub(super) fn restore_majorities_first(groups: &[Group], steps: &mut [Step]) {
         for step in steps.iter_mut() {
             match step.operation {
                 Operation::Remove if group.sentinel_group.as_ref() == Some(&step.group) => {
-                    step.phase = Phase::RemoveSentinels
+                    step.phase = Phase::RemoveSentinels;
                 }
                 Operation::ResetSentinel if step.group == group.name && outvoted.contains(&step.nodes[0]) => {
                     step.phase = Phase::ForgetSentinels;
