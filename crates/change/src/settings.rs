@@ -7,7 +7,7 @@ use cachewright_model::{
     ValueOrigin,
 };
 use cachewright_servers::names::{
-    ACLFILE, DIR, MAXCLIENTS, MONITOR, REPLICAOF, REQUIREPASS, SLAVEOF, TLS_AUTH_CLIENTS, TLS_PORT,
+    ACLFILE, DIR, MAXCLIENTS, MONITOR, REPLICAOF, REQUIREPASS, TLS_AUTH_CLIENTS, TLS_PORT,
 };
 use cachewright_servers::value::Value;
 
@@ -120,13 +120,9 @@ impl SettingComparison<'_> {
     fn requirepass_change(&self, mut change: Change) -> Change {
         // With an ACL file, that controls access.
         let has_acl_file = self.new.text(ACLFILE).is_some();
-        // Replicas and sentinels then drop their password, so the running servers must first stop asking for it.
-        let peers_need_no_login = self.new.users.get(DEFAULT_USER).is_some_and(|user| {
-            user.is_open() && ["psync", SLAVEOF].iter().any(|command| user.permissions.allows(command, None))
-        });
         match (&self.difference.old.value, &self.difference.new.value) {
             // CONFIG SET would remove all passwords of the default user, and let everyone in.
-            (_, ConfigValue::Unset) if has_acl_file && !peers_need_no_login => {
+            (_, ConfigValue::Unset) if has_acl_file && !self.only_opens_default_user() => {
                 Change { hazard: None, ..change.action(Action::Restart) }
             }
             (ConfigValue::Unset, _) if !has_acl_file => {
@@ -141,6 +137,19 @@ impl SettingComparison<'_> {
             }
             _ => change,
         }
+    }
+
+    /// Whether the rendered ACL file gives the default user its old permissions without a password. No change of that user
+    /// then opens the running server, and its peers would drop their password before it restarts.
+    fn only_opens_default_user(&self) -> bool {
+        let acl_file = self.new.get(&SettingKey::setting(&self.new.target, ACLFILE));
+        let (Some(old), Some(new)) = (self.old.users.get(DEFAULT_USER), self.new.users.get(DEFAULT_USER))
+        else {
+            return false;
+        };
+        matches!(acl_file.origin, ValueOrigin::Derived(..))
+            && new.is_open()
+            && new.permissions.root.includes(&old.permissions.root)
     }
 
     /// Whether a sentinel monitors a primary at all, at which address, and with which quorum.
