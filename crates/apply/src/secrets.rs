@@ -101,7 +101,12 @@ pub(super) fn logins_of_old_unit(
     }
     let installation =
         Installation { host, unit, service: &service, install_dir, working_file: working_file.as_deref() };
-    Ok(NodeSecrets::read_installed(&installation, heir)?.previous_logins)
+    match NodeSecrets::read_installed(&installation, heir) {
+        Ok(secrets) => Ok(secrets.previous_logins),
+        // Its credential may be gone already. The server then only counts as unread if it refuses all other logins.
+        Err(HostError::Failed(_)) => Ok(Vec::new()),
+        Err(error) => Err(error),
+    }
 }
 
 impl NodeSecrets {
