@@ -8,7 +8,7 @@ use cachewright_model::peers::{LinkEnd, PeerCredentials};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{SecretSource, ServerConfig};
 use cachewright_plan::{Operation, Step};
-use cachewright_servers::names::{APPENDONLY, DIR};
+use cachewright_servers::names::{ACLFILE, APPENDONLY, DIR};
 
 use super::fleet::{Fleet, KeptConnection};
 use super::host::HostError;
@@ -113,11 +113,6 @@ impl Fleet<'_> {
     /// Finds the replicas and sentinels that would get a password which their peer does not accept. `check` cannot see
     /// that, because two secrets may have the same value.
     fn check_peer_passwords(&self, steps: &[Step]) -> BTreeSet<HostProblem> {
-        // Wrong passwords that are already in place must not hold up a failover.
-        let gets_passwords = |node: &DeclaredNode<'_>| {
-            let mut own = steps.iter().filter(|step| step.group == node.node.group_dir());
-            own.any(|step| matches!(step.operation, Operation::Install | Operation::Configure(_)))
-        };
         let declared =
             |end: LinkEnd<'_>| self.declared(&end.config.deployment.dir_name(), &end.config.node.id.0);
 
@@ -130,7 +125,12 @@ impl Fleet<'_> {
                 continue;
             };
             let Some(value) = client.secrets.get(password.secret) else { continue };
-            if !gets_passwords(client) && !gets_passwords(server) {
+            // A wrong password that is already in place must not hold up a failover, or an edit of something else.
+            if !steps.iter().any(|step| may_change_login(step, client, server)) {
+                continue;
+            }
+            // The passwords are then in a file that we do not read.
+            if server.node.deployment.users.is_empty() && server.node.setting(ACLFILE).is_some() {
                 continue;
             }
             let user = user.map_or(DEFAULT_USER, |user| user.value);
@@ -202,6 +202,20 @@ impl Fleet<'_> {
             }
         }
         Ok(claim)
+    }
+}
+
+/// Whether a step can change the password that `client` sends, or those that `server` accepts.
+fn may_change_login(step: &Step, client: &DeclaredNode<'_>, server: &DeclaredNode<'_>) -> bool {
+    let is_for_client = step.group == client.node.group_dir();
+    let is_for_server = step.group == server.node.group_dir();
+    match &step.operation {
+        Operation::Install => is_for_client,
+        Operation::Start => is_for_server,
+        Operation::Configure(updates) => {
+            is_for_server && updates.iter().any(|update| update.is_internal_login)
+        }
+        _ => false,
     }
 }
 
