@@ -458,6 +458,17 @@ impl<'a> Fleet<'a> {
         })
     }
 
+    /// The name of the member that runs in the unit which a node had before its port changed.
+    pub(super) fn predecessor(&self, node: &DeclaredNode<'_>) -> Option<&str> {
+        let group = node.node.group_dir();
+        let on_host = self.old_units.get(&self.model.host(node.node.host()).address.value)?;
+        let old = on_host.iter().find(|old| old.group == group && old.node == node.node.id().0)?;
+        let mut members = self.leftovers.iter();
+        let ((_, name), _) =
+            members.find(|(_, (host, unit))| Arc::ptr_eq(host, &old.host) && *unit == old.unit)?;
+        Some(name)
+    }
+
     /// Searches the hosts that have not been searched yet.
     fn find_leftovers(&mut self) -> Result<(), Error> {
         for (address, host) in self.hosts.iter().filter_map(|(address, host)| Some((address, host.as_ref()?)))

@@ -58,6 +58,11 @@ impl DeclaredNode<'_> {
         Ok(fields.map(|(process, run)| Backup { process: process.to_owned(), run: run.to_owned() }))
     }
 
+    fn save_backup(&self, host: &dyn Host, process: &str) -> Result<(), HostError> {
+        self.copy_files(host, &self.layout.install_dir, &self.previous_dir())?;
+        host.install(self.service(), &[self.label_file(&format!("{process}\n{}", Fleet::client_name()))])
+    }
+
     pub(super) fn drop_backup(&self, host: &dyn Host) -> Result<(), HostError> {
         match self.backup(host)? {
             Some(_) => host.install(self.service(), &[self.label_file("")]),
@@ -100,11 +105,16 @@ impl Fleet<'_> {
         id.or_else(|| member.is_running().then(|| "unknown".to_owned()))
     }
 
+    /// Like [`Self::process`], for the unit that a node had before its port changed. Both use the same install directory.
+    fn predecessor_process(&self, node: &DeclaredNode<'_>) -> Option<String> {
+        self.process(&node.node.group_dir(), self.predecessor(node)?)
+    }
+
     /// Saves the installed files of a node, before new ones replace them.
     pub(super) fn back_up(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
         let (group, name) = (node.node.group_dir(), &node.node.id().0);
         // Nothing shows that the files of a stopped server are good.
-        let Some(process) = self.process(&group, name) else { return Ok(()) };
+        let Some(process) = self.process(&group, name) else { return self.back_up_predecessor(node, host) };
         let member = self.group(&group).and_then(|group| group.member(name));
         if let Some(member) = member.filter(|member| member.work.migrates) {
             return self.begin_migration(member, node, host);
@@ -117,8 +127,14 @@ impl Fleet<'_> {
         if self.current_backup(node, host)?.is_some() {
             return Ok(());
         }
-        node.copy_files(host, &node.layout.install_dir, &node.previous_dir())?;
-        host.install(node.service(), &[node.label_file(&format!("{process}\n{}", Self::client_name()))])
+        node.save_backup(host, &process)
+    }
+
+    fn back_up_predecessor(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
+        let Some(process) = self.predecessor_process(node) else { return Ok(()) };
+        // An interrupted run may already have replaced the installed files.
+        let is_saved = node.backup(host)?.is_some_and(|backup| backup.process == process);
+        if is_saved { Ok(()) } else { node.save_backup(host, &process) }
     }
 
     /// The backup of a node, if its server still runs on those files.
@@ -196,20 +212,36 @@ impl Fleet<'_> {
         self.known_secrets.mask(format!("{}\n{path}:\n{end}", unit_log.trim_end()))
     }
 
-    /// Removes the new servers of a step that refuse us. Every later run would wait for them, even with a corrected spec.
-    fn remove_locked_nodes(&self, step: &Step) -> Vec<HostProblem> {
-        let mut problems = Vec::new();
-        let Some(group) = self.group(&step.group) else { return problems };
-        for member in
-            group.members.iter().filter(|member| member.refuses_us && step.nodes.contains(&member.name))
-        {
-            let Ok((node, host)) = self.on_host(&group.name, &member.name) else { continue };
-            let deadline = host.deadline(self.failure_timeout(group));
-            if let Err(error) = deadline.and_then(|deadline| host.remove(&node.layout.unit, deadline)) {
-                problems.push(self.problem(node, error.to_string()));
-            }
+    /// Removes the unit of a node that has not come up, if it is in the way of the previous spec.
+    fn remove_new_unit(
+        &self,
+        step: &Step,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+    ) -> Result<(), HostError> {
+        let name = &node.node.id().0;
+        let Some(group) = self.group(&node.node.group_dir()) else { return Ok(()) };
+        if self.process(&group.name, name).is_some() {
+            return Ok(());
         }
-        problems
+        // Every later run would wait for it, even with a corrected spec.
+        let is_locked = step.is_first_start
+            && step.group == group.name
+            && step.nodes.contains(name)
+            && group.member(name).is_some_and(|member| member.refuses_us);
+        // The old unit would use them at its next start.
+        let has_replaced_files = match self.predecessor_process(node) {
+            Some(process) => node.backup(host)?.is_some_and(|backup| backup.process == process),
+            None => false,
+        };
+        if is_locked || has_replaced_files {
+            host.remove(&node.layout.unit, host.deadline(self.failure_timeout(group))?)?;
+        }
+        if has_replaced_files {
+            node.copy_files(host, &node.previous_dir(), &node.layout.install_dir)?;
+            node.drop_backup(host)?;
+        }
+        Ok(())
     }
 
     /// Restores the files of all nodes after `name` has stopped right after its start, and starts that one as it was.
@@ -221,16 +253,17 @@ impl Fleet<'_> {
         let failed_name = format!("{}/{name}", step.group);
         let unfinished_runs = self.unfinished_runs();
         for node in &self.nodes {
-            let was_restarted = node.node.name() == failed_name && step.operation != Operation::Start;
-            match node.host.as_deref().map(|host| self.restore(node, host, was_restarted, &unfinished_runs)) {
-                Some(Ok(true)) => restored.push(node.node.name()),
-                Some(Err(error)) => problems.push(self.problem(node, error.to_string())),
-                Some(Ok(false)) | None => {}
+            let Some(host) = node.host.as_deref() else { continue };
+            if let Err(error) = self.remove_new_unit(step, node, host) {
+                problems.push(self.problem(node, error.to_string()));
+                continue;
             }
-        }
-
-        if step.is_first_start {
-            problems.extend(self.remove_locked_nodes(step));
+            let was_restarted = node.node.name() == failed_name && step.operation != Operation::Start;
+            match self.restore(node, host, was_restarted, &unfinished_runs) {
+                Ok(true) => restored.push(node.node.name()),
+                Ok(false) => {}
+                Err(error) => problems.push(self.problem(node, error.to_string())),
+            }
         }
 
         let has_previous_files = restored.contains(&failed_name);
