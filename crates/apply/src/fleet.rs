@@ -139,6 +139,7 @@ impl<'a> Fleet<'a> {
                 fleet.known_secrets.add(secret);
             }
         }
+        fleet.inherit_logins()?;
         fleet.logins = fleet.nodes.iter().map(|node| fleet.logins_for(node)).collect();
         fleet.observe(&Scope::Everything)?;
         fleet.find_obstacles()?;

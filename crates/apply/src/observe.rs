@@ -48,6 +48,14 @@ pub(super) struct Leftover {
     logins: Vec<Credentials>,
 }
 
+impl Leftover {
+    /// Whether a node of the spec takes its place, as after its deployment was renamed.
+    fn has_port_of(&self, model: &Model, node: &AnyNode<'_>) -> bool {
+        model.host(node.host()).address.value == self.address
+            && node.ports().iter().any(|port| self.ports.contains(port))
+    }
+}
+
 /// What is needed to query a server from any thread.
 #[derive(Clone, Copy)]
 struct Probe<'a> {
@@ -469,6 +477,18 @@ impl<'a> Fleet<'a> {
         Some(name)
     }
 
+    /// Gives each node the logins of an old unit on its port. That unit answers there until the node has taken over.
+    pub(super) fn inherit_logins(&mut self) -> Result<(), Error> {
+        self.find_leftovers()?;
+        for node in &mut self.nodes {
+            for old in self.old_units.values().flatten().filter(|old| old.has_port_of(self.model, &node.node))
+            {
+                node.secrets.previous_logins.extend(old.logins.iter().cloned());
+            }
+        }
+        Ok(())
+    }
+
     /// Searches the hosts that have not been searched yet.
     fn find_leftovers(&mut self) -> Result<(), Error> {
         for (address, host) in self.hosts.iter().filter_map(|(address, host)| Some((address, host.as_ref()?)))
@@ -496,7 +516,9 @@ impl<'a> Fleet<'a> {
             let mut leftovers: Vec<Leftover> = units.into_iter().filter_map(parse).collect();
             for leftover in &mut leftovers {
                 let is_heir = |node: &&DeclaredNode<'_>| {
-                    node.node.group_dir() == leftover.group && node.node.deployment.is_server()
+                    let has_same_group = node.node.group_dir() == leftover.group;
+                    has_same_group && node.node.deployment.is_server()
+                        || leftover.has_port_of(self.model, &node.node)
                 };
                 let Some(heir) = self.nodes.iter().find(is_heir) else { continue };
                 leftover.logins = logins_of_old_unit(&**host, &leftover.unit, &leftover.text, heir)
@@ -515,16 +537,12 @@ impl<'a> Fleet<'a> {
         leftover: Leftover,
         is_due: &dyn Fn(&String) -> bool,
     ) -> Result<(), HostError> {
+        let is_taken_over = AnyNode::all(self.model).any(|node| leftover.has_port_of(self.model, &node));
         let Leftover { host, address, unit, text, group, node, ports, logins } = leftover;
         let state = host.unit(&unit)?.state;
         let is_here =
             |node: &&DeclaredNode<'_>| node.host.as_ref().is_some_and(|own| Arc::ptr_eq(own, &host));
-        let has_port = |node: &AnyNode<'_>| {
-            self.model.host(node.host()).address.value == address
-                && node.ports().iter().any(|port| ports.contains(port))
-        };
-        // A declared node takes it over.
-        if state != UnitState::Stopped && AnyNode::all(self.model).any(|node| has_port(&node)) {
+        if state != UnitState::Stopped && is_taken_over {
             return Ok(());
         }
         // Two running servers in one data directory would overwrite each other's files.

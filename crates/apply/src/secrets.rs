@@ -83,7 +83,7 @@ impl Installation<'_> {
     }
 }
 
-/// The logins of the admins of a unit that has left the spec, from its own files. `heir` is a node of its deployment.
+/// The logins of the admins of a unit that has left the spec, from its own files. `heir` is a node that replaces it.
 pub(super) fn logins_of_old_unit(
     host: &dyn Host,
     unit: &str,
