@@ -44,7 +44,7 @@ pub(super) struct Leftover {
     group: String,
     node: String,
     ports: Vec<u16>,
-    /// Those of its admins. The spec may have other passwords by now.
+    /// The logins of its admins. The spec may have other passwords by now.
     logins: Vec<Credentials>,
 }
 
@@ -604,7 +604,7 @@ impl<'a> Fleet<'a> {
                 node.node.group_dir() == server.group && node.node.deployment.is_server()
             });
         let Some((peer, _)) = peers.clone().find(|(_, ways)| ways.is_ok()) else { return Ok(server) };
-        // Only a node that stays knows the previous logins, and only a new one tries its password without a user.
+        // The nodes differ in the logins that they try: only a new one tries its password without a user.
         let mut ways: Vec<ConnectOptions> = Vec::new();
         let of_peers = peers.clone().flat_map(|(_, ways)| ways.iter().flatten());
         let own = of_peers.clone().flat_map(|way| {

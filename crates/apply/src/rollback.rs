@@ -229,7 +229,7 @@ impl Fleet<'_> {
             && step.group == group.name
             && step.nodes.contains(name)
             && group.member(name).is_some_and(|member| member.refuses_us);
-        // The old unit would use them at its next start.
+        // The unit on the old port would use the new files at its next start.
         let has_replaced_files = match self.predecessor_process(node) {
             Some(process) => node.backup(host)?.is_some_and(|backup| backup.process == process),
             None => false,
