@@ -143,6 +143,30 @@ impl Draft {
         });
     }
 
+    pub(super) fn remove_sentinels(&mut self) {
+        let cache = self.cache_mut();
+        cache["topology"] = json!("replicated");
+        remove(cache, "sentinel");
+        remove(&mut self.root, "sentinels");
+    }
+
+    pub(super) fn rename_sentinel_set(&mut self, name: &str) {
+        self.root["sentinels"] = json!({ name: self.sentinels().unwrap() });
+        self.cache_mut()["sentinel"]["set"] = json!(name);
+    }
+
+    /// Changes the engine and the version, also of the sentinels.
+    pub(super) fn set_server(&mut self, new: &'static Server) {
+        let old_engine = self.server.engine.name();
+        self.root[new.engine.name()] = remove(&mut self.root, old_engine).unwrap();
+        self.pins = self.pins.replace(&format!("[{old_engine}."), &format!("[{}.", new.engine.name()));
+        self.server = new;
+        self.cache_mut()["version"] = json!(new.version.to_string());
+        if let Some(sentinels) = self.sentinels_mut() {
+            sentinels["version"] = json!(new.version.to_string());
+        }
+    }
+
     pub(super) fn login(&self) -> Login {
         match self.cache() {
             cache if cache.get("users").is_some() => Login::Users,

@@ -1,7 +1,7 @@
 //! Walks with given edits, from `regressions.toml`: those in which `apply` once broke a law.
 
 use cachewright_test_servers::files::repo_path;
-use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::servers::{Engine, Server, Servers};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -18,7 +18,7 @@ pub(super) struct Script {
     pub(super) login: Login,
     #[serde(default)]
     pub(super) fill: Fill,
-    /// Each is a layer for [`edit`], or the word `failover`.
+    /// Each is a layer for [`edit`], the word `failover`, or the word `back` for the spec before the last layer.
     pub(super) edits: Vec<Value>,
 }
 
@@ -30,20 +30,37 @@ struct File {
 pub(super) fn regressions() -> Vec<Walk> {
     let text = std::fs::read_to_string(repo_path("tests/servers/apply/judge/regressions.toml")).unwrap();
     let walk = |script: Script| {
-        let (name, version) = script.server.split_once(' ').unwrap();
-        let mut engines = [Engine::Redis, Engine::Valkey, Engine::Memcached].into_iter();
         // A machine may lack memcached.
-        let server = Servers::find(engines.find(|engine| engine.name() == name).unwrap(), version)?;
+        let server = find_server(&script.server)?;
         Some(Walk { server, shape: script.shape, edits: Edits::Given(script), finale: Finale::Nothing })
     };
     toml::from_str::<File>(&text).unwrap().walk.into_iter().filter_map(walk).collect()
 }
 
-/// Merges a table into the deployment. Its key `sentinels` goes to those, and `unset` removes keys as in a layer.
+fn find_server(text: &str) -> Option<&'static Server> {
+    let (name, version) = text.split_once(' ').unwrap();
+    let mut engines = [Engine::Redis, Engine::Valkey, Engine::Memcached].into_iter();
+    Servers::find(engines.find(|engine| engine.name() == name).unwrap(), version)
+}
+
+/// Merges a table into the deployment. These keys have a meaning of their own:
+///
+/// - `unset` removes keys, as in a layer.
+/// - `server` changes the engine and the version.
+/// - `sentinel-set` renames the set of sentinels.
+/// - `sentinels` is merged into that set, or removes it if it is `false`.
 pub(super) fn edit(draft: &mut Draft, layer: &Value) {
     let mut layer = layer.clone();
-    if let Some(sentinels) = remove(&mut layer, "sentinels") {
-        merge(draft.sentinels_mut().unwrap(), &sentinels);
+    if let Some(server) = remove(&mut layer, "server") {
+        draft.set_server(find_server(server.as_str().unwrap()).unwrap());
+    }
+    if let Some(name) = remove(&mut layer, "sentinel-set") {
+        draft.rename_sentinel_set(name.as_str().unwrap());
+    }
+    match remove(&mut layer, "sentinels") {
+        Some(Value::Bool(false)) => draft.remove_sentinels(),
+        Some(sentinels) => merge(draft.sentinels_mut().unwrap(), &sentinels),
+        None => {}
     }
     // Pinned nodes would keep their ports.
     if layer.get("port").is_some() {

@@ -93,11 +93,7 @@ fn topology(draft: &mut Draft, random: &mut Random) -> Option<()> {
             remove(cache, "replicas");
         }
         "replicated" => draft.add_sentinels(),
-        "sentinel" => {
-            cache["topology"] = json!("replicated");
-            remove(cache, "sentinel");
-            remove(&mut draft.root, "sentinels");
-        }
+        "sentinel" => draft.remove_sentinels(),
         _ => return None,
     }
     draft.set_login(login);
@@ -144,13 +140,9 @@ fn user(draft: &mut Draft, _: &mut Random) -> Option<()> {
 }
 
 fn sentinels(draft: &mut Draft, random: &mut Random) -> Option<()> {
-    let set = draft.sentinel_set()?.to_owned();
+    let other_name = if draft.sentinel_set()? == "main" { "other" } else { "main" };
     match random.below(5) {
-        0 => {
-            let name = if set == "main" { "other" } else { "main" };
-            draft.root["sentinels"] = json!({ name: draft.sentinels()? });
-            draft.cache_mut()["sentinel"]["set"] = json!(name);
-        }
+        0 => draft.rename_sentinel_set(other_name),
         1 => draft.cache_mut()["sentinel"]["master-name"] = json!(random.pick(&["cache", "renamed"])),
         2 => {
             let sentinels = draft.sentinels_mut()?;
@@ -169,14 +161,6 @@ fn version(draft: &mut Draft, random: &mut Random) -> Option<()> {
     if new == draft.server || draft.server.engine == Engine::Memcached {
         return None;
     }
-    let old_engine = draft.server.engine.name();
-    let section = remove(&mut draft.root, old_engine)?;
-    draft.root[new.engine.name()] = section;
-    draft.pins = draft.pins.replace(&format!("[{old_engine}."), &format!("[{}.", new.engine.name()));
-    draft.server = new;
-    draft.cache_mut()["version"] = json!(new.version.to_string());
-    if let Some(sentinels) = draft.sentinels_mut() {
-        sentinels["version"] = json!(new.version.to_string());
-    }
+    draft.set_server(new);
     Some(())
 }

@@ -92,27 +92,39 @@ impl Walker<'_> {
 
     fn follow(&mut self, walk: &Walk, script: &Script) {
         let mut fleet = self.start(walk, script.login);
+        let mut previous = fleet.draft.clone();
         for layer in &script.edits {
-            if layer == "failover" {
-                if self.switch_over(&mut fleet) {
-                    continue;
+            let can_go_on = match layer.as_str() {
+                Some("failover") => self.switch_over(&mut fleet),
+                Some("back") => self.go_back(&mut fleet, &previous),
+                _ => {
+                    previous = fleet.draft.clone();
+                    self.apply_layer(&mut fleet, layer, script.fill)
                 }
-                return;
-            }
-            let old = fleet.draft.clone();
-            let mut new = old.clone();
-            script::edit(&mut new, layer);
-            let warnings = fleet.check(&mut new).unwrap_or_else(|| panic!("`check` rejects {layer}"));
-            let mut verdict = self.try_edit(&mut fleet, &new, &warnings, script.fill);
-            assert_ne!(verdict.ending, Ending::NotTried);
-            self.tally.lock().unwrap().add(old.server.to_string(), &verdict);
-            if verdict.must_have_way_back() && !laws::has_way_back(&mut fleet, &old) {
-                verdict.violations.push(Violation::NoWayBack);
-            }
-            if !self.report(&fleet, &old, &new, &verdict) {
+            };
+            if !can_go_on {
                 return;
             }
         }
+    }
+
+    /// Returns whether the walk can go on.
+    fn apply_layer(&mut self, fleet: &mut Fleet, layer: &Value, fill: Fill) -> bool {
+        let old = fleet.draft.clone();
+        let mut new = old.clone();
+        script::edit(&mut new, layer);
+        let warnings = fleet.check(&mut new).unwrap_or_else(|| panic!("`check` rejects {layer}"));
+        let mut verdict = self.try_edit(fleet, &new, &warnings, fill);
+        assert_ne!(verdict.ending, Ending::NotTried);
+        // A script is meant to reach the code that it is about, so show why it has not.
+        if verdict.ending == Ending::Refused {
+            println!("{}", fleet.transcript);
+        }
+        self.tally.lock().unwrap().add(old.server.to_string(), &verdict);
+        if verdict.must_have_way_back() && !laws::has_way_back(fleet, &old) {
+            verdict.violations.push(Violation::NoWayBack);
+        }
+        self.report(fleet, &old, &new, &verdict)
     }
 
     fn use_fleet(&mut self, walk: &Walk, left: &mut usize) {
