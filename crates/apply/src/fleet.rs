@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ConnectOptions, FleetAccess, KnownSecrets, NodeState, TrustedServers};
-use cachewright_model::peers::Endpoint;
+use cachewright_model::peers::{Endpoint, LinkEnd};
 use cachewright_model::{AnyNode, Checked, Model};
 use cachewright_plan::{DataSize, Group, ObservedNode};
 use cachewright_render::Artifact;
@@ -266,6 +266,10 @@ impl<'a> Fleet<'a> {
 
     pub(super) fn declared(&self, group: &str, name: &str) -> Option<&DeclaredNode<'a>> {
         self.nodes.iter().find(|node| node.node.id().0 == name && node.node.group_dir() == group)
+    }
+
+    pub(super) fn declared_at(&self, end: LinkEnd<'_>) -> Option<&DeclaredNode<'a>> {
+        self.declared(&end.config.deployment.dir_name(), &end.config.node.id.0)
     }
 
     pub(super) fn observed(&self, group: &str, name: &str) -> Option<&ObservedNode<'a>> {

@@ -8,6 +8,7 @@ use ::redis::Value;
 use cachewright_change::ServerCommand;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, ConnectOptions, Credentials};
+use cachewright_model::peers::{LinkKind, PeerCredentials};
 use cachewright_model::users::{Account, DEFAULT_USER};
 use cachewright_model::{SecretSource, ServerConfig};
 use cachewright_plan::Update;
@@ -176,17 +177,26 @@ impl Fleet<'_> {
 
     /// The logins that replicas and sentinels have in the spec.
     fn peer_logins(&self, node: &DeclaredNode<'_>) -> Vec<(Client, Credentials)> {
-        let deployment = node.node.deployment;
-        let of_sentinels = self.model.sentinels_of(deployment).and_then(|set| set.auth.as_ref());
+        if node.node.deployment.is_standalone() {
+            return Vec::new();
+        }
+        // No link shows this one if the deployment has no replicas. But a new server replicates from the one it replaces.
+        let of_replicas = node.node.config().map(PeerCredentials::for_replication);
+        let monitoring = self.model.links().into_iter().find(|link| {
+            matches!(link.kind, LinkKind::Monitoring(_))
+                && std::ptr::eq(link.server.config.deployment, node.node.deployment)
+        });
+        let of_sentinels = monitoring.and_then(|link| link.credentials());
+        // Only the sentinels may have their secret, but they are not among the nodes of every run.
+        let sentinel = monitoring.and_then(|link| self.declared_at(link.client));
+        let value = |secret| node.secrets.get(secret).or_else(|| sentinel?.secrets.get(secret));
+
         let mut logins = Vec::new();
-        for (client, login) in
-            [(Client::Replicas, deployment.replication.as_ref()), (Client::Sentinels, of_sentinels)]
-        {
-            if let Some(login) = login
-                && let Some(password) = node.secrets.get(&login.password.value)
+        for (client, credentials) in [(Client::Replicas, of_replicas), (Client::Sentinels, of_sentinels)] {
+            if let Some(PeerCredentials { user, password: Some(password) }) = credentials
+                && let Some(password) = value(password.secret)
             {
-                let user = login.user.as_ref().map(|user| user.value.clone());
-                logins.push((client, Credentials { user, password }));
+                logins.push((client, Credentials { user: user.map(|user| user.value.to_owned()), password }));
             }
         }
         logins

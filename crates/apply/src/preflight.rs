@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cachewright_change::Subject;
-use cachewright_model::peers::{LinkEnd, PeerCredentials};
+use cachewright_model::peers::PeerCredentials;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{SecretSource, ServerConfig};
 use cachewright_plan::{Operation, Step};
@@ -113,12 +113,10 @@ impl Fleet<'_> {
     /// Finds the replicas and sentinels that would get a password which their peer does not accept. `check` cannot see
     /// that, because two secrets may have the same value.
     fn check_peer_passwords(&self, steps: &[Step]) -> BTreeSet<HostProblem> {
-        let declared =
-            |end: LinkEnd<'_>| self.declared(&end.config.deployment.dir_name(), &end.config.node.id.0);
-
         let mut problems = BTreeSet::new();
         for link in self.model.links() {
-            let (Some(client), Some(server)) = (declared(link.client), declared(link.server)) else {
+            let (Some(client), Some(server)) = (self.declared_at(link.client), self.declared_at(link.server))
+            else {
                 continue;
             };
             let Some(PeerCredentials { user, password: Some(password) }) = link.credentials() else {

@@ -168,6 +168,17 @@ pub struct PeerCredentials<'m> {
     pub password: Option<PeerPassword<'m>>,
 }
 
+impl<'m> PeerCredentials<'m> {
+    /// What a server with this configuration sends to any primary.
+    pub fn for_replication(config: EffectiveConfig<'m>) -> Self {
+        let user = config.text(MASTERUSER).zip(config.span(MASTERUSER));
+        PeerCredentials {
+            user: user.map(|(name, span)| Spanned::new(name, span)),
+            password: config.setting(MASTERAUTH).and_then(PeerPassword::from_setting),
+        }
+    }
+}
+
 /// Where a password is set.
 #[derive(Clone, Copy)]
 pub struct PeerPassword<'m> {
@@ -196,12 +207,8 @@ impl<'m> Link<'m> {
         let (names, user, password): (&[&str], _, _) = match self.kind {
             LinkKind::Cluster => return None,
             LinkKind::Replication | LinkKind::FutureReplication | LinkKind::LikelyReplication => {
-                let user = config.text(MASTERUSER).zip(config.span(MASTERUSER));
-                (
-                    &[MASTERUSER, MASTERAUTH, "replication"],
-                    user.map(|(name, span)| Spanned::new(name, span)),
-                    config.setting(MASTERAUTH).and_then(PeerPassword::from_setting),
-                )
+                let PeerCredentials { user, password } = PeerCredentials::for_replication(config);
+                (&[MASTERUSER, MASTERAUTH, "replication"], user, password)
             }
             LinkKind::Monitoring(Monitor { settings, .. }) => {
                 // A spec has these two with the monitored deployment.
