@@ -311,7 +311,9 @@ mod tests {
                 ),
             )
         };
-        assert!(cluster("a-6379").is_empty(), "{:?}", cluster("a-6379"));
+        // It survives the first failure. Only the next one finds no replica to promote.
+        let found = cluster("a-6379");
+        assert!(matches!(&found[..], [only] if only.starts_with("no-promotable-replica")), "{found:?}");
         let found = cluster("a-6380");
         assert_eq!(found.len(), 1, "{found:?}");
         assert!(found[0].contains("no node is left that can take over shard"), "{found:?}");

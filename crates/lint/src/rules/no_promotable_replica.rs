@@ -13,15 +13,19 @@ rule!("no-promotable-replica", group: Topology, level: Warning, enabled: ByDefau
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
         let inputs = [REPLICA_PRIORITY, CLUSTER_REPLICA_NO_FAILOVER, "config", "profiles"];
-        // Deployments that declare `survives` are left to the rule `does-not-survive`.
-        let declares_survives = fault_tolerance(deployment) != FaultTolerance::Undeclared;
-        if !deployment.all_nodes_resolved || declares_survives || deployment.has_invalid(&inputs) {
+        let tolerance = fault_tolerance(deployment);
+        if !deployment.all_nodes_resolved
+            || tolerance == FaultTolerance::Nothing
+            || deployment.has_invalid(&inputs)
+        {
             continue;
         }
         let diagnostic = match &deployment.topology {
+            Topology::Standalone | Topology::Replicated { .. } => continue,
+            // The rule `does-not-survive` checks the first failover, but not the next one.
+            _ if tolerance == FaultTolerance::HostOrZone => None,
             Topology::Sentinel { .. } => check_sentinel(deployment),
             Topology::Cluster { .. } => check_cluster(deployment),
-            Topology::Standalone | Topology::Replicated { .. } => continue,
         };
         let diagnostic = diagnostic.or_else(|| check_after_failover(deployment));
         diagnostics.extend(diagnostic.map(suggest_survives_nothing));
@@ -158,6 +162,8 @@ mod tests {
         let passes = &Example::passing(super::RULE).spec;
         let primary = "[redis.sessions.nodes.cache-a.config]\nreplica-priority = 0\n";
         assert_eq!(check_extended(passes, primary), FOUND);
+        let survives = passes.replace("initial-primary", "survives = \"host\"\ninitial-primary");
+        assert_eq!(check_extended(&survives, primary), FOUND);
         assert_eq!(check_extended(&passes.replace("priority = 0", "priority = 1"), primary), NONE);
     }
 
