@@ -3,7 +3,7 @@
 use cachewright_model::{Deployment, Node};
 use cachewright_servers::catalog::memcached as catalog;
 use cachewright_servers::catalog::memcached::{OptionSyntax, OptionValue};
-use cachewright_servers::names::EXTENDED;
+use cachewright_servers::names::{EXTENDED, NO_MODERN};
 use cachewright_servers::text::argv::{write_lines, write_option, write_sub_options};
 
 use super::artifact::{InstallPolicy, WORLD_READABLE_MODE};
@@ -35,6 +35,8 @@ pub fn arguments(node: &Node) -> Result<Vec<String>, RenderErrorKind> {
     let mut options: Vec<_> =
         node.overrides.arguments().map(|(name, value)| (name, value, catalog::option(name))).collect();
     options.sort_by_key(|(_, _, option)| !option.is_some_and(must_come_first));
+    // It would undo the options before it (`NO_MODERN` in memcached.c).
+    options.sort_by_key(|(name, _, _)| *name != NO_MODERN);
     let (mut args, mut extended) = (Vec::new(), Vec::new());
     for (name, value, option) in options {
         match option.map(|option| option.syntax) {

@@ -3,14 +3,15 @@
 use cachewright_servers::catalog::memcached::{self, MemcachedOption, OptionValue, StatFormat};
 use cachewright_servers::catalog::{Directive, MissingFeatureBehavior, RepeatBehavior};
 use cachewright_servers::names::{
-    EXT_COMPACT_UNDER, EXT_DROP_UNDER, EXT_PATH, NO_LRU_MAINTAINER, NO_MODERN, PORT, PROTECTED_MODE,
-    TEMPORARY_TTL,
+    EXT_COMPACT_UNDER, EXT_DROP_UNDER, EXT_PATH, MAX_ITEM_SIZE, NO_LRU_MAINTAINER, NO_MODERN, PORT,
+    PROTECTED_MODE, SLAB_CHUNK_MAX, TEMPORARY_TTL,
 };
 use cachewright_servers::value::{Defaults, Value, option_value, option_value_from_stat};
 
 use super::key::Definition;
 use super::{ConfigEntry, ConfigValue, ServerConfig, SettingKey, UnknownValue, ValueOrigin};
-use crate::NodeKind;
+use crate::sizing::slabs::PAGE_BYTES;
+use crate::{NodeKind, ReadConfig};
 
 const VARYING: ConfigValue = ConfigValue::Unknown(UnknownValue::VaryingDefault);
 
@@ -99,6 +100,10 @@ impl ServerConfig {
 
     /// The value that another option gives this one: `no_lru_crawler` sets `lru_crawler` to off.
     fn set_by_other_option(&self, option: &MemcachedOption) -> Option<ConfigEntry> {
+        // With items larger than a page, memcached ignores `no_chunked_items` (`main` in memcached.c).
+        if option.name == SLAB_CHUNK_MAX && self.number_as(MAX_ITEM_SIZE) > Some(PAGE_BYTES) {
+            return None;
+        }
         let version = self.target.versions.last;
         let facts = option.at(version)?;
         let row = facts.stat?.name;

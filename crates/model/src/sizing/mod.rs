@@ -19,7 +19,7 @@ mod packed;
 mod redis;
 pub mod report;
 mod savings;
-mod slabs;
+pub(crate) mod slabs;
 mod table;
 #[cfg(test)]
 mod tests;

@@ -6,7 +6,7 @@ use cachewright_servers::names::{DISABLE_CAS, SLAB_GROWTH_FACTOR, SLAB_MIN_SIZE}
 use super::group::KeyGroup;
 use crate::{Deployment, Node};
 
-const PAGE_BYTES: u64 = 1 << 20;
+pub(crate) const PAGE_BYTES: u64 = 1 << 20;
 /// The default `slab_chunk_max`. Larger items are chains of chunks.
 const MAX_CHUNK_BYTES: u64 = PAGE_BYTES / 2;
 const ITEM_HEADER_BYTES: u64 = 48;
