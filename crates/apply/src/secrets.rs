@@ -81,6 +81,22 @@ impl Installation<'_> {
         bytes.pop_if(|byte| *byte == b'\n');
         Some(Secret(bytes))
     }
+
+    /// The secrets file beside a working file.
+    fn read_secrets_file(&self, working_file: &str) -> Secrets {
+        let dir = working_file.rsplit_once('/').map(|(dir, _)| dir);
+        parse(&dir.and_then(|dir| self.read(&format!("{dir}/{SECRETS_FILE}"))).unwrap_or_default())
+    }
+
+    fn read_requirepass(&self, working_file: &str) -> Option<Secret> {
+        let working = ConfDoc::parse(self.read(working_file)?);
+        let (_, line) = working.directives().filter(|(_, line)| line.has_name(REQUIREPASS)).last()?;
+        Some(Secret(line.args.first()?.value.clone()))
+    }
+}
+
+fn working_file_of(unit_text: &str) -> Option<String> {
+    command_line(unit_text, "ExecStart").into_iter().find(|word| is_working_file(word))
 }
 
 /// The logins of the admins of a unit that has left the spec, from its own files. `heir` is a node that replaces it.
@@ -92,7 +108,7 @@ pub(super) fn logins_of_old_unit(
 ) -> Result<Vec<Credentials>, HostError> {
     let start_script = command_line(unit_text, "ExecStartPre").pop().unwrap_or_default();
     let Some(install_dir) = start_script.strip_suffix("/start.sh") else { return Ok(Vec::new()) };
-    let working_file = command_line(unit_text, "ExecStart").into_iter().find(|word| is_working_file(word));
+    let working_file = working_file_of(unit_text);
     // Only its own user can read its data directory, and that of another engine has another name.
     let mut service = heir.service().clone();
     if let Some(user) = command_line(unit_text, "User").pop() {
@@ -139,33 +155,38 @@ impl NodeSecrets {
                 Secret(entry.value.value.clone()),
             );
         }
-        let work_dir = working_file.and_then(|path| path.rsplit_once('/')).map(|(dir, _)| dir);
-        let installed = work_dir.and_then(|dir| installation.read(&format!("{dir}/{SECRETS_FILE}")));
         let mut secrets = NodeSecrets {
             provided,
             is_file_provided: from_unit.secrets_file.is_some(),
-            installed: parse(&installed.unwrap_or_default()),
+            installed: working_file.map(|path| installation.read_secrets_file(path)).unwrap_or_default(),
             ..NodeSecrets::default()
         };
 
         let admin = node.node.deployment.admin().map(|admin| admin.name.as_str());
+        let mut working_files = Vec::from_iter(working_file.map(str::to_owned));
         // A server that has yet to restart may still have the logins of the files before these.
         for dir in [install_dir.to_owned(), format!("{install_dir}/{PREVIOUS_DIR}")] {
-            let files = host.read(service, &[&format!("{dir}/start.vars"), &format!("{dir}/users.acl")])?;
-            let text = |index: usize| String::from_utf8_lossy(files[index].as_deref().unwrap_or_default());
-            for (user, reference) in admin_passwords(&text(0), &text(1), admin) {
-                let known = secrets.provided.get(&reference).or(secrets.installed.get(&reference)).cloned();
+            let paths = ["start.vars", "users.acl", unit].map(|name| format!("{dir}/{name}"));
+            let files = host.read(service, &paths.each_ref().map(String::as_str))?;
+            let [vars, users, unit_text] =
+                [0, 1, 2].map(|index| String::from_utf8_lossy(files[index].as_deref().unwrap_or_default()));
+
+            // The spec may have another data directory than this unit.
+            let mut in_other_dir = Secrets::new();
+            if let Some(path) = working_file_of(&unit_text).filter(|path| Some(path.as_str()) != working_file)
+            {
+                in_other_dir = installation.read_secrets_file(&path);
+                working_files.push(path);
+            }
+            for (user, reference) in admin_passwords(&vars, &users, admin) {
+                let sources = [&secrets.provided, &in_other_dir, &secrets.installed];
+                let known = sources.into_iter().find_map(|source| source.get(&reference)).cloned();
                 let password = known.or_else(|| installation.read_secret(&reference));
                 secrets.previous_logins.extend(password.map(|password| Credentials { user, password }));
             }
         }
-        let working =
-            ConfDoc::parse(working_file.and_then(|path| installation.read(path)).unwrap_or_default());
-        let password = working.directives().filter(|(_, line)| line.has_name(REQUIREPASS)).last();
-        if let Some(password) = password.and_then(|(_, line)| line.args.first()) {
-            secrets
-                .previous_logins
-                .push(Credentials { user: None, password: Secret(password.value.clone()) });
+        for password in working_files.iter().filter_map(|path| installation.read_requirepass(path)) {
+            secrets.previous_logins.push(Credentials { user: None, password });
         }
         Ok(secrets)
     }
