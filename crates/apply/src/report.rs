@@ -293,6 +293,7 @@ fn role(group: &Group, member: &Member) -> String {
     match (&group.kind, &member.role) {
         _ if member.status != Status::Running => String::new(),
         (GroupKind::Sentinels, _) => "sentinel".to_owned(),
+        _ if group.is_former_sentinel_set() => "sentinel".to_owned(),
         (GroupKind::Memcached, _) => "memcached".to_owned(),
         (_, Role::Primary) => "primary".to_owned(),
         (_, Role::Replica { primary, .. }) => {

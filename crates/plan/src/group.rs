@@ -389,6 +389,11 @@ impl Group {
         matches!(self.kind, GroupKind::Replicated { .. } | GroupKind::Cluster(_))
     }
 
+    /// Whether it is a set of sentinels that has left the spec. Only its name shows that.
+    pub fn is_former_sentinel_set(&self) -> bool {
+        self.declared().next().is_none() && self.name.starts_with(&sentinels_dir(""))
+    }
+
     pub fn is_cluster(&self) -> bool {
         matches!(self.kind, GroupKind::Cluster(_))
     }

@@ -127,7 +127,7 @@ pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
         planner.run();
         steps.extend(planner.steps);
     }
-    replication::restore_majorities_first(groups, &mut steps);
+    replication::remove_sentinels_in_time(groups, &mut steps);
     // The sort is stable, so the steps of one phase stay in the order in which they were simulated.
     steps.sort_by_key(|step| step.phase);
     steps

@@ -37,6 +37,20 @@ impl Group {
         self.watchers.iter().filter(is_outvoted).map(|watcher| watcher.name.clone()).collect()
     }
 
+    /// Whether sentinels that leave could take the primary for dead after these steps, and replace it.
+    fn would_mislead_leaving_sentinels(&self, steps: &[Step]) -> bool {
+        steps.iter().filter(|step| step.group == self.name).any(|step| match &step.operation {
+            // A replica that leaves still lets them in.
+            Operation::Configure(updates) => {
+                updates.iter().any(|update| update.is_revocation() && update.affects_access)
+            }
+            // They may know the set by another name, and not hear of it. Or the new primary refuses their login. The
+            // switchover waits for this condition too, and until then the set may need them.
+            Operation::SwitchOver { .. } => self.check(&[Condition::Discovered], &[]).is_ok(),
+            _ => false,
+        })
+    }
+
     /// The target of a switchover whose primary died after it had told the sentinels. They only replace it with another
     /// replica, and there may be none.
     fn announced_replica(&self) -> Option<&Member> {
@@ -49,18 +63,22 @@ impl Group {
     }
 }
 
-/// Restarts and switchovers wait for a majority of the sentinels. If those that leave prevent one, they go first.
-pub(super) fn restore_majorities_first(groups: &[Group], steps: &mut [Step]) {
-    for group in groups {
+/// Sentinels that leave normally go last, so that the set can fail over throughout. They go first if they keep the others
+/// from the majority that restarts and switchovers wait for, or if they would start a failover of their own.
+pub(super) fn remove_sentinels_in_time(groups: &[Group], steps: &mut [Step]) {
+    // Nothing shows which deployments these monitor.
+    let former_sets: Vec<&String> =
+        groups.iter().filter(|group| group.is_former_sentinel_set()).map(|group| &group.name).collect();
+    for group in groups.iter().filter(|group| matches!(group.kind, GroupKind::Replicated { .. })) {
         let outvoted = group.outvoted_watchers();
-        if outvoted.is_empty() {
+        if outvoted.is_empty() && !group.would_mislead_leaving_sentinels(steps) {
             continue;
         }
         for step in steps.iter_mut() {
+            let is_for_sentinels =
+                group.sentinel_group.as_ref() == Some(&step.group) || former_sets.contains(&&step.group);
             match step.operation {
-                Operation::Remove if group.sentinel_group.as_ref() == Some(&step.group) => {
-                    step.phase = Phase::RemoveSentinels;
-                }
+                Operation::Remove if is_for_sentinels => step.phase = Phase::RemoveSentinels,
                 Operation::ResetSentinel if step.group == group.name && outvoted.contains(&step.nodes[0]) => {
                     step.phase = Phase::ForgetSentinels;
                 }

@@ -339,12 +339,13 @@ pub(super) enum Phase {
     AwaitFailover,
     Monitor,
     RestartSentinels,
+    /// Only those that leave and cannot wait for `Remove`; see `remove_sentinels_in_time`.
+    RemoveSentinels,
     /// Whatever keeps clients out, such as a first password and then protected mode.
     Revoke,
     /// For a primary whose replica is being replaced.
     InstallWhenSynchronized,
     /// Only if sentinels that leave keep the others from a majority, for which the next phases would wait.
-    RemoveSentinels,
     ForgetSentinels,
     /// Before `Reshape`, because an old version may be unable to load keys from a new one.
     Restart,
