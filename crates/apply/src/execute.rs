@@ -71,7 +71,8 @@ pub(super) enum StepError {
     #[error("{cause}. So {name} has got its role back")]
     HandedBack { name: String, cause: String },
     #[error(
-        "the target does not take the keys in time ({0}). If one of them is very large, raise `cluster-node-timeout`"
+        "the target does not take the keys in time ({0}). If one of them is very large, raise `cluster-node-timeout`, and \
+         `maxmemory-clients` if that is set"
     )]
     NotMigrated(String),
     #[error("the servers could not migrate them: {0}")]

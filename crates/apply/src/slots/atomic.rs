@@ -211,6 +211,15 @@ impl Fleet<'_> {
             return Ok(());
         }
 
+        // Valkey's source logs in to the target as a replica would. One that leaves may have a user that is gone by now.
+        let user = config.and_then(|config| config.text(MASTERUSER)).filter(|user| !user.is_empty());
+        let user = user.as_deref().unwrap_or(DEFAULT_USER);
+        let target_config = self.observed(&group.name, to).and_then(|target| target.config());
+        if protocol == Protocol::Valkey && target_config.is_none_or(|config| config.users.get(user).is_none())
+        {
+            return Ok(());
+        }
+
         let [source, target] = self.lease(group, [from, to], 1)?;
         let mut migration = Migration { protocol, source, target };
         for server in [&mut migration.source, &mut migration.target] {
@@ -219,8 +228,7 @@ impl Fleet<'_> {
         migration.driver().run_on_expiry(protocol.cancel_command())?;
         let mut revocation = None;
         if protocol == Protocol::Valkey {
-            let user = config.and_then(|config| config.text(MASTERUSER)).filter(|user| !user.is_empty());
-            revocation = allow_import(migration.target.client(), user.as_deref().unwrap_or(DEFAULT_USER))?;
+            revocation = allow_import(migration.target.client(), user)?;
         }
         let result = self.move_batches(slot_move, &mut migration);
         // If this fails or is never reached, the permissions are drift, and the next run removes them.
