@@ -467,7 +467,7 @@ impl<'a> Fleet<'a> {
     }
 
     /// The name of the member that runs in the unit which a node had before its port changed.
-    pub(super) fn predecessor(&self, node: &DeclaredNode<'_>) -> Option<&str> {
+    pub(super) fn member_on_old_port(&self, node: &DeclaredNode<'_>) -> Option<&str> {
         let group = node.node.group_dir();
         let on_host = self.old_units.get(&self.model.host(node.node.host()).address.value)?;
         let old = on_host.iter().find(|old| old.group == group && old.node == node.node.id().0)?;

@@ -6,11 +6,11 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_change::Risk;
+use cachewright_change::{Risk, Subject};
 use cachewright_live::Masked;
 use cachewright_model::ReadConfig;
-use cachewright_plan::{Member, Operation, Step};
-use cachewright_servers::names::LOGFILE;
+use cachewright_plan::{Member, Operation, RestartReason, Step};
+use cachewright_servers::names::{DIR, LOGFILE};
 
 use super::HostProblem;
 use super::execute::replaced_unit;
@@ -86,6 +86,15 @@ impl DeclaredNode<'_> {
         host.reload(&self.layout.unit, false)?;
         self.drop_backup(host).map(|()| true)
     }
+
+    /// The unit of the other engine has the same install directory, so it needs its files back first.
+    fn start_replaced_unit(&self, host: &dyn Host, old_unit: &str) -> Result<(), HostError> {
+        if self.backup(host)?.is_some() {
+            self.copy_files(host, &self.previous_dir(), &self.layout.install_dir)?;
+            self.drop_backup(host)?;
+        }
+        host.start(old_unit, Some(&self.layout.unit), None)
+    }
 }
 
 /// Whether the node's new files have something that may yet fail: a restart, or a change to how the server is reached.
@@ -106,15 +115,15 @@ impl Fleet<'_> {
     }
 
     /// Like [`Self::process`], for the unit that a node had before its port changed. Both use the same install directory.
-    fn predecessor_process(&self, node: &DeclaredNode<'_>) -> Option<String> {
-        self.process(&node.node.group_dir(), self.predecessor(node)?)
+    fn process_on_old_port(&self, node: &DeclaredNode<'_>) -> Option<String> {
+        self.process(&node.node.group_dir(), self.member_on_old_port(node)?)
     }
 
     /// Saves the installed files of a node, before new ones replace them.
     pub(super) fn back_up(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
         let (group, name) = (node.node.group_dir(), &node.node.id().0);
         // Nothing shows that the files of a stopped server are good.
-        let Some(process) = self.process(&group, name) else { return self.back_up_predecessor(node, host) };
+        let Some(process) = self.process(&group, name) else { return self.back_up_for_old_port(node, host) };
         let member = self.group(&group).and_then(|group| group.member(name));
         if let Some(member) = member.filter(|member| member.work.migrates) {
             return self.begin_migration(member, node, host);
@@ -130,8 +139,8 @@ impl Fleet<'_> {
         node.save_backup(host, &process)
     }
 
-    fn back_up_predecessor(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
-        let Some(process) = self.predecessor_process(node) else { return Ok(()) };
+    fn back_up_for_old_port(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
+        let Some(process) = self.process_on_old_port(node) else { return Ok(()) };
         // An interrupted run may already have replaced the installed files.
         let is_saved = node.backup(host)?.is_some_and(|backup| backup.process == process);
         if is_saved { Ok(()) } else { node.save_backup(host, &process) }
@@ -212,17 +221,18 @@ impl Fleet<'_> {
         self.known_secrets.mask(format!("{}\n{path}:\n{end}", unit_log.trim_end()))
     }
 
-    /// Removes the unit of a node that has not come up, if it is in the way of the previous spec.
+    /// Removes the unit of a node that has not come up, if it is in the way of the previous spec. Returns whether the
+    /// node's unit on its old port has got its files back.
     fn remove_new_unit(
         &self,
         step: &Step,
         node: &DeclaredNode<'_>,
         host: &dyn Host,
-    ) -> Result<(), HostError> {
+    ) -> Result<bool, HostError> {
         let name = &node.node.id().0;
-        let Some(group) = self.group(&node.node.group_dir()) else { return Ok(()) };
+        let Some(group) = self.group(&node.node.group_dir()) else { return Ok(false) };
         if self.process(&group.name, name).is_some() {
-            return Ok(());
+            return Ok(false);
         }
         // Every later run would wait for it, even with a corrected spec.
         let is_locked = step.is_first_start
@@ -230,7 +240,7 @@ impl Fleet<'_> {
             && step.nodes.contains(name)
             && group.member(name).is_some_and(|member| member.refuses_us);
         // The unit on the old port would use the new files at its next start.
-        let has_replaced_files = match self.predecessor_process(node) {
+        let has_replaced_files = match self.process_on_old_port(node) {
             Some(process) => node.backup(host)?.is_some_and(|backup| backup.process == process),
             None => false,
         };
@@ -241,7 +251,7 @@ impl Fleet<'_> {
             node.copy_files(host, &node.previous_dir(), &node.layout.install_dir)?;
             node.drop_backup(host)?;
         }
-        Ok(())
+        Ok(has_replaced_files)
     }
 
     /// Restores the files of all nodes after `name` has stopped right after its start, and starts that one as it was.
@@ -249,14 +259,21 @@ impl Fleet<'_> {
         let failed = self.declared(&step.group, name).and_then(|node| Some((node, node.host.as_deref()?)));
         let log = failed.map(|(node, host)| self.log(node, host)).unwrap_or_default();
 
-        let (mut restored, mut problems) = (Vec::new(), Vec::<HostProblem>::new());
+        let mut restored = Vec::new();
+        // These have never stopped, so `name` among them needs no start.
+        let mut on_old_port = Vec::new();
+        let mut problems = Vec::new();
         let failed_name = format!("{}/{name}", step.group);
         let unfinished_runs = self.unfinished_runs();
         for node in &self.nodes {
             let Some(host) = node.host.as_deref() else { continue };
-            if let Err(error) = self.remove_new_unit(step, node, host) {
-                problems.push(self.problem(node, error.to_string()));
-                continue;
+            match self.remove_new_unit(step, node, host) {
+                Ok(true) => on_old_port.push(node.node.name()),
+                Ok(false) => {}
+                Err(error) => {
+                    problems.push(self.problem(node, error.to_string()));
+                    continue;
+                }
             }
             let was_restarted = node.node.name() == failed_name && step.operation != Operation::Start;
             match self.restore(node, host, was_restarted, &unfinished_runs) {
@@ -268,26 +285,20 @@ impl Fleet<'_> {
 
         let has_previous_files = restored.contains(&failed_name);
         restored.retain(|other| *other != failed_name);
+        restored.extend(on_old_port);
         let is_started = failed.is_some_and(|(node, host)| {
             let unit = &node.layout.unit;
-            let old_unit = match &step.operation {
-                Operation::Restart(reasons) => replaced_unit(reasons),
-                _ => None,
-            };
-            match old_unit {
+            let reasons = if let Operation::Restart(reasons) = &step.operation { &reasons[..] } else { &[] };
+            let member = self.group(&step.group).and_then(|group| group.member(name));
+            let shares_files = !reasons.contains(&RestartReason::Changed(Subject::Setting(DIR.to_owned())));
+            match replaced_unit(reasons) {
                 // The new server may have changed the data files.
-                _ if step.has_risk(Risk::Irreversible) => false,
+                _ if shares_files && step.has_risk(Risk::Irreversible) => false,
                 // `return_replicas` does this, with the files of the old engine.
-                _ if self
-                    .group(&step.group)
-                    .and_then(|group| group.member(name))
-                    .is_some_and(|member| member.is_migrating) =>
-                {
-                    false
-                }
+                _ if member.is_some_and(|member| member.is_migrating) => false,
                 // `start.sh` renames data files, and the old unit would not rename them back.
-                Some(_) if step.has_risk(Risk::DataLoss) => false,
-                Some(old) => host.start(old, Some(unit), None).is_ok(),
+                Some(_) if shares_files && step.has_risk(Risk::DataLoss) => false,
+                Some(old) => node.start_replaced_unit(host, old).is_ok(),
                 None => has_previous_files && host.start(unit, None, None).is_ok(),
             }
         });
