@@ -181,7 +181,8 @@ impl Compatibility {
             return true;
         }
         if acl::commands(self.from).iter().any(|command| command.name == name) {
-            return data_command(&self.from, name).is_none() || data_command(&self.to, name).is_some();
+            // Not `data_command`: Redis 6 counts `XGROUP` as a whole, and later only its subcommands have categories.
+            return data_command(&self.from, name).is_none() || command(&self.to, name).is_some();
         }
         // The command of a module, or of a version that is newer than the catalog.
         data_command(&self.to, name).is_some()
@@ -192,10 +193,15 @@ impl Compatibility {
     }
 }
 
-/// A command, such as `get` or `xgroup|create`, if the target has it and it reads or writes keys.
-fn data_command(target: &Target, name: &str) -> Option<&'static acl::CatalogCommand> {
+/// A command, such as `get` or `xgroup|create`, if the target has it.
+fn command(target: &Target, name: &str) -> Option<&'static acl::CatalogCommand> {
     let (name, sub) = name.split_once('|').map_or((name, None), |(name, sub)| (name, Some(sub)));
-    let command = acl::command(target, name, sub)?;
+    acl::command(target, name, sub).filter(|command| command.at(target.versions.last).is_some())
+}
+
+/// Like [`command`], if it reads or writes keys.
+fn data_command(target: &Target, name: &str) -> Option<&'static acl::CatalogCommand> {
+    let command = command(target, name)?;
     let categories = command.at(target.versions.last)?.categories;
     categories.iter().any(|category| DATA_CATEGORIES.contains(category)).then_some(command)
 }
@@ -286,6 +292,17 @@ mod tests {
         assert_eq!(refused(&redis("7.4"), &valkey), "MBbloom-- JSON.MERGE");
         assert_eq!(refused(&redis("8.6"), &valkey), "MBbloom-- stream JSON.MERGE");
         assert_eq!(refused(&redis("8.8"), &valkey), "MBbloom-- ReJSON-RL stream JSON.MERGE");
+    }
+
+    #[test]
+    fn valkey_has_the_container_commands_of_redis_6() {
+        let redis = server("6.2", &[]);
+        let valkey = server("valkey-9.1", &[]);
+        let compatibility = Compatibility::new(&redis, &valkey);
+        let names = acl::commands(redis.target).iter().map(|command| command.name);
+        let missing: Vec<&str> = names.filter(|name| !compatibility.accepts_command(name)).collect();
+        // The first two only close connections that speak HTTP. `STRALGO` became `LCS` in Redis 7.0.
+        assert_eq!(missing, ["host:", "post", "stralgo"]);
     }
 
     #[test]

@@ -167,8 +167,9 @@ impl Work {
             work.add(model, heir, change, known);
             // A server without a password refuses a client that sends one.
             let toggles_password = opens_server(change) || sets_first_password(change);
-            work.updates
-                .retain(|update| toggles_password || update.is_internal_login && !update.is_revocation());
+            // A user that passes from the sentinels to the replicas, or back, gains and loses in one update.
+            let is_needed = |update: &Update| !update.is_revocation() || makes_user_fit_for_peers(change);
+            work.updates.retain(|update| toggles_password || update.is_internal_login && is_needed(update));
             self.updates.extend(work.updates);
         }
     }
@@ -446,8 +447,7 @@ fn precedes_restart(
                     &Target { engine: release.engine, versions, catalog, ..*node.target() },
                 )
             };
-            (is_new_login || enables_peers || is_declared_setting && from.engine == to.engine)
-                && [from, to].into_iter().all(is_accepted)
+            (is_new_login || enables_peers || is_declared_setting) && [from, to].into_iter().all(is_accepted)
         }
         // The other unit has its own user, and its own limit of open files.
         RestartReason::Takeover(_) => {

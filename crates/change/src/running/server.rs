@@ -4,7 +4,7 @@ use cachewright_diagnostic::Span;
 use cachewright_live::Identity;
 use cachewright_model::{AnyNode, Model, NodeKind, ServerConfig};
 use cachewright_servers::catalog::{Target, VersionRange};
-use cachewright_servers::names::CLUSTER_ANNOUNCE_IP;
+use cachewright_servers::names::{CLUSTER_ANNOUNCE_IP, DIR};
 
 use crate::config;
 use crate::secrets::SecretCache;
@@ -20,18 +20,12 @@ pub(super) fn compare(
 ) -> Vec<Change> {
     let deployment = node.deployment;
     let mut changes = Vec::from_iter(compare_version(identity, &deployment.target, deployment.version_span));
-    // The version numbers and the defaults of one engine mean nothing to another.
-    if identity.engine != deployment.target.engine {
-        let reason = format!("not compared: the settings in the spec are for {}", deployment.target.engine);
-        changes.push(Change::unreadable(Subject::AllSettings, reason));
-        let wanted = ServerConfig::from_node(model, node, running.target, secrets);
-        let mut differences = cachewright_model::compare(running, &wanted);
-        differences.settings.clear();
-        changes.extend(config::from_differences(differences, running, &wanted));
-        return changes;
+    if identity.engine == deployment.target.engine {
+        let target = Target { versions: VersionRange::exactly(identity.version), ..deployment.target };
+        changes.extend(config::changes(running, &ServerConfig::from_node(model, node, target, secrets)));
+    } else {
+        changes.extend(compare_across_engines(model, node, running, secrets));
     }
-    let target = Target { versions: VersionRange::exactly(identity.version), ..deployment.target };
-    changes.extend(config::changes(running, &ServerConfig::from_node(model, node, target, secrets)));
     // container.sh sets it at each start.
     if node.platform().has_containers() {
         changes.retain(|change| !change.is_setting(CLUSTER_ANNOUNCE_IP));
@@ -48,6 +42,28 @@ pub(super) fn compare(
         if matches!(change.subject, Subject::Watch { .. }) {
             change.span.get_or_insert(deployment.name.span);
         }
+    }
+    changes
+}
+
+/// Compares what the running engine has too. An edit may change settings together with the engine: their risks belong in
+/// the plan, and both engines need the same logins while they replicate from each other.
+fn compare_across_engines(
+    model: &Model,
+    node: &AnyNode<'_>,
+    running: &ServerConfig,
+    secrets: &SecretCache<'_>,
+) -> Vec<Change> {
+    let reason = format!("not compared: the settings that only {} has", node.target().engine);
+    let mut changes = vec![Change::unreadable(Subject::AllSettings, reason)];
+    // The version numbers and the defaults of one engine mean nothing to another.
+    let wanted = ServerConfig::from_node(model, node, running.target, secrets);
+    let mut differences = cachewright_model::compare(running, &wanted);
+    differences.settings.retain(|difference| difference.key.is_known(&running.target));
+    changes.extend(config::from_differences(differences, running, &wanted));
+    // A migration copies the data to the new directory.
+    if node.deployment.has_replicas() {
+        changes.retain(|change| !change.is_setting(DIR));
     }
     changes
 }

@@ -22,7 +22,12 @@ impl ServerConfig {
         }
         let mut reader = NodeReader { config: ServerConfig::new(node.kind(), target), model, secrets };
         for setting in deployment.settings(node.node) {
-            reader.add(SettingKey::setting(&target, &setting.name), setting);
+            let mut key = SettingKey::setting(&target, &setting.name);
+            // The other engine may have the setting under another name.
+            if !key.is_known(&target) {
+                key = key.translate(&deployment.target, &target);
+            }
+            reader.add(key, setting);
         }
         match node.kind() {
             NodeKind::Server => reader.add_primary(deployment, node.node),

@@ -180,8 +180,10 @@ impl<'a, 'm> Servers<'a, 'm> {
                 server.config().and_then(|config| config.text(DIR)) == NodeLayout::new(model, node).data_dir;
             let runs_elsewhere =
                 status == Status::Running && server.server().is_some() && !member.keeps_data_dir;
-            member.has_abandoned_files = (status == Status::Stopped || runs_elsewhere)
-                && host.is_some_and(|host| host.has_abandoned_files && host.foreign_unit.is_none());
+            let is_stopped =
+                status == Status::Stopped && host.is_some_and(|host| host.foreign_unit.is_none());
+            member.has_abandoned_files =
+                (is_stopped || runs_elsewhere) && host.is_some_and(|host| host.has_abandoned_files);
             let keeps_files =
                 member.keeps_data_dir && (server.is_saving_data() || member.work.changes_persistence());
             member.data.survives_restart = node.saves_data() && (keeps_files || status == Status::Stopped);
