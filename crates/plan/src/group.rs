@@ -285,7 +285,7 @@ impl Member {
         is_held_back || self.data.dropped_writes > 0
     }
 
-    pub(super) fn has_link(&self, state: Link) -> bool {
+    pub fn has_link(&self, state: Link) -> bool {
         self.role.link() == Some(state)
     }
 

@@ -239,7 +239,7 @@ impl Fleet<'_> {
 
     fn move_batches(&self, slot_move: &mut SlotMove<'_>, migration: &mut Migration) -> Result<(), StepError> {
         let SlotMove { group, from, to, .. } = *slot_move;
-        let mut replicas = self.connect_to_replicas(group, to)?;
+        let mut replicas = self.connect_to_copies(group, to)?;
         while !slot_move.pending.is_empty() {
             let before = migration.target.client().info()?;
             // Valkey does not evict the keys that it is importing, so a full cache has to take them bit by bit.

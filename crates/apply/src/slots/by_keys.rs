@@ -115,7 +115,7 @@ impl Fleet<'_> {
 
     pub(super) fn move_by_keys(&self, slot_move: &mut SlotMove<'_>) -> Result<(), StepError> {
         let SlotMove { group, from, to, .. } = *slot_move;
-        let mut replicas = self.connect_to_replicas(group, to)?;
+        let mut replicas = self.connect_to_copies(group, to)?;
         let mut keys = self.connect_for_keys(group, [from, to], slot_move.pending.len())?;
         // A frozen source must be noticed before it is replaced.
         keys.source.set_reply_timeout(keys.failure_timeout * 5 / 8);

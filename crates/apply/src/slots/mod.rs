@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use ::redis::{FromRedisValue, Value, from_redis_value};
 use cachewright_live::redis::RedisClient;
-use cachewright_live::{ClientError, Observed};
+use cachewright_live::{ClientError, Link, Observed};
 use cachewright_model::Slots;
 use cachewright_plan::{Evictable, Group, Memory};
 
@@ -168,6 +168,14 @@ impl Fleet<'_> {
 
     fn connect_to_replicas(&self, group: &Group, primary: &str) -> Result<Vec<RedisClient>, StepError> {
         group.replicas_of(primary).map(|replica| self.connect(&group.name, &replica.name)).collect()
+    }
+
+    /// The replicas that a move waits for. A primary that has given up its last slot follows its target until it is removed,
+    /// and may never sync: it still has the old login.
+    fn connect_to_copies(&self, group: &Group, target: &str) -> Result<Vec<RedisClient>, StepError> {
+        let copies =
+            group.replicas_of(target).filter(|replica| replica.is_declared || replica.has_link(Link::Up));
+        copies.map(|replica| self.connect(&group.name, &replica.name)).collect()
     }
 }
 
