@@ -13,7 +13,7 @@ use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use cachewright_model::peers::Address;
 use cachewright_plan::{Group, Member};
-use cachewright_servers::names::NOTIFY_KEYSPACE_EVENTS;
+use cachewright_servers::names::{NOTIFY_KEYSPACE_EVENTS, REPLICA_SERVE_STALE_DATA};
 use signal_hook::consts::{SIGINT, SIGTERM};
 
 use super::execute::{StepError, Words, node_id, words};
@@ -135,7 +135,9 @@ impl Fleet<'_> {
         uninterrupted(|| {
             match group.member(to).and_then(|to| to.listed_address.as_ref()) {
                 Some(address) if can_hand_over(group, from) => {
-                    self.hand_over(group, (from, old), (to, address), hello.as_ref())?;
+                    self.while_serving_stale_data(group, to, || {
+                        self.hand_over(group, (from, old), (to, address), hello.as_ref())
+                    })?;
                 }
                 _ => self.demote_and_promote(group, old, (to, &mut new), hello.as_ref())?,
             }
@@ -148,7 +150,7 @@ impl Fleet<'_> {
             // Otherwise clients would wait until the sentinels replace the old primary, perhaps with a third server.
             if let Err(cause @ StepError::SentinelsUnchanged(_)) = &outcome
                 && can_hand_over(group, to)
-                && self.hand_back(group, &mut new, from)?
+                && self.while_serving_stale_data(group, from, || self.hand_back(group, &mut new, from))?
             {
                 outcome = Err(StepError::HandedBack { name: from.to_owned(), cause: cause.to_string() });
                 demoted = &mut new;
@@ -160,6 +162,28 @@ impl Fleet<'_> {
             self.send_and_save_on(&mut new, &group.name, to, Vec::new())?;
             outcome
         })
+    }
+
+    /// `FAILOVER` drops the link to its target, and then sends it `PSYNC`. With `replica-serve-stale-data no`, the target
+    /// refuses that with `MASTERDOWN`. Its data is not stale, because writes are paused.
+    fn while_serving_stale_data<T>(
+        &self,
+        group: &Group,
+        target: &str,
+        handover: impl FnOnce() -> Result<T, StepError>,
+    ) -> Result<T, StepError> {
+        let mut client = self.connect(&group.name, target)?;
+        let setting = client.query_strings(&["CONFIG", "GET", REPLICA_SERVE_STALE_DATA]);
+        if !setting.is_ok_and(|reply| reply == [REPLICA_SERVE_STALE_DATA, "no"]) {
+            return handover();
+        }
+        client.command(&["CONFIG", "SET", REPLICA_SERVE_STALE_DATA, "yes"])?;
+        let result = handover();
+        // The handover may have closed the connection. If this fails or is never reached, the next run finds the drift.
+        if let Ok(mut client) = self.connect(&group.name, target) {
+            let _ = client.command(&["CONFIG", "SET", REPLICA_SERVE_STALE_DATA, "no"]);
+        }
+        result
     }
 
     fn hand_over(
