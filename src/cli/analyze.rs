@@ -118,6 +118,7 @@ pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&LoadedSpec>, outpu
         duration: args.time,
         sample_keys: !args.watch,
         hot_keys: args.hot_keys,
+        without_napi_ids: args.access.without_napi_ids,
         timeouts: args.access.timeouts(),
         concurrency: args.access.parallel.into(),
     };
@@ -144,11 +145,7 @@ pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&LoadedSpec>, outpu
             });
             progress.finish();
         }
-        let gaps = if spec.is_none() {
-            found::check_configurations(&discovery, &mut nodes, today())
-        } else {
-            Vec::new()
-        };
+        let gaps = found::gaps(&discovery);
         let mut deployments = analyze(&nodes, spec.map(|spec| &*spec.model), today());
         for node in deployments.iter_mut().flat_map(|deployment| &mut deployment.nodes) {
             node.allow(&args.allow.rules);

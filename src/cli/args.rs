@@ -80,8 +80,8 @@ pub(super) enum CliCommand {
     Drift(Box<super::drift::DriftArgs>),
     /// Show whether running servers are healthy, and what should change
     ///
-    /// Changes nothing: `cachewright explain analyze` lists the commands that it sends. Exit codes: 0 nothing is wrong, 1 something is
-    /// wrong now, 2 wrong usage or a spec with errors, 3 something could not be checked (takes precedence over 1).
+    /// Changes nothing: `cachewright explain analyze` lists the commands that it sends. Exit codes: 0 no problems, 1 something is
+    /// wrong now, or would be after a failover, 2 wrong usage or a spec with errors, 3 something could not be checked (takes precedence over 1).
     Analyze(Box<super::analyze::AnalyzeArgs>),
     /// Draw the topology, as Mermaid or SVG
     Graph(Box<super::graph::GraphArgs>),

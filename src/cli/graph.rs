@@ -46,6 +46,7 @@ pub(super) fn run(args: &GraphArgs, output: &mut Output) -> Exit {
         duration: Duration::from_secs(1),
         sample_keys: false,
         hot_keys: false,
+        without_napi_ids: args.access.without_napi_ids,
         timeouts: args.access.timeouts(),
         concurrency: args.access.parallel.into(),
     };
@@ -67,8 +68,7 @@ pub(super) fn run(args: &GraphArgs, output: &mut Output) -> Exit {
 
 fn run_without_spec(args: &GraphArgs, options: MeasureOptions, output: &mut Output) -> anyhow::Result<Exit> {
     let discovery = url::discover(&args.url, &args.access, PeerSearch::Follow)?;
-    let mut nodes = measure(&found::targets(&discovery), options, || ());
-    found::check_configurations(&discovery, &mut nodes, today());
+    let nodes = measure(&found::targets(&discovery), options, || ());
     output.print(draw_without_spec(&analyze(&nodes, None, today()), args.format));
     output.eprint(url::offer_to_name_peers(&discovery, &args.url));
     Ok(exit_code(&nodes))

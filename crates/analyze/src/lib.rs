@@ -9,12 +9,13 @@
 //! 1. [`measure`] takes two readings of each server, and samples keys in between, when [`sampling`] says so.
 //!    All queries go through it. The result is a [`MeasuredNode`] for each server.
 //! 2. [`analyze`] turns these into one [`Analysis`] for each deployment, with a [`NodeAnalysis`] for each
-//!    node. It finds their roles and links (`set`), runs the `rules`, computes `metrics`, sums up memory
+//!    node. It finds their roles and links (`set`), runs the `rules` and those of `check` (`configuration`), says
+//!    what all that has `established`, such as whether the set would fail over, computes `metrics`, sums up memory
 //!    (`usage`, `patterns`), and predicts the hit rate (`hit_rate`, `replay`). `suggestions` withholds advice
 //!    that `check` would report.
 //! 3. [`report`] formats the result.
 //!
-//! Without a spec, [`found`] takes the servers from a discovery, and adds the findings of `check`.
+//! Without a spec, [`found`] takes the servers from a discovery.
 //!
 //! [`graph`] draws the topology. [`keyspaces`] proposes keyspaces from sampled keys, and [`design`] from a
 //! use case in `schemas/designs.toml`.
@@ -36,8 +37,10 @@
 
 #![allow(clippy::cast_precision_loss, reason = "counts of keys and nodes are far below 2^53")]
 
+mod configuration;
 pub mod design;
 mod errors;
+mod established;
 pub mod found;
 pub mod graph;
 mod hit_rate;
@@ -55,13 +58,17 @@ mod set;
 mod suggestions;
 mod usage;
 
+use std::collections::BTreeSet;
+
 use cachewright_diagnostic::{Diagnostic, Level, Rule};
+use cachewright_lint::failover::ObstacleRule;
 use cachewright_lint::lint_level;
 use cachewright_live::Link;
 use cachewright_model::Model;
 use cachewright_model::sizing::{Estimate, estimate};
 use cachewright_model::spec::Date;
 
+use self::established::{Answer, Established};
 pub use self::hit_rate::PredictionError;
 pub(crate) use self::hit_rate::{HitRateEstimate, Prediction};
 pub(crate) use self::metrics::Metrics;
@@ -76,6 +83,9 @@ pub(crate) use self::usage::{KeyCounter, KeyUsage, MIN_KEYS_OF_PATTERN, UsageRow
 #[derive(Debug)]
 pub struct Analysis<'a> {
     pub name: &'a str,
+    /// What a person would call it. Without a spec, `name` is only the address at which it was found.
+    label: String,
+    established: Established,
     /// Totals over all nodes.
     pub metrics: Metrics,
     /// The hit rate with more or less memory, or why it cannot be predicted. `None` if it has no primary.
@@ -109,21 +119,38 @@ pub struct NodeAnalysis<'a> {
     pub rules: Vec<(&'static Rule, Level)>,
     /// Most severe first.
     pub diagnostics: Vec<Diagnostic>,
+    /// Why the rules of `check` did not run, although it has answered.
+    unchecked_settings: Option<String>,
 }
 
 impl<'a> NodeAnalysis<'a> {
-    fn new(node: &'a MeasuredNode<'a>, set: &MeasuredSet<'a>, model: Option<&Model>, today: Date) -> Self {
-        let (mut rules, mut diagnostics) = (Vec::new(), node.config_findings.clone());
-        for check in inventory::iter::<NodeCheck> {
-            let level = match model.zip(node.spec_node) {
-                Some((model, declared)) => lint_level(model, today, check.rule, declared.owner()),
-                None => Some(check.rule.level),
-            };
-            let Some(level) = level else { continue };
-            rules.push((check.rule, level));
-            diagnostics.extend((check.run)(node, set).map(|diagnostic| Diagnostic { level, ..diagnostic }));
+    /// `findings` have the levels of their rules, and get those of `[lints]`.
+    fn new(
+        node: &'a MeasuredNode<'a>,
+        set: &MeasuredSet<'a>,
+        findings: Vec<Diagnostic>,
+        model: Option<&Model>,
+        today: Date,
+    ) -> Self {
+        let level_of = |rule: &'static Rule| match model.zip(node.spec_node) {
+            Some((model, declared)) => lint_level(model, today, rule, declared.owner()),
+            None => Some(rule.level),
+        };
+        let mut diagnostics = Vec::new();
+        for finding in findings {
+            // A rule may lower the level of a finding that it is not sure about.
+            match level_of(finding.rule) {
+                Some(level) if level != finding.rule.level => {
+                    diagnostics.push(Diagnostic { level, ..finding });
+                }
+                Some(_) => diagnostics.push(finding),
+                None => {}
+            }
         }
-        rules.sort_unstable();
+        let about_failover = inventory::iter::<ObstacleRule>().map(|entry| entry.rule);
+        let own = inventory::iter::<NodeCheck>().map(|check| check.rule).chain(about_failover);
+        let all: BTreeSet<&Rule> = own.chain(diagnostics.iter().map(|diagnostic| diagnostic.rule)).collect();
+        let rules = all.into_iter().filter_map(|rule| Some((rule, level_of(rule)?))).collect();
         diagnostics.sort_by_key(|diagnostic| (diagnostic.level, diagnostic.rule));
         NodeAnalysis {
             node,
@@ -137,6 +164,7 @@ impl<'a> NodeAnalysis<'a> {
             metrics: Metrics::new(node, set),
             rules,
             diagnostics,
+            unchecked_settings: None,
         }
     }
 
@@ -162,15 +190,34 @@ pub fn analyze<'a>(
     let sizings = if has_key_usage { model.map(estimate) } else { None };
     let keyspaces = sizings.iter().flatten().flat_map(|sizing| &sizing.keyspaces);
     let declared: Vec<_> = keyspaces.map(|size| (size.keyspace.name.as_str(), size.total())).collect();
+    let mut checked = configuration::check(nodes, today).into_iter();
     let analysis = |group: &'a [MeasuredNode<'a>]| {
         let set = MeasuredSet::new(group, nodes);
-        let mut nodes: Vec<_> =
-            group.iter().map(|node| NodeAnalysis::new(node, &set, model, today)).collect();
+        let checked: Vec<_> = checked.by_ref().take(group.len()).collect();
+        let run_rules =
+            |node| inventory::iter::<NodeCheck>().filter_map(|check| (check.run)(node, &set)).collect();
+        let mut findings: Vec<Vec<Diagnostic>> = group.iter().map(run_rules).collect();
+        let established = Established::new(&set, &findings);
+        add_failover_findings(&mut findings, group, &established);
+        // Where a rule of `check` is a reason against a failover, that finding says more.
+        let reasons: BTreeSet<&Rule> = findings.iter().flatten().map(|finding| finding.rule).collect();
+        let mut nodes = Vec::new();
+        for ((node, mut findings), checked) in group.iter().zip(findings).zip(checked) {
+            let unchecked_settings =
+                checked.as_ref().err().filter(|error| !error.is_unread()).map(ToString::to_string);
+            findings.extend(checked.into_iter().flatten().filter(|finding| !reasons.contains(finding.rule)));
+            nodes.push(NodeAnalysis {
+                unchecked_settings,
+                ..NodeAnalysis::new(node, &set, findings, model, today)
+            });
+        }
         if let Some(model) = model {
             suggestions::withhold_conflicting(&mut nodes, model, today);
         }
         Analysis {
             name: &group[0].group_name,
+            label: set.label(),
+            established,
             metrics: Metrics::total(&nodes),
             prediction: hit_rate::predict(group),
             usage: KeyUsage::total(group.iter()),
@@ -179,4 +226,21 @@ pub fn analyze<'a>(
         }
     };
     nodes.chunk_by(|a, b| a.group_name == b.group_name).map(analysis).collect()
+}
+
+/// `findings` has those of each node in `group`.
+fn add_failover_findings(
+    findings: &mut [Vec<Diagnostic>],
+    group: &[MeasuredNode<'_>],
+    established: &Established,
+) {
+    // During an outage, what the next failure would do only distracts.
+    let Some(data) = established.data.as_ref().filter(|data| data.takes_writes.answer != Answer::No) else {
+        return;
+    };
+    for primary in &data.primaries {
+        if let Some(index) = group.iter().position(|node| node.name == primary.name) {
+            findings[index].extend(primary.findings.iter().cloned());
+        }
+    }
 }

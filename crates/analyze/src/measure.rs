@@ -1,16 +1,22 @@
 //! Collects the data for `analyze`: two readings of each server, and key samples in between.
 
+use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use cachewright_lint::failover::PeerTask;
+use cachewright_live::memcached::observe_memcached;
 use cachewright_live::{
-    ConnectOptions, ConnectionDetails, Error, FleetAccess, NodeState, Reading, SampledKey, ServerState,
-    Timeouts, run_concurrently, start_hot_key_tracking,
+    Address, ClusterNodes, ConnectOptions, ConnectionDetails, Error, FleetAccess, NodeState, Observed,
+    PeerAccess, Protocol, Reading, SampledKey, ServerState, Timeouts, is_listening, read_peer_access,
+    run_concurrently, start_hot_key_tracking,
 };
-use cachewright_model::peers::Endpoint;
-use cachewright_model::{AnyNode, Keyspace, Model};
+use cachewright_model::peers::{Endpoint, is_host};
+use cachewright_model::{AnyNode, Keyspace, Model, ReadConfig};
+use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE};
 
+use crate::node::AnnouncedAddress;
 use crate::set::synced_replicas;
 use crate::{KeyCounter, MeasuredNode, Place, sampling};
 
@@ -34,6 +40,8 @@ pub struct MeasureTarget<'m> {
     pub endpoint: Endpoint,
     pub place: Place,
     pub connect_options: Result<ConnectOptions, Error>,
+    /// See [`MeasuredNode::may_lack_sentinels`].
+    pub may_lack_sentinels: bool,
     /// Set if it has just been read.
     pub recent: Option<ServerState>,
 }
@@ -59,6 +67,7 @@ pub fn endpoints<'m>(
                 endpoint: Endpoint::from_node(model, node),
                 place: Place::new(model, node, access),
                 connect_options: server,
+                may_lack_sentinels: false,
                 recent: None,
             }
         });
@@ -70,6 +79,8 @@ pub struct MeasureOptions {
     pub duration: Duration,
     pub sample_keys: bool,
     pub hot_keys: bool,
+    /// The user guarantees that no memcached runs with `-N`, so its settings can be read.
+    pub without_napi_ids: bool,
     pub timeouts: Timeouts,
     pub concurrency: usize,
 }
@@ -100,7 +111,9 @@ pub fn measure<'m>(
             keyspaces: endpoint.keyspaces.clone(),
             key_usage: None,
             has_failed_scan: false,
-            config_findings: Vec::new(),
+            may_lack_sentinels: endpoint.may_lack_sentinels,
+            peer_access: PeerAccess::default(),
+            announced_addresses: Vec::new(),
             hot_keys: Ok(Vec::new()),
         }
     });
@@ -140,6 +153,9 @@ pub fn measure<'m>(
     {
         measurement.nodes[index].hot_keys = tracked;
     }
+    measurement.read_memcached_settings();
+    measurement.read_peer_access();
+    measurement.try_announced_addresses();
     if options.sample_keys {
         measurement.sample();
     }
@@ -213,6 +229,36 @@ async fn read_keys<T>(
     read_from(index).await
 }
 
+/// The addresses that the nodes of its cluster give to clients for `node` (`clusterNodePreferredEndpoint`).
+fn announced_addresses(node: &MeasuredNode<'_>, all: &[MeasuredNode<'_>]) -> Vec<Address> {
+    let Some(own) = node.observed().and_then(Observed::cluster_nodes).map(ClusterNodes::myself) else {
+        return Vec::new();
+    };
+    let mut addresses = Vec::new();
+    for asked in all.iter().filter(|other| other.group_name == node.group_name) {
+        let view = asked.observed().and_then(Observed::cluster_nodes);
+        let Some(line) = view.and_then(|view| view.all().iter().find(|line| line.id == own.id)) else {
+            continue;
+        };
+        let host = match asked.config().and_then(|config| config.enum_value(CLUSTER_PREFERRED_ENDPOINT_TYPE))
+        {
+            Some("hostname") => node.config().and_then(|config| config.text(CLUSTER_ANNOUNCE_HOSTNAME)),
+            // Clients then keep the host that they have asked.
+            Some("unknown-endpoint") => Some(asked.connection.address.host.clone()),
+            _ => Some(line.host.clone()),
+        };
+        let address = host.filter(|host| is_host(host) && line.port > 0).map(|host| Address {
+            protocol: Protocol::Redis,
+            host,
+            port: line.port,
+        });
+        if let Some(address) = address.filter(|address| !addresses.contains(address)) {
+            addresses.push(address);
+        }
+    }
+    addresses
+}
+
 fn reading_or_unknown(reading: Result<Reading, Error>) -> Reading {
     reading.unwrap_or_else(|error| NodeState::Unknown(error).into())
 }
@@ -238,6 +284,64 @@ impl<'m> Measurement<'_, 'm> {
             request(&self.endpoints[*index].connect_options.clone()?, &self.nodes[*index]).await
         });
         selected.into_iter().zip(replies).collect()
+    }
+
+    /// A reading of a memcached only has its counters.
+    fn read_memcached_settings(&mut self) {
+        let MeasureOptions { without_napi_ids, timeouts, .. } = self.options;
+        let states = self.query(MeasuredNode::is_memcached, async |server, _| {
+            observe_memcached(server, without_napi_ids, timeouts).await
+        });
+        for (index, state) in states {
+            if let (NodeState::Memcached(reading), Ok(state)) =
+                (&mut self.nodes[index].last_reading.state, state)
+            {
+                reading.config = state.config;
+            }
+        }
+    }
+
+    fn read_peer_access(&mut self) {
+        let tasks = [PeerTask::Replicate, PeerTask::Monitor, PeerTask::Reconfigure];
+        let commands: BTreeSet<&str> =
+            tasks.into_iter().flat_map(PeerTask::commands).map(|command| command.name).collect();
+        let (commands, timeouts) = (Vec::from_iter(commands), self.options.timeouts);
+        let has_peers =
+            |node: &MeasuredNode<'_>| node.is_linked && node.server().is_some() && !node.is_managed();
+        let replies = self.query(has_peers, async |server, node| {
+            read_peer_access(server, node.server().ok_or(Error::Timeout)?, &commands, timeouts).await
+        });
+        for (index, access) in replies {
+            if let Ok(access) = access {
+                self.nodes[index].peer_access = access;
+            }
+        }
+    }
+
+    /// Only the cluster bus shows whether it works. Nothing but a client ever tries the address for clients.
+    fn try_announced_addresses(&mut self) {
+        let mut tried = Vec::new();
+        for (index, node) in self.nodes.iter().enumerate() {
+            let is_tunneled =
+                self.endpoints[index].connect_options.as_ref().is_ok_and(|options| options.tunnel.is_some());
+            if node.is_reached_directly() && !is_tunneled && !node.is_managed() {
+                tried.extend(
+                    announced_addresses(node, &self.nodes).into_iter().map(|address| (index, address)),
+                );
+            }
+        }
+        let (nodes, timeouts) = (&self.nodes, self.options.timeouts);
+        let results = run_concurrently(tried.iter(), self.options.concurrency, async |(index, address)| {
+            Ok(match nodes.iter().position(|node| node.connection.address == *address) {
+                Some(owner) => owner == *index,
+                None => is_listening(address, timeouts).await,
+            })
+        });
+        for ((index, address), result) in tried.into_iter().zip(results) {
+            self.nodes[index]
+                .announced_addresses
+                .push(AnnouncedAddress { address, leads_here: result == Ok(true) });
+        }
     }
 
     /// Takes the samples that are due. A repeated sample that fails only leaves a gap.

@@ -1,12 +1,15 @@
 //! What was measured on one node.
 
+use std::net::IpAddr;
+
 use cachewright_diagnostic::{Diagnostic, Location, Rule, Syntax};
+use cachewright_lint::failover::Doubt;
 use cachewright_live::{
-    ConnectionDetails, Error, KeySample, ListedReplica, Monitored, NodeState, Observed, PasswordSource,
-    Reading, RequestError, SampledKey, ServerState,
+    Address, ConnectionDetails, Error, KeySample, ListedReplica, Monitored, NodeState, Observed,
+    PasswordSource, PeerAccess, Reading, RequestError, SampledKey, ServerState,
 };
 use cachewright_model::peers::Endpoint;
-use cachewright_model::{AnyNode, Deployment, Keyspace, ReadConfig, ServerConfig};
+use cachewright_model::{AnyNode, Deployment, Keyspace, ReadConfig, ServerConfig, Slots};
 use cachewright_render::client_binary;
 use cachewright_servers::names::MAXCLIENTS;
 use cachewright_servers::text::shell::quote;
@@ -45,10 +48,20 @@ pub struct MeasuredNode<'m> {
     pub key_usage: Option<KeyUsage<'m>>,
     /// Whether `--full` could not read all its keys. `samples` has the error.
     pub has_failed_scan: bool,
-    /// What the rules of `check` find in its configuration. Only set without a spec.
-    pub config_findings: Vec<Diagnostic>,
+    /// Whether sentinels may monitor it that the search for its peers could not find.
+    pub may_lack_sentinels: bool,
+    pub peer_access: PeerAccess,
+    /// Where its cluster sends clients for it. Empty outside a cluster, and if we reach it through a tunnel.
+    pub announced_addresses: Vec<AnnouncedAddress>,
     /// Key names from HOTKEYS, each with its share of the CPU time.
     pub hot_keys: Result<Vec<(String, f64)>, Error>,
+}
+
+#[derive(Debug, Clone)]
+pub struct AnnouncedAddress {
+    pub(crate) address: Address,
+    /// Whether it accepts connections from this machine, and is not that of another node.
+    pub(crate) leads_here: bool,
 }
 
 impl MeasuredNode<'_> {
@@ -72,6 +85,12 @@ impl MeasuredNode<'_> {
 
     pub(crate) fn is_outside_cluster(&self) -> bool {
         self.observed().is_some_and(Observed::is_outside_cluster)
+    }
+
+    /// The slots that it claims. `None` unless it is a primary in a cluster.
+    pub(crate) fn slots(&self) -> Option<&Slots> {
+        let own = self.observed()?.cluster_nodes()?.myself();
+        own.primary_id.is_none().then_some(&own.slots)
     }
 
     pub(crate) fn is_sentinel(&self) -> bool {
@@ -109,7 +128,7 @@ impl MeasuredNode<'_> {
     }
 
     /// The primaries that it monitors, by master name. Empty unless it is a sentinel.
-    pub(super) fn monitors(&self) -> impl Iterator<Item = (&String, &Monitored)> {
+    pub(super) fn monitors(&self) -> impl Iterator<Item = (&String, &Monitored)> + Clone {
         self.observed().into_iter().flat_map(Observed::monitors)
     }
 
@@ -128,10 +147,15 @@ impl MeasuredNode<'_> {
                 ("cluster|nodes", state.observed.cluster.as_ref().and_then(|view| view.nodes.as_ref().err())),
             ],
             NodeState::Sentinel(state) => {
-                let mut quorums = self.monitors().filter_map(|(_, monitored)| monitored.quorum_error());
-                let refused = quorums.find(|error| !error.has_code("NOQUORUM"));
+                let mut peers = self.monitors().filter_map(|(_, monitored)| monitored.peers.as_ref());
+                let replicas = peers.clone().find_map(|peers| peers.replicas.as_ref().err());
+                let sentinels = peers.find_map(|peers| peers.sentinels.as_ref().err());
                 let unlisted = state.observed.monitored.as_ref().and_then(|reply| reply.as_ref().err());
-                vec![("sentinel|masters", unlisted), ("sentinel|ckquorum", refused)]
+                vec![
+                    ("sentinel|masters", unlisted),
+                    ("sentinel|slaves", replicas),
+                    ("sentinel|sentinels", sentinels),
+                ]
             }
             _ => Vec::new(),
         };
@@ -177,6 +201,24 @@ impl MeasuredNode<'_> {
         shell_line(&words)
     }
 
+    /// The command that introduces another cluster node to it, at the address at which we reach that one.
+    pub(super) fn meet_command(&self, peer: &MeasuredNode<'_>) -> Option<String> {
+        let Address { host, port, .. } = &peer.connection.address;
+        // `CLUSTER MEET` takes no host names.
+        if !peer.is_reached_directly() || host.parse::<IpAddr>().is_err() {
+            return None;
+        }
+        let bus_port = peer.observed()?.cluster_nodes()?.myself().bus_port?;
+        self.command(&["CLUSTER", "MEET", host, &port.to_string(), &bus_port.to_string()])
+    }
+
+    /// Whether we connect to its own port, and not through a tunnel or a forwarded port.
+    pub(super) fn is_reached_directly(&self) -> bool {
+        let own_port = self.observed().and_then(|observed| observed.counters.integer("tcp_port"));
+        self.connection.address_override.is_none()
+            && own_port.is_some_and(|port| [0, self.connection.address.port.into()].contains(&port))
+    }
+
     /// Whether there is a password that it does not get.
     pub(super) fn is_password_withheld(&self) -> bool {
         self.connection.login.as_ref().is_some_and(|login| login.password == PasswordSource::Withheld)
@@ -208,6 +250,12 @@ impl MeasuredNode<'_> {
 
     pub(super) fn config(&self) -> Option<&ServerConfig> {
         Some(&self.server()?.config)
+    }
+
+    /// The configuration of a server or a sentinel, for a condition of a failover.
+    pub(super) fn settings(&self) -> Result<&ServerConfig, Doubt> {
+        let config = self.last_reading.state.config();
+        config.map_err(|_| Doubt::Unseen(format!("{} could not be checked", self.full_name())))
     }
 
     /// How much a counter grew between the readings. `None` after a restart or `CONFIG RESETSTAT`.
@@ -340,8 +388,8 @@ pub(super) fn misses(reading: &Reading) -> Option<f64> {
 pub(super) fn commands_processed(reading: &Reading) -> Option<f64> {
     match reading.state {
         NodeState::Server(_) => {
-            let monitoring =
-                ["auth", "cluster", "config", "info", "memory", "object"].map(|name| calls(reading, name));
+            let monitoring = ["acl", "auth", "cluster", "config", "info", "memory", "object"]
+                .map(|name| calls(reading, name));
             Some(
                 number(reading, "total_commands_processed")?
                     - monitoring.iter().sum::<f64>()

@@ -1,11 +1,15 @@
 //! The measured nodes of one deployment, and their roles.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use cachewright_diagnostic::Help;
+use cachewright_diagnostic::output::messages::list_nodes;
+use cachewright_lint::failover::{Obstacle, ObstacleKind};
 use cachewright_live::{
     ClusterNode, ClusterNodes, Instance, Link, Monitored, Observed, ObservedSet, Role, SetMember,
 };
-use cachewright_model::peers::Endpoint;
+use cachewright_model::peers::{Address, Endpoint};
 use cachewright_model::{NodeKind, Topology, sentinels_dir};
 
 use crate::MeasuredNode;
@@ -14,9 +18,15 @@ pub(crate) struct MeasuredSet<'a> {
     pub(crate) nodes: &'a [MeasuredNode<'a>],
     pub(crate) observed: ObservedSet<'a>,
     /// What each of its sentinels reports about it.
-    pub(crate) sentinel_views: Vec<&'a Monitored>,
+    pub(crate) sentinel_views: Vec<SentinelView<'a>>,
     /// The measured nodes of all deployments.
     pub(crate) all: &'a [MeasuredNode<'a>],
+}
+
+pub(crate) struct SentinelView<'a> {
+    pub(crate) sentinel: &'a MeasuredNode<'a>,
+    pub(crate) master_name: &'a str,
+    pub(crate) monitored: &'a Monitored,
 }
 
 impl<'a> MeasuredSet<'a> {
@@ -47,7 +57,7 @@ impl<'a> MeasuredSet<'a> {
                 };
                 if is_about_this_set {
                     observed.add_vote(&sentinel.endpoint, &monitored.primary);
-                    sentinel_views.push(monitored);
+                    sentinel_views.push(SentinelView { sentinel, master_name: name, monitored });
                 }
             }
         }
@@ -74,6 +84,114 @@ impl<'a> MeasuredSet<'a> {
         first.is_linked && !states.any(|observed: &Observed| observed.is_cluster_enabled)
     }
 
+    /// What reports call it. Without a spec, it does not depend on the node at which the search has started.
+    pub(crate) fn label(&self) -> String {
+        let first = &self.nodes[0];
+        let monitored: BTreeSet<&str> =
+            self.nodes.iter().flat_map(MeasuredNode::monitors).map(|(name, _)| name.as_str()).collect();
+        if first.spec_node.is_some() {
+            first.group_name.clone()
+        } else if !monitored.is_empty() {
+            format!(
+                "sentinels of {}",
+                list_nodes(&monitored.into_iter().map(str::to_owned).collect::<Vec<_>>())
+            )
+        } else if let Some(view) = self.sentinel_views.first() {
+            view.master_name.to_owned()
+        } else if self.nodes.len() == 1 {
+            first.name.clone()
+        } else if !first.is_linked {
+            "independent servers".to_owned()
+        } else if self
+            .nodes
+            .iter()
+            .filter_map(MeasuredNode::observed)
+            .any(|observed| observed.is_cluster_enabled)
+        {
+            format!("cluster of {}", first.name)
+        } else {
+            format!("set of {}", self.primaries().first().unwrap_or(&first).name)
+        }
+    }
+
+    /// The nodes that clients write to. They may not have answered.
+    pub(crate) fn primaries(&self) -> Vec<&'a MeasuredNode<'a>> {
+        if self.should_have_one_primary() && !self.nodes[0].is_managed() {
+            return self
+                .observed
+                .primary()
+                .and_then(|primary| self.named(&primary.name))
+                .into_iter()
+                .collect();
+        }
+        let has_slots_here = |viewer: &MeasuredNode<'_>, node: &MeasuredNode<'_>| {
+            let lines =
+                viewer.observed().and_then(Observed::cluster_nodes).into_iter().flat_map(ClusterNodes::all);
+            let mut owners = lines.filter(|line| !line.slots.0.is_empty());
+            owners
+                .any(|line| self.cluster_member(viewer, line).is_some_and(|member| member.name == node.name))
+        };
+        let is_primary = |node: &&MeasuredNode<'_>| match node.observed() {
+            Some(observed) => match observed.cluster_nodes() {
+                Some(view) => !view.myself().slots.0.is_empty(),
+                None => observed.upstream().is_none(),
+            },
+            None => !node.is_linked || self.nodes.iter().any(|viewer| has_slots_here(viewer, node)),
+        };
+        self.nodes.iter().filter(is_primary).collect()
+    }
+
+    /// Its position in [`Self::all`], which is how the answer about failovers knows it.
+    pub(crate) fn index_of(&self, node: &MeasuredNode<'_>) -> usize {
+        self.all.iter().position(|other| std::ptr::eq(other, node)).expect("`all` has the nodes of every set")
+    }
+
+    /// An obstacle at `node` that no rule of `check` describes.
+    pub(crate) fn obstacle(
+        &self,
+        node: &MeasuredNode<'_>,
+        reason: String,
+        help: impl Into<Help>,
+    ) -> Obstacle {
+        Obstacle::new(self.index_of(node), ObstacleKind::Broken, reason, help)
+    }
+
+    fn named(&self, name: &str) -> Option<&'a MeasuredNode<'a>> {
+        self.nodes.iter().find(|node| node.name == name)
+    }
+
+    /// The node of this set that `client` reaches at an address.
+    pub(crate) fn at(&self, client: &MeasuredNode<'_>, address: &Address) -> Option<&'a MeasuredNode<'a>> {
+        self.named(&self.observed.at(&client.endpoint, address)?.name)
+    }
+
+    /// The node that a line in the `CLUSTER NODES` of `reporter` stands for, also if it has not answered.
+    pub(crate) fn cluster_member(
+        &self,
+        reporter: &MeasuredNode<'_>,
+        line: &ClusterNode,
+    ) -> Option<&'a MeasuredNode<'a>> {
+        self.named(&self.observed.cluster_member(&reporter.endpoint, line)?.name)
+    }
+
+    /// Whether a sentinel or a cluster node has a working connection to a node.
+    pub(crate) fn is_reached_by_peers(&self, node: &MeasuredNode<'_>) -> bool {
+        let is_it = |found: Option<&MeasuredNode<'_>>| found.is_some_and(|found| std::ptr::eq(found, node));
+        let by_sentinel = self.sentinel_views.iter().any(|view| {
+            let mut instances = view.monitored.replicas().chain(view.monitored.sentinels());
+            instances.any(|instance| instance.is_reachable() && is_it(self.known_as(view.sentinel, instance)))
+        });
+        by_sentinel
+            || self.nodes.iter().any(|viewer| match viewer.observed().and_then(Observed::cluster_nodes) {
+                Some(view) => {
+                    view.others().any(|line| line.is_reachable() && is_it(self.cluster_member(viewer, line)))
+                }
+                None => viewer
+                    .online_replicas()
+                    .any(|replica| replica.is_current() && is_it(self.at(viewer, &replica.address()))),
+            })
+    }
+
     /// The node that a sentinel's record stands for, in whichever deployment.
     pub(crate) fn known_as(
         &self,
@@ -87,6 +205,17 @@ impl<'a> MeasuredSet<'a> {
         let address = sentinel.endpoint.seen_from_outside(instance.address());
         let at_address = self.all.iter().find(|node| node.endpoint.is_at(&sentinel.endpoint, &address));
         at_address.or_else(|| self.all.iter().find(has_run_id))
+    }
+
+    /// A server that a sentinel lists as a replica, although it is not in the set of that primary.
+    pub(crate) fn foreign_replica(
+        &self,
+        sentinel: &MeasuredNode<'_>,
+        monitored: &Monitored,
+    ) -> Option<&'a MeasuredNode<'a>> {
+        let primary = self.known_as(sentinel, &monitored.primary)?;
+        let mut replicas = monitored.replicas().filter_map(|replica| self.known_as(sentinel, replica));
+        replicas.find(|replica| replica.group_name != primary.group_name && replica.server().is_some())
     }
 
     /// The node that has answered with the ID in a line of `CLUSTER NODES`.
@@ -112,14 +241,9 @@ impl<'a> MeasuredSet<'a> {
         let node = self.with_cluster_id(listed)?;
         let (actual, listed) = (&node.connection.address, listed.address());
         // Through a tunnel or a name, we do not know its real address.
-        let is_direct = node.connection.address_override.is_none()
-            && node
-                .observed()?
-                .counters
-                .integer("tcp_port")
-                .is_some_and(|port| [0, actual.port.into()].contains(&port));
         let ip = actual.host.parse::<IpAddr>().ok().filter(|ip| !ip.is_loopback() || listed.is_loopback())?;
-        (is_direct && (Some(ip) != listed.ip() || actual.port != listed.port)).then_some(node)
+        (node.is_reached_directly() && (Some(ip) != listed.ip() || actual.port != listed.port))
+            .then_some(node)
     }
 
     /// How many sentinels name the same primary for `master_name` as this one, including itself.
@@ -142,15 +266,13 @@ impl<'a> MeasuredSet<'a> {
     /// The node that a replica is set to replicate from.
     pub(crate) fn upstream_of(&self, replica: &MeasuredNode<'_>) -> Option<&'a MeasuredNode<'a>> {
         let role = self.observed.role(&replica.name)?;
-        self.nodes.iter().find(|node| Some(node.name.as_str()) == role.primary())
+        self.named(role.primary()?)
     }
 
     /// The node from which a replica gets its writes right now.
     pub(crate) fn primary_of(&self, replica: &MeasuredNode<'_>) -> Option<&'a MeasuredNode<'a>> {
         match self.observed.role(&replica.name)? {
-            Role::Replica { primary: Some(name), link: Link::Up | Link::Lagging } => {
-                self.nodes.iter().find(|node| node.name == name)
-            }
+            Role::Replica { primary: Some(name), link: Link::Up | Link::Lagging } => self.named(&name),
             _ => None,
         }
     }

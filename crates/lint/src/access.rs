@@ -127,7 +127,7 @@ pub(super) fn is_non_empty(setting: &Setting) -> bool {
 }
 
 /// Whether a user can only use harmless commands, such as `+ping` or `+client|setname`.
-pub(super) fn is_harmless(permissions: &Permissions) -> bool {
+pub fn is_harmless(permissions: &Permissions) -> bool {
     const SENSITIVE_CATEGORIES: [&str; 6] = ["read", "write", "admin", "dangerous", "pubsub", "scripting"];
     // Monitoring uses these without a login. They change nothing and show no data.
     const MONITORING_COMMANDS: [&str; 4] = ["info", "role", "cluster|info", "lastsave"];

@@ -14,7 +14,8 @@
 //! | [`conf`] | validates a whole redis.conf or sentinel.conf, in the order in which a server reads it |
 //! | [`example`] | the failing and the fixed example on the page of a rule |
 //! | `gaps` | what keeps a rule that applies from running |
-//! | `access`, `failover`, `memcached`, `nodes`, `runtime`, `threshold` | helpers that rules share |
+//! | [`failover`] | whether a primary would be replaced, for every kind of input |
+//! | `access`, `memcached`, `nodes`, `runtime`, `threshold` | helpers that rules share |
 //!
 //! # Adding a rule
 //!
@@ -42,7 +43,7 @@
 mod access;
 pub mod conf;
 pub mod example;
-mod failover;
+pub mod failover;
 mod gaps;
 mod lints;
 mod memcached;
@@ -57,6 +58,7 @@ use cachewright_diagnostic::{Audience, Diagnostic, Diagnostics, Fact, Facts, Own
 use cachewright_model::Model;
 use cachewright_model::parallel::map_chunks;
 
+pub use self::access::is_harmless;
 pub use self::gaps::{Gap, gaps};
 pub use self::lints::{apply_lints, lint_level};
 pub use self::rules::{check_running_release, refusing_peers};

@@ -27,7 +27,7 @@
 //! - `config`: turns their replies into a [`ServerConfig`](cachewright_model::ServerConfig).
 //! - `observed`, `identity`, `refusals`: the parsed replies.
 //! - `discover`: servers without a spec, and their peers. `trust`: which of those may get a password.
-//! - `reading`, `keys`: counters and key samples, for `analyze`.
+//! - `reading`, `keys`, `peer_access`: counters, key samples, and what peers depend on, for `analyze`.
 //! - [`redis::RedisClient`]: a synchronous client, for `apply` and `learn`.
 //! - [`api`]: the HTTP API of a managed service.
 //! - [`learn`]: probes a server or its binary for facts that the catalog lacks.
@@ -63,6 +63,7 @@ mod login;
 mod masking;
 pub mod memcached;
 mod observed;
+mod peer_access;
 mod query;
 mod reading;
 pub mod redis;
@@ -106,9 +107,10 @@ pub use self::observed::{
     Link, ListedReplica, Monitored, MonitoredPeers, Observed, ObservedSet, OpenSlot, Replication, Role,
     SetMember, Upstream, choose_primary, choose_seed,
 };
+pub use self::peer_access::{PeerAccess, is_listening, read_peer_access};
 pub use self::query::{ConnectOptions, Credentials, RequestError, Tunnel};
 pub use self::reading::{Reading, read};
-pub use self::refusals::refused_writes;
+pub use self::refusals::{refused_writes, refused_writes_once_promoted};
 pub use self::request::{HELLO_CHANNEL, Request};
 pub use self::route::{AddressOrigin, ConnectionDetails};
 pub use self::sentinel::SentinelState;

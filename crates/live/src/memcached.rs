@@ -31,7 +31,7 @@ pub struct MemcachedState {
 /// Before [`SETTINGS_SAFE_SINCE`], `stats settings` crashes a server that was started with `-N`. No counter shows whether
 /// it was, and the spec may differ from the running server. So old versions are asked for their settings only if the
 /// caller knows that they run without `-N` (`without_napi_ids`). `stats` is safe in all versions.
-pub(crate) async fn observe_memcached(
+pub async fn observe_memcached(
     server: &ConnectOptions,
     without_napi_ids: bool,
     timeouts: Timeouts,

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use super::config::{SettingRows, server_config};
 use super::discover::observe_sentinel_without_spec;
-use super::query::{ConnectOptions, RequestError, query};
+use super::query::{ConnectOptions, query};
 use super::server_state::identify;
 use super::{Error, NodeState, Protocol, Request, ServerState, Timeouts, memcached};
 
@@ -21,7 +21,7 @@ impl From<NodeState> for Reading {
     }
 }
 
-/// Reads the counters and settings of any kind of server. Settings are most of the work, so those of a `recent` state of
+/// Reads the counters, settings and users of any kind of server. Settings are most of the work, so those of a `recent` state of
 /// the same process are kept.
 pub async fn read(
     server: &ConnectOptions,
@@ -36,7 +36,8 @@ pub async fn read(
     if server.address.protocol == Protocol::Memcached {
         return Ok(NodeState::Memcached(Box::new(memcached::read_counters(server, timeouts).await?)).into());
     }
-    let mut replies = query(server, &[Request::InfoAll, Request::ConfigGetAll], timeouts).await?;
+    let mut replies =
+        query(server, &[Request::InfoAll, Request::ConfigGetAll, Request::AclList], timeouts).await?;
     // Rates are computed from this time, so it must not include the further queries below.
     let taken_at = Instant::now();
     let (identity, mut observed) = identify(replies.next_rows())?;
@@ -49,7 +50,7 @@ pub async fn read(
     }
     let settings = replies.next::<SettingRows>();
     let settings_error = settings.as_ref().err().cloned();
-    let config = server_config(&identity, None, &observed, settings, Err(RequestError::NotRequested));
+    let config = server_config(&identity, None, &observed, settings, replies.next());
     let state = ServerState { identity, observed, config, settings_error, certificate: replies.certificate };
     Ok(Reading { taken_at, state: NodeState::Server(Box::new(state)) })
 }

@@ -7,11 +7,13 @@ use crate::{Observed, ServerState};
 
 /// Each error with which a server refuses writes, with its reason and what to do.
 pub fn refused_writes(reported: &ServerState) -> Vec<(&'static str, String, String)> {
-    let observed = &reported.observed;
     // Replicas always accept writes from their primary.
-    if !observed.is_primary() {
-        return Vec::new();
-    }
+    if reported.observed.is_primary() { refused_writes_once_promoted(reported) } else { Vec::new() }
+}
+
+/// Like [`refused_writes`], for a replica that became a primary now. Whether that has enough replicas is left open.
+pub fn refused_writes_once_promoted(reported: &ServerState) -> Vec<(&'static str, String, String)> {
+    let observed = &reported.observed;
     let config = &reported.config;
     let dir = config.text(DIR).map_or_else(|| "its data directory".to_owned(), |dir| format!("`{dir}`"));
     let disk_advice = || format!("check its log, and whether {dir} has free space and is writable");
@@ -29,6 +31,7 @@ pub fn refused_writes(reported: &ServerState) -> Vec<(&'static str, String, Stri
         (observed.counters.integer("min_slaves_good_slaves"), config.number_as(MIN_REPLICAS_TO_WRITE));
     if let (Some(linked), Some(wanted)) = replicas
         && linked < wanted
+        && observed.is_primary()
     {
         let reason = format!("`min-replicas-to-write` is {wanted}, and {linked} replicas are linked");
         let fix =
@@ -36,13 +39,34 @@ pub fn refused_writes(reported: &ServerState) -> Vec<(&'static str, String, Stri
         let fix = fix.to_owned();
         errors.push(("NOREPLICAS", reason, fix));
     }
-    if observed.eviction_policy.as_deref() == Some("noeviction") && is_full(observed) {
-        let reason = "its data fills `maxmemory`, and `maxmemory-policy` is noeviction".to_owned();
+    if is_full(observed) && !can_make_room(observed) {
+        let reason = match observed.eviction_policy.as_deref() {
+            None | Some("noeviction") => {
+                "its data fills `maxmemory`, and `maxmemory-policy` is noeviction".to_owned()
+            }
+            Some(policy) => format!("memory is full, and {policy} finds nothing to evict"),
+        };
         let fix = "raise `maxmemory` if the host has the memory, or delete keys that are no longer needed"
             .to_owned();
         errors.push(("OOM", reason, fix));
     }
     errors
+}
+
+/// Whether its policy has keys to evict, and an empty server would fit into `maxmemory`. True if that is not known.
+fn can_make_room(observed: &Observed) -> bool {
+    let counters = &observed.counters;
+    if counters.integer("used_memory_startup") > counters.integer(MAXMEMORY) {
+        return false;
+    }
+    match observed.eviction_policy.as_deref() {
+        None => true,
+        Some("noeviction") => false,
+        Some(policy) if policy.starts_with("volatile") => {
+            counters.databases.values().any(|database| database.expiring_keys != Some(0))
+        }
+        Some(_) => !counters.databases.is_empty(),
+    }
 }
 
 /// Whether the memory is full, calculated as the server does before a write (`getMaxmemoryState` in evict.c).

@@ -25,6 +25,10 @@ pub enum Request {
     SentinelConfigGetAll,
     /// How many sentinels subscribe to a server's hello channel.
     HelloSubscribers,
+    ClientList,
+    /// The part of `CLIENT LIST` that subscribes to a channel.
+    Subscribers,
+    CommandInfo(Vec<&'static str>),
 }
 
 impl Request {
@@ -47,6 +51,11 @@ impl Request {
             Request::SentinelsOf(name) => sentinel("SENTINELS", name),
             Request::CheckQuorum(name) => sentinel("CKQUORUM", name),
             Request::HelloSubscribers => fixed(&["PUBSUB", "NUMSUB", HELLO_CHANNEL]),
+            Request::ClientList => fixed(&["CLIENT", "LIST"]),
+            Request::Subscribers => fixed(&["CLIENT", "LIST", "TYPE", "pubsub"]),
+            Request::CommandInfo(names) => {
+                ["COMMAND", "INFO"].iter().chain(names).map(|word| Cow::Borrowed(*word)).collect()
+            }
             Request::SentinelConfigGetAll => fixed(&["SENTINEL", "CONFIG", "GET", "*"]),
         }
     }

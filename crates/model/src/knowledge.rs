@@ -21,7 +21,7 @@ impl Knowledge {
         Knowledge { known: Facts::of(facts), ..Knowledge::default() }
     }
 
-    pub(crate) fn of_spec() -> Self {
+    pub fn of_spec() -> Self {
         Knowledge::of(&[
             Fact::Settings,
             Fact::Users,

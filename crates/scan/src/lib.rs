@@ -104,7 +104,7 @@ pub(crate) use self::loader::{FileKind, ReadError, RepositoryFiles, normalize};
 pub use self::loader::{Loader, Stack};
 pub use self::managed::stack_from_api;
 pub(crate) use self::readers::compose::{compose_projects, is_compose_override, is_default_compose_file};
-pub use self::readers::live::server_from_state;
+pub use self::readers::live::{Intent, server_from_state};
 pub use self::server::ExistingServer;
 pub use self::unsupported::UnsupportedFormat;
 pub use crate::config_kind::ConfigKind;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Location, Span, builtin, quoted_list};
 use cachewright_live::{
-    ConnectOptions, Discovery, Error, ErrorKind, FoundServer, NodeState, Observed, ObservedSet, RequestError,
-    Role, SetMember, missing_commands,
+    Address, ConnectOptions, Discovery, Error, ErrorKind, FoundServer, NodeState, Observed, ObservedSet,
+    RequestError, Role, SetMember, missing_commands,
 };
 use cachewright_model::peers::{self, Endpoint};
 use cachewright_model::{ReadConfig, Unknown, UnknownScope};
@@ -37,24 +37,38 @@ pub enum LiveImportError {
     MayCrashMemcached,
 }
 
+impl LiveImportError {
+    /// Whether the server could not be read at all.
+    pub fn is_unread(&self) -> bool {
+        matches!(self, Self::Observe(_) | Self::NoPassword | Self::PasswordWithheld)
+    }
+}
+
 /// Appends the configuration of each running server. Returns for each one its index in the stack, or why it has none.
 pub fn add_servers(stack: &mut Stack, discovery: &Discovery) -> Vec<Result<usize, LiveImportError>> {
-    let indexes = discovery.servers.iter().map(|server| add_server(stack, server)).collect();
+    let states = discovery.servers.iter().map(|found| (found.network_address(), &found.state));
+    let explain = |(found, index): (&FoundServer, _)| match index {
+        Err(LiveImportError::Observe(Error::NoAuth)) if found.is_named() => Err(LiveImportError::NoPassword),
+        Err(LiveImportError::Observe(Error::NoAuth)) => Err(LiveImportError::PasswordWithheld),
+        other => other,
+    };
+    discovery.servers.iter().zip(add_states(stack, states)).map(explain).collect()
+}
+
+/// Like [`add_servers`], for servers that were read in any way. Each comes with the address at which its peers reach it.
+pub fn add_states<'s>(
+    stack: &mut Stack,
+    states: impl IntoIterator<Item = (Address, &'s NodeState)>,
+) -> Vec<Result<usize, LiveImportError>> {
+    let add = |(address, state)| {
+        let server = server_from_state(stack, &address, state)?;
+        stack.servers.push(server);
+        Ok(stack.servers.len() - 1)
+    };
+    let indexes = states.into_iter().map(add).collect();
     add_names_of_primaries(&mut stack.servers);
     mark_second_primaries(&mut stack.servers);
     indexes
-}
-
-fn add_server(stack: &mut Stack, found: &FoundServer) -> Result<usize, LiveImportError> {
-    match server_from_state(stack, &found.network_address(), &found.state) {
-        Ok(server) => {
-            stack.servers.push(server);
-            Ok(stack.servers.len() - 1)
-        }
-        Err(LiveImportError::Observe(Error::NoAuth)) if found.is_named() => Err(LiveImportError::NoPassword),
-        Err(LiveImportError::Observe(Error::NoAuth)) => Err(LiveImportError::PasswordWithheld),
-        Err(other) => Err(other),
-    }
 }
 
 /// Like [`add_servers`], and also records what a spec of them would lack. Returns the servers that could not be read.

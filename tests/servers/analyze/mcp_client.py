@@ -41,7 +41,7 @@ async def main():
         spec.write_text(spec.read_text().replace("hz = 20", "hz = 30"))
         assert "20 → 30" in await call("diff", old="HEAD:shop.toml", new="shop.toml")
         assert "CONFIG SET hz 20" in await call("drift")
-        assert "nothing is wrong on 1 node" in await call("analyze", selector="pages")
+        assert "no problems found, 1 node checked" in await call("analyze", selector="pages")
         assert "nothing called" in await call("analyze", selector="--url=127.0.0.1:1")
 
 

@@ -139,7 +139,10 @@ fn the_observer_needs_each_permission_and_sees_no_values() {
 fn every_format_shows_problems_and_unchecked_nodes() {
     let server = Servers::get(Engine::Redis, "7.0");
     let node = server.launch().lines(["maxmemory 64mb", "min-replicas-to-write 1"]).start();
-    let (dir, spec) = spec_for(&node, "[memcached.gone]\nversion = \"1.6\"\nhosts = [\"a\"]\nport = 1\n");
+    let (dir, spec) = spec_for(
+        &node,
+        "lints.exposed-version = 'allow'\n[memcached.gone]\nversion = \"1.6\"\nhosts = [\"a\"]\nport = 1\n",
+    );
     let texts = ["human", "github", "junit", "json", "prometheus"].map(|format| {
         let mut command = cachewright_with_args(&["analyze", "shop.toml", "--for=100ms", "--format", format]);
         let output = command.current_dir(dir.path()).output().unwrap();

@@ -97,12 +97,12 @@ fn replica_and_sentinel_failures_are_reported() {
         sentinel_nodes.pop();
         replica_set.replicas[0].signal("STOP");
         // The nodes that are down could not be checked.
-        assert_eq!(assert_fires(&sentinel_nodes[0], "no-quorum", "`shop`"), 3);
+        assert_eq!(assert_fires(&replica_set.primary, "no-quorum", "2 of 2 sentinels"), 3);
         assert_fires(&replica_set.primary, "replica-lagging", "behind");
         replica_set.replicas[0].signal("CONT");
         replica_set.primary.crash();
         assert_fires(&replica_set.replicas[0], "replication-broken", "no link");
-        assert_fires(&sentinel_nodes[0], "primary-down", "`shop`");
+        assert_fires(&sentinel_nodes[0], "primary-down", "reaches too few others");
     });
 }
 
@@ -299,6 +299,6 @@ fn sentinels_that_an_acl_keeps_apart_are_not_called_missing() {
     let server = Servers::get(Engine::Redis, "7.0");
     let replica_set = replicated(server, 1, &[]);
     let set = sentinels(server, &replica_set, "shop", 2, 2);
-    run(&set[1], "ACL SETUSER default -ping");
-    assert_fires_with(&[&super::url_arg(&set[0]), &super::url_arg(&set[1])], "no-quorum", "all of them run");
+    set.iter().for_each(|sentinel| run(sentinel, "ACL SETUSER default -ping"));
+    assert_fires(&replica_set.primary, "no-quorum", "all of them run");
 }

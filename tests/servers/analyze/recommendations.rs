@@ -119,12 +119,15 @@ fn memory_is_unused_after_a_week() {
         keyspaces: Vec::new(),
         key_usage: None,
         has_failed_scan: false,
-        config_findings: Vec::new(),
+        may_lack_sentinels: false,
+        peer_access: cachewright_live::PeerAccess::default(),
+        announced_addresses: Vec::new(),
         hot_keys: Ok(Vec::new()),
     }];
     let today = Date { year: 2026, month: 1, day: 1 };
-    let diagnostic = &analyze(&nodes, None, today)[0].nodes[0].diagnostics[0];
-    assert_eq!(diagnostic.rule.name, "unused-memory");
+    let analyses = analyze(&nodes, None, today);
+    let mut diagnostics = analyses[0].nodes[0].diagnostics.iter();
+    let diagnostic = diagnostics.find(|diagnostic| diagnostic.rule.name == "unused-memory").unwrap();
     assert_eq!(diagnostic.help[0].suggestion, Some(Suggestion::set("maxmemory", "256mb")));
 }
 

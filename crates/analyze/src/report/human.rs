@@ -1,4 +1,4 @@
-//! Terminal output: the topology, problems, metrics, recommendations and hit rate predictions.
+//! Terminal output: the topology, problems, metrics, recommendations, hit rate predictions, and what was established.
 
 use anstyle::{AnsiColor, Style};
 use cachewright_diagnostic::output::HumanOptions;
@@ -9,6 +9,7 @@ use cachewright_diagnostic::{Level, Rule, pluralize};
 use cachewright_servers::value::format_bytes;
 
 use super::{AnalyzeReport, commands, error_and_advice, missing_measurements, topology};
+use crate::established::Established;
 use crate::{Analysis, HitRateEstimate, Metrics, NodeAnalysis, is_problem};
 
 /// A nearly empty deployment gets no table of its keys.
@@ -20,7 +21,7 @@ const WARNING: Style = AnsiColor::Yellow.on_default().bold();
 pub(super) fn render(report: &AnalyzeReport<'_>, options: HumanOptions) -> String {
     let mut page = TerminalText::new(options);
     if report.nodes().any(|analysis| analysis.node.error().is_none()) {
-        page.text.push_str(&topology::table(report).render(None));
+        page.text.push_str(&topology::render(report));
     }
     let problems = write_diagnostics(report, &mut page, true);
     for ((error, help), nodes) in group_nodes_by(report, |analysis| {
@@ -47,17 +48,24 @@ pub(super) fn render(report: &AnalyzeReport<'_>, options: HumanOptions) -> Strin
     if options.verbose && problems == 0 {
         predictions(report, &mut page);
     }
-    page.blank_line();
-    for (reason, nodes) in group_nodes_by(report, |analysis| missing_measurements(analysis.node)) {
+    let not_measured = group_nodes_by(report, missing_measurements);
+    if !not_measured.is_empty() || !report.gaps.is_empty() {
+        page.blank_line();
+    }
+    for (reason, nodes) in not_measured {
         page.paragraph("not measured: ", &format!("{reason} ({})", list_nodes(&nodes)), PLAIN);
     }
     for gap in report.gaps {
         page.paragraph("not looked at: ", gap, PLAIN);
     }
+    for analysis in topology::in_order(report) {
+        write_established(analysis, &mut page);
+    }
+    page.blank_line();
     let all = pluralize(report.nodes().count(), "node");
     let (style, summary) =
         match (problems, report.nodes().filter(|analysis| !analysis.node.is_fully_checked()).count()) {
-            (0, 0) => (GREEN, format!("nothing is wrong on {all}")),
+            (0, 0) => (GREEN, format!("no problems found, {all} checked")),
             (_, 0) => (ERROR_STYLE, format!("{}, {all} checked", pluralize(problems, "problem"))),
             (0, unchecked) => (ERROR_STYLE, format!("could not fully check {unchecked} of {all}")),
             (_, unchecked) => (
@@ -68,6 +76,28 @@ pub(super) fn render(report: &AnalyzeReport<'_>, options: HumanOptions) -> Strin
     let more = (recommendations > 0).then(|| format!("; {}", pluralize(recommendations, "recommendation")));
     page.paragraph("", &(summary + &more.unwrap_or_default()), style);
     page.text
+}
+
+fn write_established(analysis: &Analysis<'_>, page: &mut TerminalText) {
+    if analysis.nodes.iter().all(|analysis| analysis.node.error().is_some()) {
+        return;
+    }
+    let Established { data, access, unseen } = &analysis.established;
+    page.blank_line();
+    page.paragraph("", &analysis.label, BOLD);
+    let mut line = |question: &str, answer: &str, reason: &str| {
+        let text = if reason.is_empty() { answer.to_owned() } else { format!("{answer}: {reason}") };
+        page.paragraph(&format!("  {question:<15}"), &text, PLAIN);
+    };
+    if let Some(data) = data {
+        line("takes writes", data.takes_writes.answer.into(), &data.takes_writes.reason);
+        line("fails over", data.fails_over.answer.into(), &data.fails_over.reason);
+        line("restart keeps", data.restart_keeps.kept.into(), &data.restart_keeps.reason);
+    }
+    line("who gets in", access.entry.into(), &access.reason);
+    if data.is_some() {
+        line("not seen", &unseen.join("; "), "");
+    }
 }
 
 /// Collects the distinct values that `items` returns, each with the names of the nodes it was returned for.

@@ -4,6 +4,7 @@ use cachewright_servers::value::format_bytes;
 use serde_json::{Value, json};
 
 use super::{AnalyzeReport, commands, error_and_advice, missing_measurements, priority_label};
+use crate::established::{DataAnswers, Established, PrimaryFailover, Verdict};
 use crate::{
     Analysis, HitRateEstimate, KeyUsage, Metrics, NodeAnalysis, Prediction, UsageRow, category, is_problem,
 };
@@ -23,9 +24,38 @@ fn deployment(report: &AnalyzeReport<'_>, analysis: &Analysis<'_>) -> Value {
         Some(Err(reason)) => json!({ "cannotTell": reason.to_string() }),
         None => Value::Null,
     };
+    value["label"] = analysis.label.as_str().into();
+    value["established"] = established(&analysis.established);
     value["keys"] = analysis.usage.as_ref().map(|usage| key_usage(analysis, usage)).into();
     value["nodes"] = analysis.nodes.iter().map(|analysis| node(report, analysis)).collect();
     value
+}
+
+fn established(established: &Established) -> Value {
+    let answer = |word: &str, reason: &str| json!({ "answer": word, "reason": (!reason.is_empty()).then_some(reason) });
+    let verdict = |verdict: &Verdict| answer(verdict.answer.into(), &verdict.reason);
+    let primary = |primary: &PrimaryFailover| {
+        let mut value = verdict(&primary.verdict);
+        value["node"] = primary.name.as_str().into();
+        value["successors"] = primary.successors.as_slice().into();
+        value["delaySeconds"] = number(primary.delay.map(|delay| delay.as_secs_f64()));
+        value
+    };
+    let fails_over = |data: &DataAnswers| {
+        let mut value = verdict(&data.fails_over);
+        value["primaries"] = data.primaries.iter().map(primary).collect();
+        value
+    };
+    let Established { data, access, unseen } = established;
+    let mut who_gets_in = answer(access.entry.into(), &access.reason);
+    who_gets_in["users"] = access.users.iter().map(String::as_str).collect();
+    json!({
+        "takesWrites": data.as_ref().map(|data| verdict(&data.takes_writes)),
+        "failsOver": data.as_ref().map(fails_over),
+        "restartKeeps": data.as_ref().map(|data| answer(data.restart_keeps.kept.into(), &data.restart_keeps.reason)),
+        "whoGetsIn": who_gets_in,
+        "notSeen": unseen,
+    })
 }
 
 fn node(report: &AnalyzeReport<'_>, analysis: &NodeAnalysis<'_>) -> Value {
@@ -35,10 +65,11 @@ fn node(report: &AnalyzeReport<'_>, analysis: &NodeAnalysis<'_>) -> Value {
     value["role"] = analysis.node.role_name().into();
     value["version"] = analysis.node.last_reading.state.identity().map(ToString::to_string).into();
     value["primary"] = analysis.upstream.map(|primary| primary.name.as_str()).into();
+    value["slots"] = analysis.node.slots().map(ToString::to_string).into();
     value["error"] = error_and_advice(analysis.node)
         .map(|(message, help)| json!({ "kind": kind, "message": message, "help": help }))
         .into();
-    value["notMeasured"] = missing_measurements(analysis.node).into();
+    value["notMeasured"] = missing_measurements(analysis).into();
     value
 }
 

@@ -77,7 +77,7 @@ pub(crate) fn priority_label(rule: &Rule, level: Level) -> &'static str {
 fn render_ci(report: &AnalyzeReport<'_>, format: CiFormat) -> String {
     let suites = report.deployments.iter().map(|deployment| {
         let diagnostics = deployment.nodes.iter().flat_map(|analysis| {
-            analysis.diagnostics.iter().cloned().chain(not_checked_diagnostics(analysis.node))
+            analysis.diagnostics.iter().cloned().chain(not_checked_diagnostics(analysis))
         });
         let nodes = deployment.nodes.iter().map(|analysis| analysis.node.full_name()).collect();
         Suite { nodes, ..Suite::new(deployment.name, diagnostics, report.sources) }
@@ -86,10 +86,11 @@ fn render_ci(report: &AnalyzeReport<'_>, format: CiFormat) -> String {
 }
 
 /// Diagnostics for everything that could not be read from a node.
-fn not_checked_diagnostics(node: &MeasuredNode<'_>) -> Vec<Diagnostic> {
+fn not_checked_diagnostics(analysis: &NodeAnalysis<'_>) -> Vec<Diagnostic> {
+    let node = analysis.node;
     let error = error_and_advice(node).map(|(title, help)| node.diagnostic(NOT_CHECKED, title).help(help));
     let level = if node.is_fully_checked() { Level::Info } else { Level::Error };
-    let missing = missing_measurements(node)
+    let missing = missing_measurements(analysis)
         .into_iter()
         .map(|title| Diagnostic { level, ..node.diagnostic(NOT_CHECKED, title) });
     error.into_iter().chain(missing).collect()
@@ -107,7 +108,8 @@ fn commands(diagnostic: &Diagnostic) -> Vec<&String> {
 }
 
 /// What could not be measured on a node, and why.
-fn missing_measurements(node: &MeasuredNode<'_>) -> Vec<String> {
+fn missing_measurements(analysis: &NodeAnalysis<'_>) -> Vec<String> {
+    let node = analysis.node;
     let reason = |error: &Error, help: &str| match error {
         Error::NoPerm(permission) => format!("the user lacks {permission}{help}"),
         Error::Unsupported(reason) => reason.clone(),
@@ -121,5 +123,6 @@ fn missing_measurements(node: &MeasuredNode<'_>) -> Vec<String> {
         .failed_requests()
         .into_iter()
         .map(|(permission, error)| format!("what needs `+{permission}`: {error}"));
-    others.chain(keys).chain(hot).collect()
+    let settings = analysis.unchecked_settings.iter().map(|reason| format!("its settings: {reason}"));
+    others.chain(settings).chain(keys).chain(hot).collect()
 }

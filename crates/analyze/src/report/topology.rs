@@ -2,37 +2,48 @@
 
 use cachewright_diagnostic::output::table::{TextTable, truncate_middle};
 use cachewright_live::{Identity, Link};
-use cachewright_model::NodeKind;
+use cachewright_model::{NodeKind, Slots};
 use cachewright_servers::value::format_bytes;
 
 use super::AnalyzeReport;
-use crate::NodeAnalysis;
+use crate::{Analysis, NodeAnalysis};
 
-/// With the widest other cells, a row then has 80 columns.
+/// With the widest other cells, a row without slots then has 80 columns.
 pub(super) const MAX_NAME_WIDTH: usize = 29;
 
-pub(super) fn table(report: &AnalyzeReport<'_>) -> TextTable {
-    let mut table = TextTable::with_header(["NODE", "ROLE", "VERSION", "MEMORY", "LAG"]);
-    let mut deployments: Vec<_> = report.deployments.iter().collect();
-    deployments.sort_by_key(|deployment| deployment.nodes[0].node.endpoint.kind == NodeKind::Sentinel);
-    for deployment in deployments {
+/// The sets, with sentinels after their servers.
+pub(super) fn in_order<'a>(report: &AnalyzeReport<'a>) -> Vec<&'a Analysis<'a>> {
+    let mut sets: Vec<_> = report.deployments.iter().collect();
+    sets.sort_by_key(|set| set.nodes[0].node.endpoint.kind == NodeKind::Sentinel);
+    sets
+}
+
+pub(super) fn render(report: &AnalyzeReport<'_>) -> String {
+    let has_slots = report.nodes().any(|analysis| analysis.node.slots().is_some());
+    let columns = if has_slots { 6 } else { 5 };
+    let mut table = TextTable::with_header(&["NODE", "ROLE", "VERSION", "MEMORY", "LAG", "SLOTS"][..columns]);
+    for deployment in in_order(report) {
+        // With a spec, the name of each node starts with that of its set.
+        if deployment.nodes.len() > 1 && deployment.nodes[0].node.spec_node.is_none() {
+            table.heading(format!("{}:", deployment.label));
+        }
         // Replicas of replicas, which can form a circle, are not indented.
         let primary_of = |analysis: &NodeAnalysis<'_>| {
             analysis.upstream.filter(|primary| !primary.is_replica()).map(|primary| primary.name.clone())
         };
         for top in deployment.nodes.iter().filter(|analysis| primary_of(analysis).is_none()) {
-            table.row(row("", top));
+            table.row(&row("", top)[..columns]);
             for replica in
                 deployment.nodes.iter().filter(|other| primary_of(other).as_ref() == Some(&top.node.name))
             {
-                table.row(row("  ", replica));
+                table.row(&row("  ", replica)[..columns]);
             }
         }
     }
-    table
+    table.render(None)
 }
 
-fn row(indent: &str, NodeAnalysis { node, metrics, link, .. }: &NodeAnalysis<'_>) -> [String; 5] {
+fn row(indent: &str, NodeAnalysis { node, metrics, link, .. }: &NodeAnalysis<'_>) -> [String; 6] {
     let limit = metrics.memory_limit.map(|limit| format!("/{}", format_bytes(limit))).unwrap_or_default();
     let lag = match link {
         Some(Link::Down) => Some("no link".to_owned()),
@@ -46,6 +57,16 @@ fn row(indent: &str, NodeAnalysis { node, metrics, link, .. }: &NodeAnalysis<'_>
         node.last_reading.state.identity().map(version),
         metrics.used_memory.map(|used| format_bytes(used) + &limit),
         lag,
+        node.slots().map(describe_slots),
     ];
     cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned()))
+}
+
+/// After a resharding, a node can have hundreds of ranges. The JSON report has them all.
+fn describe_slots(slots: &Slots) -> String {
+    match slots.0.len() {
+        0 => "none".to_owned(),
+        1 => slots.to_string(),
+        ranges => format!("{} in {ranges} ranges", slots.count()),
+    }
 }

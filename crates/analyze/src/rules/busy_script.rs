@@ -5,7 +5,7 @@ use cachewright_diagnostic::Diagnostic;
 use super::rule;
 use crate::MeasuredNode;
 
-rule!("busy-script", group: Health, level: Error, category: "availability");
+rule!("busy-script", group: Health, level: Error, category: "availability", writes: StopsServer);
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let help = "`SCRIPT KILL` or `FUNCTION KILL` stops it, unless it has written data; \

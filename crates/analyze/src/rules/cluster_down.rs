@@ -1,13 +1,14 @@
 //! Detects a cluster that is down or has slots without a working primary.
 
-use cachewright_diagnostic::Diagnostic;
-use cachewright_live::ClusterNodes;
+use cachewright_diagnostic::output::messages::list_nodes;
+use cachewright_diagnostic::{Diagnostic, Help};
+use cachewright_live::{ClusterNodes, Observed};
 use cachewright_model::{SLOT_COUNT, Slots};
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
 
-rule!("cluster-down", group: Health, level: Error, category: "availability", check: check_with_peers);
+rule!("cluster-down", group: Health, level: Error, category: "availability", writes: StopsServer, check: check_with_peers);
 
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
     let observed = node.observed()?;
@@ -35,6 +36,24 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
         && view.all().iter().map(|other| u32::from(other.slots.count())).sum::<u32>() < SLOT_COUNT.into()
     {
         let slots = Slots::from_fn(|slot| !view.all().iter().any(|other| other.slots.contains(slot)));
+        let unknown = owners_of(&slots, node, set);
+        if !unknown.is_empty() {
+            let names: Vec<String> = unknown.iter().map(|owner| owner.full_name()).collect();
+            let title = format!(
+                "it does not know {}, which own slots that it lacks, so their keys are unavailable",
+                list_nodes(&names)
+            );
+            let text = "if they are one cluster, introduce them, which keeps their slots and data";
+            // Gossip does the rest.
+            let is_first = set
+                .nodes
+                .iter()
+                .find(|other| other.is_primary())
+                .is_some_and(|first| first.name == node.name);
+            let commands =
+                unknown.iter().filter_map(|owner| if is_first { node.meet_command(owner) } else { None });
+            return Some(node.diagnostic(RULE, title).help(Help::with_commands(text, commands)));
+        }
         let help = format!("no node owns the slots {slots}; see `cachewright explain slots-not-covered`");
         return Some(node.diagnostic(RULE, title).help(help));
     }
@@ -47,4 +66,17 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
     let help_prefix =
         if failed.is_empty() { String::new() } else { format!("bring back {}; ", failed.join(", ")) };
     Some(node.diagnostic(RULE, title).help(help_prefix + "see `cachewright explain CLUSTERDOWN`"))
+}
+
+/// The nodes that `node` does not know, and that claim some of these slots, as after a restore from snapshots.
+fn owners_of<'a>(slots: &Slots, node: &MeasuredNode<'_>, set: &MeasuredSet<'a>) -> Vec<&'a MeasuredNode<'a>> {
+    let Some(view) = node.observed().and_then(Observed::cluster_nodes) else { return Vec::new() };
+    let is_unknown_owner = |other: &&MeasuredNode<'_>| {
+        other.observed().and_then(Observed::cluster_nodes).map(ClusterNodes::myself).is_some_and(|own| {
+            !own.slots.0.is_empty()
+                && own.slots.intersection(slots) == own.slots
+                && view.all().iter().all(|line| line.id != own.id)
+        })
+    };
+    set.nodes.iter().filter(is_unknown_owner).collect()
 }

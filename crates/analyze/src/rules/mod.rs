@@ -10,7 +10,6 @@ mod clients_refused;
 mod cluster_down;
 mod commands_failing;
 mod commands_refused;
-mod config_renamed;
 mod connection_churn;
 mod data_evicted;
 mod evicted_unread;
@@ -20,8 +19,6 @@ mod keys_without_ttl;
 mod keyspace_mismatch;
 mod no_memory_limit;
 mod no_primary;
-mod no_quorum;
-mod no_replica;
 mod open_slot;
 mod outgrown_encoding;
 mod peer_down;
@@ -57,6 +54,8 @@ const MB: f64 = 1024.0 * 1024.0;
 pub(super) struct NodeCheck {
     pub(super) rule: &'static Rule,
     category: &'static str,
+    /// At most one.
+    writes: &'static [WriteEffect],
     /// Takes a node, and all measured nodes of its deployment.
     pub(super) run: fn(&MeasuredNode<'_>, &MeasuredSet<'_>) -> Option<Diagnostic>,
 }
@@ -64,25 +63,43 @@ pub(super) struct NodeCheck {
 inventory::collect!(NodeCheck);
 
 /// Declares a file's `RULE` and registers its `check` function. A rule that needs the other nodes of the deployment
-/// passes its function as `check:`.
+/// passes its function as `check:`. One whose findings affect writes names a [`WriteEffect`] as `writes:`.
 macro_rules! rule {
-    ($name:literal, group: $group:ident, level: $level:ident, category: $category:literal) => {
-        rule!($name, group: $group, level: $level, category: $category, check: |node, _| check(node));
+    ($name:literal, group: $group:ident, level: $level:ident, category: $category:literal $(, writes: $writes:ident)?) => {
+        rule!($name, group: $group, level: $level, category: $category $(, writes: $writes)?, check: |node, _| check(node));
     };
-    ($name:literal, group: $group:ident, level: $level:ident, category: $category:literal, check: $run:expr) => {
+    ($name:literal, group: $group:ident, level: $level:ident, category: $category:literal $(, writes: $writes:ident)?, check: $run:expr) => {
         cachewright_diagnostic::declare_rule!(
             RULE, $name, group: $group, level: $level, enabled: ByDefault, needs: Measurements
         );
-        inventory::submit!(super::NodeCheck { rule: RULE, category: $category, run: $run });
+        inventory::submit!(super::NodeCheck {
+            rule: RULE,
+            category: $category,
+            writes: &[$(super::WriteEffect::$writes)?],
+            run: $run,
+        });
     };
 }
 use rule;
 
 /// A rule's `category` in the JSON report.
 pub(crate) fn category(rule: &Rule) -> &'static str {
-    inventory::iter::<NodeCheck>()
-        .find(|check| check.rule == rule)
-        .map_or("configuration", |check| check.category)
+    let fallback = if rule.group == RuleGroup::Health { "availability" } else { "configuration" };
+    inventory::iter::<NodeCheck>().find(|check| check.rule == rule).map_or(fallback, |check| check.category)
+}
+
+/// What a finding means for the writes of clients.
+#[derive(Clone, Copy)]
+pub(crate) enum WriteEffect {
+    StopsSet,
+    /// It stops them if the node is a primary.
+    StopsServer,
+    /// Some of them may fail, or get lost.
+    MayFail,
+}
+
+pub(crate) fn effect_on_writes(rule: &Rule) -> Option<WriteEffect> {
+    inventory::iter::<NodeCheck>().find(|check| check.rule == rule)?.writes.first().copied()
 }
 
 /// Whether a diagnostic fails the run. All others are recommendations.

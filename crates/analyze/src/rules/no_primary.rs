@@ -6,7 +6,7 @@ use cachewright_live::{Link, Role};
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
 
-rule!("no-primary", group: Health, level: Error, category: "availability", check: check_with_peers);
+rule!("no-primary", group: Health, level: Error, category: "availability", writes: StopsSet, check: check_with_peers);
 
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
     let has_one_primary = set.is_complete() && set.should_have_one_primary();

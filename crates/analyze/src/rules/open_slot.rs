@@ -6,7 +6,7 @@ use cachewright_live::{Observed, OpenSlot, Reading};
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
 
-rule!("open-slot", group: Health, level: Warning, category: "availability", check: check_with_peers);
+rule!("open-slot", group: Health, level: Warning, category: "availability", writes: MayFail, check: check_with_peers);
 
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
     // From Valkey 8.0, replicas repeat the open slots of their primary.

@@ -1,4 +1,4 @@
-//! Detects a primary that a sentinel has marked as down (`s_down`).
+//! Detects a primary that a sentinel has marked as down (`s_down`), or that is a replica now.
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_live::Instance;
@@ -9,15 +9,22 @@ use crate::{MeasuredNode, MeasuredSet};
 rule!("primary-down", group: Health, level: Error, category: "availability", check: check_with_peers);
 
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
-    let (name, monitored) = node.monitors().find(|(_, monitored)| monitored.primary.is_down)?;
+    // A sentinel takes 20 seconds to mark a replica as down, and sends clients there all the while.
+    let is_replica = |primary: &Instance| set.known_as(node, primary).is_some_and(MeasuredNode::is_replica);
+    let (name, monitored) =
+        node.monitors().find(|(_, monitored)| monitored.primary.is_down || is_replica(&monitored.primary))?;
     let Instance { host, port, .. } = &monitored.primary;
-    let title = format!("the primary of `{name}`, {host}:{port}, does not answer");
+    let problem = if is_replica(&monitored.primary) { "takes no writes" } else { "does not answer" };
+    let title = format!("the primary of `{name}`, {host}:{port}, {problem}");
     let help = match set.known_as(node, &monitored.primary) {
         Some(primary) if primary.is_replica() => {
             "that server is a replica now: point the sentinel at the real primary"
         }
         Some(primary) if !primary.is_down() => {
             "it answers here: check `auth-pass` and `auth-user` of the sentinel, and the network between them"
+        }
+        _ if monitored.quorum_error().is_some_and(|error| error.has_code("NOQUORUM")) => {
+            "no failover starts, because this sentinel reaches too few others: start those, or the primary with its data"
         }
         _ => "a failover needs enough sentinels and a replica; the sentinel's log says what is missing",
     };

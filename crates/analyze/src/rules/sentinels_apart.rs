@@ -1,6 +1,7 @@
-//! Detects sentinels that all run, but do not all know each other.
+//! Detects sentinels that all run, but do not all know each other, or do not all monitor the same.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_live::Monitored;
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
@@ -8,13 +9,43 @@ use crate::{MeasuredNode, MeasuredSet};
 rule!("sentinels-apart", group: Health, level: Warning, category: "availability", check: check_with_peers);
 
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
+    check_monitored(node, set).or_else(|| check_known_sentinels(node, set))
+}
+
+/// Such a sentinel answers pings, so its peers and `SENTINEL CKQUORUM` still count on its vote.
+fn check_monitored(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
+    let own = node.observed()?.monitored.as_ref()?.as_ref().ok()?;
+    let is_listed_by = |other: &MeasuredNode<'_>, monitored: &Monitored| {
+        monitored
+            .sentinels()
+            .any(|peer| set.known_as(other, peer).is_some_and(|known| std::ptr::eq(known, node)))
+    };
+    let expected = set.nodes.iter().find_map(|other| {
+        other.monitors().find(|(name, monitored)| !own.contains_key(*name) && is_listed_by(other, monitored))
+    });
+    let title = match expected {
+        Some((name, _)) => format!("it does not monitor `{name}`, but other sentinels count on its vote"),
+        // A spec may have sentinels that nothing uses yet.
+        None if own.is_empty() && node.spec_node.is_none() => "it does not monitor any primary".to_owned(),
+        None => return None,
+    };
+    let help = match node.spec_node {
+        Some(_) => "`apply` makes it monitor what the spec says",
+        None => {
+            "add the primary with `SENTINEL MONITOR`. If this sentinel is no longer needed, see `cachewright explain peer-down`"
+        }
+    };
+    Some(node.diagnostic(RULE, title).help(help))
+}
+
+fn check_known_sentinels(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
     node.monitors().find_map(|(name, monitored)| {
         let known = monitored.other_sentinels?;
         // Two sets can use the same name for different primaries.
         let others =
             set.sentinels_that_agree_with(node, name).checked_sub(1).filter(|others| known < *others)?;
         let title = format!(
-            "it knows only {known} of the {others} other sentinels of `{name}`, so a failover may fail"
+            "it knows only {known} of the {others} other sentinels of `{name}`, so it counts the votes of a failover wrongly"
         );
         let help = "two may share an ID: compare `sentinel myid` in their files; \
                     or their user on the servers lacks the channel `__sentinel__:hello`";

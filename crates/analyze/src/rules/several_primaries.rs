@@ -5,7 +5,7 @@ use cachewright_diagnostic::Diagnostic;
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
 
-rule!("several-primaries", group: Health, level: Error, category: "availability", check: check_with_peers);
+rule!("several-primaries", group: Health, level: Error, category: "availability", writes: MayFail, check: check_with_peers);
 
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
     let primaries = set.observed.acting_primaries().count();

@@ -7,7 +7,7 @@ use cachewright_model::Slots;
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
 
-rule!("slots-disputed", group: Health, level: Warning, category: "availability", check: check_with_peers);
+rule!("slots-disputed", group: Health, level: Warning, category: "availability", writes: MayFail, check: check_with_peers);
 
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
     if node.is_outside_cluster() || !node.is_linked {
@@ -33,6 +33,12 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
 fn disputed(viewer: &Reading, owner: &Reading) -> Option<Slots> {
     let own = view(owner)?.myself();
     let listed = view(viewer)?.all().iter().find(|node| node.id == own.id);
+    // `cluster-down` reports an owner that it does not know, unless it has another for those slots.
+    if listed.is_none()
+        && view(viewer)?.all().iter().all(|node| node.slots.intersection(&own.slots).0.is_empty())
+    {
+        return None;
+    }
     let seen = listed.map_or(Slots(Vec::new()), |node| node.slots.clone());
     (seen != own.slots).then(|| Slots::from_fn(|slot| seen.contains(slot) != own.slots.contains(slot)))
 }

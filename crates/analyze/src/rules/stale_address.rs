@@ -1,4 +1,4 @@
-//! Detects cluster nodes that run at another address than their peers remember.
+//! Detects an address that does not lead where peers or clients expect it to.
 
 use cachewright_diagnostic::output::messages::list_nodes;
 use cachewright_diagnostic::{Diagnostic, Help};
@@ -7,12 +7,41 @@ use cachewright_model::ReadConfig;
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT};
 
 use super::rule;
+use crate::established::clients_find;
 use crate::{MeasuredNode, MeasuredSet};
 
 rule!("stale-address", group: Health, level: Error, category: "availability", check: check_with_peers);
 
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
-    check_node_table(node, set).or_else(|| check_upstream(node, set))
+    check_node_table(node, set)
+        .or_else(|| check_upstream(node, set))
+        .or_else(|| check_client_address(node, set))
+        .or_else(|| check_known_replicas(node, set))
+}
+
+/// For a replica, this is a reason why a failover would not work.
+fn check_client_address(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
+    if node.observed()?.cluster_nodes()?.myself().slots.0.is_empty() {
+        return None;
+    }
+    let doubt = clients_find(set, node).err()?;
+    let obstacle = doubt.obstacle()?;
+    Some(node.diagnostic(RULE, &obstacle.reason).help(obstacle.help.clone()))
+}
+
+/// A sentinel never forgets a replica, and makes whatever runs at its address copy the data of its own primary.
+fn check_known_replicas(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
+    node.monitors().find_map(|(name, monitored)| {
+        let foreign = set.foreign_replica(node, monitored)?;
+        let title = format!(
+            "it lists {} as a replica of `{name}`, but that server is in another set: the sentinels can erase its data, or promote it",
+            foreign.full_name()
+        );
+        let help = "if the server is right where it is, make the sentinels forget it: one at a time, 30 seconds apart";
+        // The name is a pattern.
+        let command = if name.contains(['*', '?', '[', '\\']) { None } else { node.command(&["SENTINEL", "RESET", name]) };
+        Some(node.diagnostic(RULE, title).help(Help::with_commands(help, command)))
+    })
 }
 
 fn check_node_table(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
@@ -26,8 +55,7 @@ fn check_node_table(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
             || config
                 .number_as::<u16>(CLUSTER_ANNOUNCE_PORT)
                 .is_some_and(|announced| ![0, *port].contains(&announced));
-        let bus_port = peer.observed()?.cluster_nodes()?.myself().bus_port?;
-        commands.extend(node.command(&["CLUSTER", "MEET", host, &port.to_string(), &bus_port.to_string()]));
+        commands.extend(node.meet_command(peer));
     }
     if moves.is_empty() {
         return None;

@@ -6,7 +6,7 @@ use cachewright_live::Error;
 use super::rule;
 use crate::MeasuredNode;
 
-rule!("still-loading", group: Health, level: Error, category: "availability");
+rule!("still-loading", group: Health, level: Error, category: "availability", writes: StopsServer);
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let is_loading = node.observed().is_some_and(|observed| observed.is_loading)

@@ -7,7 +7,7 @@ use super::rule;
 use crate::MeasuredNode;
 use crate::node::number;
 
-rule!("writes-paused", group: Health, level: Error, category: "availability");
+rule!("writes-paused", group: Health, level: Error, category: "availability", writes: StopsServer);
 
 /// Commands that block a client until a key changes.
 const BLOCKING_ON_KEYS: [&str; 10] = [

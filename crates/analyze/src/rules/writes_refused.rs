@@ -1,4 +1,4 @@
-//! Detects a primary that rejects writes because of full memory, a failed save or too few replicas.
+//! Detects a primary that rejects writes because of full memory, a failed save, too few replicas or its users.
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_live::refused_writes;
@@ -6,19 +6,20 @@ use cachewright_servers::errors::explain_hint;
 
 use super::rule;
 use crate::MeasuredNode;
+use crate::established::has_writers;
 
-rule!("writes-refused", group: Health, level: Error, category: "availability");
+rule!("writes-refused", group: Health, level: Error, category: "availability", writes: StopsServer);
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (error, reason, fix) = refused_writes(node.server()?).into_iter().next().or_else(|| {
         // Memory can be just below the limit between two refused writes.
-        let has_errors = node.has_returned("OOM");
-        let (used, limit) = node.used_and_max_memory()?;
-        let is_stuck =
-            used > limit && node.total_and_expiring_keys().1 < 1.0 && !node.can_evict() && node.is_primary();
-        (is_stuck || has_errors).then(|| {
+        if node.has_returned("OOM") && node.used_and_max_memory().is_some() {
             let reason = format!("memory is full, and {} finds nothing to evict", node.eviction_policy());
-            ("OOM", reason, "raise `maxmemory` if the host has the memory".to_owned())
+            return Some(("OOM", reason, "raise `maxmemory` if the host has the memory".to_owned()));
+        }
+        (node.is_primary() && !has_writers(node)).then(|| {
+            let fix = "`ACL LIST` shows the users; if it is meant to be read-only, allow this rule";
+            ("NOPERM", "no user may write any key".to_owned(), fix.to_owned())
         })
     })?;
     let title = format!("writes fail with {error}: {reason}");

@@ -23,6 +23,8 @@ pub enum Overflow {
 #[derive(Debug, Clone, Default)]
 pub struct TextTable {
     rows: Vec<Vec<String>>,
+    /// Each with the index of the row that it comes before.
+    headings: Vec<(usize, String)>,
     overflow: Overflow,
 }
 
@@ -48,6 +50,11 @@ impl TextTable {
         self.rows.push(cells.into_iter().map(|cell| cell.as_ref().to_owned()).collect());
     }
 
+    /// Adds a line above the next row. It spans all columns.
+    pub fn heading(&mut self, text: String) {
+        self.headings.push((self.rows.len(), text));
+    }
+
     /// Writes the table for a terminal of `width` columns, or without a limit.
     pub fn render(&self, width: Option<usize>) -> String {
         let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);
@@ -60,7 +67,11 @@ impl TextTable {
             width.map_or(usize::MAX, |width| width.saturating_sub(indent).max(MIN_LAST_COLUMN_WIDTH));
 
         let mut out = String::new();
-        for row in &self.rows {
+        for (index, row) in self.rows.iter().enumerate() {
+            for (_, heading) in self.headings.iter().filter(|(before, _)| *before == index) {
+                out.push_str(&escape_controls_inline(heading));
+                out.push('\n');
+            }
             let mut line = String::new();
             for (cell, width) in row.iter().zip(&widths) {
                 let cell = escape_controls_inline(cell);

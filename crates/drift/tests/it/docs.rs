@@ -44,7 +44,11 @@ fn requests() -> Vec<Request> {
             | Request::CheckQuorum(_)
             | Request::SentinelConfigGetAll => {}
             Request::ModuleList => panic!("only a server with modules gets this, and it may refuse"),
-            Request::InfoAll | Request::HelloSubscribers => {
+            Request::InfoAll
+            | Request::HelloSubscribers
+            | Request::ClientList
+            | Request::Subscribers
+            | Request::CommandInfo(_) => {
                 panic!("only `analyze` and `import` ask {request:?}")
             }
         }

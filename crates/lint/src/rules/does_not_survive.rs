@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned, builtin, pluralize};
-use cachewright_model::failover::{MIN_PRIMARIES, can_be_primary, can_be_promoted};
+use cachewright_model::failover::{MIN_PRIMARIES, can_be_primary};
 use cachewright_model::spec::Survives;
-use cachewright_model::{Deployment, Model, Monitor, Node, Shard, Topology};
+use cachewright_model::{Deployment, Model, Topology};
 
 use crate::failover::{
-    FailureDomain, ReplicationGroupsByHost, failure_domains, majority, min_replicas_to_write,
+    ConfiguredSet, Failover, FailureDomain, ObstacleKind, ReplicationGroupsByHost, failure_domains,
+    help_to_spread_primaries, majority, min_replicas_to_write,
 };
 use crate::nodes::sentinel_set;
 use crate::rule;
@@ -57,10 +58,20 @@ fn simulate_failures(
         return Some(Diagnostic::new(RULE, survives.span, title).help(help).owned_by(name));
     }
     let groups = ReplicationGroupsByHost::new(deployment);
-    let outages: Vec<(FailureDomain<'_>, Outage)> = failure_domains(model, deployment, survives.value)
-        .into_iter()
-        .filter_map(|domain| find_outage(model, deployment, &groups, &domain).map(|outage| (domain, outage)))
-        .collect();
+    let set = ConfiguredSet::new(model, deployment);
+    let domains = failure_domains(model, deployment, survives.value);
+    let mut outages = Vec::new();
+    for domain in &domains {
+        let simulation = Simulation {
+            model,
+            deployment,
+            set: &set,
+            domain,
+            domain_count: domains.len(),
+            survives: survives.value,
+        };
+        outages.extend(simulation.find_outage(&groups).map(|outage| (domain, outage)));
+    }
     let ((domain, outage), rest) = outages.split_first()?;
     let title = format!("`{name}` does not survive {}: {}", domain.describe_failure(), outage.reason);
     let mut diagnostic = Diagnostic::new(RULE, survives.span, title).help(&outage.help);
@@ -73,7 +84,7 @@ fn simulate_failures(
 }
 
 /// Groups the names of failure domains by the reason of their outage, in order of appearance.
-fn group_by_reason<'b>(outages: &'b [(FailureDomain<'_>, Outage)]) -> Vec<(&'b str, Vec<String>)> {
+fn group_by_reason<'b>(outages: &'b [(&FailureDomain<'_>, Outage)]) -> Vec<(&'b str, Vec<String>)> {
     let mut reasons: Vec<(&str, Vec<String>)> = Vec::new();
     for (domain, outage) in outages {
         match reasons.iter_mut().find(|(reason, _)| *reason == outage.reason) {
@@ -84,143 +95,139 @@ fn group_by_reason<'b>(outages: &'b [(FailureDomain<'_>, Outage)]) -> Vec<(&'b s
     reasons
 }
 
-fn find_outage(
-    model: &Model,
-    deployment: &Deployment,
-    groups: &ReplicationGroupsByHost<'_>,
-    domain: &FailureDomain<'_>,
-) -> Option<Outage> {
-    let outage = groups
-        .affected_by(domain)
-        .find_map(|(index, group)| shard_outage(model, deployment, domain, index, group));
-    match &deployment.topology {
-        Topology::Sentinel { monitor, .. } => {
-            let set = sentinel_set(model, &monitor.sentinel_set)?;
+/// A deployment while the hosts of one domain are down.
+struct Simulation<'s> {
+    model: &'s Model,
+    deployment: &'s Deployment,
+    set: &'s ConfiguredSet<'s>,
+    domain: &'s FailureDomain<'s>,
+    /// How many domains of this kind there are.
+    domain_count: usize,
+    survives: Survives,
+}
+
+impl Simulation<'_> {
+    fn find_outage(&self, groups: &ReplicationGroupsByHost) -> Option<Outage> {
+        if let Topology::Sentinel { monitor, .. } = &self.deployment.topology {
+            let set = sentinel_set(self.model, &monitor.sentinel_set)?;
             // The quorum is not reached even without a failure, which `impossible-quorum` reports.
             if !super::impossible_quorum::is_quorum_reachable(monitor, set) {
                 return None;
             }
-            outage.or_else(|| sentinel_quorum_lost(deployment, monitor, set, domain))
         }
-        Topology::Cluster { shards } => outage.or_else(|| cluster_majority_lost(shards, groups, domain)),
-        Topology::Standalone | Topology::Replicated { .. } => None,
+        let mut lost_election = None;
+        for (index, (primary, replicas)) in groups.affected_by(self.domain) {
+            let failover = self.set.failover_without(self.domain, *primary);
+            if let Some(outage) = self.shard_outage(index, *primary, replicas, &failover) {
+                return Some(outage);
+            }
+            if lost_election.is_none() && self.needs_election(*primary) {
+                lost_election = failover.election.err();
+            }
+        }
+        self.election_outage(lost_election?.obstacle()?.kind)
+    }
+
+    fn is_lost(&self, index: usize) -> bool {
+        self.deployment.nodes.get(index).is_some_and(|node| self.domain.contains(node))
+    }
+
+    fn needs_election(&self, primary: usize) -> bool {
+        if self.deployment.in_cluster() {
+            return self.is_lost(primary);
+        }
+        // Under Sentinel, the primary may be any of the servers by then.
+        self.deployment
+            .nodes
+            .iter()
+            .any(|node| self.domain.contains(node) && can_be_primary(self.deployment, node))
+    }
+
+    /// No node of a shard is left to take over, or too few are left to accept writes.
+    fn shard_outage(
+        &self,
+        index: usize,
+        primary: usize,
+        replicas: &[usize],
+        failover: &Failover,
+    ) -> Option<Outage> {
+        let deployment = self.deployment;
+        let shard = if deployment.in_cluster() { format!("shard {} of ", index + 1) } else { String::new() };
+        let subject = format!("{shard}`{}`", deployment.name.value);
+        let left = replicas.iter().filter(|replica| !self.is_lost(**replica)).count();
+        if !self.is_lost(primary) {
+            let required = min_replicas_to_write(&deployment.config_for(deployment.nodes.get(primary)?))?;
+            let required = usize::try_from(required).ok().filter(|required| *required > left)?;
+            return Some(too_few_replicas(&subject, required, left));
+        }
+        if left == 0 {
+            let nodes = replicas.iter().chain([&primary]).filter_map(|index| deployment.nodes.get(*index));
+            let machines: BTreeSet<&str> = nodes.map(|node| self.model.machine_address(node.host)).collect();
+            // `replica-placement` already reports replicas on the machine of their primary.
+            if !replicas.is_empty() && machines.len() == 1 {
+                return None;
+            }
+            let reason = format!("all nodes of {subject} run there");
+            return Some(Outage { reason, help: "add a replica elsewhere".to_owned() });
+        }
+        let obstacle = failover.takeover.as_ref().err()?.obstacle()?;
+        match obstacle.kind {
+            ObstacleKind::TooFewReplicas { required, available } => {
+                Some(too_few_replicas(&subject, required, available))
+            }
+            ObstacleKind::NeverPromoted | ObstacleKind::NoReplica => Some(Outage {
+                reason: format!("no node is left that can take over {subject}"),
+                help: match deployment.topology {
+                    Topology::Cluster { .. } => "remove `cluster-replica-no-failover` from a node elsewhere",
+                    _ => "give a node elsewhere a `replica-priority` above 0",
+                }
+                .to_owned(),
+            }),
+            _ => Some(Outage { reason: obstacle.reason.clone(), help: obstacle.help.text.clone() }),
+        }
+    }
+
+    /// Too few sentinels or primaries are left to elect a new primary.
+    fn election_outage(&self, kind: ObstacleKind) -> Option<Outage> {
+        let ObstacleKind::TooFewVotes { needed, available, total } = kind else { return None };
+        let are = if available == 1 { "is" } else { "are" };
+        let Topology::Sentinel { monitor, .. } = &self.deployment.topology else {
+            return Some(Outage {
+                reason: format!(
+                    "{available} of {total} primaries {are} left, but electing a new one takes {needed}"
+                ),
+                help: help_to_spread_primaries(total, self.domain_count, self.survives),
+            });
+        };
+        let left = format!("{available} of {total} sentinels {are} left");
+        let majority = majority(total);
+        Some(if available < majority {
+            Outage {
+                reason: format!("{left}, but a failover needs {majority}"),
+                help: format!(
+                    "spread the sentinels of `{}` so that no failure takes half of them",
+                    monitor.sentinel_set.value
+                ),
+            }
+        } else {
+            Outage {
+                reason: format!("{left}, but the quorum is {needed}"),
+                help: format!(
+                    "lower the quorum to {majority}, or spread the sentinels over more hosts or zones"
+                ),
+            }
+        })
     }
 }
 
-/// No node of a shard is left to take over, or too few are left to accept writes.
-fn shard_outage(
-    model: &Model,
-    deployment: &Deployment,
-    domain: &FailureDomain<'_>,
-    index: usize,
-    (primary, replicas): &(usize, Vec<usize>),
-) -> Option<Outage> {
-    let nodes = || std::iter::once(primary).chain(replicas).filter_map(|node| deployment.nodes.get(*node));
-    let survivors: Vec<&Node> = nodes().filter(|node| !domain.contains(node)).collect();
-    let shard = match deployment.topology {
-        Topology::Cluster { .. } => format!("shard {} of ", index + 1),
-        _ => String::new(),
-    };
-    let subject = format!("{shard}`{}`", deployment.name.value);
-    let machines: BTreeSet<&str> = nodes().map(|node| model.machine_address(node.host)).collect();
-    if survivors.is_empty() && !replicas.is_empty() && machines.len() == 1 {
-        // `replica-placement` already reports replicas on the machine of their primary.
-        return None;
-    }
-    if survivors.is_empty() {
-        return Some(Outage {
-            reason: format!("all nodes of {subject} run there"),
-            help: "add a replica elsewhere".to_owned(),
-        });
-    }
-    // A surviving primary keeps its role; otherwise a replica is promoted.
-    let surviving_primary = deployment.nodes.get(*primary).filter(|node| !domain.contains(node));
-    let primaries: Vec<&Node> = match surviving_primary {
-        Some(surviving_primary) => vec![surviving_primary],
-        None => survivors.iter().copied().filter(|node| can_be_promoted(deployment, node)).collect(),
-    };
-    if primaries.is_empty() {
-        return Some(Outage {
-            reason: format!("no node is left that can take over {subject}"),
-            help: match deployment.topology {
-                Topology::Cluster { .. } => "remove `cluster-replica-no-failover` from a node elsewhere",
-                _ => "give a node elsewhere a `replica-priority` above 0",
-            }
-            .to_owned(),
-        });
-    }
-
-    // Any of the candidates may be promoted, so the strictest setting counts.
-    let required_by = |node: &&Node| min_replicas_to_write(&deployment.config_for(node));
-    let required = primaries.iter().filter_map(required_by).max()?;
-    let replica_count = survivors.len() - 1;
-    if required <= i128::try_from(replica_count).unwrap_or(i128::MAX) {
-        return None;
-    }
-    Some(Outage {
+fn too_few_replicas(subject: &str, required: usize, left: usize) -> Outage {
+    Outage {
         reason: format!(
             "`min-replicas-to-write` is {required}, but {subject} has {} left",
-            pluralize(replica_count, "replica")
+            pluralize(left, "replica")
         ),
         help: "add replicas elsewhere, or lower `min-replicas-to-write`".to_owned(),
-    })
-}
-
-/// Too few sentinels are left to agree or to elect a leader.
-fn sentinel_quorum_lost(
-    deployment: &Deployment,
-    monitor: &Monitor,
-    sentinels: &Deployment,
-    domain: &FailureDomain<'_>,
-) -> Option<Outage> {
-    // Sentinels are only needed if the failure can take down the primary.
-    if !deployment.nodes.iter().any(|node| domain.contains(node) && can_be_primary(deployment, node)) {
-        return None;
     }
-    let all = sentinels.nodes.len();
-    let survivors = sentinels.nodes.iter().filter(|sentinel| !domain.contains(sentinel)).count();
-    let majority = majority(all);
-    let quorum = usize::try_from(monitor.quorum.value).unwrap_or(usize::MAX);
-    let needed = if survivors < majority {
-        format!("a failover needs {majority}")
-    } else if survivors < quorum {
-        format!("the quorum is {quorum}")
-    } else {
-        return None;
-    };
-    let are = if survivors == 1 { "is" } else { "are" };
-    Some(Outage {
-        reason: format!("{survivors} of {all} sentinels {are} left, but {needed}"),
-        help: if survivors < majority {
-            format!(
-                "spread the sentinels of `{}` so that no failure takes half of them",
-                sentinels.name.value
-            )
-        } else {
-            format!("lower the quorum to {majority}, or spread the sentinels over more hosts or zones")
-        },
-    })
-}
-
-/// Too few primaries of a cluster are left to elect a new one.
-fn cluster_majority_lost(
-    shards: &[Shard],
-    groups: &ReplicationGroupsByHost<'_>,
-    domain: &FailureDomain<'_>,
-) -> Option<Outage> {
-    let left = shards.len() - groups.primaries_in(domain);
-    let majority = majority(shards.len());
-    if left >= majority {
-        return None;
-    }
-    let are = if left == 1 { "is" } else { "are" };
-    Some(Outage {
-        reason: format!(
-            "{left} of {} primaries {are} left, but electing a new one takes {majority}",
-            shards.len()
-        ),
-        help: "spread the primaries over at least three hosts or zones".to_owned(),
-    })
 }
 
 #[cfg(test)]
@@ -298,6 +305,20 @@ mod tests {
         let found = titles(&two, &cluster("zone"));
         assert_eq!(found.len(), 1, "{found:?}");
         assert!(found[0].contains("the zone `x`"), "{found:?}");
+    }
+
+    #[test]
+    fn four_shards_need_a_fourth_zone() {
+        let text = format!(
+            "format = 1\nname = \"x\"\n{ZONES}[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\nhosts = {THREE}\n\
+             shards = 4\nreplicas = 1\nsurvives = \"zone\"\n"
+        );
+        let help = &diagnose(&text)[0].help[0].text;
+        assert_eq!(
+            help,
+            "4 shards need 4 zones, so that no failure takes down half of the primaries; with 3 zones, 3 or 5 shards work"
+        );
+        assert!(diagnose(&text.replace("shards = 4", "shards = 5")).is_empty());
     }
 
     #[test]

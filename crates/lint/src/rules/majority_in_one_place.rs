@@ -2,14 +2,14 @@
 //! failover.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Span};
-use cachewright_model::failover::{MIN_PRIMARIES, can_be_primary, can_be_promoted};
+use cachewright_model::failover::{MIN_PRIMARIES, can_be_primary};
 use cachewright_model::spec::Survives;
-use cachewright_model::{Deployment, Model, Shard, Topology};
+use cachewright_model::{Deployment, Model, Topology};
 
 use crate::access::{Reachability, address_reachability};
 use crate::failover::{
-    FailureDomain, FaultTolerance, MIN_SENTINELS, ReplicationGroupsByHost, failure_domains, fault_tolerance,
-    majority, sentinel_hosts_span,
+    ConfiguredSet, Failover, FailureDomain, FaultTolerance, MIN_SENTINELS, ObstacleKind, failure_domains,
+    fault_tolerance, help_to_spread_primaries, majority, sentinel_hosts_span,
 };
 use crate::nodes::sentinel_set;
 use crate::rule;
@@ -39,9 +39,10 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     if deployment.in_cluster() && deployment.platform().has_pods() {
         return check_scheduled_cluster(deployment);
     }
-    let groups = ReplicationGroupsByHost::new(deployment);
+    let set = ConfiguredSet::new(model, deployment);
     let check_domains = |kind: Survives| {
-        failure_domains(model, deployment, kind).iter().find_map(|domain| match &deployment.topology {
+        let domains = failure_domains(model, deployment, kind);
+        domains.iter().find_map(|domain| match &deployment.topology {
             Topology::Sentinel { monitor, .. } => check_sentinels(
                 deployment,
                 sentinel_set(model, &monitor.sentinel_set)?,
@@ -50,9 +51,9 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
                 tolerance,
             ),
             // Deployments that declare `survives` are left to the rule `does-not-survive`.
-            Topology::Cluster { shards } if tolerance == FaultTolerance::Undeclared => {
+            Topology::Cluster { .. } if tolerance == FaultTolerance::Undeclared => {
                 check_single_machine(model, deployment, domain, kind)
-                    .or_else(|| check_primaries(deployment, shards, &groups, domain, kind))
+                    .or_else(|| check_primaries(deployment, &set, domain, kind, domains.len()))
             }
             _ => None,
         })
@@ -148,40 +149,36 @@ fn hosts_span(deployment: &Deployment) -> Span {
     deployment.spec.hosts.as_ref().map_or(deployment.name.span, |hosts| hosts.span)
 }
 
+/// `places` is the number of domains of this kind.
 fn check_primaries(
     deployment: &Deployment,
-    shards: &[Shard],
-    groups: &ReplicationGroupsByHost<'_>,
+    set: &ConfiguredSet<'_>,
     domain: &FailureDomain<'_>,
     kind: Survives,
+    places: usize,
 ) -> Option<Diagnostic> {
-    let (total, count_in_domain) = (shards.len(), groups.primaries_in(domain));
-    if total < MIN_PRIMARIES || total - count_in_domain >= majority(total) {
+    let is_lost = |primary: &usize| deployment.nodes.get(*primary).is_some_and(|node| domain.contains(node));
+    let mut failovers =
+        set.primaries().filter(is_lost).map(|primary| set.failover_without(domain, primary)).peekable();
+    let ObstacleKind::TooFewVotes { needed, available, total } =
+        failovers.peek()?.election.as_ref().err()?.obstacle()?.kind
+    else {
         return None;
-    }
-    let node = |index: &usize| deployment.nodes.get(*index);
-    let failed = |shard: &&Shard| node(&shard.primary).is_some_and(|primary| domain.contains(primary));
-    let has_surviving_replica = |shard: &Shard| {
-        let mut replicas = shard.replicas.iter().filter_map(node);
-        replicas.any(|replica| !domain.contains(replica) && can_be_promoted(deployment, replica))
     };
     // The lost majority only matters if there is a replica that it could have promoted.
-    if !shards.iter().filter(failed).any(has_surviving_replica) {
+    let has_candidate = |failover: Failover| failover.successors.iter().any(|replica| !is_lost(replica));
+    if total < MIN_PRIMARIES || !failovers.any(has_candidate) {
         return None;
     }
     let name = &deployment.name.value;
     let title = format!(
-        "{} takes down {count_in_domain} of {total} primaries of `{name}`, so no replica elsewhere is promoted",
-        domain.describe_failure()
+        "{} takes down {} of {total} primaries of `{name}`, so no replica elsewhere is promoted",
+        domain.describe_failure(),
+        total - available
     );
     let diagnostic = Diagnostic::new(RULE, hosts_span(deployment), title)
-        .help(format!(
-            "list {} or more {}s, so that no failure takes down half of the primaries",
-            // Of four primaries in three places, two share one.
-            if total == 4 { "four" } else { "three" },
-            kind.name()
-        ))
-        .note(format!("a replica needs the votes of {} of {total} primaries", majority(total)));
+        .help(help_to_spread_primaries(total, places, kind))
+        .note(format!("a replica needs the votes of {needed} of {total} primaries"));
     Some(diagnostic.owned_by(name))
 }
 

@@ -1,14 +1,14 @@
 //! Detects Sentinel deployments and cluster shards in which no replica can be promoted automatically.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
-use cachewright_model::failover::{can_be_promoted, replication_groups};
 use cachewright_model::{Deployment, Model, Node, Topology};
 use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY};
 
-use crate::failover::{FaultTolerance, fault_tolerance};
+use crate::failover::{ConfiguredSet, Failover, FaultTolerance, ObstacleKind, ObstacleRule, fault_tolerance};
 use crate::rule;
 
 rule!("no-promotable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Roles, tag: Disruptive);
+inventory::submit!(ObstacleRule { rule: RULE, covers: |kind| matches!(kind, ObstacleKind::NeverPromoted) });
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
@@ -20,29 +20,26 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         {
             continue;
         }
+        let set = ConfiguredSet::new(model, deployment);
         let diagnostic = match &deployment.topology {
             Topology::Standalone | Topology::Replicated { .. } => continue,
             // The rule `does-not-survive` checks the first failover, but not the next one.
             _ if tolerance == FaultTolerance::HostOrZone => None,
-            Topology::Sentinel { .. } => check_sentinel(deployment),
-            Topology::Cluster { .. } => check_cluster(deployment),
+            Topology::Sentinel { .. } => check_sentinel(deployment, &set),
+            Topology::Cluster { .. } => check_cluster(deployment, &set),
         };
-        let diagnostic = diagnostic.or_else(|| check_after_failover(deployment));
+        let diagnostic = diagnostic.or_else(|| check_after_failover(deployment, &set));
         diagnostics.extend(diagnostic.map(suggest_survives_nothing));
     }
 }
 
-/// The index and replicas of each replication group that has replicas, but none that can be promoted.
-fn unpromotable_groups(deployment: &Deployment) -> Vec<(usize, Vec<&Node>)> {
-    let nodes = |replicas: Vec<usize>| -> Vec<&Node> {
-        replicas.iter().filter_map(|replica| deployment.nodes.get(*replica)).collect()
-    };
-    let groups = replication_groups(deployment).into_iter().map(|(_, replicas)| nodes(replicas)).enumerate();
-    let none_promotable = |replicas: &[&Node]| !replicas.iter().any(|node| can_be_promoted(deployment, node));
-    groups.filter(|(_, replicas)| !replicas.is_empty() && none_promotable(replicas)).collect()
+/// The first replica, if a setting rules out all that could replace the primary.
+fn never_promoted<'m>(deployment: &'m Deployment, failover: &Failover) -> Option<&'m Node> {
+    let obstacle = failover.takeover.as_ref().err()?.obstacle()?;
+    if obstacle.kind == ObstacleKind::NeverPromoted { deployment.nodes.get(obstacle.node) } else { None }
 }
 
-fn check_sentinel(deployment: &Deployment) -> Option<Diagnostic> {
+fn check_sentinel(deployment: &Deployment, set: &ConfiguredSet<'_>) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     if deployment.nodes.len() == 1 {
         let span = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
@@ -54,15 +51,14 @@ fn check_sentinel(deployment: &Deployment) -> Option<Diagnostic> {
                 .owned_by(name),
         );
     }
-    let unpromotable = unpromotable_groups(deployment);
-    let (_, replicas) = unpromotable.first()?;
-    let first = replicas.first()?;
-    let title = match replicas.as_slice() {
-        [only] => format!(
+    let first = never_promoted(deployment, &set.failover(set.primaries().next()?))?;
+    let title = if deployment.nodes.len() == 2 {
+        format!(
             "`{}`, the only replica of `{name}`, is never promoted: its `replica-priority` is 0",
-            only.id
-        ),
-        _ => format!("no replica of `{name}` is ever promoted: their `replica-priority` is 0"),
+            first.id
+        )
+    } else {
+        format!("no replica of `{name}` is ever promoted: their `replica-priority` is 0")
     };
     Some(
         Diagnostic::new(RULE, deployment.config_for(first).setting_or_node_span(REPLICA_PRIORITY), title)
@@ -72,11 +68,13 @@ fn check_sentinel(deployment: &Deployment) -> Option<Diagnostic> {
     )
 }
 
-fn check_cluster(deployment: &Deployment) -> Option<Diagnostic> {
+fn check_cluster(deployment: &Deployment, set: &ConfiguredSet<'_>) -> Option<Diagnostic> {
     let name = &deployment.name.value;
-    let unpromotable = unpromotable_groups(deployment);
-    let first = unpromotable.first()?.1.first()?;
-    let title = if unpromotable.len() == replication_groups(deployment).len() {
+    let shards = set.primaries().map(|primary| never_promoted(deployment, &set.failover(primary)));
+    let unpromotable: Vec<(usize, &Node)> =
+        shards.enumerate().filter_map(|(index, replica)| Some((index, replica?))).collect();
+    let (_, first) = unpromotable.first()?;
+    let title = if unpromotable.len() == set.primaries().count() {
         format!("no replica of `{name}` takes over automatically: `cluster-replica-no-failover` is on")
     } else {
         let shards: Vec<String> =
@@ -100,20 +98,19 @@ fn check_cluster(deployment: &Deployment) -> Option<Diagnostic> {
 }
 
 /// A failover or a rolling restart makes the initial primary a replica, and nothing hands its role back.
-fn check_after_failover(deployment: &Deployment) -> Option<Diagnostic> {
+fn check_after_failover(deployment: &Deployment, set: &ConfiguredSet<'_>) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let (setting, help) = if deployment.in_cluster() {
         (CLUSTER_REPLICA_NO_FAILOVER, "remove `cluster-replica-no-failover` from")
     } else {
         (REPLICA_PRIORITY, "set a `replica-priority` above 0 for")
     };
-    for (primary, replicas) in replication_groups(deployment) {
-        let primary = deployment.nodes.get(primary)?;
-        let replicas = replicas.iter().filter_map(|replica| deployment.nodes.get(*replica));
-        let promotable: Vec<&Node> = replicas.filter(|node| can_be_promoted(deployment, node)).collect();
-        if let [successor] = promotable[..]
-            && !can_be_promoted(deployment, primary)
+    for index in set.primaries() {
+        let primary = deployment.nodes.get(index)?;
+        if let [next] = Vec::from_iter(set.failover(index).successors)[..]
+            && never_promoted(deployment, &set.failover(next)).is_some()
         {
+            let successor = deployment.nodes.get(next)?;
             let title =
                 format!("once `{}` is the primary, no replica of `{name}` can replace it", successor.id);
             return Some(

@@ -7,7 +7,7 @@ use cachewright_model::peers::{Link, LinkKind, PeerCredentials};
 use cachewright_model::users::{DEFAULT_USER, Permissions};
 use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::catalog::{Engine, Version};
-use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, SLAVEOF};
+use cachewright_servers::names::ACL_PUBSUB_DEFAULT;
 use cachewright_servers::text::acl::AclRule;
 
 use super::undone_rule;
@@ -15,27 +15,11 @@ use crate::access::{
     Authentication, abbreviated_quoted_list, authentication, format_acl_rule, has_invalid_users,
     has_unmanaged_users,
 };
+use crate::failover::{ObstacleKind, ObstacleRule, PeerCommand, PeerTask};
 use crate::rule;
 
 rule!("peers-lack-rights", group: Security, level: Error, enabled: ByDefault, needs: Links);
-
-/// A command that a peer needs, with its subcommand.
-type RequiredCommand = (&'static str, Option<&'static str>);
-
-/// If any of these is missing, replication does not work, or sentinels do not find the replicas.
-const REPLICA_COMMANDS: [RequiredCommand; 2] = [("psync", None), ("replconf", None)];
-
-/// If any of these is missing, sentinels do not find the servers or each other, or cannot fail over.
-const SENTINEL_COMMANDS: [RequiredCommand; 8] = [
-    ("info", None),
-    ("ping", None),
-    ("publish", None),
-    ("subscribe", None),
-    ("exec", None),
-    (SLAVEOF, None),
-    ("client", Some("kill")),
-    ("config", Some("rewrite")),
-];
+inventory::submit!(ObstacleRule { rule: RULE, covers: |kind| matches!(kind, ObstacleKind::PeerPermission) });
 
 /// The channel on which the sentinels of a primary find each other (sentinel.c).
 const HELLO_CHANNEL: &str = "__sentinel__:hello";
@@ -45,7 +29,7 @@ pub(super) struct PeerLogin<'m> {
     link: Link<'m>,
     /// The user that it logs in as, and where that is set.
     user: Spanned<&'m str>,
-    required_commands: &'static [RequiredCommand],
+    tasks: &'static [PeerTask],
     /// Whether it follows from `replication` or `auth`.
     is_derived: bool,
 }
@@ -58,9 +42,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 pub(super) fn peer_logins(model: &Model) -> Vec<PeerLogin<'_>> {
     let mut seen = BTreeSet::new();
     let mut logins: Vec<PeerLogin<'_>> = model.links().into_iter().filter_map(PeerLogin::new).collect();
-    logins.retain(|login| {
-        seen.insert((std::ptr::from_ref(login.server()), login.user.span, login.required_commands))
-    });
+    logins.retain(|login| seen.insert((std::ptr::from_ref(login.server()), login.user.span, login.tasks)));
     logins
 }
 
@@ -81,15 +63,15 @@ impl<'m> PeerLogin<'m> {
             // `peers-locked-out` reports the missing password.
             None => return None,
         };
-        let required_commands: &[RequiredCommand] = match link.kind {
-            kind if kind.is_replication() => &REPLICA_COMMANDS,
+        let tasks: &[PeerTask] = match link.kind {
+            kind if kind.is_replication() => &[PeerTask::Replicate],
             // After a failed login, a sentinel goes on as the default user.
             _ if is_open && server.user(user.value).is_none() => return None,
-            LinkKind::Monitoring(_) => &SENTINEL_COMMANDS,
+            LinkKind::Monitoring(_) => &PeerTask::OF_SENTINELS,
             _ => &[],
         };
         let is_derived = password.is_some_and(|password| password.is_derived);
-        Some(PeerLogin { link, user, required_commands, is_derived })
+        Some(PeerLogin { link, user, tasks, is_derived })
     }
 
     fn server(&self) -> &'m Deployment {
@@ -101,15 +83,16 @@ impl<'m> PeerLogin<'m> {
     pub(super) fn needs_revoked(&self, deployment: &Deployment, user: &User, rule: &AclRule) -> bool {
         let AclRule::Command { allow: true, name, sub } = rule else { return false };
         let permissions = deployment.permissions(user);
-        let is_revoked = |(needed, needed_sub): &RequiredCommand| {
-            name == needed
-                && (sub.is_none() || sub.as_deref() == *needed_sub)
-                && !permissions.allows(needed, *needed_sub)
-        };
+        let is_revoked =
+            |needed: PeerCommand| name == needed.name && (sub.is_none() || sub.as_deref() == needed.sub);
         std::ptr::eq(self.server(), deployment)
             && self.user.value == user.name.value
             && permissions.enabled
-            && self.required_commands.iter().any(is_revoked)
+            && self.denied_commands(permissions).into_iter().any(is_revoked)
+    }
+
+    fn denied_commands(&self, permissions: &Permissions) -> Vec<PeerCommand> {
+        self.tasks.iter().flat_map(|task| task.denied_commands(permissions)).collect()
     }
 
     /// `problem` completes "logs in as `NAME`, which …".
@@ -164,12 +147,8 @@ fn check_login(login: &PeerLogin<'_>) -> Option<Diagnostic> {
     }
 
     let is_sentinel = matches!(login.link.kind, LinkKind::Monitoring(_));
-    let mut missing: Vec<String> = login
-        .required_commands
-        .iter()
-        .filter(|(name, sub)| !permissions.allows(name, *sub))
-        .map(|(name, sub)| sub.map_or_else(|| format!("+{name}"), |sub| format!("+{name}|{sub}")))
-        .collect();
+    let denied = login.denied_commands(permissions);
+    let mut missing: Vec<String> = denied.iter().map(PeerCommand::acl_rule).collect();
     if is_sentinel && supports_channel_acls(deployment) && !allows_hello_channel(permissions) {
         missing.push(format!("&{HELLO_CHANNEL}"));
     }
@@ -177,7 +156,7 @@ fn check_login(login: &PeerLogin<'_>) -> Option<Diagnostic> {
         return None;
     }
     let problem = format!("lacks {}", abbreviated_quoted_list(&missing));
-    let (diagnostic, position) = match revoking_rule(deployment, user, login.required_commands) {
+    let (diagnostic, position) = match revoking_rule(deployment, user, &denied) {
         Some(revoking) => {
             let label = format!("`{}` revokes them", format_acl_rule(&revoking.value));
             (login.diagnostic(revoking.span, &problem).label(label), "after that")
@@ -226,12 +205,10 @@ fn check_disabled(login: &PeerLogin<'_>, user: &User) -> Option<Diagnostic> {
 fn revoking_rule<'m>(
     deployment: &Deployment,
     user: &'m User,
-    required_commands: &[RequiredCommand],
+    denied: &[PeerCommand],
 ) -> Option<&'m Spanned<AclRule>> {
     let grants = |rule: &AclRule| match rule {
-        AclRule::Command { allow: true, name, .. } => {
-            required_commands.iter().any(|(needed, _)| name == needed)
-        }
+        AclRule::Command { allow: true, name, .. } => denied.iter().any(|needed| name == needed.name),
         _ => false,
     };
     let granting = (0..user.rules.len()).filter(|index| grants(&user.rules[*index].value));

@@ -13,9 +13,11 @@ use crate::access::{
     Authentication, authentication, default_user, has_invalid_auth_settings, is_passwordless,
     refuses_other_hosts,
 };
+use crate::failover::{ObstacleKind, ObstacleRule};
 use crate::rule;
 
 rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, needs: Links);
+inventory::submit!(ObstacleRule { rule: RULE, covers: |kind| matches!(kind, ObstacleKind::PeerLogin) });
 
 const SHARED_PASSWORD: &str = "`replication = { password = { env = \"SESSIONS_PASSWORD\" } }`";
 

@@ -8,18 +8,16 @@ use cachewright_model::{EffectiveConfig, Model, Monitor, Setting, SettingValue};
 use cachewright_servers::names::RENAME_COMMAND;
 use cachewright_servers::value::Value;
 
+use crate::failover::{ObstacleKind, ObstacleRule, PeerTask};
 use crate::rule;
 
 rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, needs: Links);
+inventory::submit!(ObstacleRule { rule: RULE, covers: |kind| matches!(kind, ObstacleKind::RenamedCommand) });
 
 /// Sentinel's per-primary directive has the same name.
 const SETTING: &str = RENAME_COMMAND;
-/// Commands of the replication handshake (`syncWithMaster` in replication.c). With credentials, it also uses `AUTH`.
-const REPLICA_COMMANDS: [&str; 3] = ["PING", "REPLCONF", "PSYNC"];
+/// A replica with credentials also sends this.
 const AUTH_COMMAND: &str = "AUTH";
-/// Commands that a failover needs, as tested on real servers.
-const SENTINEL_COMMANDS: [&str; 8] =
-    ["PING", "INFO", "PUBLISH", "SUBSCRIBE", "SLAVEOF", "CONFIG", "CLIENT", "EXEC"];
 /// Commands that a cluster's bootstrap.sh needs besides CLUSTER. start.sh also sends INFO to the other nodes of a set.
 const SCRIPT_COMMANDS: [&str; 2] = ["PING", "INFO"];
 const CLUSTER_COMMAND: &str = "CLUSTER";
@@ -83,12 +81,12 @@ impl<'m> HiddenCommands<'m> {
         let command = rename.0.as_str();
         if link.kind.is_replication() {
             let logs_in = || link.credentials().is_some_and(|login| login.password.is_some());
-            if REPLICA_COMMANDS.contains(&command) || (command == AUTH_COMMAND && logs_in()) {
+            if PeerTask::Replicate.sends(command) || (command == AUTH_COMMAND && logs_in()) {
                 self.from_replicas.insert(rename.clone());
                 self.are_replicas_assumed = matches!(link.kind, LinkKind::LikelyReplication);
             }
         } else if let LinkKind::Monitoring(monitor) = link.kind
-            && SENTINEL_COMMANDS.contains(&command)
+            && PeerTask::OF_SENTINELS.iter().any(|task| task.sends(command))
             && !knows_new_name(monitor, rename)
             && !link.client.is_unknown(SETTING)
         {

@@ -6,11 +6,16 @@ use cachewright_servers::names::MIN_REPLICAS_TO_WRITE;
 
 use super::impossible_writes::describe_replicas;
 use crate::failover::{
-    FaultTolerance, fault_tolerance, min_replicas_to_write, possible_primaries, requires_replicas_to_write,
+    FaultTolerance, ObstacleKind, ObstacleRule, fault_tolerance, min_replicas_to_write, possible_primaries,
+    requires_replicas_to_write,
 };
 use crate::rule;
 
-rule!("writes-need-every-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Replicas);
+rule!("writes-need-every-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Replicas, tag: Disruptive);
+inventory::submit!(ObstacleRule {
+    rule: RULE,
+    covers: |kind| matches!(kind, ObstacleKind::TooFewReplicas { .. })
+});
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

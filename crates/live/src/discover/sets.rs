@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_model::NodeKind;
+use cachewright_model::{NodeKind, Slots};
 
 use super::peers::{ReportedPeer, reported_peers};
 use super::{Discovery, FoundServer};
+use crate::{ClusterNodes, Observed};
 
 /// A primary with its replicas, a cluster, the sentinels that work together, or servers without any peer.
 #[derive(Debug, Clone)]
@@ -26,7 +27,7 @@ impl Discovery {
             let mut first_by_name = BTreeMap::new();
             for peer in reported_peers(server) {
                 let Some(other) = self.position(&peer) else { continue };
-                if !may_be(&self.servers[other], &peer, server) {
+                if !may_be(&self.servers[other], &peer, server) || self.is_stale_claim(server, &peer, other) {
                     continue;
                 }
                 let own = peer.master_name.map_or(index, |name| *first_by_name.entry(name).or_insert(other));
@@ -41,6 +42,7 @@ impl Discovery {
                 join(&mut roots, *first_by_history.entry(id).or_insert(index), index);
             }
         }
+        self.join_by_slots(&mut roots);
         // Sentinels of one set belong together, also if they do not know each other.
         let mut first_sentinels = BTreeMap::new();
         for (sentinel, name, server) in monitored {
@@ -66,6 +68,76 @@ impl Discovery {
         }
         sets
     }
+
+    /// Whether `sentinel` lists the server at `index` as a replica, although that is now part of another set. A sentinel
+    /// never forgets an address, so this happens when one is reused.
+    fn is_stale_claim(&self, sentinel: &FoundServer, peer: &ReportedPeer, index: usize) -> bool {
+        let Some(name) = &peer.master_name else { return false };
+        let known = |sentinel: &FoundServer, is_named: &dyn Fn(&String) -> bool| -> Vec<usize> {
+            let peers = reported_peers(sentinel).into_iter();
+            peers
+                .filter(|peer| peer.master_name.as_ref().is_some_and(is_named))
+                .filter_map(|peer| self.position(&peer))
+                .collect()
+        };
+        // The primary comes first.
+        let members = known(sentinel, &|other| other == name);
+        let Some(&primary) = members.first().filter(|primary| **primary != index) else { return false };
+        let server = &self.servers[index];
+        let Some(observed) = server.state.observed() else { return false };
+        let source = match observed.upstream() {
+            Some(upstream) => {
+                let address = server.endpoint.seen_from_outside(upstream.address()).into();
+                self.servers
+                    .iter()
+                    .position(|other| other.is_at(&address))
+                    .filter(|source| !members.contains(source))
+            }
+            // A primary without sentinels of its own is a second primary of this set, which they will demote.
+            None => Some(index).filter(|index| {
+                self.servers.iter().any(|other| known(other, &|other| other != name).first() == Some(index))
+            }),
+        };
+        // A replica that was promoted, or follows another replica, has an ID in common with the primary.
+        source.is_some_and(|source| {
+            let own = history(&self.servers[primary]);
+            let other = history(&self.servers[source]);
+            !own.is_empty() && !other.is_empty() && !other.iter().any(|id| is_real_id(id) && own.contains(id))
+        })
+    }
+
+    /// Cluster nodes that do not know each other, and own different slots, are parts of one cluster: two whole clusters
+    /// would have every slot in common.
+    fn join_by_slots(&self, roots: &mut [usize]) {
+        let mut parts: BTreeMap<usize, Vec<&Slots>> = BTreeMap::new();
+        for (server, root) in self.servers.iter().zip(roots.iter()) {
+            let view = server.state.observed().and_then(Observed::cluster_nodes);
+            let owned = view.into_iter().flat_map(ClusterNodes::all).map(|node| &node.slots);
+            for slots in owned.filter(|slots| !slots.0.is_empty()) {
+                parts.entry(*root).or_default().push(slots);
+            }
+        }
+        let mut joined: Option<(usize, Vec<&Slots>)> = None;
+        for (root, slots) in parts {
+            match &mut joined {
+                None => joined = Some((root, slots)),
+                Some((first, owned)) => {
+                    if !slots
+                        .iter()
+                        .any(|own| owned.iter().any(|other| !own.intersection(other).0.is_empty()))
+                    {
+                        join(roots, *first, root);
+                        owned.extend(slots);
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// A server without a previous replication ID reports zeros.
+fn is_real_id(id: &str) -> bool {
+    id.bytes().any(|digit| digit != b'0')
 }
 
 /// Whether the server that we reach at a reported address can be the one that `reporter` means. Through a tunnel, or once

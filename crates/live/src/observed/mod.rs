@@ -157,7 +157,7 @@ impl Observed {
     }
 
     /// The primaries that a sentinel is known to monitor, by master name.
-    pub fn monitors(&self) -> impl Iterator<Item = (&String, &Monitored)> {
+    pub fn monitors(&self) -> impl Iterator<Item = (&String, &Monitored)> + Clone {
         self.monitored.iter().flatten().flatten()
     }
 

@@ -19,6 +19,8 @@ pub struct Monitored {
     pub quorum: Option<usize>,
     /// How many other sentinels it knows, reachable or not.
     pub other_sentinels: Option<usize>,
+    /// How many replicas it knows. It does not list those with `replica-announced no`.
+    pub replica_count: Option<usize>,
     /// The version of this configuration. Of two sentinels that disagree, the one with the higher epoch wins.
     pub epoch: Option<u64>,
     pub down_after_milliseconds: Option<u64>,
@@ -69,6 +71,7 @@ impl Monitored {
                 primary: Instance::parse(&rows)?,
                 quorum: rows.parse("quorum"),
                 other_sentinels: rows.parse("num-other-sentinels"),
+                replica_count: rows.parse("num-slaves"),
                 epoch: rows.parse(CONFIG_EPOCH),
                 down_after_milliseconds: rows.parse(DOWN_AFTER_MILLISECONDS),
                 peers: None,

@@ -110,6 +110,7 @@ fn sentinels_that_name_different_primaries_can_monitor_one_set() {
             quorum_check: Ok(String::new()),
         };
         let monitored = Monitored {
+            replica_count: None,
             primary: instance(primary),
             quorum: None,
             other_sentinels: None,

@@ -35,8 +35,8 @@ impl ServerCheck<'_> {
             ),
             (Fact::ProtectedMode, true, is_hidden || self.may_be_for_an_image()),
             (Fact::Version, is_stated || is_current, false),
-            // Only an image tag counts: `--version` may mean a distribution's package.
-            (Fact::Release, server.release.is_some(), false),
+            (Fact::Release, is_stated || server.release.is_some(), false),
+            (Fact::Intent, server.live.as_ref().is_some_and(|live| live.intent.purpose.is_some()), false),
             (Fact::Runtime, server.runtime.is_some(), false),
             (Fact::HostNetwork, !server.runtime.as_ref().is_some_and(Runtime::is_container), false),
         ];

@@ -2,8 +2,10 @@
 //! start here.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Sources, Span, Spanned, builtin};
+use cachewright_model::spec::Survives;
 use cachewright_model::{
     FoundPassword, LoweredServer, Model, NodeKind, ReadLines, ServerConfig, ServerInput, SkipReason,
     SkippedLine, UnknownScope, lower_reported, lower_server,
@@ -15,7 +17,7 @@ use cachewright_servers::text::SyntaxErrorKind;
 use super::server::ServerCheck;
 use crate::existing::ImportedSecrets;
 use crate::server::{source_span, written_options};
-use crate::{ConfigKind, ExistingServer};
+use crate::{ConfigKind, ExistingServer, Intent};
 
 pub struct Lowered {
     pub model: Model,
@@ -76,6 +78,7 @@ pub fn read_server(
             &mut model,
             Some(live.observed.modules.iter().map(|name| module::canonical_name(name).to_owned()).collect()),
         );
+        record_intent(&mut model, live.intent, server.declaration.span);
         return Lowered { model, config, lines, diagnostics };
     }
 
@@ -130,6 +133,16 @@ pub fn read_server(
 fn record_modules(model: &mut Model, names: Option<BTreeSet<String>>) {
     if let Some(deployment) = model.deployments.last_mut() {
         deployment.existing_modules = names;
+    }
+}
+
+fn record_intent(model: &mut Model, intent: Intent, span: Span) {
+    for deployment in &mut model.deployments {
+        let spec = Arc::make_mut(&mut deployment.spec);
+        spec.purpose = intent.purpose.map(|purpose| Spanned::new(purpose, span));
+        if intent.survives_nothing {
+            spec.survives = Some(Spanned::new(Survives::Nothing, span));
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{MappedText, SourceId, Sources, Span, Spanned, Syntax};
 use cachewright_live::{Address, NodeState, Observed, RequestError, SentinelState};
+use cachewright_model::spec::Purpose;
 use cachewright_model::users::{DEFAULT_USER, Users, compare_users};
 use cachewright_model::{
     ConfigEntry, ConfigValue, ReadConfig, ReportedServer, ServerConfig, SettingKey, Unknown, UnknownScope,
@@ -46,7 +47,13 @@ pub fn server_from_state(
     server.unknowns = refused_commands(state, start);
     server.addresses.push(address.host.clone());
     let observed = state.observed().cloned().unwrap_or_default();
-    server.live = Some(LiveServerInfo { reported, port: address.port, observed, actual_primary: None });
+    server.live = Some(LiveServerInfo {
+        reported,
+        port: address.port,
+        observed,
+        actual_primary: None,
+        intent: Intent::default(),
+    });
     Ok(server)
 }
 
@@ -100,6 +107,14 @@ pub struct LiveServerInfo {
     pub observed: Observed,
     /// If it is a second primary in its set: the one that it should replicate from.
     pub actual_primary: Option<peers::Address>,
+    pub intent: Intent,
+}
+
+/// What a spec says that a running server is for. Rules are stricter or more lenient because of it.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Intent {
+    pub purpose: Option<Purpose>,
+    pub survives_nothing: bool,
 }
 
 impl LiveServerInfo {

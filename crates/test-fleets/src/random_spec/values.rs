@@ -2,7 +2,7 @@
 
 use cachewright_servers::catalog::{
     ConfigGetVisibility, Directive, DirectiveFacts, EnumWord, MissingFeatureBehavior, NumericRange,
-    SettingOwner, SpecialSyntax, Target, ValueKind,
+    SettingOwner, SpecialSyntax, Target, ValueKind, ValueUnit,
 };
 use cachewright_test_servers::random::Random;
 
@@ -99,6 +99,18 @@ pub fn line(directive: &'static Directive, target: &Target, random: &mut Random)
         _ => facts.name,
     };
     Some(format!("{name} = {value}"))
+}
+
+/// A number near `usual`, or 0. `None` if the one that was drawn is out of range.
+pub fn near(usual: Option<&str>, range: NumericRange, random: &mut Random) -> Option<i64> {
+    let candidates = match (usual.and_then(|text| text.parse::<i64>().ok()), range.unit) {
+        (Some(usual @ 1..), _) => vec![0, usual / 2, usual, usual.saturating_mul(2), usual / 4],
+        (_, ValueUnit::Bytes) => vec![0, 4 << 20, 16 << 20, 24 << 20],
+        (_, ValueUnit::Milliseconds | ValueUnit::Microseconds) => vec![0, 1000, 10_000],
+        _ => vec![0, 1, 2, 60],
+    };
+    let number = *random.pick(&candidates);
+    (range.min..=range.max).contains(&number.into()).then_some(number)
 }
 
 /// Whether the directive is set by the `tls` table, or needs files that the tests do not create.

@@ -41,12 +41,12 @@ fn peers_only_get_the_password_once_they_are_named() {
 
     let report = super::run(&site, &["analyze", &url]);
     assert!(
-        report.out.starts_with("NODE ") && report.out.contains("nothing is wrong on 6 nodes"),
+        report.out.starts_with("NODE ") && report.out.contains("no problems found, 6 nodes checked"),
         "{}",
         report.out
     );
     assert!(
-        report.out.lines().all(|line| line.chars().count() <= 80 || line.contains("redis-cli")),
+        report.out.lines().take_while(|line| !line.is_empty()).all(|line| line.chars().count() <= 80),
         "{}",
         report.out
     );

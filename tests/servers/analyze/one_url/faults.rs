@@ -88,7 +88,7 @@ pub(super) const FAULTS: &[Fault] = &[
     Fault {
         name: "no replica of a shard may be promoted",
         make: |site| site.run([3], "CONFIG SET cluster-replica-no-failover yes"),
-        named: &[("no-replica", "cluster-replica-no-failover")],
+        named: &[("no-promotable-replica", "cluster-replica-no-failover")],
         ..ON_CLUSTER
     },
     Fault {
@@ -236,7 +236,7 @@ pub(super) const FAULTS: &[Fault] = &[
     Fault {
         name: "CONFIG is renamed on the replicas",
         make: |site| site.restart_with(1..3, |_, text| text + "\nrename-command CONFIG HIDDENCONFIG\n"),
-        named: &[("config-renamed", "failover")],
+        named: &[("renamed-for-peers", "`CONFIG`")],
         repair: Repair::ByHand(|site| site.restart_with(1..3, |_, text| text.replace("rename-command", "#"))),
         ..ON_SENTINEL
     },
@@ -262,6 +262,7 @@ pub(super) const FAULTS: &[Fault] = &[
             "no-replica",
             "replication-broken",
             "work-dropped",
+            "connection-churn",
             "big-keys",
             "unexplained-memory",
             "not-checked",
@@ -278,7 +279,7 @@ pub(super) const FAULTS: &[Fault] = &[
         name: "replicas announce closed ports",
         make: |site| announce_replica_ports(site, |site, index| site.closed_ports[index].number()),
         named: &[("peer-down", "announce")],
-        effects: &["not-checked"],
+        effects: &["not-checked", "no-replica"],
         repair: Repair::ByHand(|site| announce_replica_ports(site, |_, _| 0)),
         ..ON_SENTINEL
     },

@@ -38,8 +38,8 @@ use self::draft::Shape;
 use self::tally::Tally;
 use self::walk::{Edits, Finale, Walk};
 use super::changes::newest;
+use crate::numbered::run_numbered;
 
-const WALK_VARIABLE: &str = "CACHEWRIGHT_WALK";
 const NAMESPACE_VARIABLE: &str = "CACHEWRIGHT_IN_NAMESPACE";
 /// Walks mostly wait, so more of them run at a time than there are processors.
 const WALKS_PER_PROCESSOR: usize = 3;
@@ -83,22 +83,8 @@ fn memcached_walk(edits: usize) -> Walk {
 /// Runs all walks, and then fails if any of them has.
 fn judge(walks: &[Walk]) {
     let seed = random::seed();
-    let only = std::env::var(WALK_VARIABLE).ok();
-    let is_selected = |number: usize| {
-        only.as_ref().is_none_or(|numbers| numbers.split(',').any(|text| text == number.to_string()))
-    };
-    let queue = Mutex::new(walks.iter().enumerate().filter(|(number, _)| is_selected(*number)));
-    let next = || queue.lock().unwrap().next();
     let tally = Mutex::new(Tally::default());
-    std::thread::scope(|scope| {
-        for _ in 0..WALKS_PER_PROCESSOR * std::thread::available_parallelism().unwrap().get() {
-            scope.spawn(|| {
-                while let Some((number, walk)) = next() {
-                    walk.run(seed, number, &tally);
-                }
-            });
-        }
-    });
+    run_numbered(walks.len(), WALKS_PER_PROCESSOR, |number| walks[number].run(seed, number, &tally));
     let tally = tally.into_inner().unwrap();
     println!("{tally}");
     assert!(tally.failures.is_empty(), "see above");

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use cachewright_servers::catalog::memcached::{self, OptionValue};
 use cachewright_servers::catalog::sentinel::{self, SentinelArgKind, SentinelScope};
-use cachewright_servers::catalog::{self, NumericRange, SettingOwner, Target, ValueKind, ValueUnit};
+use cachewright_servers::catalog::{self, NumericRange, SettingOwner, Target, ValueKind};
 use cachewright_test_fleets::random_spec::values;
 use cachewright_test_servers::random::Random;
 use cachewright_test_servers::target::target;
@@ -47,14 +47,7 @@ const WEIGHTY: [&str; 8] = [
 ];
 
 fn near(default: Option<&str>, range: NumericRange, random: &mut Random) -> Option<Value> {
-    let candidates = match (default.and_then(|text| text.parse::<i64>().ok()), range.unit) {
-        (Some(default @ 1..), _) => vec![0, default / 2, default, default.saturating_mul(2), default / 4],
-        (_, ValueUnit::Bytes) => vec![0, 4 << 20, 16 << 20, 24 << 20],
-        (_, ValueUnit::Milliseconds | ValueUnit::Microseconds) => vec![0, 1000, 10_000],
-        _ => vec![0, 1, 2, 60],
-    };
-    let number = *random.pick(&candidates);
-    (range.min..=range.max).contains(&number.into()).then(|| json!(number))
+    values::near(default, range, random).map(|number| json!(number))
 }
 
 fn server_setting(draft: &Draft, random: &mut Random) -> Option<(String, Value)> {

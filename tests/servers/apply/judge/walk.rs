@@ -14,7 +14,8 @@ use super::fleet::Fleet;
 use super::laws::{self, Ending, Verdict, Violation};
 use super::script::{self, Script};
 use super::tally::Tally;
-use super::{WALK_VARIABLE, failover, schema, settings, structure};
+use super::{failover, schema, settings, structure};
+use crate::numbered::WALK_VARIABLE;
 
 /// After one of so many edits, the previous spec is applied again. After the others, it is only planned.
 const WAY_BACK_ONE_IN: usize = 4;

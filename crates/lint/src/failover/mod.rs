@@ -1,4 +1,12 @@
-//! Helpers for rules about failovers: what can fail at once, which nodes can take over, and who must agree.
+//! Whether a primary would be replaced: [`would_fail_over`] answers that for every kind of input, from its [`Evidence`].
+//! The evidence of a spec or of files is in `configured`, and that of running servers in `cachewright-analyze`.
+//!
+//! This file has helpers for the rules that read the answer, such as what can fail at once.
+
+mod answer;
+mod condition;
+mod configured;
+mod peer_commands;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,6 +17,10 @@ use cachewright_model::spec::Survives;
 use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Monitor, Node, Topology};
 use cachewright_servers::names::{MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE};
 
+pub use self::answer::{Electorate, Evidence, Failover, Watch, would_fail_over};
+pub use self::condition::{Condition, Doubt, Obstacle, ObstacleKind, ObstacleRule, all, any, whichever};
+pub(crate) use self::configured::ConfiguredSet;
+pub use self::peer_commands::{PeerCommand, PeerTask};
 use super::nodes::{matching_nodes, sentinel_set};
 
 /// Failure domains are sorted in this order.
@@ -79,16 +91,31 @@ pub(super) fn majority(all: usize) -> usize {
     all / 2 + 1
 }
 
+/// What to do about a cluster of `shards` in which one of its `places`, hosts or zones, has half of the primaries.
+pub(super) fn help_to_spread_primaries(shards: usize, places: usize, kind: Survives) -> String {
+    const PURPOSE: &str = "so that no failure takes down half of the primaries";
+    let kind = kind.name();
+    let needed_places = |shards: usize| shards.div_ceil(shards.saturating_sub(majority(shards)).max(1));
+    let needed = needed_places(shards);
+    if places >= needed {
+        return format!("spread the primaries evenly over the {kind}s, {PURPOSE}");
+    }
+    let help = format!("{shards} shards need {needed} {kind}s, {PURPOSE}");
+    if places >= needed_places(shards + 1) {
+        return format!("{help}; with {places} {kind}s, {} or {} shards work", shards - 1, shards + 1);
+    }
+    help
+}
+
 /// Indexes a deployment's replication groups (a primary and its replicas) by host, to find those that a failure
 /// affects.
-pub(super) struct ReplicationGroupsByHost<'m> {
-    deployment: &'m Deployment,
+pub(super) struct ReplicationGroupsByHost {
     groups: Vec<(usize, Vec<usize>)>,
     by_host: BTreeMap<HostId, Vec<usize>>,
 }
 
-impl<'m> ReplicationGroupsByHost<'m> {
-    pub(super) fn new(deployment: &'m Deployment) -> Self {
+impl ReplicationGroupsByHost {
+    pub(super) fn new(deployment: &Deployment) -> Self {
         let groups = replication_groups(deployment);
         let mut by_host: BTreeMap<HostId, Vec<usize>> = BTreeMap::new();
         for (index, (primary, replicas)) in groups.iter().enumerate() {
@@ -98,7 +125,7 @@ impl<'m> ReplicationGroupsByHost<'m> {
                 }
             }
         }
-        ReplicationGroupsByHost { deployment, groups, by_host }
+        ReplicationGroupsByHost { groups, by_host }
     }
 
     /// The groups with a node in a domain, each with its index.
@@ -109,14 +136,6 @@ impl<'m> ReplicationGroupsByHost<'m> {
         let by_host = domain.hosts.iter().filter_map(|host| self.by_host.get(host));
         let affected: BTreeSet<usize> = by_host.flatten().copied().collect();
         affected.into_iter().filter_map(|index| Some((index, self.groups.get(index)?)))
-    }
-
-    /// How many initial primaries are in a domain.
-    pub(super) fn primaries_in(&self, domain: &FailureDomain<'_>) -> usize {
-        let inside = |(primary, _): &(usize, Vec<usize>)| {
-            self.deployment.nodes.get(*primary).is_some_and(|node| domain.contains(node))
-        };
-        self.affected_by(domain).filter(|(_, group)| inside(group)).count()
     }
 }
 

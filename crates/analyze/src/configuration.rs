@@ -1,0 +1,96 @@
+//! Runs the rules of `check` on the settings and users that running servers report.
+
+use cachewright_diagnostic::{Diagnostic, Fact, Facts, Help, Level, Tag};
+use cachewright_live::{Address, Protocol};
+use cachewright_model::spec::Survives;
+use cachewright_model::{AnyNode, Knowledge, spec::Date};
+use cachewright_scan::existing::check_stack;
+use cachewright_scan::running::{LiveImportError, add_states};
+use cachewright_scan::{Intent, Stack};
+
+use crate::MeasuredNode;
+
+/// What is only known if every node of a set was read.
+const FACTS_OF_WHOLE_SETS: [Fact; 3] = [Fact::Roles, Fact::Replicas, Fact::Addresses];
+
+/// Checks all servers together. Returns the errors and warnings of each, or why its settings could not be read.
+pub(crate) fn check(
+    nodes: &[MeasuredNode<'_>],
+    today: Date,
+) -> Vec<Result<Vec<Diagnostic>, LiveImportError>> {
+    let mut stack = Stack::default();
+    let indexes = add_states(&mut stack, nodes.iter().map(|node| (address(node), &node.last_reading.state)));
+    for (node, index) in nodes.iter().zip(&indexes) {
+        if let (Some(declared), Ok(index)) = (node.spec_node, index)
+            && let Some(live) = &mut stack.servers[*index].live
+        {
+            live.intent = intent(declared);
+        }
+    }
+    let has_all_nodes = |group: &[MeasuredNode<'_>]| {
+        group[0].spec_node.is_none_or(|declared| declared.deployment.nodes.len() == group.len())
+    };
+    let is_complete = indexes.iter().all(Result::is_ok)
+        && nodes.chunk_by(|a, b| a.group_name == b.group_name).all(has_all_nodes)
+        && !nodes.iter().any(|node| node.may_lack_sentinels);
+    let checked = check_stack(&stack, None, today);
+    let findings_of = |(node, index): (&MeasuredNode<'_>, Result<usize, _>)| {
+        let index = index?;
+        let own = checked.diagnostics.iter().filter(|finding| {
+            finding.server == Some(index) && finding.rule.is_lint() && finding.level <= Level::Warning
+        });
+        let hidden = hidden_facts(node, is_complete);
+        let supported =
+            own.filter(|finding| finding.rule.needs.iter().any(|facts| facts.without(hidden) == *facts));
+        Ok(supported
+            .map(|finding| Diagnostic {
+                level: finding.level,
+                help: help(finding),
+                ..node.diagnostic(finding.rule, &finding.title)
+            })
+            .collect())
+    };
+    nodes.iter().zip(indexes).map(findings_of).collect()
+}
+
+/// A running server has no line for the comment that accepts a gap.
+fn help(finding: &Diagnostic) -> Vec<Help> {
+    if finding.rule.has_tag(Tag::Unchecked) {
+        return vec![Help::from("run `cachewright check` on its file")];
+    }
+    finding.help.clone()
+}
+
+/// Where its peers reach it.
+fn address(node: &MeasuredNode<'_>) -> Address {
+    let protocol = if node.is_memcached() { Protocol::Memcached } else { Protocol::Redis };
+    let host = node.endpoint.addresses.first().cloned().unwrap_or_default();
+    Address { protocol, host, port: node.endpoint.ports.iter().flatten().next().copied().unwrap_or(0) }
+}
+
+/// What excuses a setting in the spec also excuses it on the server.
+fn intent(declared: AnyNode<'_>) -> Intent {
+    let spec = &declared.deployment.spec;
+    Intent {
+        purpose: spec.purpose.map(|purpose| purpose.value),
+        survives_nothing: spec.survives.is_some_and(|survives| survives.value == Survives::Nothing),
+    }
+}
+
+/// The facts that a running server seems to show, and does not.
+fn hidden_facts(node: &MeasuredNode<'_>, is_complete: bool) -> Facts {
+    let mut hidden = Facts::default();
+    if !is_complete {
+        hidden = hidden.with(Facts::of(&FACTS_OF_WHOLE_SETS));
+    }
+    // A running sentinel does not show the logins that it uses.
+    if node.is_sentinel() {
+        hidden = hidden.with(Facts::of(&[Fact::Links]));
+    }
+    // Such as the network of a container.
+    if let Some(declared) = node.spec_node {
+        let on_hosts = Knowledge::of_spec();
+        hidden = hidden.with(on_hosts.known.without(on_hosts.on(declared.platform()).known));
+    }
+    hidden
+}

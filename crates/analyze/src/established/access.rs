@@ -1,0 +1,105 @@
+//! Who can get in to the servers of a set.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::output::messages::list_nodes;
+use cachewright_diagnostic::quoted_list;
+use cachewright_lint::is_harmless;
+use cachewright_model::users::{Account, DEFAULT_USER, UsersOrigin};
+use cachewright_model::{ReadConfig, ServerConfig, is_loopback};
+use cachewright_servers::catalog::Version;
+use cachewright_servers::names::{BIND, PORT, PROTECTED_MODE, TLS_AUTH_CLIENTS};
+use cachewright_servers::value::Value;
+
+use crate::{MeasuredNode, MeasuredSet};
+
+#[derive(Debug, Clone)]
+pub(crate) struct Access {
+    pub(crate) entry: Entry,
+    pub(crate) reason: String,
+    /// Those that can log in on any of the servers.
+    pub(crate) users: BTreeSet<String>,
+}
+
+/// From best to worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+pub(crate) enum Entry {
+    /// Those with a password.
+    Users,
+    Unknown,
+    /// Whoever can connect needs no password.
+    Anyone,
+}
+
+pub(super) fn answer(set: &MeasuredSet<'_>) -> Access {
+    let configs = set.nodes.iter().filter_map(|node| node.last_reading.state.config().ok());
+    let accounts = configs.flat_map(|config| config.users.iter());
+    let users: BTreeSet<String> = accounts
+        .filter(|(_, account)| account.is_ok_and(Account::can_log_in))
+        .map(|(name, _)| name.to_owned())
+        .collect();
+    let entries: Vec<(Entry, String)> = set.nodes.iter().map(of_node).collect();
+    let Some((entry, reason)) = entries.iter().rev().max_by_key(|(entry, _)| *entry).cloned() else {
+        return Access { entry: Entry::Unknown, reason: String::new(), users };
+    };
+    let nodes = set.nodes.iter().zip(&entries).filter(|(_, own)| **own == (entry, reason.clone()));
+    let nodes: Vec<String> = nodes.map(|(node, _)| node.full_name()).collect();
+    let reason = match entry {
+        Entry::Users if users.is_empty() => "clients with the password".to_owned(),
+        Entry::Users => {
+            let names: Vec<String> = users.iter().map(|name| format!("`{name}`")).collect();
+            format!("{}, with a password", list_nodes(&names))
+        }
+        _ if nodes.len() == set.nodes.len() => reason,
+        _ => format!("{reason} ({})", list_nodes(&nodes)),
+    };
+    Access { entry, reason, users }
+}
+
+fn of_node(node: &MeasuredNode<'_>) -> (Entry, String) {
+    let Ok(config) = node.last_reading.state.config() else {
+        return (Entry::Unknown, "the server could not be checked".to_owned());
+    };
+    // We only speak the text protocol, and never log in to a memcached.
+    if node.is_memcached() {
+        return (Entry::Anyone, "whoever can connect needs no password".to_owned());
+    }
+    let is_open = |account: &Account| {
+        // The catalog lacks the commands of sentinels.
+        account.is_open() && (node.is_sentinel() || !is_harmless(&account.permissions))
+    };
+    let mut open: Vec<&str> =
+        config.users.iter().filter(|(_, account)| account.is_ok_and(is_open)).map(|(name, _)| name).collect();
+    if config.users.origin == UsersOrigin::NoAcl || config.users.incomplete_reason().is_some() {
+        if node.connection.login.is_some() {
+            return (Entry::Unknown, "the users could not be read".to_owned());
+        }
+        open.push(DEFAULT_USER);
+    }
+    if open.is_empty() {
+        return (Entry::Users, String::new());
+    }
+    (Entry::Anyone, format!("{} needs no password as {}", who_can_connect(config, &open), quoted_list(&open)))
+}
+
+fn who_can_connect(config: &ServerConfig, open_users: &[&str]) -> &'static str {
+    let bound: Vec<String> = match config.value(BIND) {
+        Some(Value::Addresses(addresses)) => addresses
+            .iter()
+            .map(|address| String::from_utf8_lossy(address).trim_start_matches('-').to_owned())
+            .collect(),
+        _ => Vec::new(),
+    };
+    // Before 7.0, any `bind` turns protected mode off.
+    let is_protected = config.bool_equals(PROTECTED_MODE, true)
+        && open_users.contains(&DEFAULT_USER)
+        && (bound.is_empty() || config.target.versions.last >= Version::new(7, 0, 0));
+    if is_protected || !bound.is_empty() && bound.iter().all(|address| is_loopback(address)) {
+        "whoever is on its host"
+    } else if config.number(PORT) == Some(0) && config.has_flag(TLS_AUTH_CLIENTS, "yes") {
+        "whoever has a client certificate"
+    } else {
+        "whoever can connect"
+    }
+}

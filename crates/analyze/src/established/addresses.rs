@@ -1,0 +1,57 @@
+//! Whether the address that a cluster gives to its clients leads to a node.
+
+use cachewright_lint::failover::{Condition, Doubt, all, whichever};
+use cachewright_live::Address;
+use cachewright_model::ReadConfig;
+use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE};
+
+use crate::{MeasuredNode, MeasuredSet};
+
+/// Whether clients that are redirected to `node` reach it. Holds outside a cluster.
+pub(crate) fn clients_find(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Condition {
+    let name = node.full_name();
+    let announced = node.announced_addresses.iter().filter(|announced| !announced.leads_here);
+    let unreachable = announced.map(|announced| {
+        let Address { host, .. } = &announced.address;
+        // This machine may be outside the network of the clients.
+        let works_for_others =
+            set.nodes.iter().flat_map(|other| &other.announced_addresses).any(|other| other.leads_here);
+        if !works_for_others && *host != node.connection.address.host {
+            return Err(Doubt::Unseen(format!(
+                "clients are sent to {}, which does not answer from here",
+                announced.address
+            )));
+        }
+        let reason =
+            format!("clients are sent to {} for {name}, which does not listen there", announced.address);
+        let help = "correct its `cluster-announce-…` settings: `CONFIG GET cluster-announce-*` shows them";
+        let doubt = set.obstacle(node, reason, help).certain();
+        // Each node decides whether it hands out host names or IP addresses.
+        Err(if node.announced_addresses.iter().all(|other| !other.leads_here) {
+            doubt
+        } else {
+            doubt.uncertain()
+        })
+    });
+    all(unreachable.chain([has_hostname_if_needed(set, node)]))
+}
+
+/// A node that prefers host names gives `?` for a peer that has none (`clusterNodePreferredEndpoint`).
+fn has_hostname_if_needed(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Condition {
+    let is_in_cluster = node.observed().is_some_and(|observed| observed.is_cluster_enabled);
+    if !is_in_cluster || node.config().is_none_or(|config| config.text(CLUSTER_ANNOUNCE_HOSTNAME).is_some()) {
+        return Ok(());
+    }
+    whichever(set.nodes.iter().filter_map(|asked| {
+        if !asked.config()?.has_flag(CLUSTER_PREFERRED_ENDPOINT_TYPE, "hostname") {
+            return Some(Ok(()));
+        }
+        let reason = format!(
+            "{} sends clients to host names, and {} announces none",
+            asked.full_name(),
+            node.full_name()
+        );
+        let help = "set `cluster-announce-hostname` on all nodes, or `cluster-preferred-endpoint-type ip`";
+        Some(Err(set.obstacle(node, reason, help).certain()))
+    }))
+}

@@ -1,0 +1,428 @@
+//! What running servers show about a failover. Nodes have their index in [`MeasuredSet::all`].
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use cachewright_diagnostic::Help;
+use cachewright_lint::failover::{
+    Condition, Doubt, Electorate, Evidence, Obstacle, ObstacleKind, PeerTask, Watch, all,
+};
+use cachewright_live::{
+    Address, ClusterNode, ClusterNodes, Identity, Instance, Link, ListedReplica, Monitored, Observed,
+    refused_writes_once_promoted,
+};
+use cachewright_model::{NodeKind, ReadConfig, Topology, sentinels_dir};
+use cachewright_servers::catalog;
+use cachewright_servers::names::{RDB_VERSION_CHECK, REPLICA_ANNOUNCED, REPLICA_PRIORITY, TLS_REPLICATION};
+
+use super::{clients_find, logins};
+use crate::{MeasuredNode, MeasuredSet};
+
+/// Sentinels pass over a replica whose link has been down for so many times `down-after-milliseconds`.
+const MAX_LINK_DOWN_FACTOR: f64 = 10.0;
+
+/// A replica tries to connect once a second, and the handshake takes a moment.
+const RECONNECT_SECONDS: f64 = 2.0;
+
+/// A set, as seen from one of its primaries.
+pub(super) struct MeasuredShard<'s, 'a> {
+    pub(super) set: &'s MeasuredSet<'a>,
+    pub(super) primary: &'a MeasuredNode<'a>,
+}
+
+impl<'a> MeasuredShard<'_, 'a> {
+    fn node(&self, index: usize) -> &'a MeasuredNode<'a> {
+        &self.set.all[index]
+    }
+
+    fn missing(node: usize, reason: String, help: impl Into<Help>) -> Doubt {
+        Obstacle::new(node, ObstacleKind::NoReplica, reason, help).certain()
+    }
+
+    /// What a node has reported. One that does not answer is only down if its peers do not reach it either.
+    fn observed(&self, index: usize) -> Result<&'a Observed, Doubt> {
+        let node = self.node(index);
+        if let Some(observed) = node.observed() {
+            return Ok(observed);
+        }
+        let name = node.full_name();
+        if !node.is_down() || self.set.is_reached_by_peers(node) {
+            return Err(Doubt::Unseen(format!("{name} could not be checked")));
+        }
+        let help = match node.spec_node {
+            Some(_) => format!("start {name}"),
+            None => format!("start {name}; if it is gone for good, see `cachewright explain peer-down`"),
+        };
+        Err(Self::missing(index, format!("{name} is down"), help))
+    }
+
+    fn cluster_view(&self, index: usize) -> Result<&'a ClusterNodes, Doubt> {
+        let view = self.observed(index)?.cluster_nodes();
+        view.ok_or_else(|| {
+            Doubt::Unseen(format!("`CLUSTER NODES` of {} could not be read", self.name(index)))
+        })
+    }
+
+    /// The line that `index` has for `peer`.
+    fn listing(&self, index: usize, peer: usize) -> Result<&'a ClusterNode, Doubt> {
+        let id = &self.cluster_view(peer)?.myself().id;
+        self.cluster_view(index)?.all().iter().find(|listed| listed.id == *id).ok_or_else(|| {
+            let node = self.node(index);
+            let other = self.node(peer);
+            let reason = format!("{} does not know {}", node.full_name(), other.full_name());
+            let help = "introduce them again. After `CLUSTER FORGET`, that only works a minute later";
+            Self::missing(peer, reason, Help::with_commands(help, node.meet_command(other)))
+        })
+    }
+
+    /// What a sentinel knows about this primary.
+    fn monitored(&self, sentinel: usize) -> Result<&'a Monitored, Doubt> {
+        let node = self.node(sentinel);
+        let name = node.full_name();
+        if let Some(Err(error)) = &self.observed(sentinel)?.monitored {
+            return Err(Doubt::Unseen(format!("`SENTINEL MASTERS` of {name} could not be read: {error}")));
+        }
+        let views = self.set.sentinel_views.iter().filter(|view| std::ptr::eq(view.sentinel, node));
+        let names_it = |monitored: &&Monitored| {
+            self.set.known_as(node, &monitored.primary).is_some_and(|named| std::ptr::eq(named, self.primary))
+        };
+        if let Some(monitored) = views.clone().map(|view| view.monitored).find(names_it) {
+            return Ok(monitored);
+        }
+        Err(match views.map(|view| Address::from(view.monitored.primary.address())).next() {
+            Some(other) => {
+                let help = "the sentinels name another primary each: if they are one set, both take writes; see `drift`";
+                Self::missing(sentinel, format!("{name} monitors {other} instead"), help)
+            }
+            None => {
+                let help = match node.spec_node {
+                    Some(_) => "`apply` makes all sentinels monitor it again",
+                    None => {
+                        "add it with `SENTINEL MONITOR`, and with the settings and the password that the other sentinels have"
+                    }
+                };
+                Self::missing(sentinel, format!("{name} does not monitor it"), help)
+            }
+        })
+    }
+
+    fn sentinel_reaches(&self, sentinel: usize, peer: usize) -> Condition {
+        let monitored = self.monitored(sentinel)?;
+        let node = self.node(sentinel);
+        let other = self.node(peer);
+        let [name, peer_name] = [node, other].map(MeasuredNode::full_name);
+        let is_sentinel = other.endpoint.kind == NodeKind::Sentinel;
+        let listed = monitored
+            .peers
+            .as_ref()
+            .map(|peers| if is_sentinel { &peers.sentinels } else { &peers.replicas });
+        let Some(Ok(listed)) = listed else {
+            return Err(Doubt::Unseen(format!("the peers of {name} could not be read")));
+        };
+        let is_peer = |instance: &&Instance| {
+            self.set.known_as(node, instance).is_some_and(|known| std::ptr::eq(known, other))
+        };
+        let records: Vec<&Instance> = listed.iter().filter(is_peer).collect();
+        let is_unlisted = other.config().is_some_and(|config| config.bool_equals(REPLICA_ANNOUNCED, false))
+            && monitored.replica_count > Some(listed.len());
+        if is_unlisted || records.iter().any(|record| record.is_reachable()) {
+            return Ok(());
+        }
+        if let Err(down @ Doubt::No(_)) = self.observed(peer) {
+            return Err(down);
+        }
+        if !records.is_empty() {
+            let help = "all of them run: check their passwords and permissions, the addresses that they announce, and the network";
+            return Err(Self::missing(peer, format!("{name} cannot reach {peer_name}"), help));
+        }
+        let help = if is_sentinel {
+            "see `cachewright explain sentinels-apart`"
+        } else {
+            "a sentinel asks the primary for its replicas every 10 seconds, and needs `resolve-hostnames` for those that announce a name"
+        };
+        Err(Self::missing(peer, format!("{name} does not know {peer_name}"), help))
+    }
+
+    fn sentinels(&self) -> Result<Electorate, Doubt> {
+        let set = self.set;
+        let groups: BTreeSet<String> = match self.primary.deployment().map(|deployment| &deployment.topology)
+        {
+            Some(Topology::Sentinel { monitor, .. }) => {
+                BTreeSet::from([sentinels_dir(&monitor.sentinel_set)])
+            }
+            Some(_) => return Ok(Electorate::Nobody),
+            None => set.sentinel_views.iter().map(|view| view.sentinel.group_name.clone()).collect(),
+        };
+        let is_unread =
+            |node: &MeasuredNode<'_>| node.endpoint.kind == NodeKind::Sentinel && node.error().is_some();
+        if groups.is_empty() && self.primary.may_lack_sentinels {
+            return Err(Doubt::Unseen(
+                "its user may not ask for its sentinels: name one with `--url`".to_owned(),
+            ));
+        }
+        if groups.is_empty() && !set.all.iter().any(is_unread) {
+            return Ok(Electorate::Nobody);
+        }
+        let members = (0..set.all.len()).filter(|index| groups.contains(&self.node(*index).group_name));
+        Ok(Electorate::Sentinels(members.collect()))
+    }
+
+    /// A replica copies a snapshot, so it must be able to load the format of its source.
+    fn can_load_data(&self, replica: usize, source: usize) -> Condition {
+        let [own, theirs] = [replica, source].map(|index| self.node(index).last_reading.state.identity());
+        let minor = |identity: &Identity| catalog::minor(identity.engine, identity.version);
+        let (Some(own), Some(theirs)) = (own, theirs) else { return Ok(()) };
+        if minor(own).zip(minor(theirs)).is_none_or(|(own, theirs)| own.can_load_data_from(theirs)) {
+            return Ok(());
+        }
+        let reason = format!("{own} cannot load the data of {theirs}");
+        let help = "finish the upgrade, so that all servers of the set run the same version";
+        let doubt = self.set.obstacle(self.node(replica), reason, help).certain();
+        // A replica goes on without a copy if it is not behind. A primary that has restarted needs one.
+        let is_relaxed =
+            self.node(replica).config().is_some_and(|config| config.has_flag(RDB_VERSION_CHECK, "relaxed"));
+        Err(if is_relaxed || self.node(replica).is_replica() { doubt.uncertain() } else { doubt })
+    }
+}
+
+impl Evidence for MeasuredShard<'_, '_> {
+    fn name(&self, node: usize) -> String {
+        self.node(node).full_name()
+    }
+
+    fn setting(&self, server: usize, name: &str) -> Result<u64, Doubt> {
+        // That it is down has a condition of its own.
+        let config = self.node(server).settings()?;
+        let value = config.number_as(name).or_else(|| config.boolean(name).map(u64::from));
+        let in_info = || {
+            if name == REPLICA_PRIORITY {
+                self.node(server).observed()?.counters.integer("slave_priority")
+            } else {
+                None
+            }
+        };
+        value
+            .or_else(in_info)
+            .ok_or_else(|| Doubt::Unseen(format!("the `{name}` of {} could not be read", self.name(server))))
+    }
+
+    /// Those that follow it, and those that it or its sentinels list.
+    fn replicas(&self, primary: usize) -> Result<Vec<usize>, Doubt> {
+        let set = self.set;
+        let observed = self.observed(primary)?;
+        let followers = set.nodes.iter().filter(|node| {
+            set.upstream_of(node).is_some_and(|upstream| std::ptr::eq(upstream, self.primary))
+        });
+        let mut replicas: BTreeSet<usize> = followers.map(|node| set.index_of(node)).collect();
+        let mut listed: Vec<&MeasuredNode<'_>> = Vec::new();
+        if let Some(view) = observed.cluster_nodes() {
+            let lines = view.others().filter(|other| other.shard_primary_id() == view.myself().id);
+            listed.extend(
+                lines
+                    .filter_map(|line| set.cluster_member(self.primary, line))
+                    .filter(|node| node.error().is_some()),
+            );
+        } else {
+            let addresses = observed.replicas().iter().map(ListedReplica::address);
+            listed.extend(
+                addresses
+                    .filter_map(|address| set.at(self.primary, &address))
+                    .filter(|node| node.error().is_some()),
+            );
+            for view in &set.sentinel_views {
+                listed.extend(
+                    view.monitored.replicas().filter_map(|instance| set.known_as(view.sentinel, instance)),
+                );
+            }
+        }
+        replicas.extend(listed.into_iter().map(|node| set.index_of(node)));
+        replicas.remove(&primary);
+        // A client such as `redis-cli --rdb` has no port.
+        if self.primary.online_replicas().filter(|replica| replica.port > 0).count() > replicas.len() {
+            return Err(Doubt::Unseen(format!("not all replicas of {} were read", self.name(primary))));
+        }
+        Ok(replicas.into_iter().collect())
+    }
+
+    fn electorate(&self, primary: usize) -> Result<Electorate, Doubt> {
+        if !self.observed(primary)?.is_cluster_enabled {
+            return self.sentinels();
+        }
+        // The replica counts the votes, and the primary's own list may be outdated.
+        let asker = self
+            .set
+            .nodes
+            .iter()
+            .find(|node| self.set.primary_of(node).is_some_and(|own| std::ptr::eq(own, self.primary)));
+        let asker = asker.unwrap_or(self.primary);
+        let own_id = &self.cluster_view(primary)?.myself().id;
+        let owners =
+            self.cluster_view(self.set.index_of(asker))?.all().iter().filter(|line| !line.slots.0.is_empty());
+        let mut others = Vec::new();
+        let mut total = 0;
+        let mut unread = 0;
+        for line in owners {
+            total += 1;
+            match self.set.cluster_member(asker, line) {
+                _ if line.id == *own_id => {}
+                Some(member) => others.push(self.set.index_of(member)),
+                None => unread += usize::from(line.is_reachable()),
+            }
+        }
+        Ok(Electorate::Primaries { others, total, unread })
+    }
+
+    fn watch(&self, sentinel: usize, _primary: usize) -> Result<Watch, Doubt> {
+        let monitored = self.monitored(sentinel)?;
+        let node = self.node(sentinel);
+        if node.info_number("sentinel_tilt") > Some(0.0) {
+            let reason = format!("{} is in TILT mode, and does not act for 30 seconds", node.full_name());
+            let help = "its clock has jumped, or its process was paused: check the load of its host";
+            return Err(self.set.obstacle(node, reason, help).possible());
+        }
+        let (Some(quorum), Some(others)) = (monitored.quorum, monitored.other_sentinels) else {
+            return Err(Doubt::Unseen(format!("the quorum of {} could not be read", node.full_name())));
+        };
+        let unread = monitored
+            .sentinels()
+            .filter(|peer| peer.is_reachable() && self.set.known_as(node, peer).is_none());
+        let down_after = monitored.down_after_milliseconds.map(Duration::from_millis);
+        Ok(Watch { quorum, down_after, known: others.saturating_add(1), unread: unread.count() })
+    }
+
+    fn notices(&self, voter: usize, primary: usize) -> Condition {
+        self.listing(voter, primary).map(drop)
+    }
+
+    fn is_in_sync(&self, replica: usize) -> Condition {
+        let node = self.node(replica);
+        let name = node.full_name();
+        let history = |observed: &'_ Observed| Some(observed.replication.as_ref()?.history.first()?.clone());
+        let own = history(self.observed(replica)?);
+        // A replica of a replica has the same ID.
+        let has_same_history = own == self.primary.observed().and_then(history);
+        let reason = match self.set.link(node) {
+            Some(Link::Up | Link::Lagging) if has_same_history => return Ok(()),
+            Some(Link::Syncing) => format!("the replica {name} is still copying the data"),
+            Some(Link::Down) => format!("the replica {name} has no link, and lacks the recent writes"),
+            Some(Link::Up | Link::Lagging) | None => {
+                format!("{name} counts as a replica, but does not follow {}", self.primary.full_name())
+            }
+        };
+        let doubt = Self::missing(replica, reason, "its log has the reason");
+        // A link that keeps breaking also keeps coming back. The field is -1 if the link has never been up.
+        let down_since = node.info_number("master_link_down_since_seconds");
+        let was_just_up = down_since.is_some_and(|seconds| (0.0..=RECONNECT_SECONDS).contains(&seconds));
+        Err(if was_just_up { doubt.uncertain() } else { doubt })
+    }
+
+    fn reaches(&self, node: usize, peer: usize) -> Condition {
+        if self.node(node).endpoint.kind == NodeKind::Sentinel {
+            return self.sentinel_reaches(node, peer);
+        }
+        if !self.primary.observed().is_some_and(|observed| observed.is_cluster_enabled)
+            || self.listing(node, peer)?.is_reachable()
+        {
+            return Ok(());
+        }
+        let help = "check its bus port, the address that it announces, and the network between them";
+        Err(Self::missing(peer, format!("{} cannot reach {}", self.name(node), self.name(peer)), help))
+    }
+
+    fn accepts_request(&self, voter: usize, candidate: usize) -> Condition {
+        if self.node(voter).endpoint.kind == NodeKind::Sentinel {
+            return logins::sentinel_may_ask(self.set, self.node(candidate), self.node(voter));
+        }
+        // The vote goes over the voter's own connection (`clusterSendFailoverAuth`).
+        self.reaches(voter, candidate)?;
+        let primary = self.listing(voter, self.set.index_of(self.primary))?;
+        if self.listing(voter, candidate)?.primary_id.as_ref() == Some(&primary.id) {
+            return Ok(());
+        }
+        let reason = format!(
+            "{} does not know {} as a replica of {}",
+            self.name(voter),
+            self.name(candidate),
+            self.primary.full_name()
+        );
+        Err(Self::missing(candidate, reason, "if that lasts, compare `CLUSTER NODES` of both"))
+    }
+
+    fn reports_to_sentinels(&self, replica: usize) -> Condition {
+        let down_after =
+            self.set.sentinel_views.iter().filter_map(|view| view.monitored.down_after_milliseconds).max();
+        let max_seconds = down_after.map(|milliseconds| MAX_LINK_DOWN_FACTOR * milliseconds as f64 / 1000.0);
+        if max_seconds.is_some()
+            && self.node(replica).info_number("master_link_down_since_seconds") > max_seconds
+        {
+            return self.is_in_sync(replica);
+        }
+        logins::sentinels_may(self.set, self.node(replica), PeerTask::Monitor)
+    }
+
+    fn obeys_sentinels(&self, server: usize) -> Condition {
+        // A sentinel only demotes a returning primary after it has read its role.
+        let tasks: &[PeerTask] = if std::ptr::eq(self.node(server), self.primary) {
+            &[PeerTask::Monitor, PeerTask::Reconfigure]
+        } else {
+            &[PeerTask::Reconfigure]
+        };
+        all(tasks.iter().map(|task| logins::sentinels_may(self.set, self.node(server), *task)))
+    }
+
+    fn would_take_writes(&self, replica: usize) -> Condition {
+        let node = self.node(replica);
+        node.settings()?;
+        let Some(state) = node.server() else { return Ok(()) };
+        let obstacle = |problem: String, help: String| {
+            self.set.obstacle(node, format!("{} would take over, but {problem}", node.full_name()), help)
+        };
+        if let Some((error, reason, fix)) = refused_writes_once_promoted(state).into_iter().next() {
+            return Err(obstacle(format!("refuse writes with {error}: {reason}"), fix).certain());
+        }
+        if state
+            .observed
+            .cluster
+            .as_ref()
+            .and_then(|view| view.health.as_ref().ok())
+            .is_some_and(|health| !health.is_ok)
+        {
+            return Err(obstacle(
+                "it considers the cluster down".to_owned(),
+                "see `cachewright explain CLUSTERDOWN`".to_owned(),
+            )
+            .certain());
+        }
+        if state.observed.is_paused == Some(true) {
+            return Err(obstacle(
+                "its clients are paused".to_owned(),
+                "`CLIENT UNPAUSE` ends the pause".to_owned(),
+            )
+            .possible());
+        }
+        Ok(())
+    }
+
+    fn serves_clients(&self, successor: usize, primary: usize) -> Condition {
+        let successor = self.node(successor);
+        let primary = self.node(primary);
+        all([clients_find(self.set, successor), logins::clients_log_in(self.set, successor, primary)])
+    }
+
+    fn can_replicate(&self, replica: usize, source: usize) -> Condition {
+        let [own, theirs] = [replica, source]
+            .map(|index| self.node(index).settings().map(|config| config.bool_equals(TLS_REPLICATION, true)));
+        // A server announces its TLS port if it replicates with TLS itself.
+        if own? != theirs? {
+            let reason = "only one of them has `tls-replication`".to_owned();
+            return Err(self
+                .set
+                .obstacle(self.node(replica), reason, "give all servers of the set the same")
+                .possible());
+        }
+        all([
+            logins::replica_logs_in(self.set, self.node(replica), self.node(source)),
+            self.can_load_data(replica, source),
+        ])
+    }
+}

@@ -1,0 +1,180 @@
+//! Would each primary of a set be replaced? `cachewright_lint::failover` has the answer, and this turns it into findings
+//! and into a line of the report.
+
+use std::time::Duration;
+
+use cachewright_diagnostic::{Diagnostic, Help, declare_rule};
+use cachewright_lint::failover::{
+    Doubt, Failover, Obstacle, ObstacleKind, ObstacleRule, all, would_fail_over,
+};
+use cachewright_model::spec::Survives;
+use cachewright_model::{NodeKind, Topology};
+use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY};
+
+use super::evidence::MeasuredShard;
+use super::{Answer, Verdict};
+use crate::{MeasuredNode, MeasuredSet};
+
+declare_rule!(NO_QUORUM, "no-quorum", group: Health, level: Warning, enabled: ByDefault, needs: Measurements);
+declare_rule!(NO_REPLICA, "no-replica", group: Health, level: Warning, enabled: ByDefault, needs: Measurements);
+declare_rule!(BROKEN_FAILOVER, "broken-failover", group: Health, level: Warning, enabled: ByDefault, needs: Measurements);
+
+// Only running servers show these obstacles. The others belong to rules of `check`.
+inventory::submit!(ObstacleRule {
+    rule: NO_QUORUM,
+    covers: |kind| matches!(kind, ObstacleKind::Manual | ObstacleKind::TooFewVotes { .. }),
+});
+inventory::submit!(ObstacleRule { rule: NO_REPLICA, covers: |kind| kind == ObstacleKind::NoReplica });
+inventory::submit!(ObstacleRule { rule: BROKEN_FAILOVER, covers: |kind| kind == ObstacleKind::Broken });
+
+#[derive(Debug)]
+pub(crate) struct PrimaryFailover {
+    /// Its [`MeasuredNode::name`].
+    pub(crate) name: String,
+    pub(crate) verdict: Verdict,
+    /// The names of the replicas that may be chosen.
+    pub(crate) successors: Vec<String>,
+    /// How long it takes to notice a failure.
+    pub(crate) delay: Option<Duration>,
+    /// One for each obstacle that the set should not have.
+    pub(crate) findings: Vec<Diagnostic>,
+}
+
+/// The answer for each primary that was read. Empty for memcached and on a managed service.
+pub(super) fn answers(set: &MeasuredSet<'_>) -> Vec<PrimaryFailover> {
+    let primaries =
+        set.primaries().into_iter().filter(|primary| primary.is_primary() && !primary.is_managed());
+    primaries.map(|primary| answer(set, primary)).collect()
+}
+
+fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>) -> PrimaryFailover {
+    let mut failover = would_fail_over(&MeasuredShard { set, primary }, set.index_of(primary));
+    // Its offset is of another history, so it may well seem to have the most recent data.
+    if let Some(foreign) =
+        set.sentinel_views.iter().find_map(|view| set.foreign_replica(view.sentinel, view.monitored))
+    {
+        let reason = format!("its sentinels may promote {}, which is in another set", foreign.full_name());
+        let obstacle = set.obstacle(foreign, reason, "see `cachewright explain stale-address`");
+        failover.takeover = all([failover.takeover, Err(obstacle.possible())]);
+    }
+    let successors = failover.successors.iter().map(|index| &set.all[*index]);
+    let names: Vec<String> = successors.clone().map(MeasuredNode::full_name).collect();
+    PrimaryFailover {
+        name: primary.name.clone(),
+        verdict: Verdict::from_condition(
+            &failover.answer(),
+            format!("to {}{}", names.join(" or "), after(failover.delay)),
+        ),
+        successors: successors.map(|node| node.name.clone()).collect(),
+        delay: failover.delay,
+        findings: findings(set, primary, &failover),
+    }
+}
+
+fn after(delay: Option<Duration>) -> String {
+    delay.map(|delay| format!(", after about {:.0}s", delay.as_secs_f64().ceil())).unwrap_or_default()
+}
+
+/// The answer for the whole set: that of the first primary with the worst one.
+pub(super) fn summary(set: &MeasuredSet<'_>, primaries: &[PrimaryFailover]) -> Verdict {
+    if set.nodes[0].endpoint.kind == NodeKind::Memcached {
+        return Verdict::new(Answer::No, "memcached has no replicas");
+    }
+    if set.nodes[0].is_managed() {
+        return Verdict::new(Answer::Unknown, "the service decides that");
+    }
+    let Some(worst) = primaries.iter().rev().max_by_key(|primary| primary.verdict.answer) else {
+        return Verdict::new(Answer::Unknown, "no working primary was read");
+    };
+    let answer = worst.verdict.answer;
+    let total = set.primaries().len();
+    let count = primaries.iter().filter(|primary| primary.verdict.answer == answer).count();
+    match answer {
+        _ if total == 1 => worst.verdict.clone(),
+        Answer::Yes if count < total => Verdict::new(Answer::Unknown, "not every primary was read"),
+        Answer::Yes => {
+            let longest = primaries.iter().filter_map(|primary| primary.delay).max();
+            Verdict::new(answer, format!("each of {total} primaries{}", after(longest)))
+        }
+        _ => Verdict::new(answer, format!("for {count} of {total} primaries: {}", worst.verdict.reason)),
+    }
+}
+
+/// What a set is meant to have, as its spec or its own layout shows.
+#[derive(PartialEq, Eq)]
+enum Design {
+    Alone,
+    /// Replicas, for reads or a manual failover.
+    Replicas,
+    Failover,
+}
+
+fn design(set: &MeasuredSet<'_>, primary: &MeasuredNode<'_>) -> Design {
+    let mut views = set.nodes.iter().filter_map(|node| node.observed()?.cluster_nodes());
+    let is_cluster_with_replicas = views.any(|view| view.all().iter().any(|line| line.primary_id.is_some()));
+    let Some(deployment) = primary.deployment() else {
+        return if is_cluster_with_replicas || !set.sentinel_views.is_empty() {
+            Design::Failover
+        } else if set.should_have_one_primary() && set.observed.acting_primaries().count() == 1 {
+            Design::Replicas
+        } else {
+            Design::Alone
+        };
+    };
+    let has_replicas = deployment.has_replicas() || is_cluster_with_replicas;
+    let is_automatic =
+        matches!(deployment.topology, Topology::Sentinel { .. }) || deployment.in_cluster() && has_replicas;
+    let survives_nothing =
+        deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing);
+    if is_automatic && !survives_nothing {
+        Design::Failover
+    } else if has_replicas {
+        Design::Replicas
+    } else {
+        Design::Alone
+    }
+}
+
+fn findings(set: &MeasuredSet<'_>, primary: &MeasuredNode<'_>, failover: &Failover) -> Vec<Diagnostic> {
+    let design = design(set, primary);
+    let mut findings = Vec::new();
+    for doubt in [&failover.election, &failover.takeover].into_iter().filter_map(|step| step.as_ref().err()) {
+        let Some(obstacle) = doubt.obstacle() else { continue };
+        let lacks_replica = obstacle.kind == ObstacleKind::NoReplica && doubt.is_certain();
+        if design == Design::Failover || design == Design::Replicas && lacks_replica {
+            let verb = if matches!(doubt, Doubt::No(_)) { "would" } else { "may" };
+            let title = format!("if it fails, the failover {verb} not complete: {}", obstacle.reason);
+            let rule = obstacle.kind.rule().unwrap_or(BROKEN_FAILOVER);
+            findings.push(primary.diagnostic(rule, title).help(help(set, obstacle)));
+        }
+    }
+    findings
+}
+
+/// The name that sentinels have for this set, if others have it for another one.
+fn name_in_other_set<'a>(set: &MeasuredSet<'a>) -> Option<&'a str> {
+    let name = set.sentinel_views.first()?.master_name;
+    let monitoring = set.all.iter().filter_map(|node| node.observed()?.monitor(name));
+    (monitoring.count() > set.sentinel_views.len()).then_some(name)
+}
+
+/// Adds a command to the help about a setting, unless a spec has the last word on that.
+fn help(set: &MeasuredSet<'_>, obstacle: &Obstacle) -> Help {
+    let node = &set.all[obstacle.node];
+    if matches!(obstacle.kind, ObstacleKind::TooFewVotes { needed, total, .. } if needed > total)
+        && let Some(name) = name_in_other_set(set)
+    {
+        return format!(
+            "other sentinels name another primary for `{name}`: if they are one set, both take writes"
+        )
+        .into();
+    }
+    if obstacle.kind != ObstacleKind::NeverPromoted || node.spec_node.is_some() {
+        return obstacle.help.clone();
+    }
+    let is_in_cluster = node.observed().is_some_and(|observed| observed.is_cluster_enabled);
+    let [name, value] =
+        if is_in_cluster { [CLUSTER_REPLICA_NO_FAILOVER, "no"] } else { [REPLICA_PRIORITY, "100"] };
+    let text = format!("{}, also in its file", obstacle.help.text);
+    Help::with_commands(text, node.command(&["CONFIG", "SET", name, value]))
+}

@@ -1,0 +1,343 @@
+//! Whether replicas, sentinels and clients could log in to a running server, and do their work there.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Help, quoted_list};
+use cachewright_lint::failover::{
+    Condition, Doubt, Obstacle, ObstacleKind, PeerCommand, PeerTask, all, whichever,
+};
+use cachewright_live::RequestError;
+use cachewright_model::users::{Account, AclSelector, DEFAULT_USER, UserDifference, Users, compare_users};
+use cachewright_model::{ConfigValue, ReadConfig, SettingKey};
+use cachewright_servers::catalog::acl::CatalogCommand;
+use cachewright_servers::catalog::sentinel;
+use cachewright_servers::names::{MASTERAUTH, MASTERUSER, MIN_REPLICAS_TO_WRITE, SENTINEL_USER};
+use cachewright_servers::text::acl::AclRule;
+
+use crate::{MeasuredNode, MeasuredSet};
+
+fn users<'n>(server: &'n MeasuredNode<'_>) -> Result<&'n Users, Doubt> {
+    let users = server.last_reading.state.config().ok().map(|config| &config.users);
+    let is_complete =
+        |users: &&Users| users.incomplete_reason().is_none() && users.iter().all(|(_, user)| user.is_ok());
+    users
+        .filter(is_complete)
+        .ok_or_else(|| Doubt::Unseen(format!("the users of {} could not be read", server.full_name())))
+}
+
+/// Whether a user can log in, and run a command of this category on some key.
+fn works_with_keys(account: &Account, category: &str) -> bool {
+    account.can_log_in()
+        && account.permissions.all_selectors().any(|selector| {
+            let has_keys = selector.all_keys
+                || selector.keys.iter().any(|(_, can_write, _)| *can_write || category == "read");
+            let mut facts = selector.commands().filter_map(|command| command.revisions.last());
+            has_keys && facts.any(|facts| facts.categories.contains(&category))
+        })
+}
+
+fn is_client(account: &Account) -> bool {
+    works_with_keys(account, "read") || works_with_keys(account, "write")
+}
+
+/// Whether any user may write. True if the users are unknown.
+pub(crate) fn has_writers(server: &MeasuredNode<'_>) -> bool {
+    let Ok(users) = users(server) else { return true };
+    users.iter().any(|(_, account)| account.is_ok_and(|account| works_with_keys(account, "write")))
+}
+
+/// Whether each user that works with keys on `primary` could go on at `successor`.
+pub(super) fn clients_log_in(
+    set: &MeasuredSet<'_>,
+    successor: &MeasuredNode<'_>,
+    primary: &MeasuredNode<'_>,
+) -> Condition {
+    let obstacle = |user: &str, problem: &str| {
+        let reason = format!("{} would take over, but the user `{user}` {problem}", successor.full_name());
+        let help =
+            "give all servers the same users, because they are not replicated; `drift` shows the differences";
+        set.obstacle(successor, reason, help)
+    };
+    all(compare_users(users(primary)?, users(successor)?).into_iter().map(|difference| match difference {
+        UserDifference::Removed { name, old } if is_client(old) => {
+            Err(obstacle(name, "does not exist there").certain())
+        }
+        UserDifference::Changed { name, old, new, access } if is_client(old) => {
+            let has_same_password = old.passwords.iter().any(|password| new.passwords.contains(password));
+            if !new.can_log_in() {
+                Err(obstacle(name, "cannot log in there").certain())
+            } else if !new.permissions.nopass && !has_same_password {
+                Err(obstacle(name, "has another password there").certain())
+            } else if works_with_keys(old, "write") && !works_with_keys(new, "write") {
+                Err(obstacle(name, "may not write there").certain())
+            } else if let Some(command) = lost_data_command(old, new) {
+                Err(obstacle(name, &format!("may not run `{command}` there")).possible())
+            } else if access.lost.iter().any(|rule| !is_about_commands(rule)) {
+                Err(obstacle(name, "may use fewer keys or channels there").possible())
+            } else if !new.permissions.nopass && !access.removed_passwords.is_empty() {
+                Err(obstacle(name, "has fewer passwords there").possible())
+            } else if name == DEFAULT_USER && access.nopass == Some(true) {
+                // `AUTH` without a user name is an error then.
+                Err(obstacle(name, "has no password there, and refuses clients that send one").possible())
+            } else {
+                Ok(())
+            }
+        }
+        _ => Ok(()),
+    }))
+}
+
+/// A command that applications work with, and that only `old` may run. Admin commands do not decide on a failover.
+fn lost_data_command(old: &Account, new: &Account) -> Option<&'static str> {
+    const CATEGORIES: [&str; 5] = ["read", "write", "scripting", "transaction", "pubsub"];
+    let commands = |account: &Account| -> BTreeSet<&'static str> {
+        let allowed = account.permissions.all_selectors().flat_map(AclSelector::commands);
+        let is_about_data = |command: &&CatalogCommand| {
+            let facts = command.revisions.last();
+            facts.is_some_and(|facts| CATEGORIES.iter().any(|category| facts.categories.contains(category)))
+        };
+        allowed.filter(is_about_data).map(|command| command.name).collect()
+    };
+    commands(old).difference(&commands(new)).next().copied()
+}
+
+fn is_about_commands(rule: &AclRule) -> bool {
+    matches!(rule, AclRule::AllCommands | AclRule::Category { .. } | AclRule::Command { .. })
+}
+
+/// `syncWithMaster` in replication.c.
+pub(super) fn replica_logs_in(
+    set: &MeasuredSet<'_>,
+    replica: &MeasuredNode<'_>,
+    source: &MeasuredNode<'_>,
+) -> Condition {
+    let config = replica.settings()?;
+    let secret = config.setting(MASTERAUTH).value;
+    if matches!(secret, ConfigValue::Unknown(_)) {
+        return Err(Doubt::Unseen(format!("the `masterauth` of {} could not be read", replica.full_name())));
+    }
+    let named_user = secret.password().and(config.text(MASTERUSER));
+    let name = named_user.as_deref().unwrap_or(DEFAULT_USER);
+    let refusal = |problem: String| {
+        let help = "give all servers of the set the same users, `masteruser` and `masterauth`";
+        Err(Obstacle::new(set.index_of(replica), ObstacleKind::PeerLogin, problem, help).certain())
+    };
+    let server = source.full_name();
+    let account = users(source)?.get(name).filter(|account| account.can_log_in());
+    let account = match (account, secret.password()) {
+        (Some(account), None) if account.is_open() => account,
+        (_, None) => return refusal("it has no `masterauth`".to_owned()),
+        (None, Some(_)) => return refusal(format!("its user `{name}` is missing or disabled on {server}")),
+        (Some(account), Some(_)) if account.is_open() && named_user.is_none() => {
+            return refusal(format!("it has a `masterauth`, but {server} has no password"));
+        }
+        (Some(account), Some(password)) if account.is_open() || account.has_password(password) => account,
+        (Some(_), Some(_)) => return refusal(format!("{server} does not accept its `masterauth`")),
+    };
+    let mut denied = PeerTask::Replicate.denied_commands(&account.permissions);
+    // Without `PSYNC`, it falls back to `SYNC`. It then sends no acknowledgements, which only `min-replicas-to-write` needs.
+    if account.permissions.allows("sync", None)
+        && source.settings()?.number_as(MIN_REPLICAS_TO_WRITE) == Some(0u64)
+    {
+        denied.retain(|command| command.name != "psync");
+    }
+    // Without `REPLCONF`, it gets the data, but its link keeps breaking.
+    let gets_no_data =
+        !account.permissions.allows("psync", None) && !account.permissions.allows("sync", None);
+    let permitted = lacks_none(set, source, name, &denied)
+        .map_err(|doubt| if gets_no_data { doubt } else { doubt.uncertain() });
+    all([permitted, has_commands(set, source, PeerTask::Replicate)])
+}
+
+/// Whether the sentinels of the set may do something on one of its servers.
+pub(super) fn sentinels_may(set: &MeasuredSet<'_>, server: &MeasuredNode<'_>, task: PeerTask) -> Condition {
+    let permitted = users(server).and_then(|users| {
+        let as_user = |name: &str| {
+            let Some(account) = users.get(name).filter(|account| account.can_log_in()) else {
+                // A connection that is open stays logged in, until the failover closes it.
+                let reason =
+                    format!("the sentinels' user `{name}` is missing or disabled on {}", server.full_name());
+                let help = "give all servers of the set the same users";
+                return Err(
+                    Obstacle::new(set.index_of(server), ObstacleKind::PeerLogin, reason, help).possible()
+                );
+            };
+            all([
+                lacks_none(set, server, name, &task.denied_commands(&account.permissions)),
+                has_password_of_peers(set, server, name, account),
+            ])
+        };
+        let known = sentinel_users(set, server);
+        if !known.is_empty() {
+            return whichever(known.into_iter().map(as_user));
+        }
+        // The sentinels are logged in as one of those who may do what they do all the time.
+        let is_possible = |account: &Account| {
+            account.can_log_in() && PeerTask::Monitor.denied_commands(&account.permissions).is_empty()
+        };
+        let possible: Vec<&str> = users
+            .iter()
+            .filter(|(_, account)| account.is_ok_and(is_possible))
+            .map(|(name, _)| name)
+            .collect();
+        let outcomes: Vec<Condition> = possible.into_iter().map(as_user).collect();
+        if outcomes.iter().any(Result::is_ok) && outcomes.iter().any(Result::is_err) {
+            return Err(Doubt::Unseen(
+                "the user of the sentinels could not be read, which needs `+client|list`".to_owned(),
+            ));
+        }
+        whichever(outcomes)
+    });
+    all([permitted, has_commands(set, server, task)])
+}
+
+/// Whom the sentinels are seen to log in as: on this server, else on another one, else in the spec.
+fn sentinel_users<'s>(set: &'s MeasuredSet<'_>, server: &'s MeasuredNode<'_>) -> BTreeSet<&'s str> {
+    let seen_on = |node: &'s MeasuredNode<'_>| node.peer_access.sentinel_users.iter().map(String::as_str);
+    let mut users: BTreeSet<&str> = seen_on(server).collect();
+    if users.is_empty() {
+        users.extend(set.nodes.iter().flat_map(seen_on));
+    }
+    if users.is_empty() {
+        let logins =
+            set.sentinel_views.iter().filter_map(|view| view.sentinel.spec_node?.deployment.auth.as_ref());
+        users
+            .extend(logins.map(|login| login.user.as_ref().map_or(DEFAULT_USER, |user| user.value.as_str())));
+    }
+    users
+}
+
+/// A sentinel has one password for all servers of a set, and reconnects to each of them in a failover.
+fn has_password_of_peers(
+    set: &MeasuredSet<'_>,
+    server: &MeasuredNode<'_>,
+    name: &str,
+    account: &Account,
+) -> Condition {
+    let differs = |other: &&MeasuredNode<'_>| {
+        let theirs = users(other).ok().and_then(|users| users.get(name));
+        theirs.is_some_and(|theirs| {
+            !account.passwords.iter().any(|password| theirs.passwords.contains(password))
+        })
+    };
+    let Some(other) = set.nodes.iter().find(differs) else { return Ok(()) };
+    if account.permissions.nopass {
+        return Ok(());
+    }
+    let reason = format!(
+        "the sentinels' user `{name}` has different passwords on {} and {}",
+        server.full_name(),
+        other.full_name()
+    );
+    Err(Obstacle::new(
+        set.index_of(server),
+        ObstacleKind::PeerLogin,
+        reason,
+        "give all servers of the set the same users",
+    )
+    .possible())
+}
+
+fn lacks_none(
+    set: &MeasuredSet<'_>,
+    server: &MeasuredNode<'_>,
+    user: &str,
+    denied: &[PeerCommand],
+) -> Condition {
+    if denied.is_empty() {
+        return Ok(());
+    }
+    let rules: Vec<String> = denied.iter().map(PeerCommand::acl_rule).collect();
+    let rules: Vec<&str> = rules.iter().map(String::as_str).collect();
+    let reason =
+        format!("on {}, the user `{user}` of its peers lacks {}", server.full_name(), quoted_list(&rules));
+    let lacks_them = |account: &Account| {
+        denied.iter().any(|command| !account.permissions.allows(command.name, command.sub))
+    };
+    let accounts = set.nodes.iter().filter_map(|node| Some((node, users(node).ok()?.get(user)?)));
+    let affected: Vec<_> = accounts.filter(|(_, account)| lacks_them(account)).collect();
+    // These commands control a server, so they must not go to a user that is open, or that applications share.
+    let help = if affected.iter().any(|(_, account)| account.is_open() || is_client(account)) {
+        Help::from("give the peers a user of their own; see `cachewright explain peers-lack-rights`")
+    } else {
+        let arguments = [&["ACL", "SETUSER", user], rules.as_slice()].concat();
+        Help::with_commands(
+            "allow that, also in the files",
+            affected.iter().filter_map(|(node, _)| node.command(&arguments)),
+        )
+    };
+    Err(Obstacle::new(set.index_of(server), ObstacleKind::PeerPermission, reason, help).certain())
+}
+
+/// No server shows its `rename-command` lines, but it shows which commands it lacks.
+fn has_commands(set: &MeasuredSet<'_>, server: &MeasuredNode<'_>, task: PeerTask) -> Condition {
+    // A spec shows both the new names and whether the sentinels know them, and `check` judges that.
+    if server.spec_node.is_some() {
+        return Ok(());
+    }
+    let mut missing: BTreeSet<&str> = server.peer_access.missing_commands.iter().flatten().copied().collect();
+    if server
+        .server()
+        .and_then(|state| state.settings_error.as_ref())
+        .is_some_and(RequestError::is_unknown_command)
+    {
+        missing.insert("config");
+    }
+    let missing: Vec<String> =
+        missing.into_iter().filter(|name| task.sends(name)).map(str::to_uppercase).collect();
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let commands = quoted_list(&missing.iter().map(String::as_str).collect::<Vec<_>>());
+    let reason = format!("{} has renamed or disabled {commands}", server.full_name());
+    let (reason, help) = match task {
+        PeerTask::Replicate => {
+            (format!("{reason}, which replicas send"), "keep the name, and restrict the command with ACLs")
+        }
+        _ => (
+            format!("{reason}, which fails unless its sentinels know the new name"),
+            "sentinels do not show that: look for `sentinel rename-command` in their files. If they have it, pass `--allow renamed-for-peers`",
+        ),
+    };
+    Err(Obstacle::new(set.index_of(server), ObstacleKind::RenamedCommand, reason, help).possible())
+}
+
+/// Whether `voter` lets the sentinel `candidate` ask for its vote. That it is logged in shows in the replies to its pings.
+pub(super) fn sentinel_may_ask(
+    set: &MeasuredSet<'_>,
+    candidate: &MeasuredNode<'_>,
+    voter: &MeasuredNode<'_>,
+) -> Condition {
+    const SUBCOMMAND: &str = "is-master-down-by-addr";
+    let config = candidate.settings()?;
+    let target = voter.settings()?.target;
+    if sentinel::behaviour(target, target.versions.last).is_some_and(|behaviour| !behaviour.users) {
+        return Ok(());
+    }
+    let named = config.get(&SettingKey::sentinel(&config.target, SENTINEL_USER, None)).value.words().concat();
+    let users = users(voter)?;
+    // After a failed login, it goes on as the default user.
+    let name = if users.get(&named).is_some() { named.as_str() } else { DEFAULT_USER };
+    // The catalog lacks the commands of sentinels, so this reads the rules themselves. The last one that applies wins.
+    let is_allowed = |rule: &AclRule| match rule {
+        AclRule::AllCommands => Some(true),
+        AclRule::NoCommands => Some(false),
+        AclRule::Category { allow, name } if ["admin", "dangerous", "slow"].contains(&name.as_str()) => {
+            Some(*allow)
+        }
+        AclRule::Command { allow, name, sub } if name == "sentinel" => sub
+            .as_deref()
+            .is_none_or(|sub| sub == SUBCOMMAND || sub == "is-primary-down-by-addr")
+            .then_some(*allow),
+        _ => None,
+    };
+    if users.get(name).and_then(|account| account.rules.iter().rev().find_map(is_allowed)) == Some(true) {
+        return Ok(());
+    }
+    let reason = format!(
+        "on {}, the user `{name}` of the other sentinels lacks `+sentinel|{SUBCOMMAND}`",
+        voter.full_name()
+    );
+    let help = "allow that to the user that the sentinels log in as, on each sentinel";
+    Err(Obstacle::new(set.index_of(voter), ObstacleKind::PeerPermission, reason, help).certain())
+}

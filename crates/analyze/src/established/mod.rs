@@ -1,0 +1,107 @@
+//! What the measurements establish about a set. That no rule has fired says little, so each report ends with these
+//! answers.
+
+mod access;
+mod addresses;
+mod evidence;
+mod failover;
+mod logins;
+mod restart;
+mod writes;
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_diagnostic::output::messages::list_nodes;
+use cachewright_lint::failover::{Condition, Doubt};
+use cachewright_model::NodeKind;
+
+pub(crate) use self::access::Access;
+pub(crate) use self::addresses::clients_find;
+pub(crate) use self::failover::PrimaryFailover;
+pub(crate) use self::logins::has_writers;
+pub(crate) use self::restart::Durability;
+use crate::{MeasuredNode, MeasuredSet};
+
+#[derive(Debug)]
+pub(crate) struct Established {
+    /// `None` for sentinels, which have no data.
+    pub(crate) data: Option<DataAnswers>,
+    pub(crate) access: Access,
+    /// What could not be seen, and may change an answer.
+    pub(crate) unseen: Vec<String>,
+}
+
+#[derive(Debug)]
+pub(crate) struct DataAnswers {
+    pub(crate) takes_writes: Verdict,
+    /// The worst of `primaries`.
+    pub(crate) fails_over: Verdict,
+    pub(crate) primaries: Vec<PrimaryFailover>,
+    pub(crate) restart_keeps: Durability,
+}
+
+/// The answer to a question, in a report.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Verdict {
+    pub(crate) answer: Answer,
+    /// The reason for a no, what could not be seen, or details of a yes. May be empty for a yes.
+    pub(crate) reason: String,
+}
+
+/// From best to worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+pub(crate) enum Answer {
+    Yes,
+    Unknown,
+    No,
+}
+
+impl Verdict {
+    fn new(answer: Answer, reason: impl Into<String>) -> Self {
+        Verdict { answer, reason: reason.into() }
+    }
+
+    /// `details` is for a yes.
+    fn from_condition(condition: &Condition, details: String) -> Self {
+        match condition {
+            Ok(()) => Verdict::new(Answer::Yes, details),
+            Err(doubt @ Doubt::No(_)) => Verdict::new(Answer::No, doubt.reason()),
+            Err(doubt) => Verdict::new(Answer::Unknown, doubt.reason()),
+        }
+    }
+}
+
+impl Established {
+    /// `findings` has those of each node of the set, whether or not `[lints]` allows them.
+    pub(crate) fn new(set: &MeasuredSet<'_>, findings: &[Vec<Diagnostic>]) -> Self {
+        let kind = set.nodes[0].endpoint.kind;
+        let data = (kind != NodeKind::Sentinel).then(|| {
+            let primaries = failover::answers(set);
+            DataAnswers {
+                takes_writes: writes::answer(set, findings),
+                fails_over: failover::summary(set, &primaries),
+                primaries,
+                restart_keeps: restart::answer(set),
+            }
+        });
+        Established { data, access: access::answer(set), unseen: unseen(set) }
+    }
+}
+
+fn unseen(set: &MeasuredSet<'_>) -> Vec<String> {
+    let mut unseen = Vec::new();
+    let unread: Vec<String> =
+        set.nodes.iter().filter(|node| node.error().is_some()).map(MeasuredNode::full_name).collect();
+    if !unread.is_empty() {
+        unseen.push(list_nodes(&unread));
+    }
+    if set.nodes[0].spec_node.is_some_and(|declared| declared.deployment.nodes.len() > set.nodes.len()) {
+        unseen.push("the nodes that were not selected".to_owned());
+    }
+    if !set.sentinel_views.is_empty() {
+        // A connection that is open stays logged in, so an outdated password only shows in a failover.
+        unseen.push("the password that its sentinels would send on a new connection".to_owned());
+    }
+    unseen.push("files, logs and hosts".to_owned());
+    unseen
+}

@@ -1,0 +1,107 @@
+//! What a restart of a set's primaries would keep. Their replicas copy whatever they come back with.
+
+use cachewright_diagnostic::pluralize;
+use cachewright_model::ReadConfig;
+use cachewright_servers::names::{APPENDFSYNC, MEMORY_FILE, PRELOAD_FILE, SHUTDOWN_ON_SIGTERM};
+
+use crate::{MeasuredNode, MeasuredSet};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Durability {
+    pub(crate) kept: Kept,
+    pub(crate) reason: String,
+}
+
+/// From best to worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+pub(crate) enum Kept {
+    /// All writes that have reached the append-only file, also if the process is killed.
+    Everything,
+    /// All writes after a clean stop, and the last snapshot after a crash.
+    Snapshot,
+    Unknown,
+    /// No recent writes. It may load an old file.
+    Nothing,
+}
+
+/// The answer for the primary that would keep the least.
+pub(super) fn answer(set: &MeasuredSet<'_>) -> Durability {
+    let primaries = set.primaries();
+    let answers: Vec<Durability> = primaries.iter().map(|primary| of_primary(primary)).collect();
+    let Some((primary, worst)) = primaries.iter().zip(&answers).rev().max_by_key(|(_, answer)| answer.kept)
+    else {
+        return durability(Kept::Unknown, "no primary was read");
+    };
+    if answers.iter().all(|answer| answer.kept == worst.kept) && worst.kept == Kept::Snapshot {
+        return snapshot(primaries.iter().map(|primary| unsaved_changes(primary)).sum());
+    }
+    if answers.iter().all(|answer| answer == worst) {
+        return worst.clone();
+    }
+    durability(worst.kept, format!("on {}, {}", primary.full_name(), worst.reason))
+}
+
+fn of_primary(primary: &MeasuredNode<'_>) -> Durability {
+    let (Ok(config), Some(observed)) = (primary.last_reading.state.config(), primary.observed()) else {
+        return durability(Kept::Unknown, "the server could not be checked");
+    };
+    if primary.is_memcached() {
+        return match config.text(MEMORY_FILE) {
+            Some(_) => durability(Kept::Unknown, "`memory-file` only helps after a stop with SIGUSR1"),
+            None => durability(Kept::Nothing, "memcached does not save its items"),
+        };
+    }
+    if primary.is_managed() {
+        return durability(Kept::Unknown, "the service decides that");
+    }
+    if config.text(PRELOAD_FILE).is_some() {
+        return durability(Kept::Nothing, "`preload-file` replaces what the server has saved");
+    }
+    let persistence = observed.persistence;
+    if persistence.is_aof_enabled {
+        // The first rewrite creates the file, and `INFO` does not show whether this is the first.
+        if persistence.has_failed_aof_write || persistence.has_failed_aof_rewrite {
+            return durability(Kept::Unknown, "the append-only file could not be written");
+        }
+        let loss = match config.enum_value(APPENDFSYNC) {
+            Some("always") => "",
+            // While the disk is busy with the last fsync, the server puts off the next write, too.
+            Some("everysec") => "; a crash can lose a second or two",
+            _ => "; a power failure loses what the kernel has not written yet",
+        };
+        return durability(Kept::Everything, format!("it is in an append-only file{loss}"));
+    }
+    if config.saves_snapshots().is_none() {
+        return durability(Kept::Unknown, "the settings could not be read");
+    }
+    if config.saves_data() || config.has_flag(SHUTDOWN_ON_SIGTERM, "save") {
+        if persistence.has_failed_snapshot {
+            return durability(Kept::Unknown, "the last snapshot failed");
+        }
+        return snapshot(unsaved_changes(primary));
+    }
+    if config.saves_snapshots() == Some(true) {
+        return durability(
+            Kept::Nothing,
+            "with `shutdown-on-sigterm nosave`, only the last snapshot is left",
+        );
+    }
+    durability(Kept::Nothing, "there is no append-only file, and no `save` point")
+}
+
+fn unsaved_changes(primary: &MeasuredNode<'_>) -> u64 {
+    primary
+        .observed()
+        .and_then(|observed| observed.counters.integer("rdb_changes_since_last_save"))
+        .unwrap_or(0)
+}
+
+fn snapshot(unsaved: u64) -> Durability {
+    let changes = pluralize(usize::try_from(unsaved).unwrap_or(usize::MAX), "change");
+    durability(Kept::Snapshot, format!("a clean stop saves everything; a crash now would lose {changes}"))
+}
+
+fn durability(kept: Kept, reason: impl Into<String>) -> Durability {
+    Durability { kept, reason: reason.into() }
+}

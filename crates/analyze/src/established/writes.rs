@@ -1,0 +1,78 @@
+//! Does a set take writes? The reasons against it are the findings of the rules about availability.
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_lint::failover::{Condition, whichever};
+
+use super::{Answer, Verdict, clients_find};
+use crate::rules::{WriteEffect, effect_on_writes};
+use crate::{MeasuredNode, MeasuredSet};
+
+/// `findings` has those of each node of the set.
+pub(super) fn answer(set: &MeasuredSet<'_>, findings: &[Vec<Diagnostic>]) -> Verdict {
+    let primaries = set.primaries();
+    let mut verdicts = Vec::new();
+    for (node, findings) in set.nodes.iter().zip(findings) {
+        let is_primary = primaries.iter().any(|primary| primary.name == node.name);
+        for finding in findings {
+            let answer = match effect_on_writes(finding.rule) {
+                Some(WriteEffect::StopsSet) => Answer::No,
+                Some(WriteEffect::StopsServer) if is_primary => Answer::No,
+                Some(WriteEffect::MayFail) => Answer::Unknown,
+                Some(WriteEffect::StopsServer) | None => continue,
+            };
+            verdicts.push(Verdict::new(answer, format!("{}: {}", node.full_name(), finding.title)));
+        }
+    }
+    for primary in &primaries {
+        verdicts.extend(unseen(primary).map(|reason| Verdict::new(Answer::Unknown, reason)));
+        verdicts.push(Verdict::from_condition(&clients_find(set, primary), String::new()));
+    }
+    verdicts.extend(missing_primaries(set, &primaries));
+    verdicts.push(Verdict::from_condition(&sentinels_name_a_primary(set), String::new()));
+    // The first of the worst.
+    verdicts.into_iter().rev().max_by_key(|verdict| verdict.answer).unwrap_or(Verdict::new(Answer::Yes, ""))
+}
+
+fn unseen(primary: &MeasuredNode<'_>) -> Option<String> {
+    let name = primary.full_name();
+    if primary.error().is_some() {
+        return Some(format!("{name} could not be checked"));
+    }
+    // Its service decides who gets in, and INFO has what else would stop writes.
+    let state = primary.server().filter(|state| !primary.is_managed() || state.settings_error.is_none())?;
+    if state.settings_error.is_some() {
+        return Some(format!("the settings of {name} could not be read"));
+    }
+    state.config.users.incomplete_reason().map(|_| format!("the users of {name} could not be read"))
+}
+
+fn missing_primaries(set: &MeasuredSet<'_>, primaries: &[&MeasuredNode<'_>]) -> Option<Verdict> {
+    if set.nodes.iter().all(MeasuredNode::is_outside_cluster) {
+        return Some(Verdict::new(Answer::No, "no node has any slots"));
+    }
+    let views = set.nodes.iter().filter_map(|node| node.observed()?.cluster_nodes());
+    let owners =
+        views.map(|view| view.all().iter().filter(|listed| !listed.slots.0.is_empty()).count()).max();
+    let is_missing = primaries.len() < owners.unwrap_or(1) && !set.nodes[0].is_managed();
+    is_missing.then(|| Verdict::new(Answer::Unknown, "not every primary was read"))
+}
+
+/// Clients write to the server that a sentinel names.
+fn sentinels_name_a_primary(set: &MeasuredSet<'_>) -> Condition {
+    let outcomes = set.sentinel_views.iter().map(|view| {
+        let Some(named) = set.known_as(view.sentinel, &view.monitored.primary) else { return Ok(()) };
+        let [sentinel, server] = [view.sentinel, named].map(MeasuredNode::full_name);
+        if named.is_replica() {
+            let reason = format!("the sentinel {sentinel} sends clients to {server}, which is a replica");
+            return Err(set.obstacle(named, reason, "").certain());
+        }
+        // Some client libraries refuse a primary with this flag.
+        if view.monitored.primary.is_down {
+            return Err(set
+                .obstacle(named, format!("the sentinel {sentinel} considers {server} down"), "")
+                .possible());
+        }
+        Ok(())
+    });
+    whichever(outcomes)
+}

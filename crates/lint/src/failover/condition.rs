@@ -1,0 +1,196 @@
+//! The conditions of a failover, each of which holds, fails or is not known, and how they combine.
+
+use cachewright_diagnostic::{Help, Rule};
+
+pub type Condition = Result<(), Doubt>;
+
+/// Why a condition is not known to hold.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Doubt {
+    /// It does not hold.
+    No(Box<Obstacle>),
+    /// It depends on chance, such as which replica wins, or on something that no reading shows.
+    Maybe(Box<Obstacle>),
+    /// Nothing speaks against it, but this could not be seen.
+    Unseen(String),
+}
+
+/// What stands in the way of a failover.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Obstacle {
+    /// The node that it is about, as the [`Evidence`](super::Evidence) numbers them.
+    pub node: usize,
+    pub kind: ObstacleKind,
+    /// A clause that names its nodes, and completes "It would not fail over: …".
+    pub reason: String,
+    pub help: Help,
+}
+
+/// Decides which rule reports an obstacle.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ObstacleKind {
+    /// Nothing is set up to start a failover.
+    Manual,
+    /// Too few sentinels or primaries would agree. `total` includes those that are down.
+    TooFewVotes { needed: usize, available: usize, total: usize },
+    /// No replica runs, is known and has the data.
+    NoReplica,
+    /// A setting rules the replica out.
+    NeverPromoted,
+    /// The new primary would not meet its `min-replicas-to-write`.
+    TooFewReplicas { required: usize, available: usize },
+    /// A server refuses the login of a peer.
+    PeerLogin,
+    /// The user of a peer lacks a permission.
+    PeerPermission,
+    /// A command that a peer sends was renamed.
+    RenamedCommand,
+    /// A replica would be promoted, but the set would not work then.
+    Broken,
+}
+
+/// A rule that reports some kinds of obstacles. It registers this in its own file.
+pub struct ObstacleRule {
+    pub rule: &'static Rule,
+    pub covers: fn(ObstacleKind) -> bool,
+}
+
+inventory::collect!(ObstacleRule);
+
+impl ObstacleKind {
+    /// `None` unless a rule has claimed this kind.
+    pub fn rule(self) -> Option<&'static Rule> {
+        inventory::iter::<ObstacleRule>().find(|entry| (entry.covers)(self)).map(|entry| entry.rule)
+    }
+}
+
+impl Obstacle {
+    pub fn new(node: usize, kind: ObstacleKind, reason: impl Into<String>, help: impl Into<Help>) -> Self {
+        Obstacle { node, kind, reason: reason.into(), help: help.into() }
+    }
+
+    pub fn certain(self) -> Doubt {
+        Doubt::No(Box::new(self))
+    }
+
+    pub fn possible(self) -> Doubt {
+        Doubt::Maybe(Box::new(self))
+    }
+}
+
+impl Doubt {
+    pub fn is_certain(&self) -> bool {
+        matches!(self, Doubt::No(_))
+    }
+
+    pub fn obstacle(&self) -> Option<&Obstacle> {
+        match self {
+            Doubt::No(obstacle) | Doubt::Maybe(obstacle) => Some(obstacle),
+            Doubt::Unseen(_) => None,
+        }
+    }
+
+    pub fn reason(&self) -> &str {
+        match self {
+            Doubt::No(obstacle) | Doubt::Maybe(obstacle) => &obstacle.reason,
+            Doubt::Unseen(reason) => reason,
+        }
+    }
+
+    /// Higher is worse.
+    pub fn severity(&self) -> u8 {
+        match self {
+            Doubt::Unseen(_) => 0,
+            Doubt::Maybe(_) => 1,
+            Doubt::No(_) => 2,
+        }
+    }
+
+    /// The same doubt, about something that need not happen.
+    #[must_use]
+    pub fn uncertain(self) -> Self {
+        match self {
+            Doubt::No(obstacle) => Doubt::Maybe(obstacle),
+            other => other,
+        }
+    }
+
+    #[must_use]
+    pub(super) fn map_obstacle(mut self, change: impl FnOnce(&mut Obstacle)) -> Self {
+        if let Doubt::No(obstacle) | Doubt::Maybe(obstacle) = &mut self {
+            change(obstacle);
+        }
+        self
+    }
+}
+
+/// Holds if each condition does. Otherwise it has the first of the worst doubts.
+pub fn all(conditions: impl IntoIterator<Item = Condition>) -> Condition {
+    let mut worst: Option<Doubt> = None;
+    for doubt in conditions.into_iter().filter_map(Result::err) {
+        if doubt.is_certain() {
+            return Err(doubt);
+        }
+        if worst.as_ref().is_none_or(|worst| doubt.severity() > worst.severity()) {
+            worst = Some(doubt);
+        }
+    }
+    worst.map_or(Ok(()), Err)
+}
+
+/// Holds if one of the conditions does. Otherwise it has the first of the mildest doubts. Holds if there are none.
+pub fn any(conditions: impl IntoIterator<Item = Condition>) -> Condition {
+    let mut doubts = Vec::new();
+    for condition in conditions {
+        match condition {
+            Ok(()) => return Ok(()),
+            Err(doubt) => doubts.push(doubt),
+        }
+    }
+    doubts.into_iter().min_by_key(Doubt::severity).map_or(Ok(()), Err)
+}
+
+/// For outcomes of which chance picks one: it only fails for certain if each of them does.
+pub fn whichever(outcomes: impl IntoIterator<Item = Condition>) -> Condition {
+    let outcomes: Vec<Condition> = outcomes.into_iter().collect();
+    let is_certain = outcomes.iter().all(|outcome| outcome.as_ref().is_err_and(Doubt::is_certain));
+    all(outcomes).map_err(|doubt| if is_certain { doubt } else { doubt.uncertain() })
+}
+
+/// Too few of some conditions are known to hold.
+pub(super) struct Shortfall {
+    /// How many hold or may hold.
+    pub(super) available: usize,
+    /// Why one of the others does not count. `None` if there are not enough to begin with.
+    pub(super) doubt: Option<Doubt>,
+}
+
+/// Holds if `needed` of the conditions do. `describe` gives the obstacle if too few can.
+pub(super) fn at_least(
+    needed: usize,
+    conditions: impl IntoIterator<Item = Condition>,
+    describe: impl FnOnce(Shortfall) -> Obstacle,
+) -> Condition {
+    let mut holding = 0;
+    let mut doubts = Vec::new();
+    for condition in conditions {
+        // A large cluster has hundreds of voters.
+        if holding >= needed {
+            break;
+        }
+        match condition {
+            Ok(()) => holding += 1,
+            Err(doubt) => doubts.push(doubt),
+        }
+    }
+    if holding >= needed {
+        return Ok(());
+    }
+    doubts.sort_by_key(Doubt::severity);
+    // With the mildest doubts cleared, this one would be the last to count.
+    if let Some(decisive) = doubts.get(needed - holding - 1).filter(|doubt| !doubt.is_certain()) {
+        return Err(decisive.clone());
+    }
+    let open = doubts.iter().filter(|doubt| !doubt.is_certain()).count();
+    Err(describe(Shortfall { available: holding + open, doubt: doubts.into_iter().nth(open) }).certain())
+}

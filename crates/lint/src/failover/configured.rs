@@ -1,0 +1,133 @@
+//! What a spec or configuration files show about a failover: the nodes and their settings. All nodes run, except for
+//! those that a failure takes down.
+
+use cachewright_model::failover::replication_groups;
+use cachewright_model::{Deployment, Model, Node, ReadConfig, Topology};
+
+use super::{
+    Condition, Doubt, Electorate, Evidence, Failover, FailureDomain, Obstacle, ObstacleKind, Watch,
+    would_fail_over,
+};
+use crate::nodes::sentinel_set;
+
+/// A deployment as evidence. Its servers have their index in [`Deployment::nodes`], and its sentinels follow.
+pub(crate) struct ConfiguredSet<'m> {
+    deployment: &'m Deployment,
+    /// `None` also if not all of them are known.
+    sentinels: Option<&'m Deployment>,
+    /// Each initial primary, with its replicas.
+    groups: Vec<(usize, Vec<usize>)>,
+}
+
+/// A set while the hosts of a failure domain are down.
+struct Failure<'s> {
+    set: &'s ConfiguredSet<'s>,
+    domain: Option<&'s FailureDomain<'s>>,
+}
+
+impl<'m> ConfiguredSet<'m> {
+    pub(crate) fn new(model: &'m Model, deployment: &'m Deployment) -> Self {
+        let sentinels = match &deployment.topology {
+            Topology::Sentinel { monitor, .. } => sentinel_set(model, &monitor.sentinel_set),
+            _ => None,
+        };
+        ConfiguredSet { deployment, sentinels, groups: replication_groups(deployment) }
+    }
+
+    /// The initial primaries, in the order of their shards.
+    pub(crate) fn primaries(&self) -> impl Iterator<Item = usize> {
+        self.groups.iter().map(|(primary, _)| *primary)
+    }
+
+    /// What happens if `primary` dies. That can be any server, because roles change.
+    pub(crate) fn failover(&self, primary: usize) -> Failover {
+        would_fail_over(&Failure { set: self, domain: None }, primary)
+    }
+
+    /// What happens if `primary` dies together with all nodes in `domain`.
+    pub(crate) fn failover_without(&self, domain: &FailureDomain<'_>, primary: usize) -> Failover {
+        would_fail_over(&Failure { set: self, domain: Some(domain) }, primary)
+    }
+
+    /// `None` if an error in the spec has left it out.
+    fn node(&self, index: usize) -> Option<&'m Node> {
+        match index.checked_sub(self.deployment.nodes.len()) {
+            None => self.deployment.nodes.get(index),
+            Some(index) => self.sentinels?.nodes.get(index),
+        }
+    }
+
+    fn group_of(&self, server: usize) -> Option<&(usize, Vec<usize>)> {
+        self.groups.iter().find(|(primary, replicas)| *primary == server || replicas.contains(&server))
+    }
+}
+
+impl Failure<'_> {
+    fn runs(&self, index: usize) -> Condition {
+        let node = self.set.node(index).ok_or_else(|| unseen("a node"))?;
+        if self.domain.is_some_and(|domain| domain.contains(node)) {
+            let reason = format!("{} is down", self.name(index));
+            return Err(Obstacle::new(index, ObstacleKind::NoReplica, reason, "move it").certain());
+        }
+        Ok(())
+    }
+}
+
+impl Evidence for Failure<'_> {
+    fn name(&self, node: usize) -> String {
+        self.set.node(node).map_or_else(String::new, |node| format!("`{}`", node.id))
+    }
+
+    fn setting(&self, server: usize, name: &str) -> Result<u64, Doubt> {
+        let config = self.set.deployment.config_for(self.set.node(server).ok_or_else(|| unseen("a node"))?);
+        config.number_as(name).or_else(|| config.boolean(name).map(u64::from)).ok_or_else(|| unseen(name))
+    }
+
+    fn replicas(&self, primary: usize) -> Result<Vec<usize>, Doubt> {
+        let Some((first, others)) = self.set.group_of(primary) else { return Ok(Vec::new()) };
+        Ok(std::iter::once(first).chain(others).copied().filter(|server| *server != primary).collect())
+    }
+
+    fn electorate(&self, primary: usize) -> Result<Electorate, Doubt> {
+        let set = self.set;
+        match set.deployment.topology {
+            Topology::Standalone | Topology::Replicated { .. } => Ok(Electorate::Nobody),
+            Topology::Sentinel { .. } => {
+                let count = set.sentinels.map_or(0, |sentinels| sentinels.nodes.len());
+                Ok(Electorate::Sentinels((set.deployment.nodes.len()..).take(count).collect()))
+            }
+            Topology::Cluster { .. } => {
+                let own = set.group_of(primary).map(|(first, _)| *first);
+                let others = set.primaries().filter(|other| Some(*other) != own).collect();
+                Ok(Electorate::Primaries { others, total: set.groups.len(), unread: 0 })
+            }
+        }
+    }
+
+    fn watch(&self, sentinel: usize, _primary: usize) -> Result<Watch, Doubt> {
+        let (Topology::Sentinel { monitor, .. }, Some(sentinels)) =
+            (&self.set.deployment.topology, self.set.sentinels)
+        else {
+            return Err(unseen("the sentinels"));
+        };
+        self.runs(sentinel)?;
+        let quorum = usize::try_from(monitor.quorum.value).unwrap_or(usize::MAX);
+        Ok(Watch { quorum, down_after: None, known: sentinels.nodes.len(), unread: 0 })
+    }
+
+    fn notices(&self, voter: usize, _primary: usize) -> Condition {
+        self.runs(voter)
+    }
+
+    fn is_in_sync(&self, replica: usize) -> Condition {
+        self.runs(replica)
+    }
+
+    fn reaches(&self, _node: usize, peer: usize) -> Condition {
+        self.runs(peer)
+    }
+}
+
+fn unseen(what: &str) -> Doubt {
+    Doubt::Unseen(format!("{what} could not be read"))
+}

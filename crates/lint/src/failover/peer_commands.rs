@@ -1,0 +1,69 @@
+//! The commands that replicas and sentinels cannot do without, as tested on real servers.
+
+use cachewright_model::users::Permissions;
+use cachewright_servers::names::SLAVEOF;
+
+/// What a replica or a sentinel does on a server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PeerTask {
+    /// The handshake and the acknowledgements of a replica (`syncWithMaster` in replication.c).
+    Replicate,
+    /// A sentinel checks on a server, and reads its role and its replicas.
+    Monitor,
+    /// Sentinels find each other.
+    Discover,
+    /// A sentinel gives a server another role (`sentinelSendSlaveOf`).
+    Reconfigure,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PeerCommand {
+    /// In lower case.
+    pub name: &'static str,
+    pub sub: Option<&'static str>,
+}
+
+impl PeerCommand {
+    /// The ACL rule that allows it.
+    pub fn acl_rule(&self) -> String {
+        match self.sub {
+            Some(sub) => format!("+{}|{sub}", self.name),
+            None => format!("+{}", self.name),
+        }
+    }
+}
+
+impl PeerTask {
+    pub const OF_SENTINELS: [PeerTask; 3] = [PeerTask::Monitor, PeerTask::Discover, PeerTask::Reconfigure];
+
+    pub fn commands(self) -> impl Iterator<Item = PeerCommand> {
+        let commands: &[(&str, Option<&str>)] = match self {
+            PeerTask::Replicate => &[("ping", None), ("psync", None), ("replconf", None)],
+            PeerTask::Monitor => &[("info", None), ("ping", None)],
+            PeerTask::Discover => &[("publish", None), ("subscribe", None)],
+            PeerTask::Reconfigure => {
+                &[("exec", None), (SLAVEOF, None), ("client", Some("kill")), ("config", Some("rewrite"))]
+            }
+        };
+        commands.iter().map(|&(name, sub)| PeerCommand { name, sub })
+    }
+
+    /// Whether it needs a command of this name, in any case.
+    pub fn sends(self, name: &str) -> bool {
+        self.commands().any(|command| command.name.eq_ignore_ascii_case(name))
+    }
+
+    /// The commands that a user with these permissions lacks for it.
+    pub fn denied_commands(self, permissions: &Permissions) -> Vec<PeerCommand> {
+        let is_needed = |command: &PeerCommand| match self {
+            // A replica accepts NOPERM as the reply to its `PING`.
+            PeerTask::Replicate => command.name != "ping",
+            // One refused command aborts the transaction. If `MULTI` itself is refused, each command runs on its own.
+            PeerTask::Reconfigure => command.name == SLAVEOF || permissions.allows("multi", None),
+            PeerTask::Monitor | PeerTask::Discover => true,
+        };
+        self.commands()
+            .filter(|command| is_needed(command) && !permissions.allows(command.name, command.sub))
+            .collect()
+    }
+}

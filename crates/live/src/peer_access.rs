@@ -1,0 +1,86 @@
+//! What a server shows about its peers beyond its settings: who its sentinels log in as, and which commands it lacks.
+
+use std::collections::BTreeSet;
+
+use ::redis::Value;
+use cachewright_model::users::DEFAULT_USER;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::query::{ConnectOptions, query};
+use super::{Address, Error, Request, ServerState, Timeouts};
+
+/// `CLIENT LIST` blocks a server for about a millisecond per thousand clients, and each line has 400 bytes. With more
+/// clients than this, only the subscribers are listed, which normally include the sentinels.
+const MAX_LISTED_CLIENTS: u64 = 5000;
+
+#[derive(Debug, Clone, Default)]
+pub struct PeerAccess {
+    /// The users of the connections that sentinels have named. Empty if there are none, or if they were not listed.
+    pub sentinel_users: BTreeSet<String>,
+    /// Those of the requested commands that were renamed or disabled. `None` if that could not be asked.
+    pub missing_commands: Option<Vec<&'static str>>,
+}
+
+/// Only sends what its user is known to be allowed, because a refusal would fill `ACL LOG` at each run.
+pub async fn read_peer_access(
+    server: &ConnectOptions,
+    state: &ServerState,
+    commands: &[&'static str],
+    timeouts: Timeouts,
+) -> Result<PeerAccess, Error> {
+    let users = &state.config.users;
+    let name = server.login.as_ref().and_then(|login| login.user.as_deref()).unwrap_or(DEFAULT_USER);
+    let may_run =
+        |command, sub| users.get(name).is_some_and(|user| user.permissions.allows(command, Some(sub)));
+    let mut access = PeerAccess::default();
+    if may_run("command", "info") {
+        let reply =
+            query(server, &[Request::CommandInfo(commands.to_vec())], timeouts).await?.next::<Vec<Value>>();
+        if let Some(found) = reply.ok().filter(|found| found.len() == commands.len()) {
+            let missing = commands.iter().zip(found).filter(|(_, info)| *info == Value::Nil);
+            access.missing_commands = Some(missing.map(|(name, _)| *name).collect());
+        }
+    }
+    // With one user, there is no doubt about which one the sentinels have.
+    if !state.observed.is_cluster_enabled && users.iter().count() > 1 && may_run("client", "list") {
+        let is_crowded = state.observed.counters.integer("connected_clients") > Some(MAX_LISTED_CLIENTS);
+        let request = if is_crowded { Request::Subscribers } else { Request::ClientList };
+        if let Ok(clients) = query(server, &[request], timeouts).await?.next_text() {
+            access.sentinel_users = sentinel_users(&clients);
+        }
+    }
+    Ok(access)
+}
+
+/// A sentinel calls its connections `sentinel-ID-cmd` and `sentinel-ID-pubsub` (`sentinelSetClientName`).
+fn sentinel_users(client_list: &str) -> BTreeSet<String> {
+    let user = |line: &str| {
+        let field = |prefix: &str| line.split(' ').find_map(|field| field.strip_prefix(prefix));
+        let name = field("name=sentinel-")?;
+        if name.ends_with("-cmd") || name.ends_with("-pubsub") {
+            field("user=").map(str::to_owned)
+        } else {
+            None
+        }
+    };
+    client_list.lines().filter_map(user).collect()
+}
+
+/// Whether something accepts connections at an address. It sends nothing, so the address need not be trusted.
+pub async fn is_listening(address: &Address, timeouts: Timeouts) -> bool {
+    let connection = TcpStream::connect((address.host.as_str(), address.port));
+    matches!(timeout(timeouts.connect, connection).await, Ok(Ok(_)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_connections_of_sentinels_count() {
+        let list = "id=3 name=sentinel-0a1b2c3d-cmd age=9 cmd=ping user=watch redir=-1\n\
+                    id=4 name= age=9 cmd=get user=app\nid=5 name=sentinel-dashboard age=1 user=ops\n";
+        assert_eq!(Vec::from_iter(sentinel_users(list)), ["watch"]);
+    }
+}
