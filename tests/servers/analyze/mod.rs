@@ -1,6 +1,7 @@
 //! Tests `analyze` on real servers that are driven into each state, and the graph, monitoring and MCP integrations.
 
 mod integrations;
+mod judge;
 mod keys;
 mod lints;
 mod metrics;

@@ -1,0 +1,385 @@
+//! Random changes to a set. They come from the catalog and the command table, and not from a list of known faults. Most
+//! are harmless: the experiment decides.
+//!
+//! To add a kind, write a function and add it to [`KINDS`]. It returns what it did, or `None` to have another one drawn.
+
+use std::collections::BTreeMap;
+
+use cachewright_servers::catalog::sentinel::{self, SentinelArgKind, SentinelScope};
+use cachewright_servers::catalog::{self, Directive, ValueKind, acl};
+use cachewright_test_fleets::random_spec::values::near;
+use cachewright_test_servers::random::Random;
+
+use super::experiment::slots;
+use super::lab::{Lab, Logins, MASTER_NAME, Node, OTHER_PASSWORD, Shape, versions};
+
+pub(super) struct Kind {
+    pub(super) name: &'static str,
+    /// How often it is drawn, relative to the others.
+    weight: usize,
+    /// Whether redis.conf and sentinel.conf show all of its effect, so that `check` can know.
+    pub(super) is_in_files: bool,
+    make: fn(&mut Lab, &mut Random) -> Option<String>,
+}
+
+const KINDS: &[Kind] = &[
+    Kind { name: "setting", weight: 10, is_in_files: true, make: setting },
+    Kind { name: "permission", weight: 6, is_in_files: true, make: permission },
+    Kind { name: "sentinel-setting", weight: 4, is_in_files: true, make: sentinel_setting },
+    Kind { name: "renamed-command", weight: 2, is_in_files: true, make: renamed_command },
+    Kind { name: "admin-command", weight: 6, is_in_files: false, make: admin_command },
+    Kind { name: "version", weight: 2, is_in_files: false, make: version },
+    Kind { name: "file", weight: 2, is_in_files: false, make: file },
+    Kind { name: "process", weight: 2, is_in_files: false, make: process },
+];
+
+/// Settings that are never changed, by the start of their names, and why.
+const EXCLUDED_SETTINGS: [(&[&str], &str); 5] = [
+    (
+        &["port", "bind", "cluster-port", "cluster-enabled", "tls-", "rdma-", "unixsocket"],
+        "the harness would lose the server",
+    ),
+    (
+        &["daemonize", "supervised", "logfile", "syslog-", "dir", "include", "aclfile", "loadmodule"],
+        "it needs the machine",
+    ),
+    (
+        &["key-load-delay", "rdb-key-save-delay", "watchdog-period"],
+        "it exists to make a server slow or to interrupt it",
+    ),
+    (&["oom-score-adj", "socket-mark-id"], "it needs privileges"),
+    (&["replicaof", "user", "rename-command"], "another kind changes it"),
+];
+
+/// Half of the changed settings have one of these in their name, because most of the others only tune a data type.
+const WEIGHTY_SETTINGS: [&str; 9] =
+    ["repl", "cluster", "master", "primary", "pass", "maxmemory", "append", "save", "shutdown"];
+
+/// Commands that are never sent, and why.
+const EXCLUDED_COMMANDS: [(&[&str], &str); 4] = [
+    (&["shutdown", "debug", "module"], "it ends or crashes the process, which another kind does"),
+    (&["monitor", "sync", "psync", "replconf"], "it takes over the connection"),
+    (&["acl", "config"], "another kind sends it"),
+    (
+        &["latency", "slowlog", "commandlog", "hotkeys", "pfselftest", "pfdebug", "lastsave", "role"],
+        "it only reports",
+    ),
+];
+
+/// Makes a change of one of the kinds with these names, or of any. Returns `None` if none fits the set.
+pub(super) fn make(
+    lab: &mut Lab,
+    names: Option<&str>,
+    random: &mut Random,
+) -> Option<(&'static Kind, String)> {
+    const MAX_DRAWS: usize = 200;
+    let kinds =
+        KINDS.iter().filter(|kind| names.is_none_or(|names| names.split(',').any(|name| name == kind.name)));
+    let weighted: Vec<&Kind> = kinds.flat_map(|kind| std::iter::repeat_n(kind, kind.weight)).collect();
+    (0..MAX_DRAWS).find_map(|_| {
+        let kind = *random.pick(&weighted);
+        // A kind whose draws often fail would be rarer than its weight.
+        (0..10).find_map(|_| Some((kind, (kind.make)(lab, random)?)))
+    })
+}
+
+/// Mostly the primary that will be killed, or its first replica.
+fn one_server(lab: &Lab, random: &mut Random) -> usize {
+    let any = random.below(lab.servers().count());
+    *random.pick(&[0, 1, 1, any])
+}
+
+fn some_servers(lab: &Lab, random: &mut Random) -> Vec<usize> {
+    let (Shape::Sentinel(replicas) | Shape::Cluster(replicas)) = lab.shape;
+    match random.below(5) {
+        0 | 1 => vec![one_server(lab, random)],
+        2 => (1..=replicas).collect(),
+        _ => (0..lab.servers().count()).collect(),
+    }
+}
+
+fn some_sentinels(lab: &Lab, random: &mut Random) -> Option<Vec<usize>> {
+    let first = lab.nodes.iter().position(|node| node.is_sentinel)?;
+    Some((first + random.below(3)..lab.nodes.len()).collect())
+}
+
+/// Sends a command to some nodes. `None` if none of them accepts it.
+fn send(lab: &Lab, nodes: &[usize], words: &[impl AsRef<str>]) -> Option<String> {
+    let accepted: Vec<usize> =
+        nodes.iter().copied().filter(|index| lab.nodes[*index].accepts(words)).collect();
+    let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
+    (!accepted.is_empty()).then(|| describe(lab, &accepted, &words.join(" ")))
+}
+
+/// Restarts some nodes with another line in their files. A node that does not start with it is started without.
+fn add_line(lab: &mut Lab, nodes: &[usize], line: &str) -> String {
+    let line = format!("\n{line}\n");
+    let mut changed = Vec::new();
+    for index in nodes {
+        if lab.nodes[*index].restart_with(|text| text + &line) {
+            changed.push(*index);
+        } else {
+            lab.nodes[*index].restart_with(|text| text.replace(&line, "\n"));
+            break;
+        }
+    }
+    describe(lab, &changed, &format!("restarted with `{}`", line.trim()))
+}
+
+fn describe(lab: &Lab, nodes: &[usize], what: &str) -> String {
+    let names: Vec<&str> = nodes.iter().map(|index| lab.nodes[*index].name.as_str()).collect();
+    format!("{}: {what}", names.join(" "))
+}
+
+fn setting(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    let nodes = some_servers(lab, random);
+    let first = &lab.nodes[nodes[0]];
+    let mut directives: Vec<&Directive> = catalog::directives(first.server.catalog_engine()).to_vec();
+    if !random.one_in(3) {
+        directives.retain(|directive| WEIGHTY_SETTINGS.iter().any(|word| directive.name.contains(word)));
+    }
+    let directive = *random.pick(&directives);
+    let facts = directive.at(first.server.catalog_version())?;
+    let name = directive.name;
+    let is_excluded =
+        EXCLUDED_SETTINGS.iter().flat_map(|(names, _)| *names).any(|start| name.starts_with(start));
+    if is_excluded || name.starts_with("cluster") && !lab.is_cluster() {
+        return None;
+    }
+    let current =
+        first.send::<BTreeMap<String, String>>(&["CONFIG", "GET", facts.name]).ok()?.into_values().next()?;
+    let value = match facts.kind {
+        _ if directive.secret => (*random.pick(&["", OTHER_PASSWORD])).to_owned(),
+        ValueKind::Bool => if current == "yes" { "no" } else { "yes" }.to_owned(),
+        ValueKind::Enum(words) | ValueKind::Flags(words) => random.pick(words).word.to_owned(),
+        ValueKind::Integer(_) if name.ends_with("-port") => lab.dead_port.number().to_string(),
+        ValueKind::Memory(_) if random.one_in(3) => "512kb".to_owned(),
+        ValueKind::Integer(range)
+        | ValueKind::Memory(range)
+        | ValueKind::MemoryOrPercent { numeric: range, .. } => {
+            near(Some(&current), range, random)?.to_string()
+        }
+        ValueKind::Text { .. } if name.contains("-ip") => {
+            (*random.pick(&["127.0.0.2", "localhost"])).to_owned()
+        }
+        ValueKind::Text { .. } => (*random.pick(&["", "localhost"])).to_owned(),
+        ValueKind::Special(_) => (*random.pick(&["", "3600 1", "replica 16kb 0 0"])).to_owned(),
+        ValueKind::Octal(_) | ValueKind::Ignored => return None,
+    };
+    // The nodes would take each other for dead all the time.
+    if value == current || name == "cluster-node-timeout" && value == "0" {
+        return None;
+    }
+    match first.send::<()>(&["CONFIG", "SET", facts.name, &value]) {
+        Ok(()) => send(lab, &nodes, &["CONFIG", "SET", facts.name, &value]),
+        Err(error) if ["immutable", "Unsupported"].iter().any(|word| error.to_string().contains(word)) => {
+            Some(add_line(lab, &nodes, &format!("{} \"{value}\"", facts.name)))
+        }
+        Err(_) => None,
+    }
+}
+
+/// A command of the table, mostly one that the server has been sent.
+fn used_command(node: &Node, random: &mut Random) -> Option<&'static str> {
+    let table = acl::commands(node.server.catalog_engine()).iter();
+    let mut commands: Vec<_> =
+        table.filter(|command| command.at(node.server.catalog_version()).is_some()).collect();
+    let statistics: String = node.send(&["INFO", "commandstats"]).ok()?;
+    let users: Vec<String> = node.send(&["ACL", "LIST"]).ok()?;
+    if !random.one_in(4) {
+        commands.retain(|command| {
+            let is_granted = users
+                .iter()
+                .any(|user| user.split(' ').any(|rule| rule.strip_prefix('+') == Some(command.name)));
+            is_granted || statistics.contains(&format!("cmdstat_{}:", command.name))
+        });
+    }
+    Some(random.pick(&commands).name)
+}
+
+fn permission(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    let nodes = some_servers(lab, random);
+    let user = match lab.logins {
+        Logins::Open | Logins::Password => "default",
+        Logins::Users if lab.is_cluster() => random.pick(&["app", "repl", "repl"]),
+        Logins::Users => random.pick(&["app", "repl", "watch", "watch"]),
+    };
+    let first = &lab.nodes[nodes[0]];
+    let rules = match random.below(8) {
+        0 => vec![format!("-@{}", random.pick(acl::categories(first.server.catalog_engine())).name)],
+        1 => vec![
+            (*random.pick(&["off", "nopass", "resetpass", "resetkeys", "resetchannels", "reset"])).to_owned(),
+        ],
+        2 => vec!["resetpass".to_owned(), format!(">{OTHER_PASSWORD}")],
+        _ => vec![format!("-{}", used_command(first, random)?)],
+    };
+    let before: Vec<String> = first.send(&["ACL", "LIST"]).ok()?;
+    let done = send(lab, &nodes, &[["ACL", "SETUSER", user].map(str::to_owned).as_slice(), &rules].concat())?;
+    (first.send::<Vec<String>>(&["ACL", "LIST"]).ok()? != before || nodes.len() > 1).then_some(done)
+}
+
+fn sentinel_setting(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    let nodes = some_sentinels(lab, random)?;
+    let server = lab.nodes[nodes[0]].server;
+    let directive = random.pick(sentinel::directives(server.catalog_engine()));
+    let facts = directive.at(server.catalog_version())?;
+    let name = facts.sentinel_set.unwrap_or(facts.name);
+    let view: BTreeMap<String, String> =
+        lab.nodes[nodes[0]].send(&["SENTINEL", "MASTER", MASTER_NAME]).ok()?;
+    let value = match facts.args.last()?.kind {
+        SentinelArgKind::Atoi(_) if name.ends_with("-port") => lab.dead_port.number().to_string(),
+        SentinelArgKind::Atoi(range) => near(view.get(name).map(String::as_str), range, random)?.to_string(),
+        SentinelArgKind::Bool => (*random.pick(&["yes", "no"])).to_owned(),
+        SentinelArgKind::Host => "127.0.0.2".to_owned(),
+        SentinelArgKind::Text => (*random.pick(&["", OTHER_PASSWORD, "127.0.0.2"])).to_owned(),
+        SentinelArgKind::Executable | SentinelArgKind::Id | SentinelArgKind::Epoch => return None,
+    };
+    match directive.scope {
+        SentinelScope::Primary => send(lab, &nodes, &["SENTINEL", "SET", MASTER_NAME, name, &value]),
+        SentinelScope::Global => send(lab, &nodes, &["SENTINEL", "CONFIG", "SET", name, &value]),
+    }
+}
+
+fn renamed_command(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    let nodes = some_servers(lab, random);
+    let command = used_command(&lab.nodes[nodes[0]], random)?.split('|').next()?;
+    // Without these, the harness could not run its experiments.
+    if ["auth", "info", "cluster", "set", "get", "scan"].contains(&command) {
+        return None;
+    }
+    Some(add_line(lab, &nodes, &format!("rename-command {command} renamed")))
+}
+
+/// The command table has no arguments, so this tries likely ones until the server accepts some.
+fn admin_command(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    let (nodes, command) = match some_sentinels(lab, random) {
+        Some(sentinels) if random.one_in(2) => {
+            let help: Vec<String> = lab.nodes[sentinels[0]].send(&["SENTINEL", "HELP"]).unwrap_or_default();
+            let mut names: Vec<&str> =
+                help.iter().skip(1).filter_map(|line| line.split(' ').next()).collect();
+            // Redis 6.0 has no help.
+            names.extend(["REMOVE", "RESET", "FAILOVER"]);
+            names.retain(|name| !name.is_empty() && !["SIMULATE-FAILURE", "DEBUG", "HELP"].contains(name));
+            (sentinels, format!("SENTINEL|{}", random.pick(&names)))
+        }
+        _ => {
+            let nodes =
+                if random.one_in(4) { some_servers(lab, random) } else { vec![one_server(lab, random)] };
+            let is_possible = |command: &&acl::CatalogCommand| {
+                let parent = command.name.split('|').next().unwrap_or_default();
+                let is_excluded = EXCLUDED_COMMANDS.iter().any(|(names, _)| names.contains(&parent));
+                let is_admin =
+                    command.revisions.last().is_some_and(|facts| facts.categories.contains(&"admin"));
+                is_admin && !is_excluded && (parent != "cluster" || lab.is_cluster())
+            };
+            let commands: Vec<_> =
+                acl::commands(lab.nodes[0].server.catalog_engine()).iter().filter(is_possible).collect();
+            (nodes, random.pick(&commands).name.to_owned())
+        }
+    };
+    let peer = &lab.nodes[one_server(lab, random)];
+    let id: String = peer.send(&["CLUSTER", "MYID"]).unwrap_or_default();
+    let port = *random.pick(&[peer.port(), peer.port(), lab.dead_port.number()]);
+    let slot = *random.pick(&slots());
+    let mut arguments = vec![
+        String::new(),
+        id.clone(),
+        slot.to_string(),
+        format!("{slot} {slot}"),
+        format!("{slot} {} {id}", random.pick(&["MIGRATING", "IMPORTING", "NODE"])),
+        format!("127.0.0.1 {port}"),
+        (*random.pick(&["NO ONE", "HARD", "TAKEOVER", "TYPE normal", "TYPE replica", "600000 WRITE"]))
+            .to_owned(),
+        MASTER_NAME.to_owned(),
+        format!("other 127.0.0.1 {port} 2"),
+    ];
+    let mut line = command.replace('|', " ");
+    let start = line.len();
+    while !arguments.is_empty() {
+        line.truncate(start);
+        line += &format!(" {}", arguments.swap_remove(random.below(arguments.len())));
+        let words: Vec<&str> = line.split_whitespace().collect();
+        // A command that returns data has most likely changed nothing.
+        if let Ok(redis::Value::Okay | redis::Value::SimpleString(_) | redis::Value::Int(1..)) =
+            lab.nodes[nodes[0]].send(&words)
+        {
+            send(lab, &nodes[1..], &words);
+            return Some(describe(lab, &nodes, line.trim()));
+        }
+    }
+    None
+}
+
+fn version(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    let index = if random.one_in(4) { random.below(lab.nodes.len()) } else { one_server(lab, random) };
+    let old = lab.nodes[index].server;
+    let new = *random.pick(&versions());
+    // Most older versions refuse the files of a newer one, and a cluster cannot mix the engines.
+    if new.version <= old.version || new.engine != old.engine && lab.is_cluster() {
+        return None;
+    }
+    lab.nodes[index].server = new;
+    let has_started = lab.nodes[index].restart_with(|text| text);
+    Some(describe(
+        lab,
+        &[index],
+        &format!("restarted as {new}{}", if has_started { "" } else { ", which failed" }),
+    ))
+}
+
+/// Loses a file or a line of one, or blocks a file.
+fn file(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    let index = if random.one_in(3) { random.below(lab.nodes.len()) } else { one_server(lab, random) };
+    let node = &mut lab.nodes[index];
+    let what = match random.below(3) {
+        0 => {
+            let name = *random.pick(&["nodes.conf", "dump.rdb", "appendonly.aof", "appendonlydir"]);
+            let path = Some(node.dir.join(name)).filter(|path| path.exists())?;
+            node.restart_with(|text| {
+                std::fs::remove_file(&path).or_else(|_| std::fs::remove_dir_all(&path)).unwrap();
+                text
+            });
+            format!("restarted without {name}")
+        }
+        1 => {
+            let needed = ["port", "bind", "dir", "logfile", "user admin", "cluster-enabled", "#"];
+            let text = std::fs::read_to_string(node.file()).unwrap();
+            let lines: Vec<&str> = text
+                .lines()
+                .filter(|line| !line.is_empty() && !needed.iter().any(|start| line.starts_with(start)))
+                .collect();
+            let start = random
+                .pick(&lines)
+                .split(' ')
+                .take(if node.is_sentinel { 2 } else { 1 })
+                .collect::<Vec<_>>()
+                .join(" ")
+                + " ";
+            let is_kept = |line: &&str| !line.starts_with(&start) || line.starts_with("user admin");
+            node.restart_with(|text| text.lines().filter(is_kept).collect::<Vec<_>>().join("\n") + "\n");
+            format!("restarted without `{start}…`")
+        }
+        _ => {
+            node.send::<()>(&["CONFIG", "SET", "save", "3600 1"]).ok()?;
+            // A directory in its place makes saving fail for root, too.
+            let snapshot = node.dir.join("dump.rdb");
+            let _ = std::fs::remove_file(&snapshot);
+            std::fs::create_dir(snapshot).ok()?;
+            node.accepts(&["BGSAVE"]);
+            "cannot save its snapshot".to_owned()
+        }
+    };
+    Some(describe(lab, &[index], &what))
+}
+
+fn process(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    let index = random.below(lab.nodes.len());
+    let node = &mut lab.nodes[index];
+    let what = *random.pick(&["killed", "killed", "frozen", "restarted"]);
+    match what {
+        "killed" => node.kill(),
+        "frozen" => node.process.as_ref()?.signal("STOP"),
+        _ => drop(node.restart_with(|text| text)),
+    }
+    Some(describe(lab, &[index], what))
+}

@@ -1,0 +1,111 @@
+//! What `analyze` says about the servers of a lab, and `check` about their files.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::lab::{ADMIN, Lab, Node, PASSWORD};
+use crate::support::cli::{cachewright, capture};
+
+/// An answer such as `yes`, with its reason.
+#[derive(Debug, Clone)]
+pub(super) struct Claim {
+    pub(super) answer: String,
+    pub(super) reason: String,
+}
+
+impl Claim {
+    fn from_json(value: &Value) -> Self {
+        let text = |field: &str| value[field].as_str().unwrap_or_default().to_owned();
+        Claim { answer: value["answer"].as_str().unwrap_or("unknown").to_owned(), reason: text("reason") }
+    }
+}
+
+pub(super) struct Report {
+    pub(super) exit_code: i32,
+    sets: Vec<Value>,
+}
+
+/// A problem that has commands to paste.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Fix {
+    pub(super) rule: String,
+    pub(super) issue: String,
+    pub(super) commands: Vec<String>,
+}
+
+fn list(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+impl Report {
+    pub(super) fn new(lab: &Lab) -> Self {
+        let urls = lab.nodes.iter().map(|node| format!("--url=redis://{}", node.address()));
+        let options = ["analyze", "--format=json", "--for=200ms", "--timeout=2s", "--user", ADMIN];
+        let run = capture(cachewright().args(options).args(urls).env("REDISCLI_AUTH", PASSWORD));
+        let document: Value = serde_json::from_str(&run.out).unwrap_or_else(|_| panic!("{}", run.err));
+        Report { exit_code: run.code.unwrap(), sets: list(&document["deployments"]).cloned().collect() }
+    }
+
+    /// The answer to a question, such as `takesWrites`, for the set that has this node.
+    pub(super) fn claim(&self, node: &Node, question: &str) -> Claim {
+        Claim::from_json(&self.set_of(node)["established"][question])
+    }
+
+    /// Whether this primary would be replaced, and after how many seconds.
+    pub(super) fn failover(&self, primary: &Node) -> (Claim, f64) {
+        let of_set = &self.set_of(primary)["established"]["failsOver"];
+        match list(&of_set["primaries"]).find(|answer| answer["node"] == primary.address()) {
+            Some(answer) => (Claim::from_json(answer), answer["delaySeconds"].as_f64().unwrap_or(0.0)),
+            None => (
+                Claim { answer: "unknown".to_owned(), reason: "it is not listed as a primary".to_owned() },
+                0.0,
+            ),
+        }
+    }
+
+    /// The addresses of the servers that are in one set with this one.
+    pub(super) fn peers_of(&self, node: &Node) -> Vec<&str> {
+        list(&self.set_of(node)["nodes"]).filter_map(|node| node["name"].as_str()).collect()
+    }
+
+    fn set_of(&self, node: &Node) -> &Value {
+        let has_node = |set: &&Value| list(&set["nodes"]).any(|other| other["name"] == node.address());
+        self.sets.iter().find(has_node).unwrap_or(&Value::Null)
+    }
+
+    fn problems(&self) -> impl Iterator<Item = &Value> {
+        self.sets.iter().flat_map(|set| list(&set["problems"]))
+    }
+
+    pub(super) fn rules(&self) -> BTreeSet<&str> {
+        self.problems().filter_map(|problem| problem["rule"].as_str()).collect()
+    }
+
+    pub(super) fn fixes(&self) -> Vec<Fix> {
+        let text = |value: &Value| value.as_str().unwrap().to_owned();
+        let fixes = self.problems().map(|problem| Fix {
+            rule: text(&problem["rule"]),
+            issue: text(&problem["issue"]),
+            commands: list(&problem["commands"]).map(text).collect(),
+        });
+        fixes.filter(|fix| !fix.commands.is_empty()).collect()
+    }
+}
+
+/// The rules of the errors and warnings that `check` reports for the files of all nodes.
+pub(super) fn check_files(lab: &Lab) -> BTreeSet<String> {
+    let server = lab.nodes[0].server;
+    let version = format!("--version={}-{}", server.engine.name(), server.version);
+    let files = lab.nodes.iter().map(|node| node.file().strip_prefix(lab.root.path()).unwrap().to_owned());
+    let run = capture(
+        cachewright().args(["check", "--format=json", &version]).args(files).current_dir(lab.root.path()),
+    );
+    let document: Value = serde_json::from_str(&run.out).unwrap_or_else(|_| panic!("{}", run.err));
+    let findings = document["findings"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|finding| ["error", "warning"].iter().any(|level| finding["level"] == *level));
+    findings.map(|finding| finding["rule"].as_str().unwrap().to_owned()).collect()
+}

@@ -1,0 +1,355 @@
+//! A healthy set on loopback, made without cachewright. Each node has a directory with its file, so it can be stopped,
+//! edited and started again, also as another version.
+
+use std::fmt;
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::random::Random;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Engine, Server, Servers, Version};
+use cachewright_test_servers::wait;
+use redis::{Connection, FromRedisValue, InfoDict, RedisResult, Value};
+use tempfile::TempDir;
+
+pub(super) const MASTER_NAME: &str = "shop";
+/// No change touches this user. `analyze` and the harness log in with it.
+pub(super) const ADMIN: &str = "admin";
+/// Every user has this one at first.
+pub(super) const PASSWORD: &str = "first-0123456789abcdef";
+/// What a change turns a password into.
+pub(super) const OTHER_PASSWORD: &str = "other-0123456789abcdef";
+
+/// A frozen server accepts connections, and never answers.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
+/// Longer than it takes peers to notice a change.
+const QUIET_TIME: Duration = Duration::from_secs(6);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Shape {
+    /// A primary, this many replicas, and three sentinels.
+    Sentinel(usize),
+    /// Three shards. The first has this many replicas, and the others one each.
+    Cluster(usize),
+}
+
+/// How peers and applications log in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Logins {
+    Open,
+    /// All share the default user.
+    Password,
+    /// As `app`, `repl` and `watch`, each with few permissions.
+    Users,
+}
+
+pub(super) struct Node {
+    pub(super) name: String,
+    pub(super) is_sentinel: bool,
+    pub(super) server: &'static Server,
+    /// `None` while it is stopped.
+    pub(super) process: Option<RunningServer>,
+    pub(super) dir: PathBuf,
+    port: Port,
+}
+
+pub(super) struct Lab {
+    pub(super) shape: Shape,
+    pub(super) logins: Logins,
+    /// The first is the primary that will be killed, and its replicas follow. Sentinels come last.
+    pub(super) nodes: Vec<Node>,
+    /// Nothing listens here.
+    pub(super) dead_port: Port,
+    pub(super) root: TempDir,
+    persistence: &'static str,
+}
+
+impl fmt::Display for Lab {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}, {:?}, {}", self.shape, self.logins, self.persistence)
+    }
+}
+
+/// Every Redis and Valkey that is installed.
+pub(super) fn versions() -> Vec<&'static Server> {
+    Servers::all().iter().filter(|server| matches!(server.engine, Engine::Redis | Engine::Valkey)).collect()
+}
+
+/// A connection, which is logged in if there is a login.
+pub(super) fn connect(address: &str, login: Option<(&str, &str)>) -> RedisResult<Connection> {
+    let info = redis::IntoConnectionInfo::into_connection_info(format!("redis://{address}"))?;
+    let settings = redis::RedisConnectionInfo::default().set_skip_set_lib_name();
+    let mut connection =
+        redis::Client::open(info.set_redis_settings(settings))?.get_connection_with_timeout(REPLY_TIMEOUT)?;
+    connection.set_read_timeout(Some(REPLY_TIMEOUT))?;
+    if let Some((user, password)) = login {
+        redis::cmd("AUTH").arg(user).arg(password).exec(&mut connection)?;
+    }
+    Ok(connection)
+}
+
+impl Node {
+    pub(super) fn address(&self) -> String {
+        SocketAddr::from((Ipv4Addr::LOCALHOST, self.port())).to_string()
+    }
+
+    pub(super) fn port(&self) -> u16 {
+        self.port.number()
+    }
+
+    pub(super) fn file(&self) -> PathBuf {
+        self.dir.join(if self.is_sentinel { "sentinel.conf" } else { "redis.conf" })
+    }
+
+    /// Sends a command as the admin.
+    pub(super) fn send<T: FromRedisValue>(&self, words: &[impl AsRef<str>]) -> RedisResult<T> {
+        let login = if self.is_sentinel { None } else { Some((ADMIN, PASSWORD)) };
+        let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
+        redis::Cmd::new().arg(words).query(&mut connect(&self.address(), login)?)
+    }
+
+    pub(super) fn accepts(&self, words: &[impl AsRef<str>]) -> bool {
+        self.send::<Value>(words).is_ok()
+    }
+
+    pub(super) fn info(&self, field: &str) -> Option<String> {
+        self.send::<InfoDict>(&["INFO"]).ok()?.get(field)
+    }
+
+    pub(super) fn is_primary(&self) -> bool {
+        self.info("role").as_deref() == Some("master")
+    }
+
+    /// Starts it with its file. Returns whether it came up.
+    pub(super) fn start(&mut self) -> bool {
+        let launch = if self.is_sentinel { self.server.launch_sentinel() } else { self.server.launch() };
+        let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.port());
+        self.process = launch.file(self.file()).listening_at(address).try_start().ok();
+        self.process.is_some()
+    }
+
+    pub(super) fn kill(&mut self) {
+        if let Some(mut process) = self.process.take() {
+            process.crash();
+        }
+    }
+
+    /// Kills it, changes its file, and starts it again. It keeps the settings that it runs with.
+    pub(super) fn restart_with(&mut self, edit: impl FnOnce(String) -> String) -> bool {
+        self.accepts(&["CONFIG", "REWRITE"]);
+        self.kill();
+        std::fs::write(self.file(), edit(std::fs::read_to_string(self.file()).unwrap())).unwrap();
+        self.start()
+    }
+
+    /// What it thinks of its peers, without what changes all the time.
+    fn view(&self) -> String {
+        if self.is_sentinel {
+            let rows = ["MASTERS", "SLAVES", "SENTINELS"].into_iter().flat_map(|part| {
+                let words = ["SENTINEL", part, MASTER_NAME];
+                let words = if part == "MASTERS" { &words[..2] } else { &words };
+                self.send::<Vec<std::collections::BTreeMap<String, String>>>(words).unwrap_or_default()
+            });
+            let mut lines: Vec<String> =
+                rows.map(|row| format!("{} {}", row["port"], row["flags"])).collect();
+            lines.sort();
+            return lines.join(",");
+        }
+        let Ok(info) = self.send::<InfoDict>(&["INFO"]) else { return "silent".to_owned() };
+        let fields = [
+            "role",
+            "master_port",
+            "master_link_status",
+            "connected_slaves",
+            "sync_full",
+            "aof_rewrite_in_progress",
+        ];
+        let mut lines: Vec<String> = fields.iter().filter_map(|field| info.get(field)).collect();
+        for line in self.send::<String>(&["CLUSTER", "NODES"]).unwrap_or_default().lines() {
+            // Without the times of the last ping and pong.
+            let words = line.split(' ').enumerate().filter(|(column, _)| ![4, 5].contains(column));
+            lines.push(words.map(|(_, word)| word).collect::<Vec<_>>().join(" "));
+        }
+        lines.sort();
+        lines.join(",")
+    }
+}
+
+impl Lab {
+    pub(super) fn start(random: &mut Random) -> Self {
+        let server = *random.pick(&versions());
+        let shape = *random.pick(&[
+            Shape::Sentinel(1),
+            Shape::Sentinel(2),
+            Shape::Sentinel(2),
+            Shape::Cluster(1),
+            Shape::Cluster(2),
+        ]);
+        let logins = *random.pick(&[Logins::Open, Logins::Password, Logins::Users, Logins::Users]);
+        let persistence = *random.pick(&["appendonly yes", "appendonly yes", "save 3600 1", "appendonly no"]);
+        let root = TempDir::with_prefix("cachewright-lab-").unwrap();
+        let (servers, sentinels) = match shape {
+            Shape::Sentinel(replicas) => (1 + replicas, 3),
+            Shape::Cluster(replicas) => (5 + replicas, 0),
+        };
+        let node = |index: usize| {
+            let name = if index < servers { format!("n{index}") } else { format!("s{index}") };
+            let dir = root.path().join(&name);
+            std::fs::create_dir(&dir).unwrap();
+            Node {
+                name,
+                is_sentinel: index >= servers,
+                server,
+                process: None,
+                dir,
+                port: Port::reserve_for_cluster(),
+            }
+        };
+        let nodes = (0..servers + sentinels).map(node).collect();
+        let mut lab = Lab { shape, logins, nodes, dead_port: Port::reserve_for_cluster(), root, persistence };
+        for index in 0..lab.nodes.len() {
+            std::fs::write(lab.nodes[index].file(), lab.first_file(index)).unwrap();
+        }
+        for node in &mut lab.nodes[..servers] {
+            assert!(node.start(), "{} did not start", node.name);
+        }
+        if let Shape::Cluster(replicas) = shape {
+            lab.form_cluster(replicas);
+        }
+        wait::until("the replicas are in sync", || {
+            lab.servers()
+                .all(|node| node.is_primary() || node.info("master_link_status").as_deref() == Some("up"))
+        });
+        for node in &mut lab.nodes[servers..] {
+            assert!(node.start(), "{} did not start", node.name);
+        }
+        wait::until("all know each other", || lab.is_complete());
+        lab
+    }
+
+    fn first_file(&self, index: usize) -> String {
+        let node = &self.nodes[index];
+        let primary = self.nodes[0].port();
+        let mut lines = vec![
+            format!("port {}\nbind 127.0.0.1\ndir {}", node.port(), node.dir.display()),
+            format!("logfile {}", node.dir.join("log").display()),
+        ];
+        if node.is_sentinel {
+            lines.push(format!("sentinel monitor {MASTER_NAME} 127.0.0.1 {primary} 2"));
+            lines.push(format!("sentinel down-after-milliseconds {MASTER_NAME} 2000\nsentinel failover-timeout {MASTER_NAME} 4000"));
+            if self.logins != Logins::Open {
+                lines.push(format!("sentinel auth-pass {MASTER_NAME} {PASSWORD}"));
+            }
+            if self.logins == Logins::Users {
+                lines.push(format!("sentinel auth-user {MASTER_NAME} watch"));
+            }
+            return lines.join("\n") + "\n";
+        }
+        lines.push(format!("save \"\"\n{}\nmaxmemory 64mb\nrepl-diskless-sync-delay 0", self.persistence));
+        let channels = if node.server.version < Version(6, 2, 0) { "" } else { "&*" };
+        lines.push(format!("user {ADMIN} on >{PASSWORD} ~* {channels} +@all"));
+        match self.logins {
+            Logins::Open => {}
+            Logins::Password => lines.push(format!("requirepass {PASSWORD}\nmasterauth {PASSWORD}")),
+            Logins::Users => lines.extend([
+                "user default off".to_owned(),
+                format!("user app on >{PASSWORD} ~* +@read +@write +@connection"),
+                format!("user repl on >{PASSWORD} +psync +sync +replconf +ping\nmasteruser repl\nmasterauth {PASSWORD}"),
+                // The rules from the documentation of Sentinel.
+                format!(
+                    "user watch on >{PASSWORD} {channels} +multi +slaveof +ping +exec +subscribe +config|rewrite +role \
+                     +publish +info +client|setname +client|kill +script|kill"
+                ),
+            ]),
+        }
+        match self.shape {
+            Shape::Cluster(_) => lines.push("cluster-enabled yes\ncluster-node-timeout 2000".to_owned()),
+            Shape::Sentinel(_) if index > 0 => lines.push(format!("replicaof 127.0.0.1 {primary}")),
+            Shape::Sentinel(_) => {}
+        }
+        lines.join("\n") + "\n"
+    }
+
+    fn form_cluster(&self, replicas: usize) {
+        let primaries = [0, replicas + 1, replicas + 3];
+        for (shard, index) in primaries.into_iter().enumerate() {
+            let slots = (shard * 16_384 / 3..(shard + 1) * 16_384 / 3).map(|slot| slot.to_string());
+            let words: Vec<String> =
+                ["CLUSTER".to_owned(), "ADDSLOTS".to_owned()].into_iter().chain(slots).collect();
+            self.nodes[index].send::<()>(&words).unwrap();
+        }
+        for (index, node) in self.nodes.iter().enumerate() {
+            node.send::<()>(&["CLUSTER", "SET-CONFIG-EPOCH", &(index + 1).to_string()]).unwrap();
+        }
+        for node in &self.nodes[1..] {
+            node.send::<()>(&["CLUSTER", "MEET", "127.0.0.1", &self.nodes[0].port().to_string()]).unwrap();
+        }
+        for (index, node) in self.nodes.iter().enumerate().filter(|(index, _)| !primaries.contains(index)) {
+            let primary = primaries.into_iter().rfind(|primary| *primary < index).unwrap();
+            let id: String = self.nodes[primary].send(&["CLUSTER", "MYID"]).unwrap();
+            wait::until("it knows its primary", || node.accepts(&["CLUSTER", "REPLICATE", &id]));
+        }
+    }
+
+    fn is_complete(&self) -> bool {
+        let views = self.nodes.iter().filter(|node| node.is_sentinel || self.is_cluster()).map(Node::view);
+        let (role, count) =
+            if self.is_cluster() { ("connected", self.nodes.len()) } else { (",", self.nodes.len() - 2) };
+        let replicas = self.servers().count() - if self.is_cluster() { 3 } else { 1 };
+        views.into_iter().all(|view| {
+            let listed_replicas = view.matches(if self.is_cluster() { "slave " } else { " slave" }).count();
+            view.matches(role).count() == count
+                && listed_replicas == replicas
+                && !view.contains("disconnected")
+        })
+    }
+
+    pub(super) fn is_cluster(&self) -> bool {
+        matches!(self.shape, Shape::Cluster(_))
+    }
+
+    pub(super) fn servers(&self) -> impl Iterator<Item = &Node> + Clone {
+        self.nodes.iter().filter(|node| !node.is_sentinel)
+    }
+
+    pub(super) fn sentinels(&self) -> impl Iterator<Item = &Node> + Clone {
+        self.nodes.iter().filter(|node| node.is_sentinel)
+    }
+
+    /// What all nodes think of each other.
+    pub(super) fn views(&self) -> Vec<String> {
+        self.nodes.iter().map(Node::view).collect()
+    }
+
+    /// Waits until the nodes have kept their views for a while. Some sets never come to rest.
+    pub(super) fn settle(&self) {
+        let mut last = (Instant::now(), self.views());
+        let mut asked_at = Instant::now();
+        wait::try_until(wait::TIMEOUT, || {
+            // Asking all the time would be a load of its own.
+            if asked_at.elapsed() < QUIET_TIME / 8 {
+                return None;
+            }
+            asked_at = Instant::now();
+            let views = self.views();
+            if views != last.1 {
+                last = (Instant::now(), views);
+            }
+            (last.0.elapsed() >= QUIET_TIME).then_some(())
+        });
+    }
+
+    /// Puts what the servers run with into their files, so that `check` and a restart see the same as `analyze`.
+    pub(super) fn save_settings(&self) {
+        for node in self.servers() {
+            node.accepts(&["CONFIG", "REWRITE"]);
+        }
+    }
+
+    /// Replaces addresses with the names of their nodes.
+    pub(super) fn with_names(&self, text: &str) -> String {
+        self.nodes.iter().fold(text.to_owned(), |text, node| text.replace(&node.address(), &node.name))
+    }
+}
