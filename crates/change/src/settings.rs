@@ -31,7 +31,7 @@ pub(super) fn changes(difference: &SettingDifference, old: &ServerConfig, new: &
         Some(primary) if !(monitors(old, primary) && monitors(new, primary)) => Vec::new(),
         None if key.name() == REPLICAOF && !comparison.is_edit_of_role() => Vec::new(),
         _ if comparison.is_running() && !difference.is_certain => {
-            comparison.unreadable().into_iter().collect()
+            comparison.not_compared().into_iter().collect()
         }
         _ => vec![comparison.change()],
     }
@@ -68,19 +68,23 @@ impl SettingComparison<'_> {
         }
     }
 
-    /// What the spec sets, and a running server cannot be compared with. `None` if no server reports it.
-    fn unreadable(&self) -> Option<Change> {
+    /// What the spec sets, and a running server cannot be compared with.
+    fn not_compared(&self) -> Option<Change> {
         let SettingDifference { old, new, .. } = self.difference;
-        let reason = match (&old.value, &new.value) {
-            (ConfigValue::Unknown(UnknownValue::Missing), _) if new.origin.is_configured() => {
-                "the server does not show it: its build may lack it".to_owned()
+        let change = match (&old.value, &new.value) {
+            _ if !new.origin.is_configured() => return None,
+            (ConfigValue::Unknown(UnknownValue::Missing), _) => {
+                Change::unreadable(self.subject(), "the server does not show it: its build may lack it")
+            }
+            (ConfigValue::Unknown(UnknownValue::NeverReported), _) => {
+                Change::never_reported(self.subject(), self.new.kind)
             }
             (ConfigValue::Secret { .. }, ConfigValue::Secret { reference: Some(reference), .. }) => {
-                missing_secret_reason(reference)
+                Change::missing_secret(self.subject(), missing_secret_reason(reference))
             }
             _ => return None,
         };
-        Some(Change::unreadable(self.subject(), reason).with_span(new.origin.span()))
+        Some(change.with_span(new.origin.span()))
     }
 
     fn change(&self) -> Change {

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use cachewright_diagnostic::{Help, Span, Syntax};
+use cachewright_model::NodeKind;
 use cachewright_model::peers::Address;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::AccessDifference;
@@ -150,14 +151,26 @@ pub enum ChangeClass {
     Expected,
     /// It could not be read or compared.
     Unreadable,
+    /// It is not compared, although nothing has failed: no server shows it, or this machine lacks the secret.
+    Skipped,
 }
 
 impl ChangeClass {
-    pub const ALL: [ChangeClass; 4] =
-        [ChangeClass::Changed, ChangeClass::NotInSpec, ChangeClass::Expected, ChangeClass::Unreadable];
+    pub const ALL: [ChangeClass; 5] = [
+        ChangeClass::Changed,
+        ChangeClass::NotInSpec,
+        ChangeClass::Expected,
+        ChangeClass::Unreadable,
+        ChangeClass::Skipped,
+    ];
 
     pub fn name(self) -> &'static str {
         self.into()
+    }
+
+    /// Whether both values are known.
+    pub const fn is_compared(self) -> bool {
+        !matches!(self, ChangeClass::Unreadable | ChangeClass::Skipped)
     }
 
     /// Whether it always counts as drift.
@@ -465,6 +478,30 @@ impl Change {
     pub fn unreadable(subject: Subject, reason: impl Into<String>) -> Self {
         Change::new(subject, ChangeClass::Unreadable, ComparedValue::Unknown, ComparedValue::Unknown)
             .note(reason)
+    }
+
+    /// A setting that no server shows.
+    pub(crate) fn never_reported(subject: Subject, kind: NodeKind) -> Self {
+        let reason = match kind {
+            NodeKind::Server => "servers do not show this",
+            NodeKind::Sentinel => "sentinels do not show this",
+            NodeKind::Memcached => "memcached does not show this",
+        };
+        Change { class: ChangeClass::Skipped, ..Change::unreadable(subject, reason) }
+    }
+
+    /// A secret that the server shows, and that this machine does not have.
+    pub(crate) fn missing_secret(subject: Subject, reason: String) -> Self {
+        Change {
+            class: ChangeClass::Skipped,
+            live: ComparedValue::Secret,
+            ..Change::unreadable(subject, reason)
+        }
+    }
+
+    /// Whether it could have been compared on another machine, or with another login.
+    pub fn is_unchecked(&self) -> bool {
+        self.class == ChangeClass::Unreadable || self.class == ChangeClass::Skipped && self.live.is_secret()
     }
 
     #[must_use]

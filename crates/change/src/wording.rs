@@ -7,7 +7,7 @@ use cachewright_model::{ConfigEntry, ConfigValue, NodeKind, ServerConfig, Settin
 use cachewright_servers::catalog::directive;
 use cachewright_servers::value::Value;
 
-use super::types::{Action, Change, ChangeClass, ComparedValue, Cost, Subject};
+use super::types::{Action, Change, ComparedValue, Cost, Subject};
 use super::users::describe_edit;
 
 /// Stands for a name that must not be printed.
@@ -143,7 +143,7 @@ pub fn values(change: &Change) -> Values {
         (Subject::Server, ComparedValue::Absent, _) => "new".to_owned(),
         (Subject::Server, _, ComparedValue::Absent) => "removed".to_owned(),
         (Subject::Server, ..) => format!("renamed from {old}"),
-        _ if change.class == ChangeClass::Unreadable => "not compared".to_owned(),
+        _ if !change.class.is_compared() => "not compared".to_owned(),
         (_, ComparedValue::Unknown, ComparedValue::Unknown) => "changed (values not shown)".to_owned(),
         (Subject::Data | Subject::Replacement, ..)
         | (Subject::File(_) | Subject::Runtime(_), ComparedValue::Unknown, _)

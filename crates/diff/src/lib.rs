@@ -163,9 +163,8 @@ impl<'m> Diff<'m> {
     /// The number of such servers and files.
     fn partly_compared(&self) -> usize {
         let diagnostics = self.diagnostics.iter().flat_map(|batch| batch.diagnostics.iter());
-        let has_unreadable = |changes: &&[(String, Change)]| {
-            changes.iter().any(|(_, change)| change.class == ChangeClass::Unreadable)
-        };
+        let has_unreadable =
+            |changes: &&[(String, Change)]| changes.iter().any(|(_, change)| !change.class.is_compared());
         diagnostics.filter(|diagnostic| diagnostic.rule.has_tag(Tag::Unchecked)).count()
             + self.deployments.chunk_by(|a, b| a.0 == b.0).filter(has_unreadable).count()
     }
@@ -250,7 +249,7 @@ impl<'a, 'm> ServerPair<'a, 'm> {
         let [old, new] = &self.configs;
         let mut changes = config::changes(old, new);
         // Only files can have parts that were not read, and the findings about them name those.
-        changes.retain(|change| change.class != ChangeClass::Unreadable);
+        changes.retain(|change| change.class.is_compared());
         let migrates = old.target.engine != new.target.engine && versions::can_migrate(self.nodes[1]);
         for change in &mut changes {
             change.class = ChangeClass::Changed;

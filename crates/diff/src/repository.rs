@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use cachewright_change::ChangeClass;
 use cachewright_compile::Compiled;
 use cachewright_compile::fix::diagnostic_key;
 use cachewright_diagnostic::{Diagnostics, Level, Tag};
@@ -137,8 +136,7 @@ fn compare_stacks(old: Stack, new: Stack, release: Option<Release>, today: Date)
 impl Sides {
     fn has_certain_changes(&self) -> bool {
         let diff = self.report().diff;
-        !diff.nodes.is_empty()
-            || diff.deployments.iter().any(|(_, change)| change.class != ChangeClass::Unreadable)
+        !diff.nodes.is_empty() || diff.deployments.iter().any(|(_, change)| change.class.is_compared())
     }
 
     fn report(&self) -> DiffReport<'_> {

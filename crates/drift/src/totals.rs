@@ -17,6 +17,8 @@ pub struct DriftTotals {
     pub expected_changes: usize,
     /// Items that could not be compared, on nodes that answered.
     pub unreadable_items: usize,
+    /// Items that no server shows, or whose secret this machine lacks.
+    pub skipped_items: usize,
     /// Differences that a baseline accepts.
     pub accepted_differences: usize,
 }
@@ -33,6 +35,7 @@ impl DriftTotals {
                 match change.class {
                     class if class.counts_as_drift(deny_expected) => totals.differences += 1,
                     ChangeClass::Unreadable => totals.unreadable_items += 1,
+                    ChangeClass::Skipped => totals.skipped_items += 1,
                     ChangeClass::Changed | ChangeClass::NotInSpec | ChangeClass::Expected => {
                         totals.expected_changes += 1;
                     }

@@ -1,6 +1,6 @@
 //! Drift without a spec: between a running server and its file, and between the nodes of one set.
 
-use cachewright_change::running::{NodeReport, compare_version};
+use cachewright_change::running::{NodeReport, compare_version, serving};
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Subject, config};
 use cachewright_diagnostic::quoted_list;
 use cachewright_live::{ConnectionDetails, Discovery, FoundServer, NodeState, Observed};
@@ -83,6 +83,7 @@ impl<'m> Comparison<'m> {
     ) {
         let outcome = server.state.config().map(|running| {
             let mut changes = changes(running);
+            changes.extend(state_changes(&server.state));
             changes.extend(
                 running.hidden_reason().map(|reason| Change::unreadable(Subject::AllSettings, reason)),
             );
@@ -92,6 +93,20 @@ impl<'m> Comparison<'m> {
         self.nodes.push(NodeReport { node, outcome: outcome.map_err(Clone::clone), accepted: Vec::new() });
         self.connections.push(server.details.clone());
         self.labels.push(NodeLabel { set: heading.0.to_owned(), reference: heading.1.to_owned() });
+    }
+}
+
+/// What is wrong with a server, whatever it is compared with.
+fn state_changes(state: &NodeState) -> Vec<Change> {
+    match state {
+        NodeState::Server(server) => serving::compare(server),
+        NodeState::Sentinel(sentinel) => {
+            let monitored = sentinel.observed.monitored.iter().flatten().flatten();
+            monitored
+                .filter_map(|(name, monitored)| serving::monitored_primary(name, &monitored.primary))
+                .collect()
+        }
+        NodeState::Memcached(_) | NodeState::Unknown(_) => Vec::new(),
     }
 }
 

@@ -1,7 +1,7 @@
 //! What `drift` would still report once there are no more steps. Only without any of it is there "nothing to do".
 
 use cachewright_change::running::NodeReport;
-use cachewright_change::{Action, Change, ChangeClass, Subject};
+use cachewright_change::{Action, Change, Subject};
 use cachewright_live::Error;
 use cachewright_model::AnyNode;
 
@@ -37,7 +37,7 @@ impl<'m> Remaining<'m> {
         };
         let mut drift = Vec::new();
         for change in changes {
-            if change.class == ChangeClass::Unreadable {
+            if change.is_unchecked() {
                 let reason = change.note.unwrap_or_default();
                 self.unchecked.push((node, Unchecked::Unreadable { subject: change.subject, reason }));
             } else if change.class.is_drift() {

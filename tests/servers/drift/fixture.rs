@@ -94,7 +94,7 @@ pub(crate) fn differences(fleet: &LocalFleet, options: &DriftOptions) -> Vec<Str
     let mut lines = Vec::new();
     for (node, outcome) in drift(fleet, options) {
         match outcome {
-            Ok(list) => lines.extend(list.iter().map(|change| {
+            Ok(list) => lines.extend(list.iter().filter(|change| !is_never_shown(change)).map(|change| {
                 let note = change.note.as_deref().map(|note| format!(" [{note}]")).unwrap_or_default();
                 format!(
                     "{node}: {} {}: {} -> {}{note}",
@@ -108,6 +108,11 @@ pub(crate) fn differences(fleet: &LocalFleet, options: &DriftOptions) -> Vec<Str
         }
     }
     lines
+}
+
+/// These are in every report, whatever the servers do.
+fn is_never_shown(change: &Change) -> bool {
+    !change.class.is_compared() && !change.is_unchecked()
 }
 
 /// A spec with the standalone node `one/a`. `extra` continues the table of its deployment.

@@ -6,12 +6,13 @@ use cachewright_test_fleets::local_fleet::{LocalFleet, link_replicas, start_all}
 use cachewright_test_servers::fleet::wait_for_sentinel;
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::running_server::RunningServer;
-use cachewright_test_servers::servers::{Server, Servers};
+use cachewright_test_servers::servers::{Engine, Server, Servers};
 use cachewright_test_servers::wait;
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, render, version_and_build};
 use super::sent_commands::{parse_commands, recording_proxy};
+use crate::support::cli::{cachewright, capture};
 
 const OBSERVER: &str = "observer = { user = \"cachewright\", password = { env = \"OBSERVER\" } }\n";
 
@@ -81,6 +82,29 @@ fn the_observer_can_compare_a_server() {
         assert_each_is_required(&fleet, &instance, "one/a", &permissions);
         println!("{server}: {} rights, each needed", permissions.len());
     }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn an_hourly_job_only_needs_the_password_of_the_observer() {
+    let toml = "topology = \"standalone\"\nconfig.requirepass.env = \"P\"\n";
+    let (fleet, instance, _port) = start_with_observer(Servers::get(Engine::Redis, "7.4"), "redis", toml);
+    let drift = || {
+        let mut command = cachewright();
+        command.args(["drift", fixes::SPEC_FILE_NAME]).current_dir(fleet.root());
+        capture(command.env("OBSERVER", "secret-of-env:OBSERVER"))
+    };
+    let clean = drift();
+    assert_eq!(clean.code, Some(0), "{clean:?}");
+    assert!(
+        clean.out.starts_with("not compared: ") && clean.out.contains("variable P is not set"),
+        "{clean:?}"
+    );
+
+    instance.command(&["ACL", "SETUSER", "default", ">backdoor"]);
+    assert!(drift().out.contains("2 passwords → 1 password"), "{:?}", drift());
+    instance.command(&["ACL", "SETUSER", "default", "nopass"]);
+    assert_eq!(drift().code, Some(1));
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! Reports servers that are still loading or refuse writes. They need attention even if all settings match the spec.
 
-use cachewright_live::{ServerState, refused_writes};
+use cachewright_live::{Instance, ServerState, refused_writes};
 use cachewright_servers::errors::explain_hint;
 
+use crate::state::{DownFlags, State};
 use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// Why a server does not serve its clients.
@@ -17,6 +18,17 @@ pub fn compare(reported: &ServerState) -> Vec<Change> {
         .into_iter()
         .map(|(error, reason, fix)| write_error_change(error, reason, &fix))
         .collect()
+}
+
+/// A sentinel does not show its password, but it considers a primary down that refuses it.
+pub fn monitored_primary(master_name: &str, primary: &Instance) -> Option<Change> {
+    let live = State::Down(DownFlags::of(primary)?).into();
+    let action = "check the logs of both: an address, a password or a certificate may be wrong".to_owned();
+    let subject = Subject::watch(master_name, Some("state"));
+    Some(
+        Change::new(subject, ChangeClass::Changed, ComparedValue::Text("up".to_owned()), live)
+            .action(Action::Manual(action)),
+    )
 }
 
 /// A server that refuses writes with an error.

@@ -45,9 +45,10 @@ pub(super) fn changes(
                 changes.extend(user.changes(skips_passwords));
             }
             UserDifference::UnknownPassword { .. } if skips_passwords => {}
-            UserDifference::UnknownPassword { new, password, .. } => {
-                changes
-                    .push(Change::unreadable(subject, unknown_password_reason(password)).with_span(new.span));
+            UserDifference::UnknownPassword { name, new, password } => {
+                let extra = old.get(name).and_then(|old| extra_passwords(name, old, new));
+                let skipped = || Change::missing_secret(subject, unknown_password_reason(password));
+                changes.push(extra.unwrap_or_else(skipped).with_span(new.span));
             }
             UserDifference::Unknown { reason, .. } => changes.push(Change::unreadable(subject, reason)),
         }
@@ -100,6 +101,17 @@ fn removed(name: &str, old: &Account) -> Change {
 fn unknown_password_reason(password: &UserPassword) -> String {
     let reason = missing_secret_reason(&password.secret);
     if password.hashed { format!("{reason}, or it is not a SHA-256") } else { reason }
+}
+
+/// Without the secrets, the number of passwords still shows that someone has added one.
+fn extra_passwords(name: &str, old: &Account, new: &Account) -> Option<Change> {
+    let [live, wanted] =
+        [old, new].map(|account| ComparedValue::Text(pluralize(account.passwords.len(), "password")));
+    (old.passwords.len() > new.passwords.len()).then(|| {
+        let advice = "run this where the secrets of the user are, to see which password is too many";
+        Change::new(Subject::User(name.to_owned()), ChangeClass::Changed, wanted, live)
+            .action(Action::Manual(advice.to_owned()))
+    })
 }
 
 /// A user that both servers have.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_change::{Change, ChangeClass, ComparedValue, State, Subject};
+use cachewright_change::{Change, ComparedValue, State, Subject};
 use cachewright_model::SettingKey;
 use cachewright_model::peers::Address;
 use cachewright_model::users::{AclDialect, Users, compare_users};
@@ -18,7 +18,7 @@ use super::BaselineEntry;
 impl BaselineEntry {
     /// Whether the subject and the live value match. Unreadable values are never accepted.
     pub(super) fn accepts(&self, difference: &Change, target: &Target) -> bool {
-        difference.class != ChangeClass::Unreadable
+        difference.class.is_compared()
             && self.is_about(&difference.subject, target)
             && self.has_value(difference, target)
     }

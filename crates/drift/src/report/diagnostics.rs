@@ -42,11 +42,13 @@ fn differences(report: &DriftReport<'_>, indexes: &[usize]) -> Vec<Diagnostic> {
             let rule = match change.class {
                 ChangeClass::Changed | ChangeClass::NotInSpec => DRIFTED,
                 ChangeClass::Expected => EXPECTED_CHANGE,
-                ChangeClass::Unreadable => NOT_CHECKED,
+                ChangeClass::Unreadable | ChangeClass::Skipped => NOT_CHECKED,
             };
             let mut diagnostic = describe(rule, &report.nodes[group.node_indexes[0]], change);
             if change.class.counts_as_drift(report.deny_expected) {
                 diagnostic.level = Level::Error;
+            } else if change.class == ChangeClass::Skipped {
+                diagnostic.level = Level::Hint;
             }
             diagnostic
                 .help
@@ -76,7 +78,9 @@ fn accepted(report: &NodeReport<'_>) -> impl Iterator<Item = Diagnostic> {
 }
 
 fn describe(rule: &'static Rule, report: &NodeReport<'_>, change: &Change) -> Diagnostic {
-    let values = (change.class != ChangeClass::Unreadable)
+    let values = change
+        .class
+        .is_compared()
         .then(|| format!("wanted {}, live {}", format_wanted_value(change), change.live));
     let details: Vec<String> = values.into_iter().chain(change.note.clone()).collect();
     let span = change.span.unwrap_or(report.node.group_name().span);

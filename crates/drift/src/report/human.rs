@@ -1,6 +1,8 @@
 //! Terminal output: one line if nothing differs. Otherwise the drift of each deployment, each difference once, then expected
 //! changes, what could not be checked, and the totals.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use cachewright_change::report::grouping::{SharedChanges, node_indexes_by_deployment, shared_changes};
 use cachewright_change::report::human::{Block, Row, node_names, write_blocks};
 use cachewright_change::running::NodeReport;
@@ -26,6 +28,7 @@ pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String 
     write_unreadable_items(report, &mut page);
     write_unchecked_nodes(report, &mut page);
     page.blank_line();
+    write_skipped_items(report, &mut page);
     if report.nodes.iter().flat_map(NodeReport::differences).any(is_lost_at_restart) {
         let advice = if report.has_spec() {
             "Commands change the running servers only. Run `start.sh --renew` on their hosts as well, so that the next \
@@ -160,6 +163,25 @@ fn write_unreadable_items(report: &DriftReport<'_>, page: &mut TerminalText) {
                 page.paragraph("    ", &format!("{}: {note}", change.subject), anstyle::Style::new());
             }
         }
+    }
+}
+
+/// A line for each reason. These are the same at every run, so they take little room.
+fn write_skipped_items(report: &DriftReport<'_>, page: &mut TerminalText) {
+    let mut by_reason: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
+    for change in report.nodes.iter().flat_map(NodeReport::differences) {
+        if change.class == ChangeClass::Skipped {
+            let subject = match &change.subject {
+                Subject::User(name) => format!("the password of `{name}`"),
+                Subject::Watch { part: Some(name), .. } => name.clone(),
+                other => other.to_string(),
+            };
+            by_reason.entry(change.note.as_deref().unwrap_or_default()).or_default().insert(subject);
+        }
+    }
+    for (reason, subjects) in by_reason {
+        let text = format!("{} ({reason})", Vec::from_iter(subjects).join(", "));
+        page.paragraph("not compared: ", &text, anstyle::Style::new());
     }
 }
 

@@ -42,6 +42,7 @@ pub(super) fn render(report: &DriftReport<'_>) -> String {
             drift: totals.differences,
             moved: totals.expected_changes,
             unreadable: totals.unreadable_items,
+            skipped: totals.skipped_items,
             accepted: totals.accepted_differences,
         },
     };
@@ -166,5 +167,6 @@ struct DriftSummaryJson {
     drift: usize,
     moved: usize,
     unreadable: usize,
+    skipped: usize,
     accepted: usize,
 }

@@ -3,9 +3,11 @@
 use std::path::Path;
 
 use cachewright_test_servers::files::temp_dir_with;
+use cachewright_test_servers::files::write;
 use cachewright_test_servers::fleet::replicated;
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Engine, Servers, in_parallel};
+use cachewright_test_servers::wait;
 
 use super::site::{Kind, PASSWORD, Site};
 use crate::analyze::{run, url_arg};
@@ -138,4 +140,26 @@ fn advice_fits_an_acl_file_and_memcached() {
     let run = |command| run_in(Path::new("."), &[command, "--without-napi-ids", &first, &second]).out;
     assert!(run("analyze").contains("[logs-every-command]"), "{}", run("analyze"));
     assert!(run("drift").ends_with("2 nodes: 1 difference on 1 node\n"), "{}", run("drift"));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn drift_from_a_file_names_the_password_that_a_sentinel_does_not_show() {
+    let server = Servers::get(Engine::Redis, "7.4");
+    let primary = server.launch().line("requirepass first").start();
+    let lines = [
+        format!("sentinel monitor shop 127.0.0.1 {} 2", primary.port()),
+        "sentinel down-after-milliseconds shop 1000".to_owned(),
+        "sentinel auth-pass shop first".to_owned(),
+    ];
+    let sentinel = server.launch_sentinel().lines(lines).start();
+    let copy = sentinel.dir().join("copy/sentinel.conf");
+    write(&copy, &std::fs::read(sentinel.info_field("config_file").unwrap()).unwrap(), 0o644);
+    let drift = || run_in(sentinel.dir(), &["drift", "copy/sentinel.conf", &url_arg(&sentinel)]);
+    wait::until("it has no drift", || drift().code == Some(0));
+    assert!(drift().out.starts_with("not compared: ") && drift().out.contains("auth-pass"), "{:?}", drift());
+
+    run(&sentinel, "SENTINEL SET shop auth-pass second");
+    wait::until("the state shows it", || drift().out.contains("s_down"));
+    assert_eq!(drift().code, Some(1));
 }

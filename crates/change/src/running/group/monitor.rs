@@ -14,7 +14,7 @@ use cachewright_servers::value::Value;
 use super::instances::{InstanceMatches, match_instances};
 use super::roles::monitored_address;
 use super::states::StateIndex;
-use crate::running::NodeReport;
+use crate::running::{NodeReport, serving};
 use crate::state::DownFlags;
 use crate::{Action, Change, ChangeClass, ComparedValue, ServerCommand, State, Subject};
 
@@ -188,10 +188,8 @@ impl<'s> MonitorComparison<'s> {
 
     /// Whether the sentinel reaches the primary.
     fn check_primary_state(&self, instance: &Instance) -> Option<Change> {
-        if let Some(down) = DownFlags::of(instance) {
-            let action =
-                "check the logs of both: an address, a password or a certificate may be wrong".to_owned();
-            return Some(self.changed("state", "up", State::Down(down)).action(Action::Manual(action)));
+        if let Some(down) = serving::monitored_primary(&self.monitor.master_name, instance) {
+            return Some(down.with_span(Some(self.monitor.sentinel_set.span)));
         }
         instance.is_failing_over.then(|| {
             let difference = self.changed("state", "up", State::FailingOver);
