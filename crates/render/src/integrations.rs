@@ -1,8 +1,8 @@
 //! Files for other tools: Prometheus, Grafana, and coding assistants.
 
-use cachewright_model::spec::{McpSpec, SecretRef};
+use cachewright_model::spec::{McpSpec, Purpose, SecretRef};
 use cachewright_model::{AnyNode, Deployment, Model, NodeKind, ReadConfig};
-use cachewright_servers::names::{MAXCLIENTS, MAXMEMORY_POLICY, MIN_REPLICAS_MAX_LAG};
+use cachewright_servers::names::{APPENDONLY, MAXCLIENTS, MAXMEMORY_POLICY, MIN_REPLICAS_MAX_LAG};
 use serde_json::{Value, json};
 
 use super::renderer::Renderer;
@@ -82,13 +82,15 @@ fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
             model.monitored_deployments(set).find(|(watched, ..)| watched.name == deployment.name)?;
         // A failover needs the quorum, and also a majority of all sentinels to elect a leader.
         let needed = usize::try_from(monitor.quorum.value).unwrap_or(0).max(set.nodes.len() / 2 + 1);
-        Some(json!({ "folder": set.dir_name(), "needed": needed }))
+        Some(json!({ "folder": set.dir_name(), "master_name": monitor.master_name, "needed": needed }))
     });
     json!({
         "name": deployment.name.value,
         "never_evicts": has_policy("noeviction"),
         "evicts_only_expiring": has_policy("volatile"),
         "persists": nodes().any(|node| node.persists() == Some(true)),
+        "has_aof": nodes().all(|node| node.bool_equals(APPENDONLY, true)),
+        "is_durable": deployment.spec.purpose.is_some_and(|purpose| purpose.value != Purpose::Cache),
         "cluster": deployment.in_cluster(),
         "max_clients": min_positive(MAXCLIENTS).unwrap_or(DEFAULT_MAX_CLIENTS),
         "max_lag": min_positive(MIN_REPLICAS_MAX_LAG).unwrap_or(DEFAULT_MAX_LAG_SECONDS),

@@ -1,10 +1,12 @@
 //! The programs that `scripts/fetch` installs.
 
+use std::io::{Read as _, Write as _};
+use std::net::{Ipv4Addr, TcpStream};
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 
 use crate::files::repo_path;
-use crate::optional;
+use crate::{optional, watchdog};
 
 /// A path in `.tools/`, which starts with the name of an item. Panics if it is missing.
 #[track_caller]
@@ -42,4 +44,32 @@ pub fn run_successfully(command: &mut Command) -> String {
     let [out, err] = [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     assert!(output.status.success(), "{command:?}\n{out}\n{err}");
     out
+}
+
+/// A program that runs until this is dropped.
+pub struct Background(Child);
+
+impl Background {
+    #[track_caller]
+    pub fn start(command: &mut Command) -> Self {
+        let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        watchdog::kill_on_exit(child.id());
+        Background(child)
+    }
+}
+
+impl Drop for Background {
+    fn drop(&mut self) {
+        let _ = self.0.kill().and_then(|()| self.0.wait());
+        watchdog::unregister(self.0.id());
+    }
+}
+
+/// The body of the reply of an HTTP server on loopback. `None` if it does not answer yet.
+pub fn http_get(port: u16, path: &str) -> Option<String> {
+    let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).ok()?;
+    write!(stream, "GET {path} HTTP/1.0\r\n\r\n").ok()?;
+    let mut reply = String::new();
+    stream.read_to_string(&mut reply).ok()?;
+    Some(reply.split_once("\r\n\r\n")?.1.to_owned())
 }

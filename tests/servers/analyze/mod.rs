@@ -1,5 +1,6 @@
 //! Tests `analyze` on real servers that are driven into each state, and the graph, monitoring and MCP integrations.
 
+mod alerts;
 mod integrations;
 mod judge;
 mod keys;

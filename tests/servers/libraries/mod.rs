@@ -1,15 +1,13 @@
 //! Runs each library of `schemas/libraries.toml` in each topology that it supports, with exactly the permissions that are
 //! derived for it.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::sampling::is_exhaustive;
 use cachewright_test_servers::servers::{Engine, Servers};
-use cachewright_test_servers::tools::{python, run_successfully, tool_path};
+use cachewright_test_servers::tools::{Background, http_get, python, run_successfully, tool_path};
 use cachewright_test_servers::wait;
 
 use crate::support::site::{SENTINELS, Site, Spec, Topology};
@@ -75,17 +73,9 @@ fn ruby() -> Command {
 fn scrape(url: &str) {
     let port = Port::reserve();
     let address = format!("127.0.0.1:{}", port.number());
-    let mut exporter = Command::new(tool_path("exporter/bin/prometheus-redis-exporter"))
-        .args(["-redis.addr", url, "-web.listen-address", &address])
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
-    let metrics = wait::try_until(wait::TIMEOUT, || {
-        let (mut stream, mut metrics) = (TcpStream::connect(&address).ok()?, String::new());
-        stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").ok()?;
-        stream.read_to_string(&mut metrics).ok().map(|_| metrics)
-    });
-    exporter.kill().and_then(|()| exporter.wait()).unwrap();
+    let mut exporter = Command::new(tool_path("exporter/bin/prometheus-redis-exporter"));
+    let _exporter = Background::start(exporter.args(["-redis.addr", url, "-web.listen-address", &address]));
+    let metrics = wait::try_until(wait::TIMEOUT, || http_get(port.number(), "/metrics"));
     assert!(
         metrics.is_some_and(|text| text.contains("\nredis_up 1") && text.contains("redis_config_maxclients"))
     );
