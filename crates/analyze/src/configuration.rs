@@ -42,11 +42,13 @@ pub(crate) fn check(
         let hidden = hidden_facts(node, is_complete);
         let supported =
             own.filter(|finding| finding.rule.needs.iter().any(|facts| facts.without(hidden) == *facts));
+        // A deployment cannot be named after an address, so the rules have a stand-in.
+        let [stand_in, name] = [&stack.servers[index].name(), &node.name].map(|name| format!("`{name}`"));
         Ok(supported
             .map(|finding| Diagnostic {
                 level: finding.level,
                 help: help(finding),
-                ..node.diagnostic(finding.rule, &finding.title)
+                ..node.diagnostic(finding.rule, finding.title.replace(&stand_in, &name))
             })
             .collect())
     };

@@ -28,10 +28,12 @@ impl<'n> Failures<'n> {
             let (name, sub) = name.split_once('|').map_or((name, None), |(name, sub)| (name, Some(sub)));
             // The catalog lacks the commands of modules.
             let facts = acl::command(engine, name, sub).and_then(|command| command.revisions.last());
-            !SAMPLING_COMMANDS.contains(&name)
-                && facts.is_none_or(|facts| {
-                    facts.categories.iter().any(|category| APPLICATION_CATEGORIES.contains(category))
-                })
+            // A client that cannot select its database sends nothing else.
+            name == "select"
+                || !SAMPLING_COMMANDS.contains(&name)
+                    && facts.is_none_or(|facts| {
+                        facts.categories.iter().any(|category| APPLICATION_CATEGORIES.contains(category))
+                    })
         };
         let mut failures = Failures { commands: Vec::new(), total: 0.0 };
         for name in node.observed()?.counters.commands.keys() {

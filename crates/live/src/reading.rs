@@ -2,11 +2,10 @@
 
 use std::time::Instant;
 
-use super::config::{SettingRows, server_config};
 use super::discover::observe_sentinel_without_spec;
 use super::query::{ConnectOptions, query};
-use super::server_state::identify;
-use super::{Error, NodeState, Protocol, Request, ServerState, Timeouts, memcached};
+use super::server_state::{identify, observe_server};
+use super::{Error, NodeState, Observed, Protocol, Request, ServerState, Timeouts, memcached};
 
 /// What a server reported, and when.
 #[derive(Debug, Clone)]
@@ -36,22 +35,16 @@ pub async fn read(
     if server.address.protocol == Protocol::Memcached {
         return Ok(NodeState::Memcached(Box::new(memcached::read_counters(server, timeouts).await?)).into());
     }
-    let mut replies =
-        query(server, &[Request::InfoAll, Request::ConfigGetAll, Request::AclList], timeouts).await?;
+    let mut replies = query(server, &[Request::InfoAll], timeouts).await?;
     // Rates are computed from this time, so it must not include the further queries below.
     let taken_at = Instant::now();
-    let (identity, mut observed) = identify(replies.next_rows())?;
+    let (identity, observed) = identify(replies.next_rows())?;
     if identity.is_sentinel {
         return Ok(observe_sentinel_without_spec(server, timeouts).await?.into());
     }
-    if observed.is_cluster_enabled {
-        let mut cluster = query(server, &[Request::ClusterNodes, Request::ClusterInfo], timeouts).await?;
-        observed.cluster = Some(cluster.next_cluster_view());
-    }
-    let settings = replies.next::<SettingRows>();
-    let settings_error = settings.as_ref().err().cloned();
-    let config = server_config(&identity, None, &observed, settings, replies.next());
-    let state = ServerState { identity, observed, config, settings_error, certificate: replies.certificate };
+    let mut state =
+        observe_server(server, Some(&identity.target()), observed.is_cluster_enabled, timeouts).await?;
+    state.observed = Observed { cluster: state.observed.cluster.take(), ..observed };
     Ok(Reading { taken_at, state: NodeState::Server(Box::new(state)) })
 }
 

@@ -13,7 +13,7 @@ pub const PAGES: &[(&str, &str)] = pages! { "errors/":
     "ASK" "BUSY" "CLUSTERDOWN" "CROSSSLOT" "DENIED" "EXECABORT" "LOADING" "MASTERDOWN" "MISCONF" "MOVED"
     "NOAUTH" "NOGROUP" "NOPERM" "NOREPLICAS" "NOSCRIPT" "OOM" "READONLY" "TRYAGAIN" "WRONGPASS" "WRONGTYPE"
     "address-in-use" "allocation-failed" "auth-without-password" "bad-command-line-format" "cannot-open-file"
-    "config-not-writable" "connection-refused" "crash-report" "damaged-aof" "damaged-rdb" "delayed-fsync"
+    "config-not-writable" "connection-refused" "crash-report" "damaged-aof" "damaged-rdb" "database-out-of-range" "delayed-fsync"
     "failover-abort-no-good-slave" "failover-abort-not-elected" "failover-abort-slave-timeout"
     "fatal-config-file-error" "kernel-warnings" "manual-failover-timed-out" "max-clients" "missing-module"
     "no-config-file" "no-such-master" "node-failing" "node-not-empty" "nodes-conf" "not-a-number" "object-too-large"

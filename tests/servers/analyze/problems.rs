@@ -299,6 +299,21 @@ fn sentinels_that_an_acl_keeps_apart_are_not_called_missing() {
     let server = Servers::get(Engine::Redis, "7.0");
     let replica_set = replicated(server, 1, &[]);
     let set = sentinels(server, &replica_set, "shop", 2, 2);
-    set.iter().for_each(|sentinel| run(sentinel, "ACL SETUSER default -ping"));
+    for sentinel in &set {
+        run(sentinel, "ACL SETUSER default -ping");
+    }
     assert_fires(&replica_set.primary, "no-quorum", "all of them run");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_client_that_cannot_select_its_database_is_reported() {
+    let node = Servers::get(Engine::Redis, "7.4").launch().line("databases 1").start();
+    std::thread::scope(|scope| {
+        let check = scope.spawn(|| assert_fires(&node, "commands-failing", "database-out-of-range"));
+        while !check.is_finished() {
+            node.try_command(&["SELECT", "12"]).unwrap_err();
+        }
+        assert_eq!(check.join().unwrap(), 1);
+    });
 }

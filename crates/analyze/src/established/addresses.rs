@@ -1,7 +1,7 @@
 //! Whether the address that a cluster gives to its clients leads to a node.
 
-use cachewright_lint::failover::{Condition, Doubt, all, whichever};
-use cachewright_live::Address;
+use cachewright_lint::failover::{Condition, Doubt, Obstacle, all, whichever};
+use cachewright_live::{Address, ClusterNodes, Observed};
 use cachewright_model::ReadConfig;
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE};
 
@@ -9,6 +9,9 @@ use crate::{MeasuredNode, MeasuredSet};
 
 /// Whether clients that are redirected to `node` reach it. Holds outside a cluster.
 pub(crate) fn clients_find(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Condition {
+    if let Some(obstacle) = shared_id(set, node) {
+        return Err(obstacle.possible());
+    }
     let name = node.full_name();
     let announced = node.announced_addresses.iter().filter(|announced| !announced.leads_here);
     let unreachable = announced.map(|announced| {
@@ -34,6 +37,19 @@ pub(crate) fn clients_find(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Co
         })
     });
     all(unreachable.chain([has_hostname_if_needed(set, node)]))
+}
+
+/// Peers know a node by its ID, so they keep switching between the addresses of two that have the same.
+pub(super) fn shared_id(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Option<Obstacle> {
+    let myself = node.observed()?.cluster_nodes()?.myself();
+    let has_same_id = |other: &&MeasuredNode<'_>| {
+        let theirs = other.observed().and_then(Observed::cluster_nodes).map(ClusterNodes::myself);
+        other.name != node.name && theirs.is_some_and(|theirs| theirs.id == myself.id)
+    };
+    let twin = set.nodes.iter().find(has_same_id)?;
+    let reason = format!("{} and {} have the same node ID", node.full_name(), twin.full_name());
+    let help = "one has a copy of the other's `nodes.conf`: back both up, and stop the copy";
+    Some(set.obstacle(node, reason, help))
 }
 
 /// A node that prefers host names gives `?` for a peer that has none (`clusterNodePreferredEndpoint`).

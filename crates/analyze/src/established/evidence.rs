@@ -1,6 +1,7 @@
 //! What running servers show about a failover. Nodes have their index in [`MeasuredSet::all`].
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use cachewright_diagnostic::Help;
@@ -71,7 +72,17 @@ impl<'a> MeasuredShard<'_, 'a> {
             let other = self.node(peer);
             let reason = format!("{} does not know {}", node.full_name(), other.full_name());
             let help = "introduce them again. After `CLUSTER FORGET`, that only works a minute later";
-            Self::missing(peer, reason, Help::with_commands(help, node.meet_command(other)))
+            let lacks_it = |view: &ClusterNodes| view.all().iter().all(|listed| listed.id != *id);
+            let strangers = self
+                .set
+                .nodes
+                .iter()
+                .filter(|node| node.observed().and_then(Observed::cluster_nodes).is_some_and(lacks_it));
+            Self::missing(
+                peer,
+                reason,
+                Help::with_commands(help, strangers.filter_map(|node| node.meet_command(other))),
+            )
         })
     }
 
@@ -140,7 +151,15 @@ impl<'a> MeasuredShard<'_, 'a> {
         } else {
             "a sentinel asks the primary for its replicas every 10 seconds, and needs `resolve-hostnames` for those that announce a name"
         };
-        Err(Self::missing(peer, format!("{name} does not know {peer_name}"), help))
+        let doubt = Self::missing(peer, format!("{name} does not know {peer_name}"), help);
+        // It is about to learn of a replica that the primary lists by its IP address.
+        let is_listed = self.primary.online_replicas().map(ListedReplica::address).any(|address| {
+            address.host.parse::<IpAddr>().is_ok()
+                && self.set.at(self.primary, &address).is_some_and(|listed| std::ptr::eq(listed, other))
+        });
+        let reads_primary = monitored.primary.is_reachable()
+            && logins::sentinels_may(self.set, self.primary, PeerTask::Monitor).is_ok();
+        Err(if is_listed && reads_primary { doubt.uncertain() } else { doubt })
     }
 
     fn sentinels(&self) -> Result<Electorate, Doubt> {

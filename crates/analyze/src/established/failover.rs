@@ -11,6 +11,7 @@ use cachewright_model::spec::Survives;
 use cachewright_model::{NodeKind, Topology};
 use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY};
 
+use super::addresses::shared_id;
 use super::evidence::MeasuredShard;
 use super::{Answer, Verdict};
 use crate::{MeasuredNode, MeasuredSet};
@@ -57,6 +58,13 @@ fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>) -> PrimaryFa
         let obstacle = set.obstacle(foreign, reason, "see `cachewright explain stale-address`");
         failover.takeover = all([failover.takeover, Err(obstacle.possible())]);
     }
+    // The steps assume that each node has one identity.
+    if let Some(obstacle) =
+        set.nodes.iter().find_map(|node| shared_id(set, node)).or_else(|| second_name(set, primary))
+    {
+        failover.election = Ok(());
+        failover.takeover = Err(obstacle.possible());
+    }
     let successors = failover.successors.iter().map(|index| &set.all[*index]);
     let names: Vec<String> = successors.clone().map(MeasuredNode::full_name).collect();
     PrimaryFailover {
@@ -69,6 +77,19 @@ fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>) -> PrimaryFa
         delay: failover.delay,
         findings: findings(set, primary, &failover),
     }
+}
+
+/// Sentinels hold an election for each name, and each winner promotes a replica of its own choice.
+fn second_name(set: &MeasuredSet<'_>, primary: &MeasuredNode<'_>) -> Option<Obstacle> {
+    let first = set.sentinel_views.first()?.master_name;
+    let second = set.sentinel_views.iter().map(|view| view.master_name).find(|name| *name != first)?;
+    let reason =
+        format!("sentinels monitor it as `{first}` and as `{second}`, and two failovers can undo each other");
+    Some(set.obstacle(
+        primary,
+        reason,
+        "move all clients to one name, then remove the other with `SENTINEL REMOVE`",
+    ))
 }
 
 fn after(delay: Option<Duration>) -> String {

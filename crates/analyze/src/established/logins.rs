@@ -11,7 +11,9 @@ use cachewright_model::users::{Account, AclSelector, DEFAULT_USER, UserDifferenc
 use cachewright_model::{ConfigValue, ReadConfig, SettingKey};
 use cachewright_servers::catalog::acl::CatalogCommand;
 use cachewright_servers::catalog::sentinel;
-use cachewright_servers::names::{MASTERAUTH, MASTERUSER, MIN_REPLICAS_TO_WRITE, SENTINEL_USER};
+use cachewright_servers::names::{
+    MASTERAUTH, MASTERUSER, MIN_REPLICAS_TO_WRITE, RENAME_COMMAND, SENTINEL_USER,
+};
 use cachewright_servers::text::acl::AclRule;
 
 use crate::{MeasuredNode, MeasuredSet};
@@ -272,7 +274,7 @@ fn lacks_none(
 /// No server shows its `rename-command` lines, but it shows which commands it lacks.
 fn has_commands(set: &MeasuredSet<'_>, server: &MeasuredNode<'_>, task: PeerTask) -> Condition {
     // A spec shows both the new names and whether the sentinels know them, and `check` judges that.
-    if server.spec_node.is_some() {
+    if server.spec_node.is_some_and(|declared| declared.setting(RENAME_COMMAND).is_some()) {
         return Ok(());
     }
     let mut missing: BTreeSet<&str> = server.peer_access.missing_commands.iter().flatten().copied().collect();

@@ -64,6 +64,12 @@ fn of_primary(primary: &MeasuredNode<'_>) -> Durability {
         if persistence.has_failed_aof_write || persistence.has_failed_aof_rewrite {
             return durability(Kept::Unknown, "the append-only file could not be written");
         }
+        if persistence.is_rewriting_aof {
+            return durability(
+                Kept::Unknown,
+                "the append-only file is being rewritten, and may not exist yet",
+            );
+        }
         let loss = match config.enum_value(APPENDFSYNC) {
             Some("always") => "",
             // While the disk is busy with the last fsync, the server puts off the next write, too.

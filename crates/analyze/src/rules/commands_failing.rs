@@ -31,12 +31,17 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let all: f64 = counters.errors.keys().map(|code| node.errors(code)).sum();
     let cause =
         counters.errors.keys().find(|code| calls + node.errors(code) > all && node.has_returned(code));
+    let page = match *command {
+        "select" if node.observed()?.is_cluster_enabled => Some("wrong-cluster-mode"),
+        "select" => Some("database-out-of-range"),
+        _ => cause.and_then(|code| find(code)).map(|(page, _)| page),
+    };
     let command = command.to_uppercase().replace('|', " ");
     let title = match cause {
         Some(code) => format!("{command} keeps failing with {code}"),
         None => format!("{command} keeps failing"),
     };
-    let hint = cause.and_then(|code| find(code)).map(|(page, _)| explain_hint(page)).unwrap_or_default();
+    let hint = page.map(explain_hint).unwrap_or_default();
     Some(
         node.diagnostic(RULE, title)
             .help(format!("the application gets the whole error: look in its log{hint}")),

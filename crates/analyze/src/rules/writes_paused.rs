@@ -1,4 +1,4 @@
-//! Detects a primary whose writes wait because of `CLIENT PAUSE`.
+//! Detects a primary whose writes wait because of `CLIENT PAUSE` or `FAILOVER`.
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_live::Reading;
@@ -25,6 +25,12 @@ const BLOCKING_ON_KEYS: [&str; 10] = [
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let throughout = |holds: fn(&Reading) -> bool| holds(&node.first_reading) && holds(&node.last_reading);
+    if throughout(is_handing_over) && node.is_primary() {
+        let help = "without a timeout, it waits for as long as the replica is behind or down; `FAILOVER ABORT` ends it";
+        return Some(
+            node.diagnostic(RULE, "writes are paused: a `FAILOVER` waits for the replica").help(help),
+        );
+    }
     // Valkey reports it from 8.1 on. Elsewhere, it only shows in clients that wait for no other reason.
     let (is_paused, title) = if node.observed()?.is_paused.is_some() {
         (throughout(reports_pause), "writes are paused")
@@ -37,6 +43,11 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     };
     let help = "a switch of the primary pauses them for seconds; if none is running, `CLIENT UNPAUSE` ends the pause";
     (is_paused && node.is_primary()).then(|| node.diagnostic(RULE, title).help(help))
+}
+
+fn is_handing_over(reading: &Reading) -> bool {
+    let replication = reading.state.observed().and_then(|observed| observed.replication.as_ref());
+    replication.is_some_and(|replication| replication.is_handing_over == Some(true))
 }
 
 fn reports_pause(reading: &Reading) -> bool {

@@ -12,6 +12,7 @@ use cachewright_test_servers::random::Random;
 
 use super::experiment::slots;
 use super::lab::{Lab, Logins, MASTER_NAME, Node, OTHER_PASSWORD, Shape, versions};
+use super::operations;
 
 pub(super) struct Kind {
     pub(super) name: &'static str,
@@ -31,6 +32,16 @@ const KINDS: &[Kind] = &[
     Kind { name: "version", weight: 2, is_in_files: false, make: version },
     Kind { name: "file", weight: 2, is_in_files: false, make: file },
     Kind { name: "process", weight: 2, is_in_files: false, make: process },
+    Kind { name: "chain", weight: 1, is_in_files: false, make: operations::chain },
+    Kind { name: "departed-sentinels", weight: 1, is_in_files: false, make: operations::departed_sentinels },
+    Kind { name: "resharding", weight: 1, is_in_files: false, make: operations::resharding },
+    Kind { name: "full-memory", weight: 1, is_in_files: false, make: operations::full_memory },
+    Kind { name: "connection-leak", weight: 1, is_in_files: false, make: operations::connection_leak },
+    Kind { name: "epoch", weight: 1, is_in_files: false, make: operations::epoch },
+    Kind { name: "cloned-machine", weight: 1, is_in_files: false, make: operations::cloned_machine },
+    Kind { name: "stale-restore", weight: 1, is_in_files: false, make: operations::stale_restore },
+    Kind { name: "monitored-again", weight: 1, is_in_files: false, make: operations::monitored_again },
+    Kind { name: "switchover", weight: 1, is_in_files: false, make: operations::switchover },
 ];
 
 /// Settings that are never changed, by the start of their names, and why.
@@ -84,12 +95,12 @@ pub(super) fn make(
 }
 
 /// Mostly the primary that will be killed, or its first replica.
-fn one_server(lab: &Lab, random: &mut Random) -> usize {
+pub(super) fn one_server(lab: &Lab, random: &mut Random) -> usize {
     let any = random.below(lab.servers().count());
     *random.pick(&[0, 1, 1, any])
 }
 
-fn some_servers(lab: &Lab, random: &mut Random) -> Vec<usize> {
+pub(super) fn some_servers(lab: &Lab, random: &mut Random) -> Vec<usize> {
     let (Shape::Sentinel(replicas) | Shape::Cluster(replicas)) = lab.shape;
     match random.below(5) {
         0 | 1 => vec![one_server(lab, random)],
@@ -98,13 +109,13 @@ fn some_servers(lab: &Lab, random: &mut Random) -> Vec<usize> {
     }
 }
 
-fn some_sentinels(lab: &Lab, random: &mut Random) -> Option<Vec<usize>> {
+pub(super) fn some_sentinels(lab: &Lab, random: &mut Random) -> Option<Vec<usize>> {
     let first = lab.nodes.iter().position(|node| node.is_sentinel)?;
     Some((first + random.below(3)..lab.nodes.len()).collect())
 }
 
 /// Sends a command to some nodes. `None` if none of them accepts it.
-fn send(lab: &Lab, nodes: &[usize], words: &[impl AsRef<str>]) -> Option<String> {
+pub(super) fn send(lab: &Lab, nodes: &[usize], words: &[impl AsRef<str>]) -> Option<String> {
     let accepted: Vec<usize> =
         nodes.iter().copied().filter(|index| lab.nodes[*index].accepts(words)).collect();
     let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
@@ -126,7 +137,7 @@ fn add_line(lab: &mut Lab, nodes: &[usize], line: &str) -> String {
     describe(lab, &changed, &format!("restarted with `{}`", line.trim()))
 }
 
-fn describe(lab: &Lab, nodes: &[usize], what: &str) -> String {
+pub(super) fn describe(lab: &Lab, nodes: &[usize], what: &str) -> String {
     let names: Vec<&str> = nodes.iter().map(|index| lab.nodes[*index].name.as_str()).collect();
     format!("{}: {what}", names.join(" "))
 }

@@ -98,6 +98,20 @@ pub(super) fn write(lab: &Lab) -> Result<usize, String> {
     Ok(lab.nodes.iter().position(|node| node.address() == owner).unwrap())
 }
 
+/// Whether a server takes the writes of the first shard as their owner, and not as the target of a slot that is moving.
+pub(super) fn owns_first_key(server: &Node) -> bool {
+    server.accepts(&["SET", &key(TAGS[0], "owned"), "1"])
+}
+
+/// Whether the next epoch of a sentinel would overflow. Only its file and its messages to its peers have the number.
+pub(super) fn has_last_sentinel_epoch(lab: &Lab) -> bool {
+    lab.sentinels().any(|sentinel| {
+        let text = std::fs::read_to_string(sentinel.file()).unwrap();
+        let mut epochs = text.lines().filter_map(|line| line.strip_prefix("sentinel current-epoch "));
+        epochs.any(|epoch| epoch.parse::<u64>().is_ok_and(|epoch| epoch >= u64::MAX / 2))
+    })
+}
+
 /// The users that can write on a server now, each with its password.
 fn clients(server: &Node) -> Vec<Login> {
     let can_write =
@@ -240,7 +254,9 @@ pub(super) fn restart(lab: &mut Lab, stop: Stop) -> Option<Result<(), String>> {
             node.info("aof_buffer_length").is_none_or(|length| length == "0").then_some(())
         });
         node.kill();
-        node.start();
+        if !node.start() {
+            return Some(Err(format!("{} does not start again", node.name)));
+        }
     }
     Some(match written.iter().find(|(index, key)| !has_key(&lab.nodes[*index], key)) {
         Some((index, _)) => Err(format!("{} has lost its last write", lab.nodes[*index].name)),

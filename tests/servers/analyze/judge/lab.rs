@@ -62,6 +62,10 @@ pub(super) struct Lab {
     pub(super) nodes: Vec<Node>,
     /// Nothing listens here.
     pub(super) dead_port: Port,
+    /// Nodes that have left the set. They keep their ports, because their peers still call there.
+    pub(super) departed: Vec<Node>,
+    /// Connections that a change keeps open.
+    pub(super) connections: Vec<Connection>,
     pub(super) root: TempDir,
     persistence: &'static str,
 }
@@ -208,7 +212,16 @@ impl Lab {
             }
         };
         let nodes = (0..servers + sentinels).map(node).collect();
-        let mut lab = Lab { shape, logins, nodes, dead_port: Port::reserve_for_cluster(), root, persistence };
+        let mut lab = Lab {
+            shape,
+            logins,
+            nodes,
+            dead_port: Port::reserve_for_cluster(),
+            departed: Vec::new(),
+            connections: Vec::new(),
+            root,
+            persistence,
+        };
         for index in 0..lab.nodes.len() {
             std::fs::write(lab.nodes[index].file(), lab.first_file(index)).unwrap();
         }
@@ -227,6 +240,20 @@ impl Lab {
         }
         wait::until("all know each other", || lab.is_complete());
         lab
+    }
+
+    /// Adds a node with the usual file, and does not start it. Returns its index. A server moves the sentinels up by one.
+    pub(super) fn add_node(&mut self, is_sentinel: bool) -> usize {
+        let name =
+            format!("{}{}", if is_sentinel { 's' } else { 'n' }, self.nodes.len() + self.departed.len());
+        let dir = self.root.path().join(&name);
+        std::fs::create_dir(&dir).unwrap();
+        let index = if is_sentinel { self.nodes.len() } else { self.servers().count() };
+        let server = self.nodes[0].server;
+        let port = Port::reserve_for_cluster();
+        self.nodes.insert(index, Node { name, is_sentinel, server, process: None, dir, port });
+        std::fs::write(self.nodes[index].file(), self.first_file(index)).unwrap();
+        index
     }
 
     fn first_file(&self, index: usize) -> String {

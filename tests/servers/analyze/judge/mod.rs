@@ -1,4 +1,4 @@
-//! The judge of `analyze` and `check`. A trial starts a healthy set (`lab`), makes one or two random `changes`, asks
+//! The judge of `analyze` and `check`. A trial starts a healthy set (`lab`), makes one or two random `changes` or `operations`, asks
 //! both commands (`claims`), and then finds out what is true (`experiment`): it writes, logs in without a password, kills
 //! a primary, and restarts. If a finding has commands, a twin of the set gets those first. `trial` has the laws:
 //!
@@ -19,6 +19,7 @@ mod changes;
 mod claims;
 mod experiment;
 mod lab;
+mod operations;
 mod tally;
 mod trial;
 

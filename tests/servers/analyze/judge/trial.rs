@@ -168,7 +168,7 @@ impl<'o> Trial<'o> {
             &report,
         );
         self.check_access(&report, primary);
-        if written.is_ok() {
+        if written.is_ok() && experiment::owns_first_key(&self.lab.nodes[primary]) {
             self.check_failover(&report, primary, new_findings.as_ref());
             self.check_restart();
         }
@@ -225,6 +225,9 @@ impl<'o> Trial<'o> {
         if experiment::has_outdated_sentinel_login(&self.lab) {
             return Some("the password of a sentinel");
         }
+        if experiment::has_last_sentinel_epoch(&self.lab) {
+            return Some("the current epoch of a sentinel");
+        }
         // Only Valkey 8.1 and later report a pause, and a replica has no waiting writers that would show it.
         let is_pause_hidden = self.lab.servers().any(|node| node.info("paused_actions").is_none());
         (is_pause_hidden && self.outcome.log[0].contains("client pause")).then_some("a paused replica")
@@ -233,7 +236,12 @@ impl<'o> Trial<'o> {
     fn check_restart(&mut self) {
         self.lab.save_settings();
         let Ok(primary) = experiment::write(&self.lab) else { return };
-        let claim = Report::new(&self.lab).claim(&self.lab.nodes[primary], "restartKeeps");
+        let report = Report::new(&self.lab);
+        // It has said that writes may get lost, restart or not.
+        if report.claim(&self.lab.nodes[primary], "takesWrites").answer != "yes" {
+            return;
+        }
+        let claim = report.claim(&self.lab.nodes[primary], "restartKeeps");
         let stop = if claim.answer == "everything" { Stop::Crash } else { Stop::Clean };
         let Some(truth) = experiment::restart(&mut self.lab, stop) else { return };
         if claim.answer != "unknown" && truth.is_ok() == (claim.answer == "nothing") {

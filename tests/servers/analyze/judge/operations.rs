@@ -1,0 +1,432 @@
+//! Kinds of changes that stand for what operators do, and leave half done. Each has several steps.
+//!
+//! A kind returns `None` only before its first step. After that, it tells what it did, also if a step was refused.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use cachewright_test_servers::random::Random;
+use cachewright_test_servers::wait::try_until;
+
+use super::changes::{describe, one_server, send, some_sentinels, some_servers};
+use super::experiment::slots;
+use super::lab::{ADMIN, Lab, Logins, MASTER_NAME, Node, PASSWORD, Shape, connect};
+
+/// How long an operator waits for a step to take effect, before going on anyway.
+const PATIENCE: Duration = Duration::from_secs(15);
+/// The hash tags of the keys in [`slots`].
+const TAGS: [&str; 3] = ["b", "c", "a"];
+
+/// What has been done so far.
+#[derive(Default)]
+struct Steps(Vec<String>);
+
+impl Steps {
+    /// Sends a command whose words have no spaces.
+    fn send(&mut self, lab: &Lab, nodes: &[usize], line: &str) {
+        let words: Vec<&str> = line.split(' ').collect();
+        let done = send(lab, nodes, &words);
+        self.0.push(done.unwrap_or_else(|| describe(lab, nodes, &format!("{line} (refused)"))));
+    }
+
+    fn note(&mut self, lab: &Lab, nodes: &[usize], what: &str) {
+        self.0.push(describe(lab, nodes, what));
+    }
+
+    fn start(&mut self, lab: &mut Lab, index: usize, how: &str) {
+        let failure = if lab.nodes[index].start() { "" } else { ", which failed" };
+        self.note(lab, &[index], &format!("started {how}{failure}"));
+    }
+
+    fn signal(&mut self, lab: &Lab, index: usize, name: &str) {
+        if let Some(process) = &lab.nodes[index].process {
+            process.signal(name);
+            self.note(lab, &[index], &format!("got SIG{name}"));
+        }
+    }
+
+    fn kill(&mut self, lab: &mut Lab, index: usize) {
+        lab.nodes[index].kill();
+        self.note(lab, &[index], "killed");
+    }
+
+    fn finish(self, lab: &Lab) -> Option<String> {
+        let text = lab.nodes.iter().fold(self.0.join("; "), |text, node| {
+            text.replace(&format!("127.0.0.1 {}", node.port()), &format!("<{}>", node.name))
+        });
+        (!text.is_empty()).then_some(text)
+    }
+}
+
+fn wait_for(mut condition: impl FnMut() -> bool) {
+    try_until(PATIENCE, || condition().then_some(()));
+}
+
+/// A node that has just started or joined refuses keys for a while.
+fn wait_for_cluster(lab: &Lab) {
+    let is_down = |node: &Node| {
+        node.send::<String>(&["CLUSTER", "INFO"]).is_ok_and(|state| state.contains("cluster_state:fail"))
+    };
+    wait_for(|| !lab.servers().any(is_down));
+}
+
+fn replicas(lab: &Lab) -> Vec<usize> {
+    let (Shape::Sentinel(count) | Shape::Cluster(count)) = lab.shape;
+    (1..=count).collect()
+}
+
+fn all_servers(lab: &Lab) -> Vec<usize> {
+    (0..lab.servers().count()).collect()
+}
+
+fn all_sentinels(lab: &Lab) -> Vec<usize> {
+    (lab.servers().count()..lab.nodes.len()).collect()
+}
+
+/// The primaries that a cluster starts with.
+fn first_primaries(lab: &Lab) -> [usize; 3] {
+    let count = replicas(lab).len();
+    [0, count + 1, count + 3]
+}
+
+fn host_and_port(node: &Node) -> String {
+    format!("127.0.0.1 {}", node.port())
+}
+
+fn cluster_id(node: &Node) -> Option<String> {
+    node.send(&["CLUSTER", "MYID"]).ok()
+}
+
+fn is_in_sync(node: &Node) -> bool {
+    node.info("master_link_status").as_deref() == Some("up")
+}
+
+/// Whether the first primary and its first replica still have their roles.
+fn has_first_roles(lab: &Lab) -> bool {
+    lab.nodes[0].is_primary() && is_in_sync(&lab.nodes[1])
+}
+
+/// A field of what a sentinel knows about the primary.
+fn sentinel_field(sentinel: &Node, field: &str) -> Option<String> {
+    sentinel.send::<BTreeMap<String, String>>(&["SENTINEL", "MASTER", MASTER_NAME]).ok()?.remove(field)
+}
+
+/// Replicas are put behind a relay to spare the primary, but sentinels only discover direct replicas.
+pub(super) fn chain(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    if lab.is_cluster() || !has_first_roles(lab) {
+        return None;
+    }
+    let mut steps = Steps::default();
+    let mut leaves = replicas(lab);
+    let relay = if leaves.len() > 1 && random.one_in(2) {
+        leaves.remove(0)
+    } else {
+        let added = lab.add_node(false);
+        steps.start(lab, added, "as a new replica");
+        wait_for(|| is_in_sync(&lab.nodes[added]));
+        added
+    };
+    if random.one_in(2) {
+        steps.send(lab, &[relay], "config set replica-priority 0");
+    }
+    steps.send(lab, &leaves, &format!("replicaof {}", host_and_port(&lab.nodes[relay])));
+    wait_for(|| leaves.iter().all(|leaf| is_in_sync(&lab.nodes[*leaf])));
+    // Sentinels that still know the leaves undo the chain.
+    if !random.one_in(4) {
+        steps.send(lab, &all_sentinels(lab), &format!("sentinel reset {MASTER_NAME}"));
+    }
+    steps.finish(lab)
+}
+
+/// Sentinels came and went, as pods do. The others count them for the majority until each is reset.
+pub(super) fn departed_sentinels(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    let some = some_sentinels(lab, random)?;
+    if !has_first_roles(lab) {
+        return None;
+    }
+    let mut steps = Steps::default();
+    let old = all_sentinels(lab);
+    let first_added = lab.nodes.len();
+    for _ in 0..=random.below(4) {
+        let added = lab.add_node(true);
+        steps.start(lab, added, "as a new sentinel");
+    }
+    let others = (lab.sentinels().count() - 1).to_string();
+    wait_for(|| {
+        let counts = old.iter().filter_map(|index| sentinel_field(&lab.nodes[*index], "num-other-sentinels"));
+        counts.into_iter().all(|count| count == others)
+    });
+    for index in first_added..lab.nodes.len() {
+        steps.kill(lab, index);
+    }
+    lab.departed.extend(lab.nodes.drain(first_added..));
+    match random.below(4) {
+        0 => steps.send(lab, &some, &format!("sentinel reset {MASTER_NAME}")),
+        1 => steps.send(lab, &some, &format!("sentinel set {MASTER_NAME} quorum 1")),
+        2 => steps.kill(lab, some[0]),
+        _ => {}
+    }
+    steps.finish(lab)
+}
+
+/// The script that moves a slot, to another shard or to a new node without a replica, stops early or skips a step.
+pub(super) fn resharding(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    let primaries = first_primaries(lab);
+    if !lab.is_cluster() || !primaries.iter().all(|index| lab.nodes[*index].is_primary()) {
+        return None;
+    }
+    let shard = *random.pick(&[0, 0, 1]);
+    let source = primaries[shard];
+    let source_id = cluster_id(&lab.nodes[source])?;
+    let mut steps = Steps::default();
+    wait_for_cluster(lab);
+    let target = if random.one_in(3) {
+        let added = lab.add_node(false);
+        steps.start(lab, added, "as a new primary");
+        steps.send(lab, &[added], &format!("cluster meet {}", host_and_port(&lab.nodes[source])));
+        wait_for_cluster(lab);
+        added
+    } else {
+        primaries[(shard + 1 + random.below(2)) % 3]
+    };
+    let target_id = cluster_id(&lab.nodes[target]).unwrap_or_default();
+    let key = format!("stock:{{{}}}", TAGS[shard]);
+    steps.send(lab, &[source], &format!("set {key} 1"));
+    let set_slot = format!("cluster setslot {}", slots()[shard]);
+    let destination = host_and_port(&lab.nodes[target]);
+    let mut script = vec![
+        (target, format!("{set_slot} importing {source_id}")),
+        (source, format!("{set_slot} migrating {target_id}")),
+        (source, format!("migrate {destination} {key} 0 1000 auth2 {ADMIN} {PASSWORD}")),
+        (target, format!("{set_slot} node {target_id}")),
+        (source, format!("{set_slot} node {target_id}")),
+    ];
+    match random.below(4) {
+        0 => drop(script.remove(random.below(script.len()))),
+        // The operator calls it off, but only on one side.
+        1 => {
+            script.truncate(3);
+            script.push((*random.pick(&[source, target]), format!("{set_slot} stable")));
+        }
+        _ => script.truncate(2 + random.below(4)),
+    }
+    for (index, line) in script {
+        steps.send(lab, &[index], &line);
+    }
+    steps.finish(lab)
+}
+
+/// The data outgrows some machines, often only the smaller ones of the replicas. Not all of it can be evicted.
+pub(super) fn full_memory(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    const SMALL: usize = 100_000;
+    const LARGE: usize = 10_000_000;
+    if !has_first_roles(lab) {
+        return None;
+    }
+    let mut steps = Steps::default();
+    wait_for_cluster(lab);
+    let nodes = some_servers(lab, random);
+    let policy = random.pick(&["noeviction", "volatile-lru", "volatile-ttl", "allkeys-lru"]);
+    steps.send(lab, &nodes, "config set maxmemory 8mb");
+    steps.send(lab, &nodes, &format!("config set maxmemory-policy {policy}"));
+    if random.one_in(4) {
+        steps.send(lab, &nodes, "config set replica-ignore-maxmemory no");
+    }
+    let (expiring, lasting) = *random.pick(&[(SMALL, LARGE), (SMALL, LARGE), (LARGE, SMALL)]);
+    steps.send(lab, &[0], &format!("setrange session:{{b}} {expiring} x"));
+    steps.send(lab, &[0], "expire session:{b} 86400");
+    steps.send(lab, &[0], &format!("setrange queue:{{b}} {lasting} x"));
+    steps.finish(lab)
+}
+
+/// An application leaks connections, until a server has few or none left. Those that peers already have stay open.
+pub(super) fn connection_leak(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    const LIMIT: usize = 32;
+    let mut nodes = if random.one_in(2) { replicas(lab) } else { vec![one_server(lab, random)] };
+    nodes.retain(|index| lab.nodes[*index].accepts(&["PING"]));
+    let spare = *random.pick(&[0, 0, 3, 6]);
+    let mut steps = Steps::default();
+    for index in nodes {
+        steps.send(lab, &[index], &format!("config set maxclients {LIMIT}"));
+        lab.nodes[index].accepts(&["CONFIG", "REWRITE"]);
+        let address = lab.nodes[index].address();
+        let mut leaked: Vec<_> =
+            (0..LIMIT).filter_map(|_| connect(&address, Some((ADMIN, PASSWORD))).ok()).collect();
+        leaked.truncate(leaked.len().saturating_sub(spare));
+        steps.note(lab, &[index], &format!("has {} idle clients, and room for {spare} more", leaked.len()));
+        lab.connections.append(&mut leaked);
+    }
+    steps.finish(lab)
+}
+
+/// A state file comes back with a wrong epoch: edited by hand to win a conflict, taken from another set, or damaged.
+pub(super) fn epoch(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    let value = *random.pick(&[1000, 1000, u64::MAX / 2, u64::MAX]);
+    let (nodes, start, line) = if let Some(sentinels) = some_sentinels(lab, random) {
+        let start = match random.below(3) {
+            0 => "sentinel current-epoch".to_owned(),
+            1 => format!("sentinel config-epoch {MASTER_NAME}"),
+            _ => format!("sentinel leader-epoch {MASTER_NAME}"),
+        };
+        let line = format!("{start} {value}");
+        (sentinels, start, line)
+    } else {
+        let voters = first_primaries(lab)[1..].to_vec();
+        let nodes = if random.one_in(2) { voters } else { replicas(lab) };
+        let (current, voted) = *random.pick(&[(value, 0), (value, value), (0, value)]);
+        (nodes, "vars".to_owned(), format!("vars currentEpoch {current} lastVoteEpoch {voted}"))
+    };
+    let mut steps = Steps::default();
+    for index in nodes {
+        let node = &mut lab.nodes[index];
+        let path = if node.is_sentinel { node.file() } else { node.dir.join("nodes.conf") };
+        if !path.exists() {
+            continue;
+        }
+        node.accepts(&["CONFIG", "REWRITE"]);
+        node.kill();
+        let text = fs::read_to_string(&path).unwrap();
+        let lines: Vec<&str> =
+            text.lines().map(|old| if old.starts_with(&start) { &line } else { old }).collect();
+        fs::write(path, lines.join("\n") + "\n").unwrap();
+        steps.start(lab, index, &format!("again with `{line}`"));
+    }
+    steps.finish(lab)
+}
+
+/// A machine is added or rebuilt from the image of another, and so it has the ID of that sentinel or cluster node.
+pub(super) fn cloned_machine(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    let is_sentinel = !lab.is_cluster();
+    let (original, mut copies) = if is_sentinel {
+        let sentinels = all_sentinels(lab);
+        (sentinels[0], sentinels[1..=1 + random.below(2)].to_vec())
+    } else {
+        let other = first_primaries(lab)[1];
+        (*random.pick(&[0, other, other + 1]), vec![1])
+    };
+    let source = &lab.nodes[original];
+    let how = format!("from an image of {}", source.name);
+    let image = if is_sentinel { source.file() } else { source.dir.join("nodes.conf") };
+    let image = fs::read_to_string(image).ok()?;
+    if random.one_in(3) {
+        copies = vec![lab.add_node(is_sentinel)];
+    }
+    let is_local = |line: &&str| ["port ", "dir ", "logfile "].iter().any(|start| line.starts_with(start));
+    let mut steps = Steps::default();
+    for index in copies {
+        let node = &mut lab.nodes[index];
+        node.kill();
+        if is_sentinel {
+            let own = fs::read_to_string(node.file()).unwrap();
+            let lines: Vec<&str> =
+                own.lines().filter(is_local).chain(image.lines().filter(|line| !is_local(line))).collect();
+            fs::write(node.file(), lines.join("\n") + "\n").unwrap();
+        } else {
+            fs::write(node.dir.join("nodes.conf"), &image).unwrap();
+        }
+        steps.start(lab, index, &how);
+    }
+    steps.finish(lab)
+}
+
+/// After a failover, a backup or configuration management puts back the files that some nodes had before it.
+pub(super) fn stale_restore(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    if !has_first_roles(lab) {
+        return None;
+    }
+    let sentinels = some_sentinels(lab, random);
+    let nodes = match (random.below(4), &sentinels) {
+        (0, _) => vec![0],
+        (1, _) => replicas(lab),
+        (2, Some(sentinels)) => sentinels.clone(),
+        (2, None) => first_primaries(lab).to_vec(),
+        _ => [vec![0], sentinels.clone().unwrap_or_else(|| replicas(lab))].concat(),
+    };
+    lab.save_settings();
+    let backup: Vec<(PathBuf, Vec<u8>)> = nodes
+        .iter()
+        .flat_map(|index| [lab.nodes[*index].file(), lab.nodes[*index].dir.join("nodes.conf")])
+        .filter_map(|path| fs::read(&path).ok().map(|content| (path, content)))
+        .collect();
+    let mut steps = Steps::default();
+    match &sentinels {
+        Some(sentinels) => steps.send(lab, &sentinels[..1], &format!("sentinel failover {MASTER_NAME}")),
+        None => steps.send(lab, &[1], "cluster failover"),
+    }
+    wait_for(|| is_in_sync(&lab.nodes[0]));
+    for index in &nodes {
+        lab.nodes[*index].kill();
+    }
+    for (path, content) in backup {
+        fs::write(path, content).unwrap();
+    }
+    for index in nodes {
+        steps.start(lab, index, "with its files from before the failover");
+    }
+    steps.finish(lab)
+}
+
+/// Sentinels are set up again by hand: under another name, with the address of a replica, or without a login.
+pub(super) fn monitored_again(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    let sentinels = some_sentinels(lab, random)?;
+    let name = *random.pick(&[MASTER_NAME, MASTER_NAME, "shop-new"]);
+    let target = host_and_port(&lab.nodes[*random.pick(&[0, 0, 1])]);
+    let quorum = 1 + random.below(2);
+    let mut steps = Steps::default();
+    // With a second name that stays, two failovers compete for the same servers.
+    if name == MASTER_NAME || random.one_in(3) {
+        steps.send(lab, &sentinels, &format!("sentinel remove {MASTER_NAME}"));
+    }
+    steps.send(lab, &sentinels, &format!("sentinel monitor {name} {target} {quorum}"));
+    let mut settings = "down-after-milliseconds 2000 failover-timeout 4000".to_owned();
+    if lab.logins != Logins::Open && !random.one_in(4) {
+        let user = if lab.logins == Logins::Users { " auth-user watch" } else { "" };
+        settings = format!("{settings}{user} auth-pass {PASSWORD}");
+    }
+    steps.send(lab, &sentinels, &format!("sentinel set {name} {settings}"));
+    steps.finish(lab)
+}
+
+/// A planned change of the primary is done by hand, and is left half done or gets stuck.
+pub(super) fn switchover(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    if !has_first_roles(lab) {
+        return None;
+    }
+    let mut steps = Steps::default();
+    let follow_successor = format!("replicaof {}", host_and_port(&lab.nodes[1]));
+    if lab.is_cluster() {
+        let old_id = cluster_id(&lab.nodes[0])?;
+        let line = *random.pick(&["cluster failover", "cluster failover takeover"]);
+        steps.send(lab, &[1], line);
+        wait_for(|| is_in_sync(&lab.nodes[0]));
+        // The old primary is to be retired, but not all nodes are told.
+        let told = all_servers(lab).split_off(*random.pick(&[1, 2, first_primaries(lab)[1]]));
+        if !random.one_in(3) {
+            steps.send(lab, &told, &format!("cluster forget {old_id}"));
+        }
+        if random.one_in(2) {
+            let line = *random.pick(&["cluster reset soft", "cluster reset hard"]);
+            steps.send(lab, &[0], line);
+        }
+    } else if random.one_in(3) {
+        // Without a timeout, the primary holds all writes until the replica has caught up.
+        steps.signal(lab, 1, "STOP");
+        steps.send(lab, &[0], "set order:{b} 1");
+        steps.send(lab, &[0], &format!("failover to {}", host_and_port(&lab.nodes[1])));
+        if random.one_in(2) {
+            steps.signal(lab, 1, "CONT");
+        }
+    } else {
+        let mut script = [(1, "replicaof no one"), (0, follow_successor.as_str())];
+        script.rotate_left(random.below(2));
+        for (index, line) in &script[..=random.below(2)] {
+            steps.send(lab, &[*index], line);
+        }
+        if random.one_in(2) {
+            steps.send(lab, &all_sentinels(lab), &format!("sentinel reset {MASTER_NAME}"));
+        }
+    }
+    steps.finish(lab)
+}
