@@ -53,10 +53,7 @@ pub(super) fn default_user(deployment: &Deployment) -> Option<&User> {
 /// How to make clients log in to a server with its own files. `requirepass` does nothing if the default user has rules, or
 /// with an ACL file.
 pub(super) fn password_step(deployment: &Deployment) -> &'static str {
-    let nopass = default_user(deployment)
-        .and_then(|user| user.rules.iter().rfind(|rule| rule.value == AclRule::NoPass));
-    // A rule that is implied, and not written, has an empty span.
-    if nopass.is_some_and(|rule| rule.span.start < rule.span.end) {
+    if has_written_nopass(deployment) {
         "replace `nopass` in the rules of `default` with `>PASSWORD`"
     } else if deployment
         .nodes
@@ -67,6 +64,14 @@ pub(super) fn password_step(deployment: &Deployment) -> &'static str {
     } else {
         "set `requirepass`"
     }
+}
+
+/// Whether the rules of the default user spell out `nopass`.
+pub(super) fn has_written_nopass(deployment: &Deployment) -> bool {
+    let nopass = default_user(deployment)
+        .and_then(|user| user.rules.iter().rfind(|rule| rule.value == AclRule::NoPass));
+    // A rule that is implied, and not written, has an empty span.
+    nopass.is_some_and(|rule| rule.span.start < rule.span.end)
 }
 
 pub(super) fn authentication(deployment: &Deployment, node: &Node) -> Authentication {

@@ -2,7 +2,7 @@
 
 use std::borrow::Borrow;
 
-use cachewright_servers::names::{self, APPENDONLY, SAVE, SHUTDOWN_ON_SIGTERM};
+use cachewright_servers::names::{self, APPENDONLY, PRELOAD_FILE, SAVE, SHUTDOWN_ON_SIGTERM};
 use cachewright_servers::value::{SavePoint, Value};
 
 use crate::NodeKind;
@@ -94,7 +94,7 @@ pub trait ReadConfig {
 
     /// Whether it is known to keep all of its keys across a clean restart.
     fn saves_data(&self) -> bool {
-        if self.kind() != NodeKind::Server {
+        if self.kind() != NodeKind::Server || self.text(PRELOAD_FILE).is_some() {
             return false;
         }
         let saves_at_exit =

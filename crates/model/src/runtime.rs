@@ -10,6 +10,9 @@ use cachewright_servers::catalog::image::{Image, Retirement};
 
 use crate::spec::Platform;
 
+/// Of a server, a sentinel and memcached.
+pub const DEFAULT_PORTS: [u16; 3] = [6379, 26379, 11211];
+
 /// An option is `None`, and a list is empty, if the input does not set it.
 #[derive(Debug, Clone, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -80,6 +83,8 @@ pub struct Runtime {
     pub unused_variables: Vec<Spanned<String>>,
     /// Mounted or copied server configuration that the server never reads. Empty if any step of the start is unknown.
     pub unused_config_files: Vec<Spanned<PathBuf>>,
+    /// The command that replaces the one with which the image loads its modules, if it loads none itself.
+    pub command_without_modules: Option<Span>,
     /// The names of the directives that the image sets.
     pub image_directives: Vec<Span>,
     /// Passwords that reach the server as the text `$NAME`.
@@ -225,6 +230,8 @@ pub struct Mount {
     pub is_single_file: bool,
     /// Another server's mount of the same storage, or this one if replicas share it.
     pub shared_with: Option<Span>,
+    /// Whether an update starts a new server on this storage before it stops the old one.
+    pub is_shared_in_rollout: bool,
     pub span: Span,
 }
 
@@ -244,6 +251,7 @@ impl Mount {
             is_read_only: false,
             is_single_file: false,
             shared_with: None,
+            is_shared_in_rollout: false,
             source: Vec::new(),
             span,
         }

@@ -114,7 +114,20 @@ fn violations_of(input: &Input) -> Option<Vec<String>> {
 #[ignore = "is slow: run scripts/test"]
 fn the_laws_hold_for_examples_and_cases() {
     const UNPUBLISHED: &str = "a spec cannot publish this port, so its server is not open; a note says so";
+    const ON_HOST: &str =
+        "it moves to a host so as not to widen `bind`, and there local clients can reach it";
     let exceptions = [
+        Exception { input: "cases/loopback-bind-beside-exporter/redis.yaml", why: ON_HOST },
+        Exception { input: "cases/primary-on-empty-dir/redis.yaml", why: "each pod of a spec has a volume" },
+        Exception {
+            input: "cases/users-but-default-open/compose.yaml",
+            why: "the spec spells out that `default` is open",
+        },
+        Exception { input: "cases/loopback-bind-with-private-socket/compose.yaml", why: ON_HOST },
+        Exception {
+            input: "cases/replica-with-small-container/compose.yaml",
+            why: "a spec reports the container of that replica as `unlimited-memory`",
+        },
         Exception { input: "cases/published-sentinel/compose.yaml", why: UNPUBLISHED },
         Exception { input: "cases/manifest-mistakes/external.yaml", why: UNPUBLISHED },
         Exception {
@@ -125,10 +138,7 @@ fn the_laws_hold_for_examples_and_cases() {
             input: "cases/replicas-cut-off/compose.yaml",
             why: "a spec has no values of passwords that could differ, and announces its own addresses; notes say so",
         },
-        Exception {
-            input: "cases/bind-loopback-in-container/compose.yaml",
-            why: "it moves to a host so as not to widen `bind`, and there local clients can reach it",
-        },
+        Exception { input: "cases/bind-loopback-in-container/compose.yaml", why: ON_HOST },
         Exception {
             input: "cases/chart-primary-restarts-empty/compose.yaml",
             why: "it moves to hosts, where start.sh protects the replicas, but other machines can connect",

@@ -245,10 +245,16 @@ fn rules(input: &Input) -> BTreeSet<String> {
 #[test]
 #[ignore = "is slow: run scripts/test"]
 fn a_fix_is_a_change() {
-    let exceptions = [Exception {
-        input: "cases/misspelled-ignore-comment/fixed/compose.yaml",
-        why: "only a comment changes",
-    }];
+    let exceptions = [
+        Exception {
+            input: "cases/misspelled-ignore-comment/fixed/compose.yaml",
+            why: "only a comment changes",
+        },
+        Exception {
+            input: "cases/rolling-update-on-one-claim/fixed/store.yaml",
+            why: "only later rollouts change",
+        },
+    ];
     let (twins, cases): (Vec<Input>, Vec<Input>) =
         existing_files().into_iter().partition(|input| input.name.contains("/fixed/"));
     assert_partial_law(60, &twins, &exceptions, |twin| {

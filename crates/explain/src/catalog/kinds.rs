@@ -140,6 +140,8 @@ fn describe_string_validator(rule: StringValidator) -> &'static str {
         StringValidator::Ip | StringValidator::AnnouncedIp => "an IP address",
         StringValidator::DbHashSeed => "16 bytes of text",
         StringValidator::PreloadFile => "`aof:` or `rdb:` and a full path",
+        StringValidator::Probability => "a number above 0 and below 1",
+        StringValidator::NonNegativeDecimal => "a number that is not negative",
     }
 }
 

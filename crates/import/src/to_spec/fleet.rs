@@ -369,7 +369,14 @@ impl<'i> SkeletonBuilder<'i, '_> {
             }
         };
         let has_peers = group.topology != TopologyKind::Standalone;
-        if let Some(tls) = first.and_then(|first| first.tls(has_peers)) {
+        // If only the sentinels are known, and they connect with TLS, their certificates are the best guess.
+        let of_sentinels = || {
+            let tls = self.instances[*group.sentinels.first()?].tls(true)?;
+            let connects_with_tls = matches!(tls.get("replication")?.value, RawValue::Bool(true));
+            // Their port says nothing about that of a server.
+            (connects_with_tls && tls.get("port").is_none()).then_some(tls)
+        };
+        if let Some(tls) = first.map_or_else(of_sentinels, |first| first.tls(has_peers)) {
             self.set(record, &["tls"], RawValue::Table(tls));
         }
         if has_peers && BTreeSet::from_iter(&hosts).len() < hosts.len().max(2) {

@@ -1,18 +1,33 @@
-//! Detects stores and queues with neither snapshots nor an append-only file.
+//! Detects stores and queues with neither snapshots nor an append-only file, and servers that never load what they save.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
 use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig};
-use cachewright_servers::names::{APPENDONLY, SAVE};
+use cachewright_servers::names::{APPENDONLY, PRELOAD_FILE, SAVE};
 
 use crate::nodes::{describe_nodes, durable_purpose, replica_sets};
 use crate::rule;
 
-rule!("data-not-saved", group: Durability, level: Error, enabled: ByDefault, needs: Intent);
+rule!("data-not-saved", group: Durability, level: Error, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(
-        model.servers().filter(|deployment| deployment.all_nodes_resolved).filter_map(check_deployment),
-    );
+    for deployment in model.servers().filter(|deployment| deployment.all_nodes_resolved) {
+        diagnostics.extend(check_deployment(deployment).or_else(|| check_preload(deployment)));
+    }
+}
+
+/// Without saving, a `preload-file` is a way to start a cache warm.
+fn check_preload(deployment: &Deployment) -> Option<Diagnostic> {
+    let is_affected =
+        |server: &EffectiveConfig<'_>| server.text(PRELOAD_FILE).is_some() && server.persists() == Some(true);
+    let nodes: Vec<EffectiveConfig<'_>> = deployment.configs().filter(is_affected).collect();
+    let span = nodes.first()?.setting_or_node_span(PRELOAD_FILE);
+    let title = format!("{} goes back to its `preload-file` at every start", describe_nodes(&nodes));
+    let diagnostic = Diagnostic::new(RULE, span, title)
+        .help("remove the setting once the data is restored and saved")
+        .note("the server loads this file instead of what it has saved, so it loses all writes since then")
+        .owned_by(&deployment.name);
+    let level = if durable_purpose(deployment).is_some() { Level::Error } else { Level::Warning };
+    Some(Diagnostic { level, ..diagnostic })
 }
 
 fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
@@ -56,6 +71,13 @@ mod tests {
         }
         assert!(!is_reported(check_purpose("7.2", "purpose = \"cache\"", "save = []")));
         assert!(!is_reported(check_purpose("7.2", "", "save = []")));
+    }
+
+    #[test]
+    fn a_preload_file_replaces_what_was_saved() {
+        let preload = "preload-file = \"rdb:/backups/old.rdb\"";
+        assert_eq!(check_purpose("8.10", "", &format!("{preload}\nappendonly = true")), ["data-not-saved"]);
+        assert_eq!(check_purpose("8.10", "", &format!("{preload}\nsave = []")), [""; 0]);
     }
 
     #[test]

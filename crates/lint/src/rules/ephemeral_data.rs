@@ -79,11 +79,11 @@ fn is_for_data(mount: &Mount, runtime: &Runtime, config: &EffectiveConfig<'_>) -
         && !files.any(|file| file.starts_with(path))
 }
 
-/// The option which shows that the user wants to keep the data. Files often start as a copy of a sample, and the cluster
-/// tutorial has `appendonly yes`, so those do not count. Neither do replicas, which sync again.
+/// The option which shows that the user wants to keep the data. Files often start as a copy of a sample, which has `save`
+/// points, and the cluster tutorial has `appendonly yes`, so those do not count. Neither do replicas, which sync again.
 fn requested_persistence(server: &HostedServer<'_>, config: &EffectiveConfig<'_>) -> Option<Span> {
     let is_standalone = config.bool_equals(CLUSTER_ENABLED, false) && server.is_unset(REPLICAOF);
-    if !is_standalone || server.runtime.config_file.is_some() || server.runtime.is_in_disposable_stack {
+    if !is_standalone || server.runtime.is_in_disposable_stack {
         return None;
     }
     if config.bool_equals(APPENDONLY, true)
@@ -91,5 +91,6 @@ fn requested_persistence(server: &HostedServer<'_>, config: &EffectiveConfig<'_>
     {
         return Some(span);
     }
-    if config.saves_snapshots() == Some(true) { server.written_at(SAVE) } else { None }
+    let is_chosen = config.saves_snapshots() == Some(true) && server.runtime.config_file.is_none();
+    if is_chosen { server.written_at(SAVE) } else { None }
 }

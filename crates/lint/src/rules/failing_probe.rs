@@ -40,7 +40,9 @@ fn mismatch(probe: &Probe, listeners: Listeners, runtime: &Runtime) -> Option<(S
         probe.action;
     if !listeners.contains(port) {
         // Another process on the same network may listen on that port.
-        if !runtime.is_alone_on_network() {
+        let may_be_for_exporter =
+            !runtime.sidecars.is_empty() && matches!(probe.action, ProbeAction::Http { .. });
+        if !runtime.is_alone_on_network() || may_be_for_exporter {
             return None;
         }
         let reason = format!("it connects to port {port}, but the server listens on {listeners}");

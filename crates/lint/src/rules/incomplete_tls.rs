@@ -7,8 +7,8 @@ use cachewright_model::peers::{Link, LinkKind};
 use cachewright_model::spec::TlsSpec;
 use cachewright_model::{Deployment, Model, Monitor, ReadConfig, Tls, Topology};
 use cachewright_servers::names::{
-    PORT, TLS_AUTH_CLIENTS, TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE,
-    TLS_PORT, TLS_REPLICATION,
+    ANNOUNCE_PORT, PORT, REPLICA_ANNOUNCE_PORT, TLS_AUTH_CLIENTS, TLS_CA_CERT_DIR, TLS_CA_CERT_FILE,
+    TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE, TLS_PORT, TLS_REPLICATION,
 };
 use cachewright_servers::value::StartupError;
 
@@ -20,9 +20,17 @@ rule!("incomplete-tls", group: Security, level: Error, enabled: Always, needs: S
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     if model.knowledge.known.has(Fact::Addresses) {
-        let mut reported = BTreeSet::new();
-        let links = model.links();
-        diagnostics.extend(links.iter().filter_map(check_link).filter(|found| reported.insert(found.span())));
+        let mut spans = BTreeSet::new();
+        let mut clients = BTreeSet::new();
+        for link in model.links() {
+            // A client that is set up wrongly fails with all of its peers.
+            if let Some(found) = check_link(&link)
+                && clients.insert(link.client.declaration().span)
+                && spans.insert(found.span())
+            {
+                diagnostics.push(found);
+            }
+        }
     }
     if model.knowledge.known.has(Fact::Settings) {
         check_deployments(model, diagnostics);
@@ -36,15 +44,23 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
     let uses_tls = client.boolean(switch)?;
     let port = match link.written_port {
         Some(port) => i128::from(port),
-        // It learns the port at run time, but there is only one.
-        None if server.number(PORT)? == 0 => server.number(TLS_PORT).filter(|port| *port != 0)?,
-        None => return None,
+        None => announced_port(link)?,
     };
     if uses_tls && Some(port) == server.number(PORT) {
+        let (span, help) = match link.written_port {
+            Some(_) => (link.span, format!("give {} a `tls-port`, and connect to that", link.server)),
+            None => (
+                server.setting_or_node_span(PORT),
+                format!(
+                    "give {} a `tls-port` and `{switch} yes`, so that it announces that port",
+                    link.server
+                ),
+            ),
+        };
         return Some(
-            broken_link(RULE, link, link.span, "it connects to a plain-text port with TLS")
+            broken_link(RULE, link, span, "it connects to a plain-text port with TLS")
                 .related(client.setting_or_node_span(switch), "this turns on TLS")
-                .help(format!("give {} a `tls-port`, and connect to that", link.server)),
+                .help(help),
         );
     }
     if uses_tls || Some(port) != server.number(TLS_PORT) {
@@ -55,6 +71,24 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
             .related(server.setting_or_node_span(TLS_PORT), "the TLS port")
             .suggest("give it a certificate, and connect with TLS", switch, true),
     )
+}
+
+/// The port that a peer learns at run time (`sentinelSendHello`, and `syncWithMaster` for a replica).
+fn announced_port(link: &Link<'_>) -> Option<i128> {
+    let server = link.server.config;
+    let tls_port = server.number(TLS_PORT).filter(|port| *port != 0);
+    let port = server.number(PORT)?;
+    if port == 0 {
+        return tls_port;
+    }
+    // The cluster bus has a port of its own, and a port that is announced by hand may be forwarded to either.
+    let has_own_port = server.number(REPLICA_ANNOUNCE_PORT).is_some_and(|port| port != 0)
+        || link.server.is_sentinel() && link.server.sentinel_directive(ANNOUNCE_PORT).is_some();
+    let is_unknown = [TLS_PORT, TLS_REPLICATION].iter().any(|name| link.server.is_unknown(name));
+    if matches!(link.kind, LinkKind::Cluster) || has_own_port || is_unknown {
+        return None;
+    }
+    if server.bool_equals(TLS_REPLICATION, true) { tls_port.or(Some(port)) } else { Some(port) }
 }
 
 fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {

@@ -8,8 +8,9 @@ use cachewright_servers::names::{PORT, PROTECTED_MODE, TLS_AUTH_CLIENTS, TLS_POR
 
 use super::ignored_variable::{ignored_password, password_help};
 use crate::access::{
-    Authentication, Reachability, authentication, default_user, has_invalid_auth_settings, is_harmless,
-    node_reachability, password_step, protected_mode_applies, requires_client_certificate,
+    Authentication, Reachability, authentication, default_user, has_invalid_auth_settings,
+    has_written_nopass, is_harmless, node_reachability, password_step, protected_mode_applies,
+    requires_client_certificate,
 };
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -169,7 +170,7 @@ fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
     if server.runtime.has_unset_password {
         return None;
     }
-    let (entry, label, remedy) = public_entry(server)?;
+    let Some((entry, label, remedy)) = public_entry(server) else { return check_unused_passwords(server) };
     let title = format!("anyone who can reach {server} can use it without a password");
     let mut diagnostic = match ignored_password(server) {
         Some(variable) => {
@@ -185,6 +186,27 @@ fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
         diagnostic
             .help(format!("if no client connects from outside, {remedy}"))
             .help(format!("or {}", password_help(server))),
+    )
+}
+
+/// A private network needs no password. But whoever gives users passwords expects them to keep others out.
+fn check_unused_passwords(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let deployment = server.redis()?.deployment;
+    let is_cut_off = server.runtime.network.is_some_and(|network| network.value == NetworkMode::Disabled);
+    if is_cut_off || has_invalid_auth_settings(deployment) || server.loopback_bind().is_some() {
+        return None;
+    }
+    check_deployment(server.model, deployment)?;
+    // Someone who has written down the rules of `default` has seen that it is open.
+    if has_written_nopass(deployment) {
+        return None;
+    }
+    let user = deployment.users.iter().find(|user| !user.passwords.is_empty())?;
+    let title = format!("{server} has users with passwords, but anyone can use it without one");
+    Some(
+        Diagnostic::new(RULE, user.name.span, title)
+            .help("once all clients log in, add `user default off`")
+            .note("every connection is the default user until it logs in, and that user may do everything"),
     )
 }
 

@@ -22,7 +22,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
     let exceeded = footprints(model).into_iter().filter(|footprint| {
         let peak_exceeds_memory = footprint.sum(counted_uses(model, footprint)) > footprint.host_memory.value;
-        peak_exceeds_memory && footprint.unlimited_deployments.is_empty() && !is_overcommitted(footprint)
+        // Servers without a limit only add to the sum.
+        peak_exceeds_memory && !is_overcommitted(footprint)
     });
     for (footprint, others) in group_identical_machines(exceeded.collect()) {
         let host = &model.host(footprint.host).name.value;
@@ -130,10 +131,10 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_reported_if_a_server_has_no_limit() {
+    fn a_server_without_a_limit_does_not_hide_the_others() {
         let other = "[redis.t]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = 7000\n";
         let spec = spec("8gb", &format!("config = {{ maxmemory = \"7gb\" }}\n{other}"));
-        assert_eq!(rule_names(&spec), NONE);
+        assert_eq!(rule_names(&spec), ["peak-above-memory"]);
         // The other limits alone exceed the memory.
         assert_eq!(rule_names(&spec.replace("7gb", "9gb")), ["memory-overcommitted"]);
     }

@@ -164,7 +164,7 @@ fn check_login(login: &PeerLogin<'_>) -> Option<Diagnostic> {
         None => (login.diagnostic(rules_span(deployment, user), &problem), "to its rules"),
     };
     let note = if is_sentinel {
-        "servers start anyway, but there is no failover when you need it"
+        "servers start anyway, but a failover can fail when you need it"
     } else {
         "servers start anyway, but without `psync` replicas stay empty, and without `replconf` no sentinel finds them"
     };

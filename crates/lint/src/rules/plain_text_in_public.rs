@@ -6,8 +6,8 @@ use cachewright_servers::names::{BIND, LISTEN, PORT};
 use cachewright_servers::value::Value;
 
 use crate::access::{
-    Authentication, Reachability, address_reachability, authentication, has_invalid_auth_settings,
-    node_reachability,
+    Authentication, Reachability, address_reachability, authentication, default_user,
+    has_invalid_auth_settings, is_harmless, node_reachability, protected_mode_applies,
 };
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -30,8 +30,14 @@ fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let node = deployment.nodes.iter().find(|node| {
         let port = deployment.setting(node, PORT).map(|setting| &setting.value);
         let has_plaintext_port = port != Some(&SettingValue::Value(Value::Integer(0)));
-        // A server without a password is either in protected mode or reported by `open-server`.
-        let requires_auth = || authentication(deployment, node) != Authentication::NotRequired;
+        // A server without a password is in protected mode or reported by `open-server`, unless clients need to log in
+        // to do anything.
+        let is_default_harmless =
+            || default_user(deployment).is_some_and(|user| is_harmless(deployment.permissions(user)));
+        let requires_auth = || {
+            authentication(deployment, node) != Authentication::NotRequired
+                || is_default_harmless() && !protected_mode_applies(deployment, node)
+        };
         let public =
             node_reachability(model, &deployment.shared_settings, node) == Some(Reachability::Internet);
         has_plaintext_port && public && requires_auth()

@@ -5,7 +5,9 @@ use std::path::Path;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
 use cachewright_model::runtime::Runtime;
 use cachewright_model::{Model, ReadConfig};
-use cachewright_servers::names::{APPENDONLY, LOGFILE, UNIXSOCKET};
+use cachewright_servers::names::{
+    APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_ENABLED, LOGFILE, REPL_DISKLESS_LOAD, UNIXSOCKET,
+};
 
 use crate::rule;
 use crate::runtime::{HostedServer, Program};
@@ -44,15 +46,21 @@ fn check_sentinel_file(server: &HostedServer<'_>) -> Option<Diagnostic> {
 
 fn check_data_dir(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let (config, dir) = (server.redis()?, server.data_dir()?);
-    let writes_at_start = config.bool_equals(APPENDONLY, true);
-    if !writes_at_start && config.saves_snapshots() != Some(true) {
+    let has_node_file_here = config.bool_equals(CLUSTER_ENABLED, true)
+        && config.text(CLUSTER_CONFIG_FILE).is_some_and(|file| !file.starts_with('/'));
+    let writes_at_start = config.bool_equals(APPENDONLY, true) || has_node_file_here;
+    let syncs_to_disk = server.is_replica() && config.has_flag(REPL_DISKLESS_LOAD, "disabled");
+    if !writes_at_start && !syncs_to_disk && config.saves_snapshots() != Some(true) {
         return None;
     }
     let title = format!("{server} cannot save its data: {} is read-only", dir.display());
     let mut diagnostic =
         if_read_only(server.runtime, &dir, title)?.help("make it writable, or mount a volume there");
-    // With snapshots alone, the server does start.
-    if !writes_at_start {
+    if syncs_to_disk && !writes_at_start {
+        diagnostic =
+            diagnostic.note("a replica writes the data of its primary to a file first, so it never syncs");
+    } else if !writes_at_start {
+        // With snapshots alone, the server does start.
         diagnostic.level = Level::Warning;
         diagnostic =
             diagnostic.note("by default, it refuses all writes once a snapshot has failed (\"MISCONF\")");

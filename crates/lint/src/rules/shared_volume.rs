@@ -1,8 +1,9 @@
 //! Detects containers that save to the same directory of a volume.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::runtime::Mount;
 use cachewright_model::{Model, ReadConfig};
-use cachewright_servers::names::{APPENDDIRNAME, APPENDFILENAME, DBFILENAME};
+use cachewright_servers::names::{APPENDDIRNAME, APPENDFILENAME, DBFILENAME, DIR};
 
 use crate::rule;
 use crate::runtime::HostedServer;
@@ -18,11 +19,15 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     if mount.is_read_only {
         return None;
     }
-    let other = mount.shared_with?;
+    let Some(other) = mount.shared_with else { return check_rollout(mount) };
     // A subdirectory or another file name probably differs between the servers.
     let has_default = |name| config.setting(name).is_none_or(|setting| config.deployment.is_default(setting));
     let has_default_names = [DBFILENAME, APPENDFILENAME, APPENDDIRNAME].into_iter().all(has_default);
-    if server.data_dir()? != mount.path || !has_default_names || !config.persists()? {
+    // The copies of one declaration have the same settings, unless those are only known at run time.
+    let are_copies = other == mount.span
+        && !config.deployment.has_invalid(&[DIR, DBFILENAME, APPENDFILENAME, APPENDDIRNAME]);
+    let may_differ = !are_copies && (server.data_dir()? != mount.path || !has_default_names);
+    if may_differ || !config.persists()? {
         return None;
     }
     // Both servers report the same diagnostic, so it is printed once.
@@ -31,4 +36,13 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
         .help("give each its own volume, and copy its data there")
         .note("they overwrite each other's files, and a restart loads the data of whichever saved last");
     Some(if first == last { diagnostic } else { diagnostic.related(first, "also mounted here") })
+}
+
+/// This does not depend on what the server saves: a claim that only one node can use holds up the new pod anyway.
+fn check_rollout(mount: &Mount) -> Option<Diagnostic> {
+    mount.is_shared_in_rollout.then(|| {
+        Diagnostic::new(RULE, mount.span, "in a rollout, the old and the new pod both use this volume")
+            .help("set `strategy: {type: Recreate}`, or use a StatefulSet")
+            .note("the new pod waits for a ReadWriteOnce claim on another node, or loads the data before the old one saves it")
+    })
 }

@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Span, Suggestion};
 use cachewright_model::failover::can_be_primary;
+use cachewright_model::peers::{Link, LinkKind};
 use cachewright_model::sizing::footprint::shards;
 use cachewright_model::{Deployment, Model, Node, ReadConfig, Topology};
 use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, MAXMEMORY, REPLICA_PRIORITY};
@@ -12,6 +13,7 @@ use crate::rule;
 rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(model.links().iter().filter_map(check_container_limit));
     for deployment in model.servers() {
         let promotion_settings = [REPLICA_PRIORITY, CLUSTER_REPLICA_NO_FAILOVER];
         if deployment.has_invalid(&promotion_settings) {
@@ -28,6 +30,24 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             }
         }
     }
+}
+
+/// A replica ignores its own `maxmemory`, and holds whatever its primary does.
+fn check_container_limit(link: &Link<'_>) -> Option<Diagnostic> {
+    let limit = link.client.runtime()?.memory_limit?;
+    let data = link.server.config.bytes(MAXMEMORY)?;
+    // `memory-overcommitted` reports a limit below the replica's own `maxmemory`.
+    let is_reported = link.client.config.bytes(MAXMEMORY).is_some_and(|own| own > limit.value);
+    if !matches!(link.kind, LinkKind::Replication) || data <= limit.value || is_reported {
+        return None;
+    }
+    let title = format!("{} has less memory than its primary {} may fill", link.client, link.server);
+    Some(
+        Diagnostic::new(RULE, limit.span, title)
+            .related(link.server.config.setting_or_node_span(MAXMEMORY), "the limit of the primary")
+            .help("give the replica as much memory as the primary")
+            .note("it is killed once the data no longer fits, and then fails at each new sync"),
+    )
 }
 
 /// Nodes that can be promoted but have a lower limit than the initial primary of their shard, each with that primary.

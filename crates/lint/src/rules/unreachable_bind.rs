@@ -1,6 +1,7 @@
 //! Detects servers that peers on other machines cannot reach because of a loopback address.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind, Route};
@@ -128,7 +129,10 @@ fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
     }
     let bind = server.loopback_bind()?;
     // Clients may connect through the socket, on a shared volume.
-    if server.config().is_some() && !server.is_unset(UNIXSOCKET) {
+    let socket = server.config().and_then(|config| config.text(UNIXSOCKET));
+    let is_private = socket.is_some_and(|path| server.runtime.mount_containing(Path::new(path)).is_none());
+    let is_unusable = is_private && server.published_port().is_some();
+    if server.config().is_some() && !server.is_unset(UNIXSOCKET) && !is_unusable {
         return None;
     }
     let title = format!("nothing outside its container can reach {server}: it only listens on loopback");

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::peers::{Link, LinkKind};
+use cachewright_model::runtime::{Runtime, Storage};
 use cachewright_model::spec::Purpose;
 use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, Topology};
 use cachewright_servers::names::{APPENDONLY, CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY, SAVE};
@@ -80,10 +81,16 @@ fn check_restarts(model: &Model, diagnostics: &mut Diagnostics) {
         let has_saving_replica = links.iter().any(|link| link.client.config.persists() == Some(true));
         // A server that may evict any key is a cache, which may start empty.
         let is_cache = config.deployment.find_eviction_policy("allkeys").is_some();
-        if config.persists() != Some(false) || is_replica || has_saving_replica || is_cache {
-            continue;
-        }
-        let title = format!("{primary} saves nothing, so a restart empties its replicas too");
+        let has_replica_with_disk = links.iter().any(|link| link.client.runtime().is_some_and(has_disk));
+        let problem = match config.persists() {
+            _ if is_replica || is_cache => continue,
+            Some(false) if !has_saving_replica => "saves nothing",
+            Some(true) if has_replica_with_disk && primary.runtime().is_some_and(loses_its_files) => {
+                "has no persistent volume"
+            }
+            _ => continue,
+        };
+        let title = format!("{primary} {problem}, so a restart empties its replicas too");
         diagnostics.push(
             Diagnostic::new(RULE, config.setting_or_node_span(SAVE), title)
                 .related(restart, "this starts it again after a crash")
@@ -91,6 +98,18 @@ fn check_restarts(model: &Model, diagnostics: &mut Diagnostics) {
                 .note("it comes back empty and still primary, and its replicas copy that"),
         );
     }
+}
+
+fn has_disk(runtime: &Runtime) -> bool {
+    runtime.mounts.iter().any(|mount| mount.storage == Storage::Persistent)
+}
+
+/// A pod that moves to another node starts without the files of its `emptyDir`.
+fn loses_its_files(runtime: &Runtime) -> bool {
+    let may_last = |storage| matches!(storage, Storage::Persistent | Storage::Unknown);
+    runtime.platform.has_pods()
+        && runtime.has_known_mounts()
+        && !runtime.mounts.iter().any(|mount| may_last(mount.storage))
 }
 
 /// Whether a node is the initial primary, or can be promoted automatically.

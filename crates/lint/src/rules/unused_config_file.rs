@@ -1,4 +1,5 @@
 //! Detects a configuration file that is mounted or copied into a container, but that the server never reads.
+//! The same goes for the modules of an image.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
@@ -9,7 +10,25 @@ use crate::runtime::HostedServer;
 rule!("unused-config-file", group: Settings, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+    if let Some(server) = HostedServer::new(model) {
+        diagnostics.extend(check_server(&server));
+        diagnostics.extend(check_modules(&server));
+    }
+}
+
+fn check_modules(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let command = server.runtime.command_without_modules?;
+    let image = server.runtime.image?.value;
+    let help = match &image.flags_variable {
+        Some(flags) => format!("remove the command, and put its options into the variable `{flags}`"),
+        None => "keep the entrypoint of the image".to_owned(),
+    };
+    Some(
+        Diagnostic::new(RULE, command, format!("{server} does not load the modules of its image"))
+            .label("this replaces the script that loads them")
+            .help(help)
+            .note("clients get \"unknown command\" for their commands, and the server cannot load data that has their types"),
+    )
 }
 
 fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {

@@ -103,8 +103,9 @@ fn check_gateway(client: &Peer, server: &Peer, address: &Spanned<Address>) -> Op
 }
 
 fn check_unreached(peers: &Peers, client: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {
-    let on_host: Vec<_> =
-        peers.on_host(client, address).filter(|(_, other)| !std::ptr::eq(*other, client)).collect();
+    // A cluster node refuses `REPLICAOF`, so it cannot be the one that is meant.
+    let may_be_meant = |other: &Peer| !std::ptr::eq(other, client) && other.endpoint.cluster.is_none();
+    let on_host: Vec<_> = peers.on_host(client, address).filter(|(_, other)| may_be_meant(other)).collect();
     let server = match on_host.as_slice() {
         [] => return check_name(peers, client, address),
         [(_, only)] => only,

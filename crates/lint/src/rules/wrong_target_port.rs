@@ -1,7 +1,7 @@
 //! Detects a container whose published ports all miss the server.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::runtime::PortScope;
+use cachewright_model::runtime::{DEFAULT_PORTS, PortScope};
 use cachewright_model::{Model, ReadConfig};
 use cachewright_servers::names::CLUSTER_ENABLED;
 use cachewright_servers::value::BUS_PORT_OFFSET;
@@ -29,10 +29,10 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     }
     let in_cluster = server.redis().is_some_and(|config| !config.bool_equals(CLUSTER_ENABLED, false));
     let is_bus = |port: u16| in_cluster && listeners.contains(port.saturating_sub(BUS_PORT_OFFSET));
-    let port = runtime
-        .ports
-        .iter()
-        .find(|port| !port.is_udp && port.target != INSIGHT_PORT && !is_bus(port.target))?;
+    // A Service may lead to an exporter on any port, but not on the default one of the server.
+    let is_for_sidecar = |port: u16| !runtime.sidecars.is_empty() && !DEFAULT_PORTS.contains(&port);
+    let is_for_others = |port: u16| port == INSIGHT_PORT || is_bus(port) || is_for_sidecar(port);
+    let port = runtime.ports.iter().find(|port| !port.is_udp && !is_for_others(port.target))?;
     let title = format!(
         "connections are forwarded to port {} of {server}, but it listens on {listeners}",
         port.target

@@ -159,6 +159,7 @@ impl StandIns {
             unit_type: _,
             is_last_command: _,
             shell_parent: _,
+            command_without_modules: _,
             image_directives: _,
             unexpanded_passwords: _,
             has_unset_password: _,

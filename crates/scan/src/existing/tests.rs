@@ -214,18 +214,18 @@ fn a_mistake_has_one_finding_and_a_normal_service_has_none() {
         ("redis:7.4", "command: --requirepass $$ECRET", ""),
         (
             "redis:7.4",
-            "command: [--user, a, on, '>${A}', +ping, --user, b, on, '>${A}', +ping]",
+            "command: [--user, a, on, '>${A}', +ping, --user, b, on, '>${A}', +ping, --user, default, off]",
             "same-password",
         ),
         (
             "redis:7.4",
-            "command: [sh, -c, 'exec redis-server --user a on \">$$(vault a)\" +ping --user b on \">$$(vault b)\" +ping']",
+            "command: [sh, -c, 'exec redis-server --user a on \">$$(vault a)\" +ping --user b on \">$$(vault b)\" +ping --user default off']",
             "",
         ),
         ("bitnami/redis", "environment: [REDIS_PASSWORD=x], ports: [6379]", ""),
         ("bitnami/redis", "environment: [REDIS_PASSWORD=x], volumes: [./d:/data]", "ephemeral-data"),
         ("bitnami/redis-sentinel", "ports: [26379]", "partly-checked open-server"),
-        ("redis/redis-stack", "command: redis-server", "clients-locked-out frozen-image"),
+        ("redis/redis-stack", "command: redis-server", "clients-locked-out frozen-image unused-config-file"),
         ("memcached:1.6", "command: -l 0.0.0.0 -U 11211", ""),
         ("memcached:1.6", "command: -m 512, mem_limit: 256m", "memory-overcommitted"),
     ] {

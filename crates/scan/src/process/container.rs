@@ -7,6 +7,7 @@ use cachewright_model::runtime::{Mount, NetworkMode, ProbeKind, Runtime, Storage
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::catalog::image::{Product, is_tool_name};
+use cachewright_servers::names::LOADMODULE;
 
 use super::container_image::ContainerImage;
 use super::shell::Invocation;
@@ -180,6 +181,14 @@ impl Container {
         startup
     }
 
+    /// Only for an image that is chosen for its modules. With Redis 8, a server without them may well be meant.
+    fn command_without_modules(&self, image: &ContainerImage<'_>, server: &ExistingServer) -> Option<Span> {
+        let is_for_modules = image.facts?.is_for_modules();
+        let loads_modules = server.module_image.is_some() || server.last_line(&[LOADMODULE]).is_some();
+        let is_dropped = is_for_modules && server.kind == ConfigKind::Server && !loads_modules;
+        if is_dropped { self.own_args().next().map(MappedText::span) } else { None }
+    }
+
     fn server(
         &self,
         image: &ContainerImage<'_>,
@@ -237,6 +246,7 @@ impl Container {
             // Whoever runs an image may give it another command.
             let unused = self.unused_config_files(&server, loader);
             runtime.unused_config_files = if runtime.is_image_only { Vec::new() } else { unused };
+            runtime.command_without_modules = self.command_without_modules(image, &server);
             runtime.unexpanded_passwords = inspect::unexpanded_passwords(&server, &loader.sources);
             if image.facts.is_some() && runtime.has_known_mounts() {
                 let unset = self.diagnose_unset_password(&call.process, &loader.sources);

@@ -1,6 +1,7 @@
 //! What a container's image reference shows about its server.
 
 use cachewright_diagnostic::{MappedText, Span, Spanned};
+use cachewright_model::runtime::DEFAULT_PORTS;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::image::{Image, ImageReference, Product, Retirement, is_tool_name};
 use cachewright_servers::catalog::{Engine, Release};
@@ -8,8 +9,6 @@ use cachewright_servers::names::{PROTECTED_MODE, REQUIREPASS};
 
 use super::Container;
 use crate::{ExistingServer, Loader};
-
-const DEFAULT_PORTS: [u16; 3] = [6379, 26379, 11211];
 
 pub(super) struct ContainerImage<'a> {
     container: &'a Container,

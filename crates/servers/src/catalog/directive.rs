@@ -232,6 +232,10 @@ pub enum StringValidator {
     DbHashSeed,
     PreloadFile,
     EmptyOrNotBlank,
+    /// A decimal number above 0 and below 1. Modules have no type for fractions, so they register them as text.
+    Probability,
+    /// A decimal number that is not negative.
+    NonNegativeDecimal,
 }
 
 /// Directive-specific grammars. The fields describe how they differ between versions.

@@ -22,6 +22,7 @@ struct ImageCatalog {
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 struct NameWords {
     forks: BTreeMap<String, String>,
+    aliases: Vec<String>,
     roles: Vec<String>,
     tools: Vec<String>,
     variants: Vec<String>,
@@ -193,6 +194,11 @@ impl Image {
         })
     }
 
+    /// Whether every version of it has modules, so that they are the reason to choose it.
+    pub fn is_for_modules(&self) -> bool {
+        self.modules.iter().any(|module| module.since.is_none())
+    }
+
     pub fn script_at(&self, path: &str) -> Option<&'static [ScriptStep]> {
         self.scripts.iter().find(|(end, _)| Path::new(path).ends_with(end)).map(|(_, name)| script(name))
     }
@@ -316,7 +322,9 @@ impl Product {
         let name = name.to_ascii_lowercase();
         let engines = Engine::ALL.map(|engine| (engine.name(), Product::Engine(engine)));
         let forks = CATALOG.words.forks.iter().map(|(name, title)| (name.as_str(), Product::Fork(title)));
-        engines.into_iter().chain(forks).find_map(|(word, product)| {
+        let aliases =
+            CATALOG.words.aliases.iter().map(|name| (name.as_str(), Product::Engine(Engine::Redis)));
+        engines.into_iter().chain(forks).chain(aliases).find_map(|(word, product)| {
             let (before, after) = name.rsplit_once(word)?;
             (!is_tool_name(before) && words(after).all(|word| contains(&CATALOG.words.roles, word)))
                 .then_some(product)

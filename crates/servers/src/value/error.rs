@@ -83,6 +83,10 @@ pub enum ValueError {
     NotIp,
     #[error("it must be `aof:` or `rdb:` and an absolute path")]
     NotAPreloadFile,
+    #[error("it must be a number above 0 and below 1")]
+    NotAProbability,
+    #[error("it must be a number that is not negative")]
+    NotANonNegativeDecimal,
     #[error("the template is empty or has an unknown variable or an open brace")]
     BadProcTitleTemplate,
     #[error("it must be pairs of seconds (1 or more) and changes (0 or more), or \"\"")]

@@ -87,6 +87,12 @@ fn run_validator(
         StringValidator::PreloadFile if text.starts_with(b"aof:/") || text.starts_with(b"rdb:/") => Ok(()),
         StringValidator::PreloadFile => Err(ValueError::NotAPreloadFile),
         StringValidator::DbHashSeed => check_length(text, HASH_SEED_LIMIT),
+        StringValidator::Probability => {
+            check_decimal(text, |number| number > 0.0 && number < 1.0, ValueError::NotAProbability)
+        }
+        StringValidator::NonNegativeDecimal => {
+            check_decimal(text, |number| number >= 0.0, ValueError::NotANonNegativeDecimal)
+        }
     }
 }
 
@@ -114,6 +120,10 @@ fn check_bytes(text: &[u8], allowed: impl Fn(u8) -> bool) -> Result<(), ValueErr
 fn empty_or(text: &[u8], is_valid: impl Fn(&str) -> bool, reason: ValueError) -> Result<(), ValueError> {
     let valid = text.is_empty() || std::str::from_utf8(text).is_ok_and(is_valid);
     if valid { Ok(()) } else { Err(reason) }
+}
+
+fn check_decimal(text: &[u8], is_in_range: fn(f64) -> bool, reason: ValueError) -> Result<(), ValueError> {
+    empty_or(text, |text| text.parse().is_ok_and(is_in_range), reason)
 }
 
 /// The characters that are allowed in the cluster's nodes file (cluster.c: isValidAuxChar); Valkey 8.0 allows the

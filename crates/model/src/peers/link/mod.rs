@@ -146,7 +146,7 @@ impl<'m> LinkEnd<'m> {
     }
 
     /// A `sentinel` directive that is not about one primary.
-    fn sentinel_directive(&self, name: &str) -> Option<&'m Setting> {
+    pub fn sentinel_directive(&self, name: &str) -> Option<&'m Setting> {
         let set = match self.place {
             Place::Declared(_) => self.config.deployment,
             Place::Existing(peer) => peer.sentinel.as_ref()?.sentinel_sets().next()?,

@@ -100,6 +100,7 @@ impl<'p> Mounts<'p> {
                 is_read_only: spec.is_read_only,
                 is_single_file: spec.is_single_file(),
                 shared_with: None,
+                is_shared_in_rollout: false,
                 source: self.source_names(&spec.source),
                 span: spec.span,
             });

@@ -55,7 +55,13 @@ impl<'a> Pod<'a> {
         if host.is_true() {
             return Some(Spanned::new(NetworkMode::Host, host.span));
         }
-        self.long_running_containers().nth(1).map(|other| Spanned::new(NetworkMode::Shared, other.span))
+        // An exporter only reads metrics: it neither forwards clients nor listens on the server's port.
+        let is_exporter =
+            |container: &&Yaml| container["image"].as_str().is_some_and(|image| image.contains("exporter"));
+        self.long_running_containers()
+            .filter(|container| !is_exporter(container))
+            .nth(1)
+            .map(|other| Spanned::new(NetworkMode::Shared, other.span))
     }
 
     /// Leaves out the headless Services, and those with a port that cannot be read.

@@ -175,6 +175,14 @@ impl<'a> Pod<'a> {
         self.replicas().is_some_and(|replicas| replicas.value > 1)
     }
 
+    /// Whether an update starts a new pod while the old one runs. A Deployment does so by default.
+    pub(super) fn overlaps_in_rollout(&self) -> bool {
+        let strategy = &self.workload.spec()["strategy"];
+        let is_rolling = strategy["type"].is_null() || strategy["type"].as_str() == Some("RollingUpdate");
+        let has_no_surge = matches!(strategy["rollingUpdate"]["maxSurge"].as_str(), Some("0" | "0%"));
+        self.workload.kind == "Deployment" && is_rolling && !has_no_surge
+    }
+
     pub(super) fn replicas(&self) -> Option<Spanned<u32>> {
         let replicas = &self.workload.spec()["replicas"];
         Some(Spanned::new(runtime::number(replicas)?, replicas.span))

@@ -82,7 +82,7 @@ impl<'a> Volumes<'a> {
                 source.extend(mount["subPath"].text().cloned());
             }
             // `subPathExpr` can give each pod a directory of its own.
-            let is_shared = volume.is_shared && has_replicas && mount["subPathExpr"].is_null();
+            let is_shared = volume.is_shared && mount["subPathExpr"].is_null();
             container.runtime.mounts.push(Mount {
                 path,
                 storage: volume.storage,
@@ -90,7 +90,8 @@ impl<'a> Volumes<'a> {
                 claim: volume.claim.clone(),
                 is_read_only: volume.is_read_only || mount["readOnly"].is_true(),
                 is_single_file,
-                shared_with: is_shared.then_some(span),
+                shared_with: (is_shared && has_replicas).then_some(span),
+                is_shared_in_rollout: is_shared && self.pod.overlaps_in_rollout(),
                 span,
             });
         }

@@ -1,0 +1,22 @@
+apiVersion: v1
+kind: Service
+metadata: {name: redis}
+spec:
+  selector: {app: redis}
+  ports: [{port: 6379, targetPort: 6379}]
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: redis}
+spec:
+  replicas: 1
+  selector: {matchLabels: {app: redis}}
+  template:
+    metadata: {labels: {app: redis}}
+    spec:
+      containers:
+      - name: redis
+        image: redis:8.2
+        args: ["--port","6380"]
+        livenessProbe: {exec: {command: [redis-cli, ping]}}
+      - {name: exporter, image: "oliver006/redis_exporter:v1.62.0", ports: [{containerPort: 9121}]}
