@@ -18,6 +18,7 @@ use super::{Exception, assert_partial_law};
 const EXCEPTIONS: &[Exception] = &[
     Exception { input: "rules/crashing-statistics", why: "no file of memcached on a host has its version" },
     Exception { input: "rules/tiny-slab-chunks", why: "no file of memcached on a host has its version" },
+    Exception { input: "rules/data-not-saved", why: "the purpose is only in the spec" },
     Exception { input: "rules/too-many-workers", why: "the finding is about the CPUs of the host" },
     Exception { input: "rules/shared-file", why: "the files do not show which servers share a host" },
     Exception {
@@ -51,7 +52,7 @@ fn shared_facts(model: &Model) -> Facts {
     if model.servers().any(|deployment| deployment.in_cluster() && deployment.managed.is_none()) {
         return of_servers;
     }
-    of_servers.with(Facts::of(&[Fact::Roles, Fact::Replicas]))
+    of_servers.with(Facts::of(&[Fact::Roles, Fact::Replicas, Fact::Links]))
 }
 
 /// The rules that `check` reports about rendered files. `None` if it has no reader for them, as for the request bodies
@@ -126,10 +127,11 @@ fn the_output_of_a_rule_s_example_has_its_finding() {
     for rule in Rule::offline().filter(|rule| rule.enabled == Enabled::ByDefault) {
         let example = Example::failing(rule);
         if example.is_spec() && example.layers.is_empty() {
-            inputs.push(Input::generated(format!("rules/{}", rule.name), "shop.toml", &example.spec));
+            let spec = example.spec_with_warning(rule);
+            inputs.push(Input::generated(format!("rules/{}", rule.name), "shop.toml", &spec));
         }
     }
-    assert_partial_law(30, &inputs, EXCEPTIONS, violations);
+    assert_partial_law(100, &inputs, EXCEPTIONS, violations);
 }
 
 /// Our scripts refuse to start a primary empty, so an automatic restart is no risk for its replicas.

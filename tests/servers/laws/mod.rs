@@ -3,6 +3,7 @@
 mod diff;
 mod import;
 mod up;
+mod verdicts;
 
 use std::process::Command;
 
