@@ -1,7 +1,7 @@
 //! Servers without a spec: what to measure, and what the search for them may have missed.
 
 use cachewright_diagnostic::output::messages::list_nodes;
-use cachewright_live::{Discovery, NodeState};
+use cachewright_live::{Discovery, FoundServer, NodeState};
 
 use crate::Place;
 use crate::measure::MeasureTarget;
@@ -23,7 +23,7 @@ pub fn targets(discovery: &Discovery) -> Vec<MeasureTarget<'static>> {
             connection_details: server.details.clone(),
             endpoint: server.endpoint.clone(),
             place: Place::default(),
-            may_lack_sentinels: discovery.may_lack_sentinels,
+            may_lack_sentinels: may_lack_sentinels(discovery),
             recent: if let NodeState::Server(state) = &server.state { Some((**state).clone()) } else { None },
             // Another attempt would only wait for the same timeout.
             connect_options: match &server.state {
@@ -35,6 +35,12 @@ pub fn targets(discovery: &Discovery) -> Vec<MeasureTarget<'static>> {
     targets
 }
 
+/// One sentinel knows the others.
+fn may_lack_sentinels(discovery: &Discovery) -> bool {
+    let is_sentinel = |server: &FoundServer| matches!(server.state, NodeState::Sentinel(_));
+    discovery.may_lack_sentinels && !discovery.servers.iter().any(is_sentinel)
+}
+
 /// What the search has left out.
 pub fn gaps(discovery: &Discovery) -> Vec<String> {
     let mut gaps = Vec::new();
@@ -42,9 +48,9 @@ pub fn gaps(discovery: &Discovery) -> Vec<String> {
         let names: Vec<String> = discovery.skipped_peers.iter().map(ToString::to_string).collect();
         gaps.push(format!("{}: there are too many servers", list_nodes(&names)));
     }
-    if discovery.may_lack_sentinels {
+    if may_lack_sentinels(discovery) {
         gaps.push(
-            "sentinels: the user may not subscribe to their channel, so name one with `--url`".to_owned(),
+            "sentinels: their channel is silent, or the user may not subscribe to it, so name one with `--url`".to_owned(),
         );
     }
     if discovery.servers.iter().any(|server| server.state.observed().is_some()) {

@@ -164,7 +164,14 @@ impl MeasuredNode<'_> {
 
     /// Whether all data needed to detect problems could be read.
     pub fn is_fully_checked(&self) -> bool {
-        self.error().is_none() && self.failed_requests().is_empty() && !self.has_failed_scan
+        let has_unseen_failover = self.may_lack_sentinels && self.online_replicas().next().is_some();
+        let has_gaps = self.has_failed_scan || has_unseen_failover || self.unread_users().is_some();
+        self.error().is_none() && self.failed_requests().is_empty() && !has_gaps
+    }
+
+    /// Why the users of a server could not be read. A managed service has its own.
+    pub(crate) fn unread_users(&self) -> Option<&str> {
+        if self.is_managed() { None } else { self.server()?.config.users.incomplete_reason() }
     }
 
     pub(crate) fn eviction_policy(&self) -> &str {

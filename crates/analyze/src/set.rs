@@ -150,7 +150,7 @@ impl<'a> MeasuredSet<'a> {
     pub(crate) fn obstacle(
         &self,
         node: &MeasuredNode<'_>,
-        reason: String,
+        reason: impl Into<String>,
         help: impl Into<Help>,
     ) -> Obstacle {
         Obstacle::new(self.index_of(node), ObstacleKind::Broken, reason, help)

@@ -481,7 +481,7 @@ impl Change {
     }
 
     /// A setting that no server shows.
-    pub(crate) fn never_reported(subject: Subject, kind: NodeKind) -> Self {
+    pub fn never_reported(subject: Subject, kind: NodeKind) -> Self {
         let reason = match kind {
             NodeKind::Server => "servers do not show this",
             NodeKind::Sentinel => "sentinels do not show this",

@@ -11,13 +11,13 @@ use cachewright_model::{
 use cachewright_scan::ExistingServer;
 use cachewright_scan::existing::{Fleet, FleetMember};
 use cachewright_servers::names::{
-    ACLFILE, ANNOUNCE_IP, ANNOUNCE_PORT, APPENDDIRNAME, APPENDFILENAME, AVAILABILITY_ZONE, BIND,
-    BIND_SOURCE_ADDR, CLUSTER_ANNOUNCE_BUS_PORT, CLUSTER_ANNOUNCE_CLIENT_IPV4, CLUSTER_ANNOUNCE_CLIENT_IPV6,
-    CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_HUMAN_NODENAME, CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT,
-    CLUSTER_ANNOUNCE_TLS_PORT, CLUSTER_CONFIG_FILE, CLUSTER_PORT, DAEMONIZE, DBFILENAME, DIR, LISTEN,
-    LOGFILE, PIDFILE, PORT, REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT, REPLICA_PRIORITY, REPLICAOF,
-    SUPERVISED, SYSLOG_IDENT, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE,
-    TLS_PORT, UNIX_SOCKET, UNIXSOCKET,
+    ACLFILE, ANNOUNCE_IP, ANNOUNCE_PORT, APPENDDIRNAME, APPENDFILENAME, AUTH_PASS, AUTH_USER,
+    AVAILABILITY_ZONE, BIND, BIND_SOURCE_ADDR, CLUSTER_ANNOUNCE_BUS_PORT, CLUSTER_ANNOUNCE_CLIENT_IPV4,
+    CLUSTER_ANNOUNCE_CLIENT_IPV6, CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_HUMAN_NODENAME,
+    CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT, CLUSTER_ANNOUNCE_TLS_PORT, CLUSTER_CONFIG_FILE, CLUSTER_PORT,
+    DAEMONIZE, DBFILENAME, DIR, LISTEN, LOGFILE, PIDFILE, PORT, RENAME_COMMAND, REPLICA_ANNOUNCE_IP,
+    REPLICA_ANNOUNCE_PORT, REPLICA_PRIORITY, REPLICAOF, SUPERVISED, SYSLOG_IDENT, TLS_CERT_FILE,
+    TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE, TLS_PORT, UNIX_SOCKET, UNIXSOCKET,
 };
 
 use super::report::NodeLabel;
@@ -274,11 +274,24 @@ pub fn compare_with_peers<'m>(running: &'m Fleet, discovery: &Discovery) -> Comp
                 .find(|node| running.member(node).server.path() == own.as_str())
                 .unwrap_or(&nodes[0]);
             comparison.add(server, *node, (&name, &address), |_| {
-                reference.map(|reference| changes_from_peer(server, reference)).unwrap_or_default()
+                let mut changes =
+                    reference.map(|reference| changes_from_peer(server, reference)).unwrap_or_default();
+                changes.extend(never_shown(server.endpoint.kind));
+                changes
             });
         }
     }
     comparison
+}
+
+/// What peers should have in common, and do not show.
+fn never_shown(kind: NodeKind) -> impl Iterator<Item = Change> {
+    let names: &[&str] = match kind {
+        NodeKind::Server => &[RENAME_COMMAND],
+        NodeKind::Sentinel => &[AUTH_PASS, AUTH_USER],
+        NodeKind::Memcached => &[],
+    };
+    names.iter().map(move |name| Change::never_reported(Subject::Setting((*name).to_owned()), kind))
 }
 
 fn reference_node<'d>(members: &[&'d FoundServer]) -> Option<&'d FoundServer> {

@@ -188,6 +188,18 @@ impl PeerCertificate {
     pub(super) fn from_chain(chain: &[CertificateDer<'_>]) -> Option<Self> {
         chain.first().map(|leaf| PeerCertificate { der: leaf.as_ref().to_vec() })
     }
+
+    /// The name of the authority that has signed it. `None` if it cannot be parsed.
+    pub fn issuer(&self) -> Option<String> {
+        X509Certificate::from_der(&self.der).ok().map(|(_, certificate)| certificate.issuer().to_string())
+    }
+
+    /// Whether its extended key usage rules out logging in with it.
+    pub fn is_only_for_servers(&self) -> bool {
+        X509Certificate::from_der(&self.der).is_ok_and(|(_, certificate)| {
+            matches!(certificate.extended_key_usage(), Ok(Some(usage)) if !usage.value.client_auth)
+        })
+    }
 }
 
 pub(super) fn error(error: &rustls::Error) -> Error {

@@ -40,7 +40,7 @@ pub(crate) fn clients_find(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Co
 }
 
 /// Peers know a node by its ID, so they keep switching between the addresses of two that have the same.
-pub(super) fn shared_id(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Option<Obstacle> {
+pub(crate) fn shared_id(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Option<Obstacle> {
     let myself = node.observed()?.cluster_nodes()?.myself();
     let has_same_id = |other: &&MeasuredNode<'_>| {
         let theirs = other.observed().and_then(Observed::cluster_nodes).map(ClusterNodes::myself);

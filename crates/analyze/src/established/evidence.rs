@@ -12,9 +12,12 @@ use cachewright_live::{
     Address, ClusterNode, ClusterNodes, Identity, Instance, Link, ListedReplica, Monitored, Observed,
     refused_writes_once_promoted,
 };
-use cachewright_model::{NodeKind, ReadConfig, Topology, sentinels_dir};
+use cachewright_model::{NodeKind, ReadConfig, SettingKey, Topology, sentinels_dir};
 use cachewright_servers::catalog;
-use cachewright_servers::names::{RDB_VERSION_CHECK, REPLICA_ANNOUNCED, REPLICA_PRIORITY, TLS_REPLICATION};
+use cachewright_servers::names::{
+    RDB_VERSION_CHECK, REPLICA_ANNOUNCED, REPLICA_PRIORITY, RESOLVE_HOSTNAMES, TLS_AUTH_CLIENTS,
+    TLS_CLIENT_CERT_FILE, TLS_REPLICATION,
+};
 
 use super::{clients_find, logins};
 use crate::{MeasuredNode, MeasuredSet};
@@ -162,6 +165,51 @@ impl<'a> MeasuredShard<'_, 'a> {
         Err(if is_listed && reads_primary { doubt.uncertain() } else { doubt })
     }
 
+    /// What an open connection hides: a sentinel needs a new epoch, and connects again after a failover.
+    fn can_start_failover(&self, sentinel: &MeasuredNode<'_>, monitored: &Monitored) -> Condition {
+        let name = sentinel.full_name();
+        if monitored.epoch >= Some(i64::MAX.unsigned_abs()) {
+            let help = "stop all sentinels, and remove the lines with an `epoch` from their files";
+            return Err(self
+                .set
+                .obstacle(sentinel, format!("the epoch of {name} cannot grow any more"), help)
+                .certain());
+        }
+        let resolves_names = sentinel.config().and_then(|config| {
+            config.get(&SettingKey::sentinel(&config.target, RESOLVE_HOSTNAMES, None)).value.words().pop()
+        });
+        let mut hosts = monitored.replicas().chain([&monitored.primary]).map(|instance| &instance.host);
+        match hosts.find(|host| host.parse::<IpAddr>().is_err()) {
+            Some(host) if resolves_names.as_deref() == Some("no") => {
+                let reason = format!("{name} knows a server as `{host}`, but does not resolve host names");
+                let command = sentinel.command(&["SENTINEL", "CONFIG", "SET", RESOLVE_HOSTNAMES, "yes"]);
+                Err(self
+                    .set
+                    .obstacle(sentinel, reason, Help::with_commands("turn that on", command))
+                    .possible())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// A server shows one certificate to clients and, unless it has a second one, to its primary.
+    fn has_usable_certificate(&self, replica: usize, source: usize) -> Condition {
+        let certificate = |index| self.node(index).server()?.certificate.as_ref();
+        let (Some(own), Some(theirs)) = (certificate(replica), certificate(source)) else { return Ok(()) };
+        let node = self.node(replica);
+        let is_checked = !self.node(source).settings()?.has_flag(TLS_AUTH_CLIENTS, "no");
+        if is_checked && node.settings()?.text(TLS_CLIENT_CERT_FILE).is_none() && own.is_only_for_servers() {
+            let help = "give it a certificate that also has `clientAuth`, or a `tls-client-cert-file`";
+            return Err(self.set.obstacle(node, "its certificate is not valid for a client", help).certain());
+        }
+        if own.issuer() != theirs.issuer() {
+            let reason = "their certificates have different issuers, which not every peer may trust";
+            let help = "check that the CA files of all servers and sentinels have both; connections that are open do not show it";
+            return Err(self.set.obstacle(node, reason, help).possible());
+        }
+        Ok(())
+    }
+
     fn sentinels(&self) -> Result<Electorate, Doubt> {
         let set = self.set;
         let groups: BTreeSet<String> = match self.primary.deployment().map(|deployment| &deployment.topology)
@@ -176,7 +224,7 @@ impl<'a> MeasuredShard<'_, 'a> {
             |node: &MeasuredNode<'_>| node.endpoint.kind == NodeKind::Sentinel && node.error().is_some();
         if groups.is_empty() && self.primary.may_lack_sentinels {
             return Err(Doubt::Unseen(
-                "its user may not ask for its sentinels: name one with `--url`".to_owned(),
+                "it did not tell whether it has sentinels: name one with `--url`".to_owned(),
             ));
         }
         if groups.is_empty() && !set.all.iter().any(is_unread) {
@@ -299,6 +347,7 @@ impl Evidence for MeasuredShard<'_, '_> {
             let help = "its clock has jumped, or its process was paused: check the load of its host";
             return Err(self.set.obstacle(node, reason, help).possible());
         }
+        self.can_start_failover(node, monitored)?;
         let (Some(quorum), Some(others)) = (monitored.quorum, monitored.other_sentinels) else {
             return Err(Doubt::Unseen(format!("the quorum of {} could not be read", node.full_name())));
         };
@@ -332,7 +381,14 @@ impl Evidence for MeasuredShard<'_, '_> {
         // A link that keeps breaking also keeps coming back. The field is -1 if the link has never been up.
         let down_since = node.info_number("master_link_down_since_seconds");
         let was_just_up = down_since.is_some_and(|seconds| (0.0..=RECONNECT_SECONDS).contains(&seconds));
-        Err(if was_just_up { doubt.uncertain() } else { doubt })
+        // The primary cannot list a replica that may not tell it its port.
+        let claims_link = has_same_history
+            && node.observed().and_then(Observed::upstream).is_some_and(|upstream| upstream.is_up);
+        Err(if was_just_up || claims_link { doubt.uncertain() } else { doubt })
+    }
+
+    fn is_chained(&self, replica: usize) -> bool {
+        self.set.upstream_of(self.node(replica)).is_some_and(MeasuredNode::is_replica)
     }
 
     fn reaches(&self, node: usize, peer: usize) -> Condition {
@@ -346,6 +402,17 @@ impl Evidence for MeasuredShard<'_, '_> {
         }
         let help = "check its bus port, the address that it announces, and the network between them";
         Err(Self::missing(peer, format!("{} cannot reach {}", self.name(node), self.name(peer)), help))
+    }
+
+    fn is_connected(&self, sentinel: usize, server: usize) -> bool {
+        let Ok(monitored) = self.monitored(sentinel) else { return false };
+        let is_it = |instance| {
+            self.set
+                .known_as(self.node(sentinel), instance)
+                .is_some_and(|known| std::ptr::eq(known, self.node(server)))
+        };
+        self.node(server).observed().is_some()
+            && monitored.replicas().any(|instance| !instance.is_disconnected && is_it(instance))
     }
 
     fn accepts_request(&self, voter: usize, candidate: usize) -> Condition {
@@ -412,6 +479,15 @@ impl Evidence for MeasuredShard<'_, '_> {
             )
             .certain());
         }
+        // A replica ignores its limit until it is promoted. With the limit of its primary, the data fits.
+        let limit_of = |node: &MeasuredNode<'_>| node.used_and_max_memory().map(|(_, limit)| limit);
+        if let Some((used, limit)) = node.used_and_max_memory()
+            && used > limit
+            && limit_of(self.primary).is_none_or(|of_primary| limit < of_primary)
+        {
+            let problem = "evict keys or refuse writes: it holds more than its `maxmemory`".to_owned();
+            return Err(obstacle(problem, "give it the `maxmemory` of its primary".to_owned()).possible());
+        }
         if state.observed.is_paused == Some(true) {
             return Err(obstacle(
                 "its clients are paused".to_owned(),
@@ -432,7 +508,8 @@ impl Evidence for MeasuredShard<'_, '_> {
         let [own, theirs] = [replica, source]
             .map(|index| self.node(index).settings().map(|config| config.bool_equals(TLS_REPLICATION, true)));
         // A server announces its TLS port if it replicates with TLS itself.
-        if own? != theirs? {
+        let uses_tls = own?;
+        if uses_tls != theirs? {
             let reason = "only one of them has `tls-replication`".to_owned();
             return Err(self
                 .set
@@ -442,6 +519,7 @@ impl Evidence for MeasuredShard<'_, '_> {
         all([
             logins::replica_logs_in(self.set, self.node(replica), self.node(source)),
             self.can_load_data(replica, source),
+            if uses_tls { self.has_usable_certificate(replica, source) } else { Ok(()) },
         ])
     }
 }

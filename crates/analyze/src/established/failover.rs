@@ -13,7 +13,9 @@ use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY};
 
 use super::addresses::shared_id;
 use super::evidence::MeasuredShard;
+use super::logins::lost_command;
 use super::{Answer, Verdict};
+use crate::set::SentinelView;
 use crate::{MeasuredNode, MeasuredSet};
 
 declare_rule!(NO_QUORUM, "no-quorum", group: Health, level: Warning, enabled: ByDefault, needs: Measurements);
@@ -58,25 +60,56 @@ fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>) -> PrimaryFa
         let obstacle = set.obstacle(foreign, reason, "see `cachewright explain stale-address`");
         failover.takeover = all([failover.takeover, Err(obstacle.possible())]);
     }
-    // The steps assume that each node has one identity.
-    if let Some(obstacle) =
-        set.nodes.iter().find_map(|node| shared_id(set, node)).or_else(|| second_name(set, primary))
-    {
+    if let Some(obstacle) = ignored_sentinel(set) {
+        failover.takeover = all([failover.takeover, Err(obstacle.possible())]);
+    }
+    // The steps assume that those who vote or take over each have one identity.
+    let takes_part = |node: &&MeasuredNode<'_>| {
+        node.is_primary() || set.upstream_of(node).is_some_and(|upstream| upstream.name == primary.name)
+    };
+    let twin = set.nodes.iter().filter(takes_part).find_map(|node| shared_id(set, node));
+    if let Some(obstacle) = twin.or_else(|| second_name(set, primary)) {
         failover.election = Ok(());
         failover.takeover = Err(obstacle.possible());
     }
     let successors = failover.successors.iter().map(|index| &set.all[*index]);
     let names: Vec<String> = successors.clone().map(MeasuredNode::full_name).collect();
+    let mut details = format!("to {}{}", names.join(" or "), after(failover.delay));
+    let mut findings = findings(set, primary, &failover);
+    let lost = successors.clone().find_map(|successor| Some((successor, lost_command(successor, primary)?)));
+    if let (Ok(()), Some((successor, (user, command)))) = (failover.answer(), lost) {
+        let caveat = format!("the user `{user}` may not run `{command}` on {}", successor.full_name());
+        details = format!("{details}, but {caveat}");
+        let help =
+            "give all servers the same users, because they are not replicated; `drift` shows the differences";
+        findings.push(
+            primary.diagnostic(BROKEN_FAILOVER, format!("it would fail over, but {caveat}")).help(help),
+        );
+    }
     PrimaryFailover {
         name: primary.name.clone(),
-        verdict: Verdict::from_condition(
-            &failover.answer(),
-            format!("to {}{}", names.join(" or "), after(failover.delay)),
-        ),
+        verdict: Verdict::from_condition(&failover.answer(), details),
         successors: successors.map(|node| node.name.clone()).collect(),
         delay: failover.delay,
-        findings: findings(set, primary, &failover),
+        findings,
     }
+}
+
+/// A sentinel that knows the others can win their votes. If they ignore its messages, they never learn what it has done.
+fn ignored_sentinel(set: &MeasuredSet<'_>) -> Option<Obstacle> {
+    let lists = |view: &SentinelView<'_>, other: &SentinelView<'_>| {
+        let mut known = view.monitored.sentinels().filter_map(|peer| set.known_as(view.sentinel, peer));
+        known.any(|known| known.name == other.sentinel.name)
+    };
+    let views = &set.sentinel_views;
+    let ignored = views.iter().find(|view| {
+        views.iter().any(|other| lists(view, other)) && !views.iter().any(|other| lists(other, view))
+    })?;
+    let reason = format!(
+        "no other sentinel knows {}, so they would not learn of a failover that it leads",
+        ignored.sentinel.full_name()
+    );
+    Some(set.obstacle(ignored.sentinel, reason, "see `cachewright explain sentinels-apart`"))
 }
 
 /// Sentinels hold an election for each name, and each winner promotes a replica of its own choice.

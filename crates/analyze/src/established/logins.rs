@@ -48,6 +48,24 @@ pub(crate) fn has_writers(server: &MeasuredNode<'_>) -> bool {
     users.iter().any(|(_, account)| account.is_ok_and(|account| works_with_keys(account, "write")))
 }
 
+/// Whether a connection must log in before it can do anything. True if the users are unknown.
+pub(super) fn needs_password(server: &MeasuredNode<'_>) -> bool {
+    users(server).ok().and_then(|users| users.get(DEFAULT_USER)).is_none_or(|account| !account.is_open())
+}
+
+/// A user that may write on a replica, and not on its primary. Someone has then changed it on one of them only.
+pub(super) fn locked_out_writer<'a>(set: &MeasuredSet<'a>, primary: &MeasuredNode<'_>) -> Option<&'a str> {
+    let own = users(primary).ok()?;
+    let is_writer = |account: &Account| works_with_keys(account, "write");
+    let replicas = set
+        .nodes
+        .iter()
+        .filter(|node| set.upstream_of(node).is_some_and(|upstream| upstream.name == primary.name));
+    let accounts = replicas.filter_map(|replica| users(replica).ok()).flat_map(Users::iter);
+    let mut writers = accounts.filter(|(_, account)| account.is_ok_and(is_writer)).map(|(name, _)| name);
+    writers.find(|name| !own.get(name).is_some_and(is_writer))
+}
+
 /// Whether each user that works with keys on `primary` could go on at `successor`.
 pub(super) fn clients_log_in(
     set: &MeasuredSet<'_>,
@@ -72,8 +90,6 @@ pub(super) fn clients_log_in(
                 Err(obstacle(name, "has another password there").certain())
             } else if works_with_keys(old, "write") && !works_with_keys(new, "write") {
                 Err(obstacle(name, "may not write there").certain())
-            } else if let Some(command) = lost_data_command(old, new) {
-                Err(obstacle(name, &format!("may not run `{command}` there")).possible())
             } else if access.lost.iter().any(|rule| !is_about_commands(rule)) {
                 Err(obstacle(name, "may use fewer keys or channels there").possible())
             } else if !new.permissions.nopass && !access.removed_passwords.is_empty() {
@@ -89,7 +105,19 @@ pub(super) fn clients_log_in(
     }))
 }
 
-/// A command that applications work with, and that only `old` may run. Admin commands do not decide on a failover.
+/// A user and a command that it may only run on `primary`. The failover works, but an application may miss the command.
+pub(super) fn lost_command<'n>(
+    successor: &MeasuredNode<'_>,
+    primary: &'n MeasuredNode<'_>,
+) -> Option<(&'n str, &'static str)> {
+    let theirs = users(successor).ok()?;
+    let mut accounts = users(primary).ok()?.iter();
+    accounts.find_map(|(name, old)| {
+        Some((name, lost_data_command(old.ok().filter(|old| is_client(old))?, theirs.get(name)?)?))
+    })
+}
+
+/// A command that applications work with, and that only `old` may run. Admin commands do not count.
 fn lost_data_command(old: &Account, new: &Account) -> Option<&'static str> {
     const CATEGORIES: [&str; 5] = ["read", "write", "scripting", "transaction", "pubsub"];
     let commands = |account: &Account| -> BTreeSet<&'static str> {

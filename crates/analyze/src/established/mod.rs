@@ -15,7 +15,7 @@ use cachewright_lint::failover::{Condition, Doubt};
 use cachewright_model::NodeKind;
 
 pub(crate) use self::access::Access;
-pub(crate) use self::addresses::clients_find;
+pub(crate) use self::addresses::{clients_find, shared_id};
 pub(crate) use self::failover::PrimaryFailover;
 pub(crate) use self::logins::has_writers;
 pub(crate) use self::restart::Durability;
@@ -98,7 +98,23 @@ fn unseen(set: &MeasuredSet<'_>) -> Vec<String> {
     if set.nodes[0].spec_node.is_some_and(|declared| declared.deployment.nodes.len() > set.nodes.len()) {
         unseen.push("the nodes that were not selected".to_owned());
     }
-    if !set.sentinel_views.is_empty() {
+    if set.nodes.iter().any(|node| node.unread_users().is_some()) {
+        unseen.push("its users".to_owned());
+    }
+    if set.nodes.iter().any(|node| {
+        node.is_memcached() && node.config().is_none_or(|config| config.hidden_reason().is_some())
+    }) {
+        unseen.push("its settings".to_owned());
+    }
+    let is_in_cluster =
+        set.nodes.iter().any(|node| node.observed().is_some_and(|observed| observed.is_cluster_enabled));
+    if set.sentinel_views.is_empty()
+        && !is_in_cluster
+        && set.nodes.iter().any(|node| node.spec_node.is_none() && node.is_replica())
+    {
+        unseen.push("sentinels that are down or cannot log in".to_owned());
+    }
+    if !set.sentinel_views.is_empty() && set.nodes.iter().any(logins::needs_password) {
         // A connection that is open stays logged in, so an outdated password only shows in a failover.
         unseen.push("the password that its sentinels would send on a new connection".to_owned());
     }

@@ -76,7 +76,7 @@ fn of_primary(primary: &MeasuredNode<'_>) -> Durability {
             Some("everysec") => "; a crash can lose a second or two",
             _ => "; a power failure loses what the kernel has not written yet",
         };
-        return durability(Kept::Everything, format!("it is in an append-only file{loss}"));
+        return durability(Kept::Everything, format!("if its file has `appendonly yes` too{loss}"));
     }
     if config.saves_snapshots().is_none() {
         return durability(Kept::Unknown, "the settings could not be read");
@@ -93,7 +93,10 @@ fn of_primary(primary: &MeasuredNode<'_>) -> Durability {
             "with `shutdown-on-sigterm nosave`, only the last snapshot is left",
         );
     }
-    durability(Kept::Nothing, "there is no append-only file, and no `save` point")
+    let has_replicas = primary.online_replicas().next().is_some();
+    let spread =
+        if has_replicas { "; unless a failover comes first, its replicas are emptied too" } else { "" };
+    durability(Kept::Nothing, format!("there is no append-only file, and no `save` point{spread}"))
 }
 
 fn unsaved_changes(primary: &MeasuredNode<'_>) -> u64 {

@@ -3,6 +3,7 @@
 use cachewright_diagnostic::Diagnostic;
 use cachewright_lint::failover::{Condition, whichever};
 
+use super::logins::locked_out_writer;
 use super::{Answer, Verdict, clients_find};
 use crate::rules::{WriteEffect, effect_on_writes};
 use crate::{MeasuredNode, MeasuredSet};
@@ -12,7 +13,9 @@ pub(super) fn answer(set: &MeasuredSet<'_>, findings: &[Vec<Diagnostic>]) -> Ver
     let primaries = set.primaries();
     let mut verdicts = Vec::new();
     for (node, findings) in set.nodes.iter().zip(findings) {
-        let is_primary = primaries.iter().any(|primary| primary.name == node.name);
+        // Each of some independent servers has clients of its own.
+        let is_primary = !node.is_linked && !node.is_replica()
+            || primaries.iter().any(|primary| primary.name == node.name);
         for finding in findings {
             let answer = match effect_on_writes(finding.rule) {
                 Some(WriteEffect::StopsSet) => Answer::No,
@@ -25,6 +28,17 @@ pub(super) fn answer(set: &MeasuredSet<'_>, findings: &[Vec<Diagnostic>]) -> Ver
     }
     for primary in &primaries {
         verdicts.extend(unseen(primary).map(|reason| Verdict::new(Answer::Unknown, reason)));
+        if primary.is_replica() {
+            verdicts.push(Verdict::new(
+                Answer::No,
+                format!("{} has slots, but is a replica", primary.full_name()),
+            ));
+        }
+        verdicts.extend(locked_out_writer(set, primary).map(|user| {
+            let reason =
+                format!("the user `{user}` may not write on {}, unlike on a replica", primary.full_name());
+            Verdict::new(Answer::Unknown, reason)
+        }));
         verdicts.push(Verdict::from_condition(&clients_find(set, primary), String::new()));
     }
     verdicts.extend(missing_primaries(set, &primaries));
@@ -37,6 +51,9 @@ fn unseen(primary: &MeasuredNode<'_>) -> Option<String> {
     let name = primary.full_name();
     if primary.error().is_some() {
         return Some(format!("{name} could not be checked"));
+    }
+    if let Some(count) = primary.info_number("store_no_memory").filter(|count| *count > 0.0) {
+        return Some(format!("{name} has refused {count} items since its start, for lack of memory"));
     }
     // Its service decides who gets in, and INFO has what else would stop writes.
     let state = primary.server().filter(|state| !primary.is_managed() || state.settings_error.is_none())?;

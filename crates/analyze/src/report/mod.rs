@@ -124,5 +124,6 @@ fn missing_measurements(analysis: &NodeAnalysis<'_>) -> Vec<String> {
         .into_iter()
         .map(|(permission, error)| format!("what needs `+{permission}`: {error}"));
     let settings = analysis.unchecked_settings.iter().map(|reason| format!("its settings: {reason}"));
-    others.chain(settings).chain(keys).chain(hot).collect()
+    let users = node.unread_users().map(|reason| format!("its users: {reason}"));
+    others.chain(users).chain(settings).chain(keys).chain(hot).collect()
 }

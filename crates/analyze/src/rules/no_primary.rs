@@ -36,6 +36,9 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
     let primary = format!("{}:{}", upstream.host, upstream.port);
     let title = format!("the primary {primary} is gone, and no replica has taken over: all writes fail");
     let help = match node.spec_node {
+        _ if set.sentinel_views.iter().any(|view| !view.monitored.primary.is_down) => {
+            "its sentinels have not noticed yet: wait for `down-after-milliseconds`, and run this again"
+        }
         Some(_) => "start it through its `start.sh`, which protects the data of the replicas",
         None => {
             "start it only if it saves its data: the replicas copy whatever it has; see `cachewright explain no-primary`"

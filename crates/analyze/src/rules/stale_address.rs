@@ -7,12 +7,16 @@ use cachewright_model::ReadConfig;
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT};
 
 use super::rule;
-use crate::established::clients_find;
+use crate::established::{clients_find, shared_id};
 use crate::{MeasuredNode, MeasuredSet};
 
 rule!("stale-address", group: Health, level: Error, category: "availability", check: check_with_peers);
 
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
+    // The other findings would follow from this one, and their commands would not help.
+    if let Some(obstacle) = shared_id(set, node) {
+        return Some(node.diagnostic(RULE, obstacle.reason).help(obstacle.help));
+    }
     check_node_table(node, set)
         .or_else(|| check_upstream(node, set))
         .or_else(|| check_client_address(node, set))

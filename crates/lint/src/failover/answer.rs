@@ -44,8 +44,19 @@ pub trait Evidence {
     /// Whether a replica runs, and gets the writes of its primary.
     fn is_in_sync(&self, replica: usize) -> Condition;
 
+    /// Whether a replica gets the writes through another replica, and so needs no new orders.
+    fn is_chained(&self, _replica: usize) -> bool {
+        false
+    }
+
     /// Whether `node` knows `peer`, and has a working connection to it.
     fn reaches(&self, node: usize, peer: usize) -> Condition;
+
+    /// Whether a sentinel has a connection to a server, although it may consider it down. It then still sends it the new
+    /// primary (`sentinelFailoverReconfNextSlave`).
+    fn is_connected(&self, _sentinel: usize, _server: usize) -> bool {
+        false
+    }
 
     /// Whether a voter that is reached would answer a sentinel or a cluster replica that asks for its vote.
     fn accepts_request(&self, _voter: usize, _candidate: usize) -> Condition {
@@ -139,7 +150,8 @@ pub fn would_fail_over(evidence: &dyn Evidence, primary: usize) -> Failover {
         Ok(Electorate::Sentinels(sentinels)) => shard.under_sentinels(&sentinels),
         Ok(Electorate::Primaries { others, total, unread }) => shard.in_cluster(&others, total, unread),
         Ok(Electorate::Nobody) => {
-            let reason = format!("no sentinel monitors {}, so failover is manual", evidence.name(primary));
+            let reason =
+                format!("no sentinel is connected to {}, so failover is manual", evidence.name(primary));
             let obstacle = Obstacle::new(primary, ObstacleKind::Manual, reason, "run three sentinels");
             Failover::without_successor(Err(obstacle.certain()), shard.has_working_replica())
         }
@@ -341,6 +353,10 @@ impl Shard<'_> {
         let obeys = |server: usize| if leader.is_some() { evidence.obeys_sentinels(server) } else { Ok(()) };
         let follows = |replica: usize| {
             let is_told = match leader {
+                Some(leader) if evidence.is_connected(leader, replica) => Ok(()),
+                Some(leader) if evidence.is_in_sync(replica).is_ok() => {
+                    evidence.reaches(leader, replica).map_err(Doubt::uncertain)
+                }
                 Some(leader) => evidence.reaches(leader, replica),
                 None => all([evidence.reaches(successor, replica), evidence.reaches(replica, successor)]),
             };
@@ -348,7 +364,9 @@ impl Shard<'_> {
         };
         let others = self.replicas.iter().copied().filter(|replica| *replica != successor);
         // A replica that is already cut off is no fault of the failover.
-        let working = others.clone().filter(|replica| evidence.is_in_sync(*replica).is_ok());
+        let working = others
+            .clone()
+            .filter(|replica| evidence.is_in_sync(*replica).is_ok() && !evidence.is_chained(*replica));
         let mut following: Vec<(usize, Condition)> =
             working.map(|replica| (replica, follows(replica))).collect();
         following.push((

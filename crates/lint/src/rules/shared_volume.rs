@@ -3,7 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::runtime::Mount;
 use cachewright_model::{Model, ReadConfig};
-use cachewright_servers::names::{APPENDDIRNAME, APPENDFILENAME, DBFILENAME, DIR};
+use cachewright_servers::names::{APPENDDIRNAME, APPENDFILENAME, DBFILENAME};
 
 use crate::rule;
 use crate::runtime::HostedServer;
@@ -23,9 +23,12 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     // A subdirectory or another file name probably differs between the servers.
     let has_default = |name| config.setting(name).is_none_or(|setting| config.deployment.is_default(setting));
     let has_default_names = [DBFILENAME, APPENDFILENAME, APPENDDIRNAME].into_iter().all(has_default);
-    // The copies of one declaration have the same settings, unless those are only known at run time.
+    // The copies of one declaration have the same paths, unless those come from the numbered name of the pod.
+    let is_fixed = |path: Option<&str>| path.is_some_and(|path| !path.contains(|c: char| c.is_ascii_digit()));
     let are_copies = other == mount.span
-        && !config.deployment.has_invalid(&[DIR, DBFILENAME, APPENDFILENAME, APPENDDIRNAME]);
+        && is_fixed(server.data_dir()?.to_str())
+        && [DBFILENAME, APPENDFILENAME].into_iter().all(|name| is_fixed(config.text(name)))
+        && has_default(APPENDDIRNAME);
     let may_differ = !are_copies && (server.data_dir()? != mount.path || !has_default_names);
     if may_differ || !config.persists()? {
         return None;

@@ -1,18 +1,30 @@
-//! Detects a cluster that redirects clients by host name while some nodes announce none.
+//! Detects a cluster that redirects clients by host name while some nodes announce none, and a sentinel that announces a
+//! name which its peers do not resolve.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
-use cachewright_model::{Deployment, Model, Node, SettingValue};
-use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE};
+use cachewright_model::peers::{Link, LinkKind, is_host};
+use cachewright_model::{Deployment, Model, Node, Origin, Setting, SettingValue};
+use cachewright_servers::catalog::Version;
+use cachewright_servers::names::{
+    ANNOUNCE_IP, CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE, RESOLVE_HOSTNAMES,
+};
 use cachewright_servers::value::Value;
 
 use crate::rule;
 
-rule!("unannounced-hostname", group: Topology, level: Error, enabled: ByDefault, needs: Roles);
+rule!("unannounced-hostname", group: Topology, level: Error, enabled: ByDefault, needs: Roles | Addresses);
 
 /// The title names up to this many nodes, and otherwise says how many there are.
 const MAX_LISTED_NODES: usize = 3;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let mut reported = BTreeSet::new();
+    diagnostics.extend(
+        model.links().iter().filter_map(check_sentinels).filter(|found| reported.insert(found.span())),
+    );
     for servers in model.clusters() {
         if !servers.has_invalid(&[
             CLUSTER_PREFERRED_ENDPOINT_TYPE,
@@ -22,6 +34,45 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         ]) {
             diagnostics.extend(check_cluster(servers));
         }
+    }
+}
+
+/// A sentinel drops the messages of a peer whose address it cannot resolve (`sentinelProcessHelloMessage`).
+fn check_sentinels(link: &Link<'_>) -> Option<Diagnostic> {
+    let Link { client, server, kind: LinkKind::Voting { .. }, .. } = link else { return None };
+    let announced = server.sentinel_directive(ANNOUNCE_IP)?;
+    if server.peer().is_some() && matches!(announced.origin, Origin::Derived(..)) {
+        return None;
+    }
+    let name = word(announced)?;
+    // What a spec would derive is not in the file of an existing sentinel.
+    let is_on = |setting: &Setting| {
+        let is_real = client.peer().is_none() || !matches!(setting.origin, Origin::Derived(..));
+        is_real && word(setting).as_deref() != Some("no")
+    };
+    let resolves = client.sentinel_directive(RESOLVE_HOSTNAMES).is_some_and(is_on);
+    // Before 6.2, a sentinel resolves every name.
+    let is_optional = client.config.deployment.target.versions.first >= Version::new(6, 2, 0);
+    if !is_host(&name)
+        || name.parse::<IpAddr>().is_ok()
+        || resolves
+        || !is_optional
+        || client.is_unknown(RESOLVE_HOSTNAMES)
+    {
+        return None;
+    }
+    let title = format!("{client} ignores {server}: that announces a host name");
+    let diagnostic = Diagnostic::new(RULE, announced.origin.span()?, title)
+        .help("turn on `resolve-hostnames` on all sentinels, or announce an IP address")
+        .note("a failover needs the votes of a majority of the sentinels");
+    Some(Diagnostic { owner: server.owner(), ..diagnostic })
+}
+
+fn word(setting: &Setting) -> Option<String> {
+    match &setting.value {
+        SettingValue::Lines(lines) => lines.last()?.first().cloned(),
+        SettingValue::Value(value) => Some(value.to_string()),
+        _ => None,
     }
 }
 

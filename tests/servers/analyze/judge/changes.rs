@@ -245,6 +245,10 @@ fn sentinel_setting(lab: &mut Lab, random: &mut Random) -> Option<String> {
         SentinelArgKind::Text => (*random.pick(&["", OTHER_PASSWORD, "127.0.0.2"])).to_owned(),
         SentinelArgKind::Executable | SentinelArgKind::Id | SentinelArgKind::Epoch => return None,
     };
+    // A sentinel ignores this value in its file, so the file would not show the change.
+    if name == "announce-ip" && value.is_empty() {
+        return None;
+    }
     match directive.scope {
         SentinelScope::Primary => send(lab, &nodes, &["SENTINEL", "SET", MASTER_NAME, name, &value]),
         SentinelScope::Global => send(lab, &nodes, &["SENTINEL", "CONFIG", "SET", name, &value]),

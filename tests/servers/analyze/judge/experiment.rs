@@ -10,6 +10,8 @@ use super::lab::{ADMIN, Lab, MASTER_NAME, Node, OTHER_PASSWORD, PASSWORD, connec
 
 /// Their slots are 3300, 7365 and 15495: one in each shard. The first is in the shard that loses its primary.
 const TAGS: [&str; 3] = ["b", "c", "a"];
+/// Slots that no change moves, one in each shard: 3168, 8157 and 16287.
+const MORE_TAGS: [&str; 3] = ["f", "z", "x"];
 /// For each stage of a failover. It allows for two elections that nobody wins.
 const RECOVERY: Duration = Duration::from_secs(25);
 const MAX_REDIRECTIONS: usize = 5;
@@ -90,7 +92,7 @@ pub(super) fn write(lab: &Lab) -> Result<usize, String> {
     }
     let mut owner = Err("no primary is found".to_owned());
     for start in &starts {
-        for tag in TAGS.into_iter().rev() {
+        for tag in MORE_TAGS.into_iter().chain(TAGS.into_iter().rev()) {
             owner = Ok(route(start, ADMIN_LOGIN, &["SET", &key(tag, "write"), "1"])?.0);
         }
     }
@@ -107,7 +109,10 @@ pub(super) fn owns_first_key(server: &Node) -> bool {
 pub(super) fn has_last_sentinel_epoch(lab: &Lab) -> bool {
     lab.sentinels().any(|sentinel| {
         let text = std::fs::read_to_string(sentinel.file()).unwrap();
-        let mut epochs = text.lines().filter_map(|line| line.strip_prefix("sentinel current-epoch "));
+        let lines = text
+            .lines()
+            .filter(|line| ["current-epoch", "leader-epoch"].iter().any(|name| line.contains(name)));
+        let mut epochs = lines.filter_map(|line| line.rsplit(' ').next());
         epochs.any(|epoch| epoch.parse::<u64>().is_ok_and(|epoch| epoch >= u64::MAX / 2))
     })
 }
@@ -255,9 +260,17 @@ pub(super) fn restart(lab: &mut Lab, stop: Stop) -> Option<Result<(), String>> {
         });
         node.kill();
         if !node.start() {
-            return Some(Err(format!("{} does not start again", node.name)));
+            let log = std::fs::read_to_string(node.dir.join("log")).unwrap_or_default();
+            // Some versions refuse a nodes.conf that they have written themselves. That says nothing about their data.
+            if log.contains("corrupted cluster config file") {
+                return None;
+            }
+            return Some(Err(format!("{} does not start again: {:?}", node.name, log.lines().last())));
         }
     }
+    try_until(RECOVERY, || {
+        lab.servers().all(|node| node.info("loading").as_deref() != Some("1")).then_some(())
+    });
     Some(match written.iter().find(|(index, key)| !has_key(&lab.nodes[*index], key)) {
         Some((index, _)) => Err(format!("{} has lost its last write", lab.nodes[*index].name)),
         None => Ok(()),

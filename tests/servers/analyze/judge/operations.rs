@@ -126,6 +126,10 @@ pub(super) fn chain(lab: &mut Lab, random: &mut Random) -> Option<String> {
         let added = lab.add_node(false);
         steps.start(lab, added, "as a new replica");
         wait_for(|| is_in_sync(&lab.nodes[added]));
+        let count = (leaves.len() + 1).to_string();
+        wait_for(|| {
+            lab.sentinels().all(|node| sentinel_field(node, "num-slaves").is_none_or(|own| own == count))
+        });
         added
     };
     if random.one_in(2) {

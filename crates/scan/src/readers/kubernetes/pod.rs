@@ -180,7 +180,8 @@ impl<'a> Pod<'a> {
         let strategy = &self.workload.spec()["strategy"];
         let is_rolling = strategy["type"].is_null() || strategy["type"].as_str() == Some("RollingUpdate");
         let has_no_surge = matches!(strategy["rollingUpdate"]["maxSurge"].as_str(), Some("0" | "0%"));
-        self.workload.kind == "Deployment" && is_rolling && !has_no_surge
+        let is_stopped = self.replicas().is_some_and(|replicas| replicas.value == 0);
+        self.workload.kind == "Deployment" && is_rolling && !has_no_surge && !is_stopped
     }
 
     pub(super) fn replicas(&self) -> Option<Spanned<u32>> {
