@@ -305,7 +305,8 @@ impl<'m> Measurement<'_, 'm> {
         let tasks = [PeerTask::Replicate, PeerTask::Monitor, PeerTask::Reconfigure];
         let commands: BTreeSet<&str> =
             tasks.into_iter().flat_map(PeerTask::commands).map(|command| command.name).collect();
-        let (commands, timeouts) = (Vec::from_iter(commands), self.options.timeouts);
+        let commands = Vec::from_iter(commands);
+        let timeouts = self.options.timeouts;
         let has_peers =
             |node: &MeasuredNode<'_>| node.is_linked && node.server().is_some() && !node.is_managed();
         let replies = self.query(has_peers, async |server, node| {
@@ -330,7 +331,8 @@ impl<'m> Measurement<'_, 'm> {
                 );
             }
         }
-        let (nodes, timeouts) = (&self.nodes, self.options.timeouts);
+        let nodes = &self.nodes;
+        let timeouts = self.options.timeouts;
         let results = run_concurrently(tried.iter(), self.options.concurrency, async |(index, address)| {
             Ok(match nodes.iter().position(|node| node.connection.address == *address) {
                 Some(owner) => owner == *index,

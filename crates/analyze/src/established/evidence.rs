@@ -217,7 +217,7 @@ impl<'a> MeasuredShard<'_, 'a> {
             Some(Topology::Sentinel { monitor, .. }) => {
                 BTreeSet::from([sentinels_dir(&monitor.sentinel_set)])
             }
-            Some(_) => return Ok(Electorate::Nobody),
+            Some(_) => return Ok(Electorate::Manual),
             None => set.sentinel_views.iter().map(|view| view.sentinel.group_name.clone()).collect(),
         };
         let is_unread =
@@ -228,7 +228,7 @@ impl<'a> MeasuredShard<'_, 'a> {
             ));
         }
         if groups.is_empty() && !set.all.iter().any(is_unread) {
-            return Ok(Electorate::Nobody);
+            return Ok(Electorate::Manual);
         }
         let members = (0..set.all.len()).filter(|index| groups.contains(&self.node(*index).group_name));
         Ok(Electorate::Sentinels(members.collect()))

@@ -221,7 +221,7 @@ pub(super) fn sentinels_may(set: &MeasuredSet<'_>, server: &MeasuredNode<'_>, ta
     all([permitted, has_commands(set, server, task)])
 }
 
-/// Whom the sentinels are seen to log in as: on this server, else on another one, else in the spec.
+/// The users that the sentinels log in as: on this server, else on another one, else in the spec.
 fn sentinel_users<'s>(set: &'s MeasuredSet<'_>, server: &'s MeasuredNode<'_>) -> BTreeSet<&'s str> {
     let seen_on = |node: &'s MeasuredNode<'_>| node.peer_access.sentinel_users.iter().map(String::as_str);
     let mut users: BTreeSet<&str> = seen_on(server).collect();

@@ -91,7 +91,8 @@ pub trait Evidence {
 
 /// Those who decide on a failover.
 pub enum Electorate {
-    Nobody,
+    /// Only an operator can start a failover.
+    Manual,
     /// Also those that are down, or should monitor the primary and do not. Empty if it is not known which they are.
     Sentinels(Vec<usize>),
     /// The other primaries of a cluster that have slots. Those without slots do not vote.
@@ -149,7 +150,7 @@ pub fn would_fail_over(evidence: &dyn Evidence, primary: usize) -> Failover {
     match evidence.electorate(primary) {
         Ok(Electorate::Sentinels(sentinels)) => shard.under_sentinels(&sentinels),
         Ok(Electorate::Primaries { others, total, unread }) => shard.in_cluster(&others, total, unread),
-        Ok(Electorate::Nobody) => {
+        Ok(Electorate::Manual) => {
             let reason =
                 format!("no sentinel is connected to {}, so failover is manual", evidence.name(primary));
             let obstacle = Obstacle::new(primary, ObstacleKind::Manual, reason, "run three sentinels");

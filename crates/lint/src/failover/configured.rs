@@ -91,7 +91,7 @@ impl Evidence for Failure<'_> {
     fn electorate(&self, primary: usize) -> Result<Electorate, Doubt> {
         let set = self.set;
         match set.deployment.topology {
-            Topology::Standalone | Topology::Replicated { .. } => Ok(Electorate::Nobody),
+            Topology::Standalone | Topology::Replicated { .. } => Ok(Electorate::Manual),
             Topology::Sentinel { .. } => {
                 let count = set.sentinels.map_or(0, |sentinels| sentinels.nodes.len());
                 Ok(Electorate::Sentinels((set.deployment.nodes.len()..).take(count).collect()))

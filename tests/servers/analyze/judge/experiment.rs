@@ -12,7 +12,7 @@ use super::lab::{ADMIN, Lab, MASTER_NAME, Node, OTHER_PASSWORD, PASSWORD, connec
 const TAGS: [&str; 3] = ["b", "c", "a"];
 /// Slots that no change moves, one in each shard: 3168, 8157 and 16287.
 const MORE_TAGS: [&str; 3] = ["f", "z", "x"];
-/// For each stage of a failover. It allows for two elections that nobody wins.
+/// For each stage of a failover. It allows for two elections without a winner.
 const RECOVERY: Duration = Duration::from_secs(25);
 const MAX_REDIRECTIONS: usize = 5;
 

@@ -15,7 +15,7 @@ use super::experiment::slots;
 use super::lab::{ADMIN, Lab, Logins, MASTER_NAME, Node, PASSWORD, Shape, connect};
 
 /// How long an operator waits for a step to take effect, before going on anyway.
-const PATIENCE: Duration = Duration::from_secs(15);
+const STEP_TIMEOUT: Duration = Duration::from_secs(15);
 /// The hash tags of the keys in [`slots`].
 const TAGS: [&str; 3] = ["b", "c", "a"];
 
@@ -61,7 +61,7 @@ impl Steps {
 }
 
 fn wait_for(mut condition: impl FnMut() -> bool) {
-    try_until(PATIENCE, || condition().then_some(()));
+    try_until(STEP_TIMEOUT, || condition().then_some(()));
 }
 
 /// A node that has just started or joined refuses keys for a while.
@@ -405,10 +405,10 @@ pub(super) fn switchover(lab: &mut Lab, random: &mut Random) -> Option<String> {
         let line = *random.pick(&["cluster failover", "cluster failover takeover"]);
         steps.send(lab, &[1], line);
         wait_for(|| is_in_sync(&lab.nodes[0]));
-        // The old primary is to be retired, but not all nodes are told.
-        let told = all_servers(lab).split_off(*random.pick(&[1, 2, first_primaries(lab)[1]]));
+        // The old primary is to be retired, but not all nodes are informed.
+        let informed = all_servers(lab).split_off(*random.pick(&[1, 2, first_primaries(lab)[1]]));
         if !random.one_in(3) {
-            steps.send(lab, &told, &format!("cluster forget {old_id}"));
+            steps.send(lab, &informed, &format!("cluster forget {old_id}"));
         }
         if random.one_in(2) {
             let line = *random.pick(&["cluster reset soft", "cluster reset hard"]);
