@@ -63,10 +63,21 @@ const NOT_FOUND: &[(&[&str], &str)] = &[
         "it only matters if other hosts can connect, and `up` listens on loopback",
     ),
     (
-        &["ignored-requirepass", "log-file-called-stdout", "replica-lacks-module", "shared-file"],
+        &[
+            "ignored-requirepass",
+            "log-file-called-stdout",
+            "replica-lacks-module",
+            "shared-file",
+            "unexpanded-placeholder",
+        ],
         "`up` chooses the paths",
     ),
     (&["data-not-saved"], "only the spec has the purpose"),
+    (
+        &["ignored-directive", "reinterpreted-value"],
+        "a server shows what it has made of a line, and not the line",
+    ),
+    (&["unverified-on-platform"], "it is about a managed service"),
     (&["nothing-expires"], "`up` adds an admin, who may set a TTL"),
     (
         &["crashing-statistics", "fixed-hash-table", "storage-without-path"],
@@ -108,15 +119,16 @@ fn findings(spec: &str) -> [BTreeSet<String>; 2] {
     for node in list(&serde_json::from_str::<Value>(&drift.out).unwrap()["nodes"]) {
         by_url.arg(format!("--url={scheme}://{}", node["address"].as_str().unwrap()));
     }
-    // `up` prints the command line of a client for each set: `REDISCLI_AUTH=$(cat FILE) redis-cli … --user NAME`.
-    if let Some(line) = up.out.lines().find_map(|line| line.trim().strip_prefix("REDISCLI_AUTH=$(cat ")) {
-        let (file, rest) = line.split_once(')').unwrap();
+    // `up` prints the command line of a client: `REDISCLI_AUTH=$(cat FILE) redis-cli … --user NAME`.
+    let client = up.out.lines().find(|line| line.contains("-cli -h ")).unwrap_or_default().trim();
+    if let Some((file, _)) = client.strip_prefix("REDISCLI_AUTH=$(cat ").and_then(|rest| rest.split_once(')'))
+    {
         by_url.env("REDISCLI_AUTH", std::fs::read_to_string(file).unwrap());
-        let words: Vec<&str> = rest.split_whitespace().collect();
-        let options =
-            words.windows(2).filter(|pair| ["--user", "--cacert", "--cert", "--key"].contains(&pair[0]));
-        by_url.args(options.flatten());
     }
+    let words: Vec<&str> = client.split_whitespace().collect();
+    let options =
+        words.windows(2).filter(|pair| ["--user", "--cacert", "--cert", "--key"].contains(&pair[0]));
+    by_url.args(options.flatten()).args((scheme == "rediss").then_some("--no-verify-name"));
     [command(&format!("{analyze} shop.toml --local")), by_url].map(|mut command| {
         let run = capture(&mut command);
         let report: Value = serde_json::from_str(&run.out).unwrap_or_else(|_| panic!("{}\n{spec}", run.err));

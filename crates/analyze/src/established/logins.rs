@@ -18,6 +18,9 @@ use cachewright_servers::text::acl::AclRule;
 
 use crate::{MeasuredNode, MeasuredSet};
 
+/// Nearly every application sends these. A user that loses another command only adds a caveat to a yes.
+const BASIC_COMMANDS: [&str; 2] = ["get", "set"];
+
 fn users<'n>(server: &'n MeasuredNode<'_>) -> Result<&'n Users, Doubt> {
     let users = server.last_reading.state.config().ok().map(|config| &config.users);
     let is_complete =
@@ -83,6 +86,8 @@ pub(super) fn clients_log_in(
             Err(obstacle(name, "does not exist there").certain())
         }
         UserDifference::Changed { name, old, new, access } if is_client(old) => {
+            let is_lost =
+                |command| old.permissions.allows(command, None) && !new.permissions.allows(command, None);
             let has_same_password = old.passwords.iter().any(|password| new.passwords.contains(password));
             if !new.can_log_in() {
                 Err(obstacle(name, "cannot log in there").certain())
@@ -90,6 +95,8 @@ pub(super) fn clients_log_in(
                 Err(obstacle(name, "has another password there").certain())
             } else if works_with_keys(old, "write") && !works_with_keys(new, "write") {
                 Err(obstacle(name, "may not write there").certain())
+            } else if let Some(command) = BASIC_COMMANDS.into_iter().find(|command| is_lost(command)) {
+                Err(obstacle(name, &format!("may not run `{command}` there")).possible())
             } else if access.lost.iter().any(|rule| !is_about_commands(rule)) {
                 Err(obstacle(name, "may use fewer keys or channels there").possible())
             } else if !new.permissions.nopass && !access.removed_passwords.is_empty() {
