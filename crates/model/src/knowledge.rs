@@ -17,21 +17,25 @@ pub struct Knowledge {
 }
 
 impl Knowledge {
+    /// What a spec, its rendered files and its running servers all show about each server.
+    pub const OF_ONE_SERVER: Facts = Facts::of(&[
+        Fact::Settings,
+        Fact::Users,
+        Fact::DefaultUserRules,
+        Fact::ChannelDefault,
+        Fact::ProtectedMode,
+        Fact::Version,
+        Fact::Release,
+        Fact::SelfManaged,
+        Fact::HostNetwork,
+    ]);
+
     pub fn of(facts: &[Fact]) -> Self {
         Knowledge { known: Facts::of(facts), ..Knowledge::default() }
     }
 
     pub fn of_spec() -> Self {
-        Knowledge::of(&[
-            Fact::Settings,
-            Fact::Users,
-            Fact::DefaultUserRules,
-            Fact::ChannelDefault,
-            Fact::ProtectedMode,
-            Fact::Version,
-            Fact::Release,
-            Fact::SelfManaged,
-            Fact::HostNetwork,
+        let of_sets_and_intent = Facts::of(&[
             Fact::Roles,
             Fact::Replicas,
             Fact::Shards,
@@ -41,7 +45,8 @@ impl Knowledge {
             Fact::Keyspaces,
             Fact::Rendered,
             Fact::Spec,
-        ])
+        ]);
+        Knowledge { known: Self::OF_ONE_SERVER.with(of_sets_and_intent), ..Knowledge::default() }
     }
 
     pub fn add(&mut self, fact: Fact) {

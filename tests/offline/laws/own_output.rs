@@ -9,6 +9,7 @@ use cachewright_compile::example::EXAMPLE_DAY;
 use cachewright_diagnostic::{Enabled, Fact, Facts, Rule};
 use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
 use cachewright_lint::example::Example;
+use cachewright_model::Knowledge;
 use cachewright_render::MANIFEST;
 use cachewright_test_servers::files::write;
 
@@ -37,17 +38,7 @@ const EXCEPTIONS: &[Exception] = &[
 
 /// What both a spec and its rendered files show. Hosts, intent and keyspaces are only in the spec.
 fn shared_facts(model: &Model) -> Facts {
-    let of_servers = Facts::of(&[
-        Fact::Settings,
-        Fact::Users,
-        Fact::DefaultUserRules,
-        Fact::ChannelDefault,
-        Fact::ProtectedMode,
-        Fact::Version,
-        Fact::Release,
-        Fact::SelfManaged,
-        Fact::HostNetwork,
-    ]);
+    let of_servers = Knowledge::OF_ONE_SERVER;
     // The nodes of a cluster get their roles at run time.
     if model.servers().any(|deployment| deployment.in_cluster() && deployment.managed.is_none()) {
         return of_servers;

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Enabled, Fact, Facts, Rule};
 use cachewright_lint::example::Example;
+use cachewright_model::Knowledge;
 use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::servers::{Engine, Servers};
 use serde_json::Value;
@@ -15,20 +16,9 @@ use crate::support::cli::capture;
 use crate::support::local_dir::LocalDir;
 
 /// What running servers show. A rule that needs more is not about them.
-const OF_SERVERS: Facts = Facts::of(&[
-    Fact::Settings,
-    Fact::Users,
-    Fact::DefaultUserRules,
-    Fact::ChannelDefault,
-    Fact::ProtectedMode,
-    Fact::Version,
-    Fact::Release,
-    Fact::SelfManaged,
-    Fact::HostNetwork,
-    Fact::Roles,
-    Fact::Replicas,
-    Fact::Links,
-]);
+fn of_running_servers() -> Facts {
+    Knowledge::OF_ONE_SERVER.with(Facts::of(&[Fact::Roles, Fact::Replicas, Fact::Links]))
+}
 
 /// The examples that never get to run, and why.
 const NOT_STARTED: &[(&[&str], &str)] = &[
@@ -145,7 +135,7 @@ fn list(value: &Value) -> impl Iterator<Item = &Value> {
 #[test]
 #[ignore = "needs servers and minutes: run scripts/test --faults --long"]
 fn heavy_long_run_the_servers_of_a_rule_s_example_have_its_finding() {
-    let with_spec = OF_SERVERS.with(Facts::of(&[Fact::Intent]));
+    let with_spec = of_running_servers().with(Facts::of(&[Fact::Intent]));
     let mut failures = Vec::new();
     for rule in Rule::offline().filter(|rule| rule.enabled == Enabled::ByDefault && rule.applies(with_spec)) {
         let example = Example::failing(rule);
@@ -155,7 +145,7 @@ fn heavy_long_run_the_servers_of_a_rule_s_example_have_its_finding() {
         let [is_in_spec, is_by_url] =
             findings(&example.spec_with_warning(rule)).map(|rules| rules.contains(rule.name));
         println!("{}: with the spec {is_in_spec}, with URLs {is_by_url}", rule.name);
-        let is_found = is_in_spec && (is_by_url || !rule.applies(OF_SERVERS));
+        let is_found = is_in_spec && (is_by_url || !rule.applies(of_running_servers()));
         match reason(NOT_FOUND, rule) {
             Some(why) if is_found => {
                 failures.push(format!("{} is no longer an exception ({why})", rule.name));
