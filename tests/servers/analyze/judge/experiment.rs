@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use cachewright_test_servers::wait::try_until;
 
-use super::lab::{ADMIN, Lab, MASTER_NAME, Node, OTHER_PASSWORD, PASSWORD, connect};
+use super::lab::{ADMIN, Lab, MASTER_NAME, NEW_MASTER_NAME, Node, OTHER_PASSWORD, PASSWORD, connect};
 
 /// Their slots are 3300, 7365 and 15495: one in each shard. The first is in the shard that loses its primary.
 const TAGS: [&str; 3] = ["b", "c", "a"];
@@ -49,9 +49,15 @@ fn entry_points(lab: &Lab) -> BTreeSet<String> {
         };
         return lab.servers().filter(has_slots).map(Node::address).collect();
     }
+    // Clients only move to the new name when no sentinel has the old one.
+    let by_old_name = named_primaries(lab, MASTER_NAME);
+    if by_old_name.is_empty() { named_primaries(lab, NEW_MASTER_NAME) } else { by_old_name }
+}
+
+fn named_primaries(lab: &Lab, master_name: &str) -> BTreeSet<String> {
     let named = lab.sentinels().filter_map(|sentinel| {
         let (host, port): (String, u16) =
-            sentinel.send(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", MASTER_NAME]).ok()?;
+            sentinel.send(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", master_name]).ok()?;
         Some(format!("{host}:{port}"))
     });
     named.collect()

@@ -15,6 +15,8 @@ use redis::{Connection, FromRedisValue, InfoDict, RedisResult, Value};
 use tempfile::TempDir;
 
 pub(super) const MASTER_NAME: &str = "shop";
+/// What a change renames the set to.
+pub(super) const NEW_MASTER_NAME: &str = "shop-new";
 /// No change touches this user. `analyze` and the harness log in with it.
 pub(super) const ADMIN: &str = "admin";
 /// Every user has this one at first.
@@ -26,6 +28,8 @@ pub(super) const OTHER_PASSWORD: &str = "other-0123456789abcdef";
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longer than it takes peers to notice a change.
 const QUIET_TIME: Duration = Duration::from_secs(6);
+/// Longer than it takes a sentinel to ask the primary for its replicas again.
+const DISCOVERY_TIME: Duration = Duration::from_secs(11);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shape {
@@ -364,7 +368,9 @@ impl Lab {
             if views != last.1 {
                 last = (Instant::now(), views);
             }
-            (last.0.elapsed() >= QUIET_TIME).then_some(())
+            let mut nodes = self.nodes.iter().zip(&last.1);
+            let lacks_replicas = nodes.any(|(node, view)| node.is_sentinel && !view.contains("slave"));
+            (last.0.elapsed() >= if lacks_replicas { DISCOVERY_TIME } else { QUIET_TIME }).then_some(())
         });
     }
 

@@ -12,7 +12,7 @@ use cachewright_test_servers::wait::try_until;
 
 use super::changes::{describe, one_server, send, some_sentinels, some_servers};
 use super::experiment::slots;
-use super::lab::{ADMIN, Lab, Logins, MASTER_NAME, Node, PASSWORD, Shape, connect};
+use super::lab::{ADMIN, Lab, Logins, MASTER_NAME, NEW_MASTER_NAME, Node, PASSWORD, Shape, connect};
 
 /// How long an operator waits for a step to take effect, before going on anyway.
 const STEP_TIMEOUT: Duration = Duration::from_secs(15);
@@ -375,7 +375,7 @@ pub(super) fn stale_restore(lab: &mut Lab, random: &mut Random) -> Option<String
 /// Sentinels are set up again by hand: under another name, with the address of a replica, or without a login.
 pub(super) fn monitored_again(lab: &mut Lab, random: &mut Random) -> Option<String> {
     let sentinels = some_sentinels(lab, random)?;
-    let name = *random.pick(&[MASTER_NAME, MASTER_NAME, "shop-new"]);
+    let name = *random.pick(&[MASTER_NAME, MASTER_NAME, NEW_MASTER_NAME]);
     let target = host_and_port(&lab.nodes[*random.pick(&[0, 0, 1])]);
     let quorum = 1 + random.below(2);
     let mut steps = Steps::default();
