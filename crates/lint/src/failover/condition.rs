@@ -194,3 +194,68 @@ pub(super) fn at_least(
     let open = doubts.iter().filter(|doubt| !doubt.is_certain()).count();
     Err(describe(Shortfall { available: holding + open, doubt: doubts.into_iter().nth(open) }).certain())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn obstacle() -> Obstacle {
+        Obstacle::new(0, ObstacleKind::Broken, "", "")
+    }
+
+    /// Every list of one to four conditions.
+    fn lists() -> Vec<Vec<Condition>> {
+        let kinds = [
+            Ok(()),
+            Err(obstacle().certain()),
+            Err(obstacle().possible()),
+            Err(Doubt::Unseen(String::new())),
+        ];
+        let mut lists = vec![Vec::new()];
+        for index in 0.. {
+            if lists[index].len() == 4 {
+                break;
+            }
+            for kind in &kinds {
+                lists.push([lists[index].as_slice(), std::slice::from_ref(kind)].concat());
+            }
+        }
+        lists.split_off(1)
+    }
+
+    /// `None` if it is not known.
+    fn truth(condition: &Condition) -> Option<bool> {
+        match condition {
+            Ok(()) => Some(true),
+            Err(doubt) => doubt.is_certain().then_some(false),
+        }
+    }
+
+    /// Whether `needed` conditions hold, if that does not depend on those that are not known.
+    fn expected(needed: usize, conditions: &[Condition]) -> Option<bool> {
+        let fewest = conditions.iter().filter(|condition| truth(condition) == Some(true)).count();
+        let most = conditions.iter().filter(|condition| truth(condition) != Some(false)).count();
+        if fewest >= needed { Some(true) } else { (most < needed).then_some(false) }
+    }
+
+    #[test]
+    fn a_result_is_certain_exactly_if_no_doubt_could_change_it() {
+        for list in lists() {
+            assert_eq!(truth(&all(list.clone())), expected(list.len(), &list), "all of {list:?}");
+            assert_eq!(truth(&any(list.clone())), expected(1, &list), "any of {list:?}");
+            for needed in 0..=list.len() + 1 {
+                let result = at_least(needed, list.clone(), |_| obstacle());
+                assert_eq!(truth(&result), expected(needed, &list), "{needed} of {list:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn chance_is_only_certain_if_all_outcomes_agree() {
+        for list in lists() {
+            let first = truth(&list[0]);
+            let common = if list.iter().all(|outcome| truth(outcome) == first) { first } else { None };
+            assert_eq!(truth(&whichever(list.clone())), common, "{list:?}");
+        }
+    }
+}
