@@ -169,7 +169,7 @@ pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&LoadedSpec>, outpu
         output.eprint(url::offer_to_name_peers(&discovery, &args.url));
         if !args.watch || output.is_stdout_closed() {
             let exits = report.nodes().map(|analysis| match analysis.worst_problem() {
-                _ if !analysis.node.is_fully_checked() => Exit::Unchecked,
+                _ if !analysis.is_fully_checked() => Exit::Unchecked,
                 Some(_) => Exit::Findings,
                 None => Exit::Clean,
             });

@@ -75,5 +75,5 @@ fn run_without_spec(args: &GraphArgs, options: MeasureOptions, output: &mut Outp
 }
 
 fn exit_code(nodes: &[MeasuredNode<'_>]) -> Exit {
-    if nodes.iter().all(MeasuredNode::is_fully_checked) { Exit::Clean } else { Exit::Unchecked }
+    if nodes.iter().all(MeasuredNode::is_fully_read) { Exit::Clean } else { Exit::Unchecked }
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::escape;
 use cachewright_diagnostic::output::table::{truncate, truncate_middle};
-use cachewright_live::{ClusterNodes, Observed};
 use cachewright_model::{AnyNode, HostId, Model, NodeKind};
 use cachewright_render::environment;
 use minijinja::value::Serde;
@@ -214,10 +213,10 @@ fn apply_live_state(node: &mut GraphNode, analysis: &NodeAnalysis<'_>, all: &[&N
         (None, Some(error)) => {
             (if analysis.node.is_down() { "critical" } else { "warning" }, error.kind().name())
         }
-        (None, None) if analysis.node.is_fully_checked() => ("healthy", ""),
+        (None, None) if analysis.is_fully_checked() => ("healthy", ""),
         (None, None) => ("warning", "not fully checked"),
     };
-    let myself = analysis.node.observed().and_then(Observed::cluster_nodes).map(ClusterNodes::myself);
+    let myself = analysis.node.own_cluster_line();
     node.detail = match myself {
         Some(myself) if !myself.slots.0.is_empty() => format!("slots {}", myself.slots),
         _ => String::new(),

@@ -61,14 +61,14 @@ mod usage;
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Level, Rule};
-use cachewright_lint::failover::ObstacleRule;
+use cachewright_lint::failover::{Doubt, ObstacleRule};
 use cachewright_lint::lint_level;
 use cachewright_live::Link;
 use cachewright_model::Model;
 use cachewright_model::sizing::{Estimate, estimate};
 use cachewright_model::spec::Date;
 
-use self::established::{Answer, Established};
+use self::established::{Answer, Established, clients_find};
 pub use self::hit_rate::PredictionError;
 pub(crate) use self::hit_rate::{HitRateEstimate, Prediction};
 pub(crate) use self::metrics::Metrics;
@@ -121,6 +121,8 @@ pub struct NodeAnalysis<'a> {
     pub diagnostics: Vec<Diagnostic>,
     /// Why the rules of `check` did not run, although it has answered.
     unchecked_settings: Option<String>,
+    /// Why it is not known whether clients reach it, if it has slots.
+    unchecked_address: Option<String>,
 }
 
 impl<'a> NodeAnalysis<'a> {
@@ -165,6 +167,10 @@ impl<'a> NodeAnalysis<'a> {
             rules,
             diagnostics,
             unchecked_settings: None,
+            unchecked_address: match clients_find(set, node) {
+                Err(Doubt::Unseen(reason)) if node.has_slots() => Some(reason),
+                _ => None,
+            },
         }
     }
 
@@ -172,6 +178,11 @@ impl<'a> NodeAnalysis<'a> {
     pub fn allow(&mut self, rules: &[&Rule]) {
         self.rules.retain(|(rule, _)| !rules.contains(rule));
         self.diagnostics.retain(|diagnostic| !rules.contains(&diagnostic.rule));
+    }
+
+    /// Whether all that is needed to detect problems could be read and tried.
+    pub fn is_fully_checked(&self) -> bool {
+        self.node.is_fully_read() && self.unchecked_address.is_none()
     }
 
     pub fn worst_problem(&self) -> Option<&Diagnostic> {

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use cachewright_lint::failover::PeerTask;
 use cachewright_live::memcached::observe_memcached;
 use cachewright_live::{
-    Address, ClusterNodes, ConnectOptions, ConnectionDetails, Error, FleetAccess, NodeState, Observed,
-    PeerAccess, Protocol, Reading, SampledKey, ServerState, Timeouts, is_listening, read_peer_access,
-    run_concurrently, start_hot_key_tracking,
+    Address, ConnectOptions, ConnectionDetails, Error, FleetAccess, NodeState, Observed, PeerAccess,
+    Protocol, Reading, SampledKey, ServerState, Timeouts, is_listening, read_peer_access, run_concurrently,
+    start_hot_key_tracking,
 };
 use cachewright_model::peers::{Endpoint, is_host};
 use cachewright_model::{AnyNode, Keyspace, Model, ReadConfig};
@@ -231,7 +231,7 @@ async fn read_keys<T>(
 
 /// The addresses that the nodes of its cluster give to clients for `node` (`clusterNodePreferredEndpoint`).
 fn announced_addresses(node: &MeasuredNode<'_>, all: &[MeasuredNode<'_>]) -> Vec<Address> {
-    let Some(own) = node.observed().and_then(Observed::cluster_nodes).map(ClusterNodes::myself) else {
+    let Some(own) = node.own_cluster_line() else {
         return Vec::new();
     };
     let mut addresses = Vec::new();

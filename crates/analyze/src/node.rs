@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use cachewright_diagnostic::{Diagnostic, Location, Rule, Syntax};
 use cachewright_lint::failover::Doubt;
 use cachewright_live::{
-    Address, ConnectionDetails, Error, KeySample, ListedReplica, Monitored, NodeState, Observed,
+    Address, ClusterNode, ConnectionDetails, Error, KeySample, ListedReplica, Monitored, NodeState, Observed,
     PasswordSource, PeerAccess, Reading, RequestError, SampledKey, ServerState,
 };
 use cachewright_model::peers::Endpoint;
@@ -89,7 +89,7 @@ impl MeasuredNode<'_> {
 
     /// The slots that it claims. `None` unless it is a primary in a cluster.
     pub(crate) fn slots(&self) -> Option<&Slots> {
-        let own = self.observed()?.cluster_nodes()?.myself();
+        let own = self.own_cluster_line()?;
         own.primary_id.is_none().then_some(&own.slots)
     }
 
@@ -163,10 +163,19 @@ impl MeasuredNode<'_> {
     }
 
     /// Whether all data needed to detect problems could be read.
-    pub fn is_fully_checked(&self) -> bool {
+    pub fn is_fully_read(&self) -> bool {
         let has_unseen_failover = self.may_lack_sentinels && self.online_replicas().next().is_some();
         let has_gaps = self.has_failed_scan || has_unseen_failover || self.unread_users().is_some();
         self.error().is_none() && self.failed_requests().is_empty() && !has_gaps
+    }
+
+    /// What it says about itself in `CLUSTER NODES`.
+    pub(crate) fn own_cluster_line(&self) -> Option<&ClusterNode> {
+        Some(self.observed()?.cluster_nodes()?.myself())
+    }
+
+    pub(crate) fn has_slots(&self) -> bool {
+        self.own_cluster_line().is_some_and(|line| !line.slots.0.is_empty())
     }
 
     /// Why the users of a server could not be read. A managed service has its own.
@@ -215,7 +224,7 @@ impl MeasuredNode<'_> {
         if !peer.is_reached_directly() || host.parse::<IpAddr>().is_err() {
             return None;
         }
-        let bus_port = peer.observed()?.cluster_nodes()?.myself().bus_port?;
+        let bus_port = peer.own_cluster_line()?.bus_port?;
         self.command(&["CLUSTER", "MEET", host, &port.to_string(), &bus_port.to_string()])
     }
 

@@ -16,6 +16,17 @@ pub struct Identity {
 }
 
 impl Identity {
+    /// Whether `CLUSTER SETSLOT` also reaches its replicas, and a slot that is moving survives a failover (Valkey 8.0).
+    pub fn replicates_open_slots(&self) -> bool {
+        self.engine == Engine::Valkey && self.version >= Version::new(8, 0, 0)
+    }
+
+    /// Whether it sends an older replica a snapshot in the format of 7.2, if its data needs no newer one. Valkey does
+    /// since 9.1 (<https://github.com/valkey-io/valkey/pull/2735>, and measured).
+    pub fn sends_older_snapshots(&self) -> bool {
+        self.engine == Engine::Valkey && self.version >= Version::new(9, 1, 0)
+    }
+
     /// Assumes that all optional build features are enabled.
     pub fn target(&self) -> Target {
         let build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };

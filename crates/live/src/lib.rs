@@ -103,9 +103,9 @@ pub use self::masking::{KnownSecrets, Masked};
 pub use self::memcached::MemcachedState;
 pub(crate) use self::memcached::observe_memcached;
 pub use self::observed::{
-    ClusterNode, ClusterNodes, ClusterView, CommandStats, Contender, Count, Counters, DataJobs, Instance,
-    Link, ListedReplica, Monitored, MonitoredPeers, Observed, ObservedSet, OpenSlot, Replication, Role,
-    SetMember, Upstream, choose_primary, choose_seed,
+    ClusterHealth, ClusterNode, ClusterNodes, ClusterView, CommandStats, Contender, Count, Counters,
+    DataJobs, Instance, Link, ListedReplica, Monitored, MonitoredPeers, Observed, ObservedSet, OpenSlot,
+    Replication, Role, SetMember, Upstream, choose_primary, choose_seed,
 };
 pub use self::peer_access::{PeerAccess, is_listening, read_peer_access};
 pub use self::query::{ConnectOptions, Credentials, RequestError, Tunnel};

@@ -1,7 +1,7 @@
 //! Whether the address that a cluster gives to its clients leads to a node.
 
 use cachewright_lint::failover::{Condition, Doubt, Obstacle, all, whichever};
-use cachewright_live::{Address, ClusterNodes, Observed};
+use cachewright_live::Address;
 use cachewright_model::ReadConfig;
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE};
 
@@ -39,12 +39,43 @@ pub(crate) fn clients_find(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Co
     all(unreachable.chain([has_hostname_if_needed(set, node)]))
 }
 
+/// Whether a slot that is moving would leave clients without a server, once `successor` has replaced `primary`.
+pub(super) fn open_slots_survive(
+    set: &MeasuredSet<'_>,
+    successor: &MeasuredNode<'_>,
+    primary: &MeasuredNode<'_>,
+) -> Condition {
+    let Some(old) = primary.own_cluster_line() else { return Ok(()) };
+    let help = "finish the move, or call it off on both sides; see `cachewright explain open-slot`";
+    let name = successor.full_name();
+    for node in set.nodes {
+        let Some(line) = node.own_cluster_line() else { continue };
+        let follows_failover = node.server().is_some_and(|state| state.identity.replicates_open_slots());
+        for open in line.open_slots.iter().filter(|open| old.slots.contains(open.slot)) {
+            let slot = open.slot;
+            // A node ignores who claims a slot that it imports (`clusterUpdateSlotsConfigWith`).
+            if !open.is_migrating && !follows_failover && !line.slots.0.is_empty() {
+                let reason = format!(
+                    "{name} would take over, but {} imports the slot {slot}, and would not accept its new owner",
+                    node.full_name()
+                );
+                return Err(set.obstacle(node, reason, help).certain());
+            }
+            // Valkey sends `CLUSTER SETSLOT` to the replicas first, and they keep it if it then fails on the primary.
+            if open.is_migrating && std::ptr::eq(node, successor) && !old.open_slots.contains(open) {
+                let reason = format!("{name} would take over, and send clients away for the slot {slot}");
+                return Err(set.obstacle(node, reason, help).possible());
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Peers know a node by its ID, so they keep switching between the addresses of two that have the same.
 pub(crate) fn shared_id(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Option<Obstacle> {
-    let myself = node.observed()?.cluster_nodes()?.myself();
+    let myself = node.own_cluster_line()?;
     let has_same_id = |other: &&MeasuredNode<'_>| {
-        let theirs = other.observed().and_then(Observed::cluster_nodes).map(ClusterNodes::myself);
-        other.name != node.name && theirs.is_some_and(|theirs| theirs.id == myself.id)
+        other.name != node.name && other.own_cluster_line().is_some_and(|theirs| theirs.id == myself.id)
     };
     let twin = set.nodes.iter().find(has_same_id)?;
     let reason = format!("{} and {} have the same node ID", node.full_name(), twin.full_name());

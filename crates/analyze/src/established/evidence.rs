@@ -9,8 +9,8 @@ use cachewright_lint::failover::{
     Condition, Doubt, Electorate, Evidence, Obstacle, ObstacleKind, PeerTask, Watch, all,
 };
 use cachewright_live::{
-    Address, ClusterNode, ClusterNodes, Identity, Instance, Link, ListedReplica, Monitored, Observed,
-    refused_writes_once_promoted,
+    Address, ClusterHealth, ClusterNode, ClusterNodes, Identity, Instance, Link, ListedReplica, Monitored,
+    Observed, refused_writes_once_promoted,
 };
 use cachewright_model::{NodeKind, ReadConfig, SettingKey, Topology, sentinels_dir};
 use cachewright_servers::catalog;
@@ -19,7 +19,8 @@ use cachewright_servers::names::{
     TLS_CLIENT_CERT_FILE, TLS_REPLICATION,
 };
 
-use super::{clients_find, logins};
+use super::addresses::open_slots_survive;
+use super::{clients_find, logins, shared_id};
 use crate::{MeasuredNode, MeasuredSet};
 
 /// Sentinels pass over a replica whose link has been down for so many times `down-after-milliseconds`.
@@ -81,12 +82,36 @@ impl<'a> MeasuredShard<'_, 'a> {
                 .nodes
                 .iter()
                 .filter(|node| node.observed().and_then(Observed::cluster_nodes).is_some_and(lacks_it));
-            Self::missing(
-                peer,
-                reason,
-                Help::with_commands(help, strangers.filter_map(|node| node.meet_command(other))),
-            )
+            let help = Help::with_commands(help, strangers.filter_map(|node| node.meet_command(other)));
+            let doubt = Self::missing(peer, reason, help);
+            if self.hears_of(node, id) { doubt.uncertain() } else { doubt }
         })
+    }
+
+    /// A running replica in a cluster that a primary does not know, so that it would not get that vote.
+    pub(super) fn forgotten_replica(&self) -> Option<Obstacle> {
+        let is_replica = |node: &&MeasuredNode<'_>| {
+            node.own_cluster_line().is_some()
+                && self.set.upstream_of(node).is_some_and(|upstream| std::ptr::eq(upstream, self.primary))
+        };
+        self.set.nodes.iter().filter(is_replica).find_map(|replica| {
+            self.set.nodes.iter().filter(|node| node.has_slots()).find_map(|voter| {
+                let listing = self.listing(self.set.index_of(voter), self.set.index_of(replica));
+                listing.err()?.obstacle().cloned()
+            })
+        })
+    }
+
+    /// Whether a node that outlives the primary gossips to `listener` about the node with this ID. The listener then
+    /// adds it, at the latest when the ban of `CLUSTER FORGET` ends (`clusterProcessGossipSection`).
+    fn hears_of(&self, listener: &MeasuredNode<'_>, id: &str) -> bool {
+        let Some(own) = listener.observed().and_then(Observed::cluster_nodes) else { return false };
+        let peers = own.others().filter(|line| line.is_reachable());
+        let survivors = peers
+            .filter_map(|line| self.set.with_cluster_id(line))
+            .filter(|peer| !std::ptr::eq(*peer, self.primary));
+        let mut views = survivors.filter_map(|peer| peer.observed()?.cluster_nodes());
+        views.any(|view| view.others().any(|line| line.id == id))
     }
 
     /// What a sentinel knows about this primary.
@@ -192,6 +217,17 @@ impl<'a> MeasuredShard<'_, 'a> {
         }
     }
 
+    /// After the largest epoch, a candidate asks for votes in the epoch 0, which every voter rejects as outdated.
+    fn has_next_epoch(&self, candidate: usize) -> Condition {
+        let node = self.node(candidate);
+        if cluster_health(node).and_then(|health| health.current_epoch) != Some(u64::MAX) {
+            return Ok(());
+        }
+        let reason = format!("the epoch of {} cannot grow any more", node.full_name());
+        let help = "a `nodes.conf` was damaged or edited, and all nodes have taken its `currentEpoch`: plan a move to a new cluster";
+        Err(self.set.obstacle(node, reason, help).certain())
+    }
+
     /// A server shows one certificate to clients and, unless it has a second one, to its primary.
     fn has_usable_certificate(&self, replica: usize, source: usize) -> Condition {
         let certificate = |index| self.node(index).server()?.certificate.as_ref();
@@ -248,8 +284,19 @@ impl<'a> MeasuredShard<'_, 'a> {
         // A replica goes on without a copy if it is not behind. A primary that has restarted needs one.
         let is_relaxed =
             self.node(replica).config().is_some_and(|config| config.has_flag(RDB_VERSION_CHECK, "relaxed"));
-        Err(if is_relaxed || self.node(replica).is_replica() { doubt.uncertain() } else { doubt })
+        let may_work = is_relaxed || theirs.sends_older_snapshots() || self.node(replica).is_replica();
+        Err(if may_work { doubt.uncertain() } else { doubt })
     }
+}
+
+/// A replica ignores its `maxmemory` until it is promoted. With the limit of its primary, the data fits.
+pub(super) fn exceeds_own_limit(replica: &MeasuredNode<'_>, primary: &MeasuredNode<'_>) -> bool {
+    let Some((used, limit)) = replica.used_and_max_memory() else { return false };
+    used > limit && primary.used_and_max_memory().is_none_or(|(_, of_primary)| limit < of_primary)
+}
+
+fn cluster_health<'n>(node: &'n MeasuredNode<'_>) -> Option<&'n ClusterHealth> {
+    node.observed()?.cluster.as_ref()?.health.as_ref().ok()
 }
 
 impl Evidence for MeasuredShard<'_, '_> {
@@ -369,6 +416,17 @@ impl Evidence for MeasuredShard<'_, '_> {
         let own = history(self.observed(replica)?);
         // A replica of a replica has the same ID.
         let has_same_history = own == self.primary.observed().and_then(history);
+        // After `SYNC`, it has an ID of its own, and now and then the primary never starts to send it the writes.
+        if !has_same_history && self.set.primary_of(node).is_some_and(|own| std::ptr::eq(own, self.primary)) {
+            let reason = format!("the replica {name} could not use `PSYNC`, and may not get the writes");
+            return Err(Self::missing(replica, reason, "its log has the reason").uncertain());
+        }
+        let claims_link = has_same_history
+            && node.observed().and_then(Observed::upstream).is_some_and(|upstream| upstream.is_up);
+        // A replica that may not send `REPLCONF` gets the writes, but its primary lists it without a port.
+        if claims_link && self.primary.online_replicas().any(|listed| listed.port == 0) {
+            return Ok(());
+        }
         let reason = match self.set.link(node) {
             Some(Link::Up | Link::Lagging) if has_same_history => return Ok(()),
             Some(Link::Syncing) => format!("the replica {name} is still copying the data"),
@@ -381,9 +439,6 @@ impl Evidence for MeasuredShard<'_, '_> {
         // A link that keeps breaking also keeps coming back. The field is -1 if the link has never been up.
         let down_since = node.info_number("master_link_down_since_seconds");
         let was_just_up = down_since.is_some_and(|seconds| (0.0..=RECONNECT_SECONDS).contains(&seconds));
-        // The primary cannot list a replica that may not tell it its port.
-        let claims_link = has_same_history
-            && node.observed().and_then(Observed::upstream).is_some_and(|upstream| upstream.is_up);
         Err(if was_just_up || claims_link { doubt.uncertain() } else { doubt })
     }
 
@@ -401,7 +456,11 @@ impl Evidence for MeasuredShard<'_, '_> {
             return Ok(());
         }
         let help = "check its bus port, the address that it announces, and the network between them";
-        Err(Self::missing(peer, format!("{} cannot reach {}", self.name(node), self.name(peer)), help))
+        let doubt =
+            Self::missing(peer, format!("{} cannot reach {}", self.name(node), self.name(peer)), help);
+        // The links of a node that shares its ID are closed and opened all the time.
+        let has_twin = |index| shared_id(self.set, self.node(index)).is_some();
+        Err(if has_twin(node) || has_twin(peer) { doubt.uncertain() } else { doubt })
     }
 
     fn is_connected(&self, sentinel: usize, server: usize) -> bool {
@@ -419,6 +478,7 @@ impl Evidence for MeasuredShard<'_, '_> {
         if self.node(voter).endpoint.kind == NodeKind::Sentinel {
             return logins::sentinel_may_ask(self.set, self.node(candidate), self.node(voter));
         }
+        self.has_next_epoch(candidate)?;
         // The vote goes over the voter's own connection (`clusterSendFailoverAuth`).
         self.reaches(voter, candidate)?;
         let primary = self.listing(voter, self.set.index_of(self.primary))?;
@@ -431,7 +491,8 @@ impl Evidence for MeasuredShard<'_, '_> {
             self.name(candidate),
             self.primary.full_name()
         );
-        Err(Self::missing(candidate, reason, "if that lasts, compare `CLUSTER NODES` of both"))
+        // Any ping of the candidate can correct that.
+        Err(Self::missing(candidate, reason, "if that lasts, compare `CLUSTER NODES` of both").uncertain())
     }
 
     fn reports_to_sentinels(&self, replica: usize) -> Condition {
@@ -466,25 +527,15 @@ impl Evidence for MeasuredShard<'_, '_> {
         if let Some((error, reason, fix)) = refused_writes_once_promoted(state).into_iter().next() {
             return Err(obstacle(format!("refuse writes with {error}: {reason}"), fix).certain());
         }
-        if state
-            .observed
-            .cluster
-            .as_ref()
-            .and_then(|view| view.health.as_ref().ok())
-            .is_some_and(|health| !health.is_ok)
-        {
+        if cluster_health(node).is_some_and(|health| !health.is_ok) {
             return Err(obstacle(
                 "it considers the cluster down".to_owned(),
                 "see `cachewright explain CLUSTERDOWN`".to_owned(),
             )
             .certain());
         }
-        // A replica ignores its limit until it is promoted. With the limit of its primary, the data fits.
-        let limit_of = |node: &MeasuredNode<'_>| node.used_and_max_memory().map(|(_, limit)| limit);
-        if let Some((used, limit)) = node.used_and_max_memory()
-            && used > limit
-            && limit_of(self.primary).is_none_or(|of_primary| limit < of_primary)
-        {
+        // It is not known whether the keys that expire are enough to make room.
+        if exceeds_own_limit(node, self.primary) && node.eviction_policy().starts_with("volatile") {
             let problem = "evict keys or refuse writes: it holds more than its `maxmemory`".to_owned();
             return Err(obstacle(problem, "give it the `maxmemory` of its primary".to_owned()).possible());
         }
@@ -501,7 +552,11 @@ impl Evidence for MeasuredShard<'_, '_> {
     fn serves_clients(&self, successor: usize, primary: usize) -> Condition {
         let successor = self.node(successor);
         let primary = self.node(primary);
-        all([clients_find(self.set, successor), logins::clients_log_in(self.set, successor, primary)])
+        all([
+            clients_find(self.set, successor),
+            open_slots_survive(self.set, successor, primary),
+            logins::clients_log_in(self.set, successor, primary),
+        ])
     }
 
     fn can_replicate(&self, replica: usize, source: usize) -> Condition {

@@ -7,13 +7,14 @@ use cachewright_diagnostic::{Diagnostic, Help, declare_rule};
 use cachewright_lint::failover::{
     Doubt, Failover, Obstacle, ObstacleKind, ObstacleRule, all, would_fail_over,
 };
+use cachewright_live::Instance;
 use cachewright_model::spec::Survives;
 use cachewright_model::{NodeKind, Topology};
 use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY};
 
 use super::addresses::shared_id;
-use super::evidence::MeasuredShard;
-use super::logins::lost_command;
+use super::evidence::{MeasuredShard, exceeds_own_limit};
+use super::logins::lost_permission;
 use super::{Answer, Verdict};
 use crate::set::SentinelView;
 use crate::{MeasuredNode, MeasuredSet};
@@ -51,7 +52,8 @@ pub(super) fn answers(set: &MeasuredSet<'_>) -> Vec<PrimaryFailover> {
 }
 
 fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>) -> PrimaryFailover {
-    let mut failover = would_fail_over(&MeasuredShard { set, primary }, set.index_of(primary));
+    let shard = MeasuredShard { set, primary };
+    let mut failover = would_fail_over(&shard, set.index_of(primary));
     // Its offset is of another history, so it may well seem to have the most recent data.
     if let Some(foreign) =
         set.sentinel_views.iter().find_map(|view| set.foreign_replica(view.sentinel, view.monitored))
@@ -63,28 +65,24 @@ fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>) -> PrimaryFa
     if let Some(obstacle) = ignored_sentinel(set) {
         failover.takeover = all([failover.takeover, Err(obstacle.possible())]);
     }
-    // The steps assume that those who vote or take over each have one identity.
-    let takes_part = |node: &&MeasuredNode<'_>| {
-        node.is_primary() || set.upstream_of(node).is_some_and(|upstream| upstream.name == primary.name)
-    };
-    let twin = set.nodes.iter().filter(takes_part).find_map(|node| shared_id(set, node));
-    if let Some(obstacle) = twin.or_else(|| second_name(set, primary)) {
+    // The steps assume that the primary has one ID and one name.
+    if let Some(doubt) = twin(set, primary).or_else(|| second_name(set, primary).map(Obstacle::possible)) {
         failover.election = Ok(());
-        failover.takeover = Err(obstacle.possible());
+        failover.takeover = Err(doubt);
     }
     let successors = failover.successors.iter().map(|index| &set.all[*index]);
     let names: Vec<String> = successors.clone().map(MeasuredNode::full_name).collect();
     let mut details = format!("to {}{}", names.join(" or "), after(failover.delay));
     let mut findings = findings(set, primary, &failover);
-    let lost = successors.clone().find_map(|successor| Some((successor, lost_command(successor, primary)?)));
-    if let (Ok(()), Some((successor, (user, command)))) = (failover.answer(), lost) {
-        let caveat = format!("the user `{user}` may not run `{command}` on {}", successor.full_name());
-        details = format!("{details}, but {caveat}");
-        let help =
-            "give all servers the same users, because they are not replicated; `drift` shows the differences";
-        findings.push(
-            primary.diagnostic(BROKEN_FAILOVER, format!("it would fail over, but {caveat}")).help(help),
-        );
+    if failover.answer().is_ok()
+        && let Some(caveat) = successors
+            .clone()
+            .find_map(|successor| caveat(set, successor, primary))
+            .or_else(|| shard.forgotten_replica())
+    {
+        details = format!("{details}, but {}", caveat.reason);
+        let title = format!("it would fail over, but {}", caveat.reason);
+        findings.push(primary.diagnostic(BROKEN_FAILOVER, title).help(caveat.help));
     }
     PrimaryFailover {
         name: primary.name.clone(),
@@ -95,21 +93,65 @@ fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>) -> PrimaryFa
     }
 }
 
+/// What would be worse after a failover that works.
+fn caveat(
+    set: &MeasuredSet<'_>,
+    successor: &MeasuredNode<'_>,
+    primary: &MeasuredNode<'_>,
+) -> Option<Obstacle> {
+    if exceeds_own_limit(successor, primary) {
+        let reason =
+            format!("{} would evict keys: it holds more than its `maxmemory`", successor.full_name());
+        return Some(set.obstacle(successor, reason, "give it the `maxmemory` of its primary"));
+    }
+    let help =
+        "give all servers the same users, because they are not replicated; `drift` shows the differences";
+    Some(set.obstacle(successor, lost_permission(successor, primary)?, help))
+}
+
+/// If a node with the ID of the primary goes on answering, its peers notice no failure, and send clients to its data.
+fn twin(set: &MeasuredSet<'_>, primary: &MeasuredNode<'_>) -> Option<Doubt> {
+    let mut obstacle = shared_id(set, primary)?;
+    obstacle.reason += ", so the other one would go on without the data";
+    Some(obstacle.certain())
+}
+
 /// A sentinel that knows the others can win their votes. If they ignore its messages, they never learn what it has done.
-fn ignored_sentinel(set: &MeasuredSet<'_>) -> Option<Obstacle> {
-    let lists = |view: &SentinelView<'_>, other: &SentinelView<'_>| {
-        let mut known = view.monitored.sentinels().filter_map(|peer| set.known_as(view.sentinel, peer));
-        known.any(|known| known.name == other.sentinel.name)
-    };
+fn ignored_sentinel<'a>(set: &MeasuredSet<'a>) -> Option<Obstacle> {
     let views = &set.sentinel_views;
-    let ignored = views.iter().find(|view| {
-        views.iter().any(|other| lists(view, other)) && !views.iter().any(|other| lists(other, view))
-    })?;
+    // One that announces a wrong address is listed at that address, and its messages count.
+    let hears_stranger = |view: &SentinelView<'_>| {
+        let mut heard = view.monitored.sentinels().filter(|peer| peer.sends_hellos);
+        heard.any(|peer| set.known_as(view.sentinel, peer).and_then(MeasuredNode::observed).is_none())
+    };
+    if views.iter().any(hears_stranger) {
+        return None;
+    }
+    let (listed, unlisted): (Vec<_>, Vec<_>) =
+        views.iter().partition(|view| views.iter().any(|other| record_of(set, other, view).is_some()));
+    // Of two sentinels with one ID, the others list one at a time, but read the messages of both. Those two do not
+    // hear each other.
+    let hears_the_rest = |view: &SentinelView<'a>| {
+        listed.iter().all(|other| record_of(set, view, other).is_some_and(|record| record.sends_hellos))
+    };
+    let ignored = unlisted.into_iter().find(|view| !listed.is_empty() && hears_the_rest(view))?;
     let reason = format!(
         "no other sentinel knows {}, so they would not learn of a failover that it leads",
         ignored.sentinel.full_name()
     );
     Some(set.obstacle(ignored.sentinel, reason, "see `cachewright explain sentinels-apart`"))
+}
+
+/// What the sentinel of `view` knows about that of `other`.
+fn record_of<'a>(
+    set: &MeasuredSet<'a>,
+    view: &SentinelView<'a>,
+    other: &SentinelView<'a>,
+) -> Option<&'a Instance> {
+    let is_it = |peer: &&Instance| {
+        set.known_as(view.sentinel, peer).is_some_and(|known| std::ptr::eq(known, other.sentinel))
+    };
+    view.monitored.sentinels().find(is_it)
 }
 
 /// Sentinels hold an election for each name, and each winner promotes a replica of its own choice.

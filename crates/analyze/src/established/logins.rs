@@ -97,8 +97,8 @@ pub(super) fn clients_log_in(
                 Err(obstacle(name, "may not write there").certain())
             } else if let Some(command) = BASIC_COMMANDS.into_iter().find(|command| is_lost(command)) {
                 Err(obstacle(name, &format!("may not run `{command}` there")).possible())
-            } else if access.lost.iter().any(|rule| !is_about_commands(rule)) {
-                Err(obstacle(name, "may use fewer keys or channels there").possible())
+            } else if access.lost.iter().any(|rule| !is_about_commands(rule) && !is_about_channels(rule)) {
+                Err(obstacle(name, "may use fewer keys there").possible())
             } else if !new.permissions.nopass && !access.removed_passwords.is_empty() {
                 Err(obstacle(name, "has fewer passwords there").possible())
             } else if name == DEFAULT_USER && access.nopass == Some(true) {
@@ -112,15 +112,20 @@ pub(super) fn clients_log_in(
     }))
 }
 
-/// A user and a command that it may only run on `primary`. The failover works, but an application may miss the command.
-pub(super) fn lost_command<'n>(
-    successor: &MeasuredNode<'_>,
-    primary: &'n MeasuredNode<'_>,
-) -> Option<(&'n str, &'static str)> {
-    let theirs = users(successor).ok()?;
-    let mut accounts = users(primary).ok()?.iter();
-    accounts.find_map(|(name, old)| {
-        Some((name, lost_data_command(old.ok().filter(|old| is_client(old))?, theirs.get(name)?)?))
+/// A command or a channel that a user only has on `primary`. The failover works, but an application may miss that.
+pub(super) fn lost_permission(successor: &MeasuredNode<'_>, primary: &MeasuredNode<'_>) -> Option<String> {
+    let differences = compare_users(users(primary).ok()?, users(successor).ok()?);
+    differences.into_iter().find_map(|difference| {
+        let UserDifference::Changed { name, old, new, access } = difference else { return None };
+        if !is_client(old) {
+            return None;
+        }
+        let loss = match lost_data_command(old, new) {
+            Some(command) => format!("may not run `{command}`"),
+            None if access.lost.iter().any(is_about_channels) => "may use fewer channels".to_owned(),
+            None => return None,
+        };
+        Some(format!("the user `{name}` {loss} on {}", successor.full_name()))
     })
 }
 
@@ -140,6 +145,10 @@ fn lost_data_command(old: &Account, new: &Account) -> Option<&'static str> {
 
 fn is_about_commands(rule: &AclRule) -> bool {
     matches!(rule, AclRule::AllCommands | AclRule::Category { .. } | AclRule::Command { .. })
+}
+
+fn is_about_channels(rule: &AclRule) -> bool {
+    matches!(rule, AclRule::AllChannels | AclRule::Channel(_))
 }
 
 /// `syncWithMaster` in replication.c.
@@ -171,18 +180,19 @@ pub(super) fn replica_logs_in(
         (Some(account), Some(password)) if account.is_open() || account.has_password(password) => account,
         (Some(_), Some(_)) => return refusal(format!("{server} does not accept its `masterauth`")),
     };
-    let mut denied = PeerTask::Replicate.denied_commands(&account.permissions);
-    // Without `PSYNC`, it falls back to `SYNC`. It then sends no acknowledgements, which only `min-replicas-to-write` needs.
-    if account.permissions.allows("sync", None)
-        && source.settings()?.number_as(MIN_REPLICAS_TO_WRITE) == Some(0u64)
-    {
-        denied.retain(|command| command.name != "psync");
+    let may_send = |command: &str| account.permissions.allows(command, None);
+    let exists =
+        |command: &str| source.peer_access.missing_commands.iter().flatten().all(|name| *name != command);
+    // Without `REPLCONF`, it gets the data, but its primary gets no acknowledgements. Only `min-replicas-to-write` needs those.
+    let gets_data = exists("ping") && exists("psync") && may_send("psync");
+    if gets_data && source.settings()?.number_as(MIN_REPLICAS_TO_WRITE) == Some(0u64) {
+        return Ok(());
     }
-    // Without `REPLCONF`, it gets the data, but its link keeps breaking.
-    let gets_no_data =
-        !account.permissions.allows("psync", None) && !account.permissions.allows("sync", None);
+    // Without `PSYNC`, it falls back to `SYNC`. On Redis 8.0, that got no further writes in 2 of 8 tries.
+    let may_work = may_send("psync") || may_send("sync");
+    let denied = PeerTask::Replicate.denied_commands(&account.permissions);
     let permitted = lacks_none(set, source, name, &denied)
-        .map_err(|doubt| if gets_no_data { doubt } else { doubt.uncertain() });
+        .map_err(|doubt| if may_work { doubt.uncertain() } else { doubt });
     all([permitted, has_commands(set, source, PeerTask::Replicate)])
 }
 
@@ -266,13 +276,16 @@ fn has_password_of_peers(
         server.full_name(),
         other.full_name()
     );
-    Err(Obstacle::new(
-        set.index_of(server),
-        ObstacleKind::PeerLogin,
-        reason,
-        "give all servers of the set the same users",
-    )
-    .possible())
+    let help = "give all servers of the set the same users";
+    let obstacle = Obstacle::new(set.index_of(server), ObstacleKind::PeerLogin, reason, help);
+    // To demote the old primary, one sentinel must log in both there and at the new one.
+    let is_closed_to_it = |node: &MeasuredNode<'_>| {
+        let has_password =
+            users(node).ok().and_then(|users| users.get(name)).is_some_and(|own| !own.is_open());
+        has_password && needs_password(node) && (std::ptr::eq(node, server) || differs(&node))
+    };
+    let is_certain = server.is_primary() && set.nodes.iter().all(is_closed_to_it);
+    Err(if is_certain { obstacle.certain() } else { obstacle.possible() })
 }
 
 fn lacks_none(
@@ -320,6 +333,8 @@ fn has_commands(set: &MeasuredSet<'_>, server: &MeasuredNode<'_>, task: PeerTask
     {
         missing.insert("config");
     }
+    // A replica gives up if its `PING` is unknown. It has a way around the other commands.
+    let is_certain = task == PeerTask::Replicate && missing.contains("ping");
     let missing: Vec<String> =
         missing.into_iter().filter(|name| task.sends(name)).map(str::to_uppercase).collect();
     if missing.is_empty() {
@@ -336,7 +351,8 @@ fn has_commands(set: &MeasuredSet<'_>, server: &MeasuredNode<'_>, task: PeerTask
             "sentinels do not show that: look for `sentinel rename-command` in their files. If they have it, pass `--allow renamed-for-peers`",
         ),
     };
-    Err(Obstacle::new(set.index_of(server), ObstacleKind::RenamedCommand, reason, help).possible())
+    let obstacle = Obstacle::new(set.index_of(server), ObstacleKind::RenamedCommand, reason, help);
+    Err(if is_certain { obstacle.certain() } else { obstacle.possible() })
 }
 
 /// Whether `voter` lets the sentinel `candidate` ask for its vote. That it is logged in shows in the replies to its pings.

@@ -64,7 +64,7 @@ pub(super) fn render(report: &AnalyzeReport<'_>, options: HumanOptions) -> Strin
     page.blank_line();
     let all = pluralize(report.nodes().count(), "node");
     let (style, summary) =
-        match (problems, report.nodes().filter(|analysis| !analysis.node.is_fully_checked()).count()) {
+        match (problems, report.nodes().filter(|analysis| !analysis.is_fully_checked()).count()) {
             (0, 0) => (GREEN, format!("no problems found, {all} checked")),
             (_, 0) => (ERROR_STYLE, format!("{}, {all} checked", pluralize(problems, "problem"))),
             (0, unchecked) => (ERROR_STYLE, format!("could not fully check {unchecked} of {all}")),

@@ -89,7 +89,7 @@ fn render_ci(report: &AnalyzeReport<'_>, format: CiFormat) -> String {
 fn not_checked_diagnostics(analysis: &NodeAnalysis<'_>) -> Vec<Diagnostic> {
     let node = analysis.node;
     let error = error_and_advice(node).map(|(title, help)| node.diagnostic(NOT_CHECKED, title).help(help));
-    let level = if node.is_fully_checked() { Level::Info } else { Level::Error };
+    let level = if analysis.is_fully_checked() { Level::Info } else { Level::Error };
     let missing = missing_measurements(analysis)
         .into_iter()
         .map(|title| Diagnostic { level, ..node.diagnostic(NOT_CHECKED, title) });
@@ -125,5 +125,6 @@ fn missing_measurements(analysis: &NodeAnalysis<'_>) -> Vec<String> {
         .map(|(permission, error)| format!("what needs `+{permission}`: {error}"));
     let settings = analysis.unchecked_settings.iter().map(|reason| format!("its settings: {reason}"));
     let users = node.unread_users().map(|reason| format!("its users: {reason}"));
-    others.chain(users).chain(settings).chain(keys).chain(hot).collect()
+    let address = analysis.unchecked_address.iter().map(|reason| format!("its address: {reason}"));
+    others.chain(users).chain(settings).chain(address).chain(keys).chain(hot).collect()
 }

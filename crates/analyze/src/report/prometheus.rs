@@ -29,12 +29,8 @@ pub(super) fn render(report: &AnalyzeReport<'_>) -> String {
     }
     gauge_header(&mut out, CHECKED, "Whether the server could be checked: 1 if it could, else 0.");
     for analysis in report.nodes() {
-        let _ = writeln!(
-            out,
-            "{CHECKED}{{{}}} {}",
-            labels(analysis.node),
-            u8::from(analysis.node.is_fully_checked())
-        );
+        let _ =
+            writeln!(out, "{CHECKED}{{{}}} {}", labels(analysis.node), u8::from(analysis.is_fully_checked()));
     }
     gauge_header(&mut out, LAST_RUN, "When the servers were asked, in seconds of the Unix epoch.");
     let timestamp = report.nodes().next().map_or(0, |analysis| analysis.node.now.unix_timestamp());

@@ -72,7 +72,7 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
 fn owners_of<'a>(slots: &Slots, node: &MeasuredNode<'_>, set: &MeasuredSet<'a>) -> Vec<&'a MeasuredNode<'a>> {
     let Some(view) = node.observed().and_then(Observed::cluster_nodes) else { return Vec::new() };
     let is_unknown_owner = |other: &&MeasuredNode<'_>| {
-        other.observed().and_then(Observed::cluster_nodes).map(ClusterNodes::myself).is_some_and(|own| {
+        other.own_cluster_line().is_some_and(|own| {
             !own.slots.0.is_empty()
                 && own.slots.intersection(slots) == own.slots
                 && view.all().iter().all(|line| line.id != own.id)

@@ -25,7 +25,7 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
 
 /// For a replica, this is a reason why a failover would not work.
 fn check_client_address(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
-    if node.observed()?.cluster_nodes()?.myself().slots.0.is_empty() {
+    if !node.has_slots() {
         return None;
     }
     let doubt = clients_find(set, node).err()?;

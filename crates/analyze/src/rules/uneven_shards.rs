@@ -38,7 +38,7 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
 
 /// `None` unless it is a primary with slots.
 fn keys_and_slots(node: &MeasuredNode<'_>) -> Option<(f64, f64)> {
-    let slots = node.observed()?.cluster_nodes()?.myself().slots.count();
+    let slots = node.own_cluster_line()?.slots.count();
     (slots > 0).then(|| (node.total_and_expiring_keys().0, f64::from(slots)))
 }
 

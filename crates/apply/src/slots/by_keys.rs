@@ -13,7 +13,7 @@ use cachewright_live::redis::RedisClient;
 use cachewright_model::Slots;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_plan::Group;
-use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::catalog::Version;
 
 use super::sizes::{key_sizes, split_by_weight};
 use super::stalls::pause_unless_moved;
@@ -88,8 +88,7 @@ impl Fleet<'_> {
     ) -> Result<KeyMove, StepError> {
         let server = self.observed(&group.name, from).and_then(|source| source.server());
         let identity = &server.ok_or_else(|| StepError::NotConnected(from.to_owned()))?.identity;
-        let replicates_open_slots =
-            identity.engine == Engine::Valkey && identity.version >= Version::new(8, 0, 0);
+        let replicates_open_slots = identity.replicates_open_slots();
         let connections = if replicates_open_slots { slot_count.clamp(1, VALKEY_CONNECTIONS) } else { 1 };
         let [source, target] = self.lease(group, [from, to], connections)?;
         let login = match &self.options(&group.name, to)?.login {

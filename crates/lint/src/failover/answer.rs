@@ -359,7 +359,8 @@ impl Shard<'_> {
                     evidence.reaches(leader, replica).map_err(Doubt::uncertain)
                 }
                 Some(leader) => evidence.reaches(leader, replica),
-                None => all([evidence.reaches(successor, replica), evidence.reaches(replica, successor)]),
+                // The replies to its own pings have the new owner of the slots, also if the successor does not know it.
+                None => evidence.reaches(replica, successor),
             };
             all([is_told, obeys(replica), evidence.can_replicate(replica, successor)])
         };

@@ -19,6 +19,8 @@ pub struct ClusterView {
 pub struct ClusterHealth {
     /// Whether it has been the candidate in an election since its start.
     pub has_asked_for_votes: bool,
+    /// The highest epoch that it has seen. A candidate asks for votes in the next one.
+    pub current_epoch: Option<u64>,
     /// Whether the node serves clients.
     pub is_ok: bool,
     /// The slots that have no working primary.
@@ -82,6 +84,7 @@ impl ClusterHealth {
             is_ok: rows.text("cluster_state")? == "ok",
             // A counter that is 0 is left out.
             has_asked_for_votes: rows.text("cluster_stats_messages_auth-req_sent").is_some(),
+            current_epoch: rows.parse("cluster_current_epoch"),
             unserved_slots: rows.parse("cluster_slots_ok").and_then(|served| SLOT_COUNT.checked_sub(served)),
             has_migration_task: rows.parse::<u64>("cluster_slot_migration_active_tasks") > Some(0),
         })

@@ -18,7 +18,7 @@ use std::str::FromStr;
 
 use cachewright_servers::catalog::module;
 
-pub use self::cluster::{ClusterNode, ClusterNodes, ClusterView, OpenSlot};
+pub use self::cluster::{ClusterHealth, ClusterNode, ClusterNodes, ClusterView, OpenSlot};
 pub use self::counters::{CommandStats, Counters};
 pub use self::jobs::{Count, DataJobs};
 pub use self::primary::{Contender, choose_primary, choose_seed};

@@ -72,7 +72,8 @@ impl Monitored {
                 quorum: rows.parse("quorum"),
                 other_sentinels: rows.parse("num-other-sentinels"),
                 replica_count: rows.parse("num-slaves"),
-                epoch: rows.parse(CONFIG_EPOCH),
+                // It is unsigned, but a sentinel prints it with a sign.
+                epoch: rows.parse(CONFIG_EPOCH).map(i64::cast_unsigned),
                 down_after_milliseconds: rows.parse(DOWN_AFTER_MILLISECONDS),
                 peers: None,
             };

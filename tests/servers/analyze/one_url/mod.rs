@@ -1,5 +1,6 @@
 //! From the URL of any node, a report names the fault of its set and no other, and its fix removes it.
 
+mod answers;
 mod commands;
 mod faults;
 mod site;

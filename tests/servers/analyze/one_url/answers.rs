@@ -1,0 +1,153 @@
+//! The answer on failover for states that the judge rarely draws. For each, the judge has killed the primary to see what
+//! is true.
+
+use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::wait::{self, try_until};
+use serde_json::Value;
+
+use super::site::{Kind, Site};
+use super::{ROWS_AT_ONCE, TIMEOUT, run, url_arg};
+
+struct Row {
+    kind: Kind,
+    make: fn(&mut Site),
+    answer: &'static str,
+    /// A part of the reason.
+    reason: &'static str,
+    exit_code: i32,
+}
+
+const ROWS: &[Row] = &[
+    Row {
+        kind: Kind::Cluster,
+        make: |site| site.run([1], "CLUSTER SETSLOT 3300 IMPORTING @0"),
+        answer: "no",
+        reason: "imports the slot 3300",
+        exit_code: 1,
+    },
+    Row {
+        kind: Kind::Cluster,
+        make: |site| {
+            let epoch = format!("vars currentEpoch {} lastVoteEpoch 0\n", u64::MAX);
+            edit_node_table(site, 3, |text| format!("{}{epoch}", text.split("vars ").next().unwrap()));
+        },
+        answer: "no",
+        reason: "cannot grow any more",
+        exit_code: 1,
+    },
+    Row {
+        kind: Kind::Cluster,
+        make: |site| {
+            let copy = std::fs::read_to_string(site.nodes[0].dir().join("nodes.conf")).unwrap();
+            edit_node_table(site, 3, |_| copy);
+        },
+        answer: "no",
+        reason: "have the same node ID",
+        exit_code: 1,
+    },
+    Row {
+        kind: Kind::Cluster,
+        make: |site| site.run([0, 1, 2, 4, 5], "CLUSTER FORGET @3"),
+        answer: "no",
+        reason: "does not know",
+        exit_code: 1,
+    },
+    Row {
+        kind: Kind::Cluster,
+        make: |site| site.restart_with([3], |_, text| text + "\nrename-command PING \"\"\n"),
+        answer: "no",
+        reason: "`PING`, which replicas send",
+        exit_code: 1,
+    },
+    Row {
+        kind: Kind::Cluster,
+        make: |site| {
+            site.run(0..6, "CONFIG SET cluster-announce-hostname 127.0.0.2");
+            site.run(0..6, "CONFIG SET cluster-preferred-endpoint-type hostname");
+        },
+        answer: "unknown",
+        reason: "does not answer from here",
+        exit_code: 3,
+    },
+    Row {
+        kind: Kind::Cluster,
+        make: |site| site.run([3], "ACL SETUSER default resetchannels"),
+        answer: "yes",
+        reason: "may use fewer channels",
+        exit_code: 1,
+    },
+    Row {
+        kind: Kind::Sentinel,
+        make: |site| {
+            let line = format!("\nsentinel config-epoch shop {}\n", u64::MAX);
+            site.restart_with(3..6, |_, text| text + &line);
+        },
+        answer: "no",
+        reason: "cannot grow any more",
+        exit_code: 1,
+    },
+    Row {
+        kind: Kind::Sentinel,
+        make: |site| {
+            site.run([0], "SETRANGE big 9000000 x");
+            site.run(1..3, "CONFIG SET maxmemory 8mb maxmemory-policy allkeys-lru");
+        },
+        answer: "yes",
+        reason: "would evict keys",
+        exit_code: 1,
+    },
+    Row {
+        kind: Kind::Sentinel,
+        make: |site| site.run([5], "SENTINEL CONFIG SET announce-ip no-such-name.invalid"),
+        answer: "unknown",
+        reason: "no other sentinel knows",
+        exit_code: 1,
+    },
+];
+
+/// Restarts a cluster node with another `nodes.conf`.
+fn edit_node_table(site: &mut Site, index: usize, edit: impl FnOnce(String) -> String) {
+    site.stop(index);
+    let path = site.nodes[index].dir().join("nodes.conf");
+    std::fs::write(&path, edit(std::fs::read_to_string(&path).unwrap())).unwrap();
+    site.start_stopped();
+}
+
+/// The exit code, and the answer for node 0.
+fn ask(site: &Site) -> (i32, Value) {
+    let urls: Vec<String> = site.running().map(url_arg).collect();
+    let mut arguments = vec!["analyze", "--format=json", "--for=200ms"];
+    arguments.extend(urls.iter().map(String::as_str));
+    let run = run(site, &arguments);
+    let report: Value = serde_json::from_str(&run.out).unwrap_or_else(|_| panic!("{}", run.err));
+    let sets = report["deployments"].as_array().unwrap().iter();
+    let mut answers =
+        sets.filter_map(|set| set["established"]["failsOver"]["primaries"].as_array()).flatten();
+    let own = answers.find(|answer| answer["node"] == site.nodes[0].socket_addr().to_string());
+    (run.code.unwrap(), own.cloned().unwrap_or_default())
+}
+
+fn check(row: &Row) {
+    let mut site = Site::start(Servers::get(Engine::Redis, "7.4"), row.kind);
+    wait::until("the healthy set would fail over", || ask(&site).1["answer"] == "yes");
+    (row.make)(&mut site);
+    let mut last = None;
+    let matched = try_until(TIMEOUT, || {
+        let (exit_code, answer) = last.insert(ask(&site));
+        let has_reason = answer["reason"].as_str().is_some_and(|reason| reason.contains(row.reason));
+        (*exit_code == row.exit_code && answer["answer"] == row.answer && has_reason).then_some(())
+    });
+    assert!(matched.is_some(), "expected `{}: …{}…`, but got {last:?}", row.answer, row.reason);
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_rare_states_get_their_answer() {
+    for rows in ROWS.chunks(ROWS_AT_ONCE) {
+        std::thread::scope(|scope| {
+            for row in rows {
+                scope.spawn(|| check(row));
+            }
+        });
+    }
+}
