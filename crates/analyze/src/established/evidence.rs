@@ -290,7 +290,7 @@ impl<'a> MeasuredShard<'_, 'a> {
 }
 
 /// A replica ignores its `maxmemory` until it is promoted. With the limit of its primary, the data fits.
-pub(super) fn exceeds_own_limit(replica: &MeasuredNode<'_>, primary: &MeasuredNode<'_>) -> bool {
+fn exceeds_own_limit(replica: &MeasuredNode<'_>, primary: &MeasuredNode<'_>) -> bool {
     let Some((used, limit)) = replica.used_and_max_memory() else { return false };
     used > limit && primary.used_and_max_memory().is_none_or(|(_, of_primary)| limit < of_primary)
 }
@@ -470,8 +470,10 @@ impl Evidence for MeasuredShard<'_, '_> {
                 .known_as(self.node(sentinel), instance)
                 .is_some_and(|known| std::ptr::eq(known, self.node(server)))
         };
+        // Without a connection, there are no replies to its pings. So one that is not down keeps coming back.
+        let has_connection = |instance: &Instance| !instance.is_disconnected || !instance.is_down;
         self.node(server).observed().is_some()
-            && monitored.replicas().any(|instance| !instance.is_disconnected && is_it(instance))
+            && monitored.replicas().any(|instance| has_connection(instance) && is_it(instance))
     }
 
     fn accepts_request(&self, voter: usize, candidate: usize) -> Condition {
@@ -534,8 +536,7 @@ impl Evidence for MeasuredShard<'_, '_> {
             )
             .certain());
         }
-        // It is not known whether the keys that expire are enough to make room.
-        if exceeds_own_limit(node, self.primary) && node.eviction_policy().starts_with("volatile") {
+        if exceeds_own_limit(node, self.primary) {
             let problem = "evict keys or refuse writes: it holds more than its `maxmemory`".to_owned();
             return Err(obstacle(problem, "give it the `maxmemory` of its primary".to_owned()).possible());
         }

@@ -13,7 +13,7 @@ use cachewright_model::{NodeKind, Topology};
 use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY};
 
 use super::addresses::shared_id;
-use super::evidence::{MeasuredShard, exceeds_own_limit};
+use super::evidence::MeasuredShard;
 use super::logins::lost_permission;
 use super::{Answer, Verdict};
 use crate::set::SentinelView;
@@ -77,12 +77,13 @@ fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>) -> PrimaryFa
     if failover.answer().is_ok()
         && let Some(caveat) = successors
             .clone()
-            .find_map(|successor| caveat(set, successor, primary))
+            .find_map(|successor| lost_permission(set, successor, primary))
             .or_else(|| shard.forgotten_replica())
     {
         details = format!("{details}, but {}", caveat.reason);
         let title = format!("it would fail over, but {}", caveat.reason);
-        findings.push(primary.diagnostic(BROKEN_FAILOVER, title).help(caveat.help));
+        findings
+            .push(primary.diagnostic(caveat.kind.rule().unwrap_or(BROKEN_FAILOVER), title).help(caveat.help));
     }
     PrimaryFailover {
         name: primary.name.clone(),
@@ -91,22 +92,6 @@ fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>) -> PrimaryFa
         delay: failover.delay,
         findings,
     }
-}
-
-/// What would be worse after a failover that works.
-fn caveat(
-    set: &MeasuredSet<'_>,
-    successor: &MeasuredNode<'_>,
-    primary: &MeasuredNode<'_>,
-) -> Option<Obstacle> {
-    if exceeds_own_limit(successor, primary) {
-        let reason =
-            format!("{} would evict keys: it holds more than its `maxmemory`", successor.full_name());
-        return Some(set.obstacle(successor, reason, "give it the `maxmemory` of its primary"));
-    }
-    let help =
-        "give all servers the same users, because they are not replicated; `drift` shows the differences";
-    Some(set.obstacle(successor, lost_permission(successor, primary)?, help))
 }
 
 /// If a node with the ID of the primary goes on answering, its peers notice no failure, and send clients to its data.

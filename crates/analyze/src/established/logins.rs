@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Help, quoted_list};
 use cachewright_lint::failover::{
-    Condition, Doubt, Obstacle, ObstacleKind, PeerCommand, PeerTask, all, whichever,
+    Condition, Doubt, Effect, Obstacle, ObstacleKind, PeerCommand, PeerTask, all, client_losses, is_client,
+    whichever, works_with_keys,
 };
 use cachewright_live::RequestError;
-use cachewright_model::users::{Account, AclSelector, DEFAULT_USER, UserDifference, Users, compare_users};
+use cachewright_model::users::{Account, DEFAULT_USER, Users};
 use cachewright_model::{ConfigValue, ReadConfig, SettingKey};
-use cachewright_servers::catalog::acl::CatalogCommand;
-use cachewright_servers::catalog::sentinel;
+use cachewright_servers::catalog::{Engine, sentinel};
 use cachewright_servers::names::{
     MASTERAUTH, MASTERUSER, MIN_REPLICAS_TO_WRITE, RENAME_COMMAND, SENTINEL_USER,
 };
@@ -18,8 +18,8 @@ use cachewright_servers::text::acl::AclRule;
 
 use crate::{MeasuredNode, MeasuredSet};
 
-/// Nearly every application sends these. A user that loses another command only adds a caveat to a yes.
-const BASIC_COMMANDS: [&str; 2] = ["get", "set"];
+const SAME_USERS: &str =
+    "give all servers the same users, because they are not replicated; `drift` shows the differences";
 
 fn users<'n>(server: &'n MeasuredNode<'_>) -> Result<&'n Users, Doubt> {
     let users = server.last_reading.state.config().ok().map(|config| &config.users);
@@ -28,21 +28,6 @@ fn users<'n>(server: &'n MeasuredNode<'_>) -> Result<&'n Users, Doubt> {
     users
         .filter(is_complete)
         .ok_or_else(|| Doubt::Unseen(format!("the users of {} could not be read", server.full_name())))
-}
-
-/// Whether a user can log in, and run a command of this category on some key.
-fn works_with_keys(account: &Account, category: &str) -> bool {
-    account.can_log_in()
-        && account.permissions.all_selectors().any(|selector| {
-            let has_keys = selector.all_keys
-                || selector.keys.iter().any(|(_, can_write, _)| *can_write || category == "read");
-            let mut facts = selector.commands().filter_map(|command| command.revisions.last());
-            has_keys && facts.any(|facts| facts.categories.contains(&category))
-        })
-}
-
-fn is_client(account: &Account) -> bool {
-    works_with_keys(account, "read") || works_with_keys(account, "write")
 }
 
 /// Whether any user may write. True if the users are unknown.
@@ -75,80 +60,23 @@ pub(super) fn clients_log_in(
     successor: &MeasuredNode<'_>,
     primary: &MeasuredNode<'_>,
 ) -> Condition {
-    let obstacle = |user: &str, problem: &str| {
-        let reason = format!("{} would take over, but the user `{user}` {problem}", successor.full_name());
-        let help =
-            "give all servers the same users, because they are not replicated; `drift` shows the differences";
-        set.obstacle(successor, reason, help)
-    };
-    all(compare_users(users(primary)?, users(successor)?).into_iter().map(|difference| match difference {
-        UserDifference::Removed { name, old } if is_client(old) => {
-            Err(obstacle(name, "does not exist there").certain())
-        }
-        UserDifference::Changed { name, old, new, access } if is_client(old) => {
-            let is_lost =
-                |command| old.permissions.allows(command, None) && !new.permissions.allows(command, None);
-            let has_same_password = old.passwords.iter().any(|password| new.passwords.contains(password));
-            if !new.can_log_in() {
-                Err(obstacle(name, "cannot log in there").certain())
-            } else if !new.permissions.nopass && !has_same_password {
-                Err(obstacle(name, "has another password there").certain())
-            } else if works_with_keys(old, "write") && !works_with_keys(new, "write") {
-                Err(obstacle(name, "may not write there").certain())
-            } else if let Some(command) = BASIC_COMMANDS.into_iter().find(|command| is_lost(command)) {
-                Err(obstacle(name, &format!("may not run `{command}` there")).possible())
-            } else if access.lost.iter().any(|rule| !is_about_commands(rule) && !is_about_channels(rule)) {
-                Err(obstacle(name, "may use fewer keys there").possible())
-            } else if !new.permissions.nopass && !access.removed_passwords.is_empty() {
-                Err(obstacle(name, "has fewer passwords there").possible())
-            } else if name == DEFAULT_USER && access.nopass == Some(true) {
-                // `AUTH` without a user name is an error then.
-                Err(obstacle(name, "has no password there, and refuses clients that send one").possible())
-            } else {
-                Ok(())
-            }
-        }
-        _ => Ok(()),
+    let losses = client_losses(users(primary)?, users(successor)?).into_iter();
+    all(losses.filter(|loss| loss.effect != Effect::Limits).map(|loss| {
+        let reason = format!("{} would take over, but {loss} there", successor.full_name());
+        let obstacle = Obstacle::new(set.index_of(successor), ObstacleKind::ClientLogin, reason, SAME_USERS);
+        Err(if loss.effect == Effect::Stops { obstacle.certain() } else { obstacle.possible() })
     }))
 }
 
-/// A command or a channel that a user only has on `primary`. The failover works, but an application may miss that.
-pub(super) fn lost_permission(successor: &MeasuredNode<'_>, primary: &MeasuredNode<'_>) -> Option<String> {
-    let differences = compare_users(users(primary).ok()?, users(successor).ok()?);
-    differences.into_iter().find_map(|difference| {
-        let UserDifference::Changed { name, old, new, access } = difference else { return None };
-        if !is_client(old) {
-            return None;
-        }
-        let loss = match lost_data_command(old, new) {
-            Some(command) => format!("may not run `{command}`"),
-            None if access.lost.iter().any(is_about_channels) => "may use fewer channels".to_owned(),
-            None => return None,
-        };
-        Some(format!("the user `{name}` {loss} on {}", successor.full_name()))
-    })
-}
-
-/// A command that applications work with, and that only `old` may run. Admin commands do not count.
-fn lost_data_command(old: &Account, new: &Account) -> Option<&'static str> {
-    const CATEGORIES: [&str; 5] = ["read", "write", "scripting", "transaction", "pubsub"];
-    let commands = |account: &Account| -> BTreeSet<&'static str> {
-        let allowed = account.permissions.all_selectors().flat_map(AclSelector::commands);
-        let is_about_data = |command: &&CatalogCommand| {
-            let facts = command.revisions.last();
-            facts.is_some_and(|facts| CATEGORIES.iter().any(|category| facts.categories.contains(category)))
-        };
-        allowed.filter(is_about_data).map(|command| command.name).collect()
-    };
-    commands(old).difference(&commands(new)).next().copied()
-}
-
-fn is_about_commands(rule: &AclRule) -> bool {
-    matches!(rule, AclRule::AllCommands | AclRule::Category { .. } | AclRule::Command { .. })
-}
-
-fn is_about_channels(rule: &AclRule) -> bool {
-    matches!(rule, AclRule::AllChannels | AclRule::Channel(_))
+/// What a user could not do on `successor`, although the failover works.
+pub(super) fn lost_permission(
+    set: &MeasuredSet<'_>,
+    successor: &MeasuredNode<'_>,
+    primary: &MeasuredNode<'_>,
+) -> Option<Obstacle> {
+    let loss = client_losses(users(primary).ok()?, users(successor).ok()?).into_iter().next()?;
+    let reason = format!("{loss} on {}", successor.full_name());
+    Some(Obstacle::new(set.index_of(successor), ObstacleKind::ClientLogin, reason, SAME_USERS))
 }
 
 /// `syncWithMaster` in replication.c.
@@ -334,7 +262,10 @@ fn has_commands(set: &MeasuredSet<'_>, server: &MeasuredNode<'_>, task: PeerTask
         missing.insert("config");
     }
     // A replica gives up if its `PING` is unknown. It has a way around the other commands.
-    let is_certain = task == PeerTask::Replicate && missing.contains("ping");
+    // It goes on after NOAUTH, which Valkey 9.0 replies before it looks for the command.
+    let is_valkey = server.server().is_some_and(|state| state.identity.engine == Engine::Valkey);
+    let is_certain =
+        task == PeerTask::Replicate && missing.contains("ping") && !(is_valkey && needs_password(server));
     let missing: Vec<String> =
         missing.into_iter().filter(|name| task.sends(name)).map(str::to_uppercase).collect();
     if missing.is_empty() {

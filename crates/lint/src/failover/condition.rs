@@ -45,6 +45,8 @@ pub enum ObstacleKind {
     PeerPermission,
     /// A command that a peer sends was renamed.
     RenamedCommand,
+    /// The new primary has other users, and applications would notice.
+    ClientLogin,
     /// A replica would be promoted, but the set would not work then.
     Broken,
 }

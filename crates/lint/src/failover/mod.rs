@@ -4,6 +4,7 @@
 //! This file has helpers for the rules that read the answer, such as what can fail at once.
 
 mod answer;
+mod clients;
 mod condition;
 mod configured;
 mod peer_commands;
@@ -18,6 +19,7 @@ use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Monitor, Nod
 use cachewright_servers::names::{MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE};
 
 pub use self::answer::{Electorate, Evidence, Failover, Watch, would_fail_over};
+pub use self::clients::{ClientLoss, Effect, client_losses, is_client, works_with_keys};
 pub use self::condition::{Condition, Doubt, Obstacle, ObstacleKind, ObstacleRule, all, any, whichever};
 pub(crate) use self::configured::ConfiguredSet;
 pub use self::peer_commands::{PeerCommand, PeerTask};

@@ -1,6 +1,8 @@
-//! Detects servers that listen on the network while protected mode rejects every remote client.
+//! Detects servers that listen on the network while protected mode rejects every remote client, and replicas that would
+//! reject the clients of their primary after a failover.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::peers::{Link, LinkEnd, LinkKind};
 use cachewright_model::runtime::Runtime;
 use cachewright_model::{
     Deployment, EffectiveConfig, Model, Node, Origin, ReadConfig, Topology, is_loopback,
@@ -14,12 +16,15 @@ use super::peers_locked_out::refusing_peers;
 use crate::access::{
     Reachability, has_invalid_auth_settings, node_reachability, password_step, refuses_other_hosts,
 };
+use crate::failover::{ObstacleKind, ObstacleRule, client_losses};
 use crate::rule;
 use crate::runtime::HostedServer;
 
-rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault, needs: Settings & ProtectedMode);
+rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault, needs: Settings & ProtectedMode | Links, tag: Disruptive);
+inventory::submit!(ObstacleRule { rule: RULE, covers: |kind| kind == ObstacleKind::ClientLogin });
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(model.links().iter().filter_map(check_successor));
     if model.runtime.as_ref().is_some_and(Runtime::is_container) {
         return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
     }
@@ -30,6 +35,26 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             diagnostics.extend(check_deployment(model, deployment));
         }
     }
+}
+
+/// Only existing servers can have this fault: a spec gives all servers of a set the same users.
+fn check_successor(link: &Link<'_>) -> Option<Diagnostic> {
+    let Link { client: primary, server: successor, kind: LinkKind::FutureReplication, .. } = link else {
+        return None;
+    };
+    let old = primary.peer().filter(|peer| peer.replicaof().is_none())?.users.as_ref()?;
+    let losses = client_losses(old, successor.peer()?.users.as_ref()?);
+    let loss = losses.first()?;
+    let place = |server: &LinkEnd<'_>| match server.config.deployment.user(loss.user) {
+        Some(user) => user.name.span,
+        None => server.config.setting_or_node_span(REQUIREPASS),
+    };
+    let title = format!("if {successor} takes over from {primary}, {loss}");
+    let diagnostic = Diagnostic::new(RULE, place(successor), title)
+        .related(place(primary), "the user on the primary")
+        .help("give all servers of the set the same users")
+        .note("a replica gets the data of its primary, but not its users");
+    Some(Diagnostic { owner: successor.owner(), ..diagnostic })
 }
 
 fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {

@@ -9,6 +9,7 @@ use cachewright_servers::value::Value;
 
 use super::{Address, Endpoint, Network};
 use crate::runtime::Runtime;
+use crate::users::Users;
 use crate::{Deployment, EffectiveConfig, Knowledge, Model, Monitor, Node, ReadConfig, Topology};
 
 #[derive(Debug, Clone)]
@@ -25,6 +26,8 @@ pub struct Peer {
     /// For a sentinel: a model with one sentinel set, and a deployment for each primary.
     pub sentinel: Option<Model>,
     pub sentinel_id: Option<Spanned<String>>,
+    /// `None` if one of them could not be read, or if a password may be a placeholder.
+    pub users: Option<Users>,
     /// The SHA-256 of each password whose value is known, by its span.
     pub password_hashes: BTreeMap<Span, String>,
 }

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::{
     Diagnostic, Diagnostics, Fact, Level, RuleGroup, Sources, Span, Spanned, builtin,
 };
-use cachewright_servers::names::{BIND, MONITOR, MYID, PROTECTED_MODE, REPLICAOF};
+use cachewright_servers::names::{
+    ACLFILE, BIND, MONITOR, MYID, PROTECTED_MODE, REPLICAOF, REQUIREPASS, USER,
+};
 
 use cachewright_lint::{apply_lints, check, refusing_peers};
 use cachewright_model::peers::{Peer, Peers};
@@ -118,7 +120,12 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
     if is_managed || !is_known(MONITOR) {
         endpoint.monitored.clear();
     }
+    let has_plain_passwords =
+        server.live.is_some() || server.password_spans().into_iter().all(|span| hash(span).is_some());
+    let has_known_users =
+        has_plain_passwords && !deployment.has_invalid(&["users", ACLFILE, REQUIREPASS, USER]);
     Some(Peer {
+        users: has_known_users.then(|| result.config.users.clone()),
         name: result.row(server).name,
         endpoint,
         runtime: server.runtime.clone(),

@@ -92,8 +92,8 @@ const ROWS: &[Row] = &[
             site.run([0], "SETRANGE big 9000000 x");
             site.run(1..3, "CONFIG SET maxmemory 8mb maxmemory-policy allkeys-lru");
         },
-        answer: "yes",
-        reason: "would evict keys",
+        answer: "unknown",
+        reason: "evict keys",
         exit_code: 1,
     },
     Row {
