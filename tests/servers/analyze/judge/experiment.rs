@@ -141,6 +141,14 @@ fn has_key(server: &Node, key: &str) -> bool {
 /// must get the new ones, and so must the old primary when it is back.
 pub(super) fn fail_over(lab: &mut Lab, victim: usize, delay: Duration) -> Result<(), String> {
     let clients = clients(&lab.nodes[victim]);
+    // A user that a node refuses now is not the fault of the failover.
+    let is_refused =
+        |start: &String, login: &Login| route(start, *login, &["SET", &key(TAGS[0], "client"), "1"]).is_err();
+    let refused: Vec<(String, Login)> = entry_points(lab)
+        .into_iter()
+        .flat_map(|start| clients.iter().map(move |login| (start.clone(), *login)))
+        .filter(|(start, login)| is_refused(start, login))
+        .collect();
     let last = key(TAGS[0], "last");
     let first = key(TAGS[0], "first");
     lab.nodes[victim].send::<()>(&["SET", &last, "1"]).map_err(|error| error.to_string())?;
@@ -158,7 +166,7 @@ pub(super) fn fail_over(lab: &mut Lab, victim: usize, delay: Duration) -> Result
         let starts: Vec<String> = entry_points(lab).into_iter().filter(|start| *start != dead).collect();
         let mut successor = Err("no replica is promoted".to_owned());
         for start in &starts {
-            for login in &clients {
+            for login in clients.iter().filter(|login| !refused.contains(&(start.clone(), **login))) {
                 successor = Ok(route(start, *login, &["SET", &first, "1"])?.0);
             }
         }
