@@ -68,7 +68,8 @@ fn check_sentinels(link: &Link<'_>) -> Option<Diagnostic> {
     Some(Diagnostic { owner: server.owner(), ..diagnostic })
 }
 
-fn word(setting: &Setting) -> Option<String> {
+/// The value of a sentinel directive with one argument.
+pub(super) fn word(setting: &Setting) -> Option<String> {
     match &setting.value {
         SettingValue::Lines(lines) => lines.last()?.first().cloned(),
         SettingValue::Value(value) => Some(value.to_string()),

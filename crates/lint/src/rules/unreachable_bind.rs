@@ -1,15 +1,19 @@
 //! Detects servers that peers on other machines cannot reach because of a loopback address.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind, Route};
 use cachewright_model::{Model, Origin, ReadConfig};
 use cachewright_servers::catalog::Version;
-use cachewright_servers::names::{BIND, CLUSTER_ANNOUNCE_IP, LISTEN, REPLICA_ANNOUNCE_IP, UNIXSOCKET};
+use cachewright_servers::names::{
+    ANNOUNCE_IP, BIND, CLUSTER_ANNOUNCE_IP, LISTEN, REPLICA_ANNOUNCE_IP, UNIXSOCKET,
+};
 use cachewright_servers::value::Value;
 
+use super::unannounced_hostname::word;
 use crate::rule;
 use crate::runtime::HostedServer;
 
@@ -22,7 +26,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
     let mut reported = BTreeSet::new();
     for link in &model.links() {
-        let found = [check_host(link), check_bind(link), check_source(link), check_announced(link)];
+        let found = [
+            check_host(link),
+            check_bind(link),
+            check_source(link),
+            check_announced(link),
+            check_sentinel(link),
+        ];
         for diagnostic in found.into_iter().flatten() {
             if reported.insert((diagnostic.owner.clone(), diagnostic.span())) {
                 diagnostics.push(diagnostic);
@@ -120,6 +130,29 @@ fn check_announced(link: &Link<'_>) -> Option<Diagnostic> {
         Diagnostic { level: Level::Warning, ..Diagnostic::new(RULE, span, title) }
             .help("announce an address that both sentinels and clients can reach")
     };
+    Some(Diagnostic { owner: server.owner(), ..diagnostic })
+}
+
+/// Sentinels ask each other for votes at the addresses that they announce. Unlike others, a loopback address is not
+/// forwarded to another one.
+fn check_sentinel(link: &Link<'_>) -> Option<Diagnostic> {
+    let Link { client, server, kind: LinkKind::Voting { .. }, .. } = *link else { return None };
+    let setting = server
+        .sentinel_directive(ANNOUNCE_IP)
+        .filter(|setting| !matches!(setting.origin, Origin::Derived(..)))?;
+    let announced: IpAddr = word(setting)?.parse().ok().filter(IpAddr::is_loopback)?;
+    let is_another_address = |address: &Vec<u8>| {
+        let address = String::from_utf8_lossy(address).trim_start_matches('-').parse::<IpAddr>();
+        address.is_ok_and(|address| address != announced && !address.is_unspecified())
+    };
+    let listens_elsewhere =
+        written_bind(server).is_some_and(|(addresses, _)| addresses.iter().all(is_another_address));
+    if link.route <= Route::SameMachine && !listens_elsewhere {
+        return None;
+    }
+    let title = format!("{client} cannot ask {server} for its vote: that announces {announced}");
+    let diagnostic = Diagnostic::new(RULE, setting.origin.span()?, title)
+        .help("announce an address at which it listens, and which the other sentinels can reach");
     Some(Diagnostic { owner: server.owner(), ..diagnostic })
 }
 
