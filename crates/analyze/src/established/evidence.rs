@@ -15,11 +15,12 @@ use cachewright_live::{
 use cachewright_model::{NodeKind, ReadConfig, SettingKey, Topology, sentinels_dir};
 use cachewright_servers::catalog;
 use cachewright_servers::names::{
-    RDB_VERSION_CHECK, REPLICA_ANNOUNCED, REPLICA_PRIORITY, RESOLVE_HOSTNAMES, TLS_AUTH_CLIENTS,
-    TLS_CLIENT_CERT_FILE, TLS_REPLICATION,
+    CLUSTER_SLOT_STATS_ENABLED, RDB_VERSION_CHECK, REPLICA_ANNOUNCED, REPLICA_PRIORITY, RESOLVE_HOSTNAMES,
+    TLS_AUTH_CLIENTS, TLS_CLIENT_CERT_FILE, TLS_REPLICATION,
 };
 
 use super::addresses::open_slots_survive;
+use super::writes::crashes_without_replica;
 use super::{clients_find, logins, shared_id};
 use crate::{MeasuredNode, MeasuredSet};
 
@@ -539,6 +540,14 @@ impl Evidence for MeasuredShard<'_, '_> {
         if exceeds_own_limit(node, self.primary) {
             let problem = "evict keys or refuse writes: it holds more than its `maxmemory`".to_owned();
             return Err(obstacle(problem, "give it the `maxmemory` of its primary".to_owned()).possible());
+        }
+        if crashes_without_replica(node) {
+            let problem = format!("may crash at its first write, because of `{CLUSTER_SLOT_STATS_ENABLED}`");
+            return Err(obstacle(
+                problem,
+                "turn that off, or upgrade to the latest patch release".to_owned(),
+            )
+            .possible());
         }
         if state.observed.is_paused == Some(true) {
             return Err(obstacle(

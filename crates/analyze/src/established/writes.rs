@@ -2,6 +2,10 @@
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_lint::failover::{Condition, whichever};
+use cachewright_live::ServerState;
+use cachewright_model::ReadConfig;
+use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::names::CLUSTER_SLOT_STATS_ENABLED;
 
 use super::logins::locked_out_writer;
 use super::{Answer, Verdict, clients_find};
@@ -55,12 +59,28 @@ fn unseen(primary: &MeasuredNode<'_>) -> Option<String> {
     if let Some(count) = primary.info_number("store_no_memory").filter(|count| *count > 0.0) {
         return Some(format!("{name} has refused {count} items since its start, for lack of memory"));
     }
+    if primary.online_replicas().next().is_none() && crashes_without_replica(primary) {
+        return Some(format!(
+            "{name} has no replica, and may then crash, because of `{CLUSTER_SLOT_STATS_ENABLED}`"
+        ));
+    }
     // Its service decides who gets in, and INFO has what else would stop writes.
     let state = primary.server().filter(|state| !primary.is_managed() || state.settings_error.is_none())?;
     if state.settings_error.is_some() {
         return Some(format!("the settings of {name} could not be read"));
     }
     state.config.users.incomplete_reason().map(|_| format!("the users of {name} could not be read"))
+}
+
+/// Whether a write can crash it while no replica is connected, such as right after a failover
+/// (<https://github.com/valkey-io/valkey/issues/1912>; 8.0.1 crashed, and 8.1.1 did not).
+pub(super) fn crashes_without_replica(node: &MeasuredNode<'_>) -> bool {
+    let Some(ServerState { identity, config, .. }) = node.server() else { return false };
+    let is_affected = identity.version < Version::new(8, 0, 3) || identity.version == Version::new(8, 1, 0);
+    identity.engine == Engine::Valkey
+        && is_affected
+        && node.own_cluster_line().is_some()
+        && config.bool_equals(CLUSTER_SLOT_STATS_ENABLED, true)
 }
 
 fn missing_primaries(set: &MeasuredSet<'_>, primaries: &[&MeasuredNode<'_>]) -> Option<Verdict> {

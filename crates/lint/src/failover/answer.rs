@@ -209,7 +209,8 @@ impl Shard<'_> {
                 too_few_votes(self.primary, "sentinels", majority(total), total, shortfall)
             })
         } else {
-            any(elections.into_iter().map(|(_, election)| election))
+            let spoiler = self.spoiler(&elections, &watches);
+            all([any(elections.into_iter().map(|(_, election)| election)), spoiler])
         };
         let watches: Vec<Watch> = watches.into_iter().filter_map(|(_, watch)| watch.ok()).collect();
         let quorum = watches.iter().map(|watch| watch.quorum).min().unwrap_or(1);
@@ -230,8 +231,31 @@ impl Shard<'_> {
             .map(|(voter, watch)| all([watch.clone().map(drop), self.gets_vote(leader, *voter)]));
         let votes = once(Ok(())).chain(others).chain(unread_votes(own.unread));
         let needed = own.quorum.max(majority(own.known));
-        let total = own.known.max(watches.len());
+        // One that does not answer may only be a second address of another.
+        let total = own.known.max(watches.iter().filter(|(_, watch)| watch.is_ok()).count());
         at_least(needed, votes, |shortfall| too_few_votes(leader, "sentinels", needed, total, shortfall))
+    }
+
+    /// A sentinel that sees its quorum asks for votes, also if it knows too many peers to win. Those who vote for it then
+    /// wait for twice the `failover-timeout` before they ask themselves (`sentinelVoteLeader`), and it may be first again.
+    fn spoiler(
+        &self,
+        elections: &[(usize, Condition)],
+        watches: &[(usize, Result<Watch, Doubt>)],
+    ) -> Condition {
+        for (sentinel, election) in elections {
+            let Err(Doubt::No(obstacle)) = election else { continue };
+            let ObstacleKind::TooFewVotes { available, .. } = obstacle.kind else { continue };
+            let watch =
+                watches.iter().find(|(own, _)| own == sentinel).and_then(|(_, watch)| watch.as_ref().ok());
+            if watch.is_some_and(|watch| available >= watch.quorum.max(2)) {
+                let mut obstacle = Obstacle::clone(obstacle);
+                obstacle.reason =
+                    format!("if {} asks first, {}", self.evidence.name(*sentinel), obstacle.reason);
+                return Err(obstacle.possible());
+            }
+        }
+        Ok(())
     }
 
     fn gets_vote(&self, candidate: usize, voter: usize) -> Condition {
