@@ -106,8 +106,8 @@ fn ignored_sentinel<'a>(set: &MeasuredSet<'a>) -> Option<Obstacle> {
     let views = &set.sentinel_views;
     // One that announces a wrong address is listed at that address, and its messages count.
     let hears_stranger = |view: &SentinelView<'_>| {
-        let mut heard = view.monitored.sentinels().filter(|peer| peer.sends_hellos);
-        heard.any(|peer| set.known_as(view.sentinel, peer).and_then(MeasuredNode::observed).is_none())
+        let mut senders = view.monitored.sentinels().filter(|peer| peer.sends_hellos);
+        senders.any(|peer| set.known_as(view.sentinel, peer).and_then(MeasuredNode::observed).is_none())
     };
     if views.iter().any(hears_stranger) {
         return None;

@@ -102,7 +102,7 @@ fn common_fields(
             "line": line,
         }));
     }
-    let status = if nodes.iter().all(|analysis| analysis.is_fully_checked()) {
+    let status = if nodes.iter().all(NodeAnalysis::is_fully_checked) {
         "success"
     } else if nodes.iter().all(|analysis| analysis.node.error().is_some()) {
         "error"

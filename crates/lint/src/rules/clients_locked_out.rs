@@ -1,7 +1,7 @@
 //! Detects servers that listen on the network while protected mode rejects every remote client, and replicas that would
 //! reject the clients of their primary after a failover.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind};
 use cachewright_model::runtime::Runtime;
 use cachewright_model::{
@@ -25,6 +25,9 @@ inventory::submit!(ObstacleRule { rule: RULE, covers: |kind| kind == ObstacleKin
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(model.links().iter().filter_map(check_successor));
+    if !model.knowledge.known.includes(Facts::of(&[Fact::Settings, Fact::ProtectedMode])) {
+        return;
+    }
     if model.runtime.as_ref().is_some_and(Runtime::is_container) {
         return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
     }
