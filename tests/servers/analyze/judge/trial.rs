@@ -161,12 +161,13 @@ impl<'o> Trial<'o> {
         let written = experiment::write(&self.lab);
         let primary =
             written.clone().unwrap_or_else(|_| self.lab.servers().position(Node::is_primary).unwrap_or(0));
-        self.compare(
-            "takes writes",
-            &report.claim(&self.lab.nodes[primary], "takesWrites"),
-            &written.clone().map(drop),
-            &report,
-        );
+        let claim = report.claim(&self.lab.nodes[primary], "takesWrites");
+        // The `PUBLISH` of a sentinel waits in a pause, and shows it. A cluster of the lab has no such writer.
+        if written.is_err() && claim.answer == "yes" && self.lab.is_cluster() && self.has_hidden_pause() {
+            self.outcome.hidden_cause = Some("a paused primary without writers");
+        } else {
+            self.compare("takes writes", &claim, &written.clone().map(drop), &report);
+        }
         self.check_access(&report, primary);
         if written.is_ok() && experiment::owns_first_key(&self.lab.nodes[primary]) {
             self.check_failover(&report, primary, new_findings.as_ref());
@@ -228,9 +229,13 @@ impl<'o> Trial<'o> {
         if experiment::has_last_sentinel_epoch(&self.lab) {
             return Some("the current epoch of a sentinel");
         }
-        // Only Valkey 8.1 and later report a pause, and a replica has no waiting writers that would show it.
-        let is_pause_hidden = self.lab.servers().any(|node| node.info("paused_actions").is_none());
-        (is_pause_hidden && self.outcome.log[0].contains("client pause")).then_some("a paused replica")
+        self.has_hidden_pause().then_some("a paused replica")
+    }
+
+    /// Only Valkey 8.1 and later report a pause. On other servers, only writers that wait show it.
+    fn has_hidden_pause(&self) -> bool {
+        self.outcome.log[0].contains("client pause")
+            && self.lab.servers().any(|node| node.info("paused_actions").is_none())
     }
 
     fn check_restart(&mut self) {
