@@ -168,6 +168,7 @@ pub(super) const FAULTS: &[Fault] = &[
             site.run([0], "MIGRATE 127.0.0.1 :1 {b}1 0 5000");
         },
         named: &[("open-slot", "slot 3300")],
+        effects: &["broken-failover"],
         ..ON_CLUSTER
     },
     Fault {

@@ -73,7 +73,9 @@ fn findings(site: &Site, command: &str, urls: &[&str]) -> Vec<Finding> {
             commands: list(&finding["commands"]).iter().map(text).collect(),
         }));
     }
-    for difference in list(&report["nodes"]).iter().flat_map(|node| list(&node["differences"])) {
+    let differences = list(&report["nodes"]).into_iter().flat_map(|node| list(&node["differences"]));
+    // A healthy set also has settings that no server shows.
+    for difference in differences.filter(|difference| difference["class"] != "skipped") {
         let commands = text(&difference["fix"]["text"]).lines().map(str::to_owned).collect();
         found.push(Finding { rule: "drift".to_owned(), text: difference.to_string(), commands });
     }
