@@ -39,7 +39,7 @@ pub(crate) fn clients_find(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Co
     all(unreachable.chain([has_hostname_if_needed(set, node)]))
 }
 
-/// Whether a slot that is moving would leave clients without a server, once `successor` has replaced `primary`.
+/// Whether clients would still find each slot that is moving, once `successor` has replaced `primary`.
 pub(super) fn open_slots_survive(
     set: &MeasuredSet<'_>,
     successor: &MeasuredNode<'_>,

@@ -53,7 +53,7 @@ pub struct Instance {
     pub is_agreed_down: bool,
     pub is_disconnected: bool,
     pub is_failing_over: bool,
-    /// Whether it is a replica that has told the sentinel that it has no link to its primary.
+    /// Whether it is a replica that reports to the sentinel that it has no link to its primary.
     pub has_broken_link: bool,
     /// Whether it is a sentinel whose hello messages still arrive, through the servers.
     pub sends_hellos: bool,
