@@ -14,21 +14,23 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
         let inputs = [REPLICA_PRIORITY, CLUSTER_REPLICA_NO_FAILOVER, "config", "profiles"];
         let tolerance = fault_tolerance(deployment);
-        if !deployment.all_nodes_resolved
-            || tolerance == FaultTolerance::Nothing
-            || deployment.has_invalid(&inputs)
-        {
+        // One file may be the template of all replicas. Their number does not matter if none can be promoted.
+        let has_each_kind = deployment.all_nodes_resolved
+            || deployment.nodes.first().is_some_and(|primary| model.peers.has_each_kind_of_replica(primary));
+        if !has_each_kind || tolerance == FaultTolerance::Nothing || deployment.has_invalid(&inputs) {
             continue;
         }
         let set = ConfiguredSet::new(model, deployment);
-        let diagnostic = match &deployment.topology {
+        let mut diagnostic = match &deployment.topology {
             Topology::Standalone | Topology::Replicated { .. } => continue,
             // The rule `does-not-survive` checks the first failover, but not the next one.
             _ if tolerance == FaultTolerance::HostOrZone => None,
             Topology::Sentinel { .. } => check_sentinel(deployment, &set),
             Topology::Cluster { .. } => check_cluster(deployment, &set),
         };
-        let diagnostic = diagnostic.or_else(|| check_after_failover(deployment, &set));
+        if diagnostic.is_none() && deployment.all_nodes_resolved {
+            diagnostic = check_after_failover(deployment, &set);
+        }
         diagnostics.extend(diagnostic.map(suggest_survives_nothing));
     }
 }
@@ -52,7 +54,7 @@ fn check_sentinel(deployment: &Deployment, set: &ConfiguredSet<'_>) -> Option<Di
         );
     }
     let first = never_promoted(deployment, &set.failover(set.primaries().next()?))?;
-    let title = if deployment.nodes.len() == 2 {
+    let title = if deployment.all_nodes_resolved && deployment.nodes.len() == 2 {
         format!(
             "`{}`, the only replica of `{name}`, is never promoted: its `replica-priority` is 0",
             first.id

@@ -50,13 +50,17 @@ impl Peers {
 
     /// The machine that a file is for: its `bind` address, or loopback if the whole set replicates over that.
     fn machine(&self, set: &ReplicaSet, peer: &Peer) -> Option<IpAddr> {
+        if self.is_local(set, peer) { Some(Ipv4Addr::LOCALHOST.into()) } else { peer.bound_ip() }
+    }
+
+    /// Whether this is a server of a set that replicates over loopback, each server on a port of its own.
+    fn is_local(&self, set: &ReplicaSet, peer: &Peer) -> bool {
         let servers = set.servers().map(|index| &self.all[index]);
         let ports: BTreeSet<_> = servers.clone().map(|server| server.config().number(PORT)).collect();
-        let is_local = peer.sentinel.is_none()
+        peer.sentinel.is_none()
             && !set.replicas.is_empty()
             && ports.len() > set.replicas.len()
-            && servers.filter_map(Peer::replicaof).all(|address| address.is_loopback());
-        if is_local { Some(Ipv4Addr::LOCALHOST.into()) } else { peer.bound_ip() }
+            && servers.filter_map(Peer::replicaof).all(|address| address.is_loopback())
     }
 
     /// Equal for files that run at the same time. Unrelated files for one address may be alternatives.
@@ -139,18 +143,36 @@ impl Peers {
 
     fn has_all_servers(&self, set: &ReplicaSet, unread: Unread) -> bool {
         let members: Vec<usize> = set.servers().collect();
-        let may_be_replica = |peer: &Peer| {
-            peer.sentinel.is_none()
-                && ((unread == Unread::MayBelong && peer.is_unknown(REPLICAOF))
-                    || peer.replicaof().is_some_and(|address| match self.resolve(peer, &address) {
-                        Some((index, _)) => members.contains(&index),
-                        None => unread != Unread::Ignore,
-                    }))
-        };
+        let may_be_replica = |peer: &Peer| self.may_replicate(peer, &members, unread);
         match members[..] {
             [only] => self.is_alone(set, only, may_be_replica),
             _ => set.known_primary().is_some() && self.is_complete(set, &members, may_be_replica),
         }
+    }
+
+    /// Whether the set of this primary has replicas, and any more of them would be copies of those. Their number may be
+    /// unknown, but what holds for each known replica holds for all.
+    pub fn has_each_kind_of_replica(&self, primary: &Node) -> bool {
+        let is_its_set = |set: &&ReplicaSet| {
+            set.known_primary().is_some_and(|index| self.all[index].name.span == primary.span)
+        };
+        let Some(set) = self.sets.iter().find(is_its_set) else { return false };
+        let members: Vec<usize> = set.servers().collect();
+        let mut others = self.others(&members);
+        !set.replicas.is_empty() && !others.any(|peer| self.may_replicate(peer, &members, Unread::MayBelong))
+    }
+
+    fn may_replicate(&self, peer: &Peer, members: &[usize], unread: Unread) -> bool {
+        peer.sentinel.is_none()
+            && ((unread == Unread::MayBelong && peer.is_unknown(REPLICAOF))
+                || peer.replicaof().is_some_and(|address| match self.resolve(peer, &address) {
+                    Some((index, _)) => members.contains(&index),
+                    None => unread != Unread::Ignore,
+                }))
+    }
+
+    fn others(&self, members: &[usize]) -> impl Iterator<Item = &Peer> {
+        self.all.iter().enumerate().filter(|(index, _)| !members.contains(index)).map(|(_, peer)| peer)
     }
 
     fn has_all_sentinels(&self, set: &ReplicaSet, unread: Unread) -> bool {
@@ -185,18 +207,19 @@ impl Peers {
     /// Whether these members of a set are likely to be all of their kind.
     ///
     /// A single service may be scaled when it is started, and one or two files may be templates for more. If containers
-    /// name their primary by an outside address, there are probably more of them on other hosts.
+    /// name their primary by an outside address, there are probably more of them on other hosts. A file for a port on
+    /// loopback can run only once.
     fn is_complete(&self, set: &ReplicaSet, members: &[usize], may_belong: impl Fn(&Peer) -> bool) -> bool {
         let primary = set.known_primary().map(|index| &self.all[index]);
         let count: usize = members.iter().map(|index| self.all[*index].endpoint.copies).sum();
         let is_private = |peer: &Peer| {
             let mut upstreams = peer.endpoint.primaries();
-            upstreams
-                .all(|address| primary.is_some_and(|primary| primary.endpoint.has_address(&address.host)))
+            self.is_local(set, peer)
+                || upstreams
+                    .all(|address| primary.is_some_and(|primary| primary.endpoint.has_address(&address.host)))
         };
         let minimum = if members.iter().all(|index| is_private(&self.all[*index])) { 2 } else { 3 };
-        let mut others = self.all.iter().enumerate().filter(|(index, _)| !members.contains(index));
-        (minimum..=MAX_COPIES).contains(&count) && !others.any(|(_, peer)| may_belong(peer))
+        (minimum..=MAX_COPIES).contains(&count) && !self.others(members).any(may_belong)
     }
 }
 
