@@ -1,7 +1,7 @@
-//! Detects servers that peers on other machines cannot reach because of a loopback address.
+//! Detects servers that peers on other machines cannot reach because of the address that they bind or announce.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
@@ -9,7 +9,7 @@ use cachewright_model::peers::{Link, LinkEnd, LinkKind, Route};
 use cachewright_model::{Model, Origin, ReadConfig};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{
-    ANNOUNCE_IP, BIND, CLUSTER_ANNOUNCE_IP, LISTEN, REPLICA_ANNOUNCE_IP, UNIXSOCKET,
+    ANNOUNCE_IP, ANNOUNCE_PORT, BIND, CLUSTER_ANNOUNCE_IP, LISTEN, REPLICA_ANNOUNCE_IP, UNIXSOCKET,
 };
 use cachewright_servers::value::Value;
 
@@ -32,6 +32,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             check_source(link),
             check_announced(link),
             check_sentinel(link),
+            check_shared_address(link),
         ];
         for diagnostic in found.into_iter().flatten() {
             if reported.insert((diagnostic.owner.clone(), diagnostic.span())) {
@@ -154,6 +155,46 @@ fn check_sentinel(link: &Link<'_>) -> Option<Diagnostic> {
     let diagnostic = Diagnostic::new(RULE, setting.origin.span()?, title)
         .help("announce an address at which it listens, and which the other sentinels can reach");
     Some(Diagnostic { owner: server.owner(), ..diagnostic })
+}
+
+/// A sentinel keeps one peer for each address (`sentinelProcessHelloMessage`), so two that announce the same count as one.
+fn check_shared_address(link: &Link<'_>) -> Option<Diagnostic> {
+    let Link { client, server, kind: LinkKind::Voting { .. }, .. } = *link else { return None };
+    let (address, span) = announced_address(server)?;
+    // The finding is on the second of the two.
+    let (other, other_span) = announced_address(client)?;
+    if address != other || other_span > span {
+        return None;
+    }
+    let title = format!("{client} cannot ask {server} for its vote: both announce {address}");
+    let diagnostic = Diagnostic::new(RULE, span, title)
+        .help("let each sentinel announce an address and a port that lead only to itself");
+    Some(Diagnostic { owner: server.owner(), ..diagnostic })
+}
+
+/// Where a sentinel says that it is, if a line of its input decides that, and the place of this line.
+fn announced_address(sentinel: LinkEnd<'_>) -> Option<(SocketAddr, Span)> {
+    if [ANNOUNCE_IP, ANNOUNCE_PORT].into_iter().any(|name| sentinel.is_unknown(name)) {
+        return None;
+    }
+    let ip = sentinel.sentinel_directive(ANNOUNCE_IP);
+    let port = sentinel.sentinel_directive(ANNOUNCE_PORT);
+    let written =
+        port.into_iter().chain(ip).find(|setting| !matches!(setting.origin, Origin::Derived(..)))?;
+    let ip: IpAddr = match (ip, written_bind(sentinel)) {
+        (Some(ip), _) => word(ip)?.parse().ok()?,
+        (None, Some(([only], _))) => str::from_utf8(only).ok()?.parse().ok()?,
+        (None, _) => return None,
+    };
+    let port: u16 = match (port, sentinel.peer()) {
+        (Some(port), _) => word(port)?.parse().ok()?,
+        (None, Some(peer)) => *peer.endpoint.ports.as_ref()?.first()?,
+        (None, None) => sentinel.config.node.port,
+    };
+    if ip.is_unspecified() || port == 0 {
+        return None;
+    }
+    Some((SocketAddr::new(ip, port), written.origin.span()?))
 }
 
 fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
