@@ -111,15 +111,17 @@ pub(super) fn owns_first_key(server: &Node) -> bool {
     server.accepts(&["SET", &key(TAGS[0], "owned"), "1"])
 }
 
-/// Whether the next epoch of a sentinel would overflow. Only its file and its messages to its peers have the number.
-pub(super) fn has_last_sentinel_epoch(lab: &Lab) -> bool {
+/// Whether the next epoch of a sentinel would overflow, or is one in which it has voted already. Only its file and its
+/// messages to its peers have the number.
+pub(super) fn has_unusable_sentinel_epoch(lab: &Lab) -> bool {
     lab.sentinels().any(|sentinel| {
         let text = std::fs::read_to_string(sentinel.file()).unwrap();
-        let lines = text
-            .lines()
-            .filter(|line| ["current-epoch", "leader-epoch"].iter().any(|name| line.contains(name)));
-        let mut epochs = lines.filter_map(|line| line.rsplit(' ').next());
-        epochs.any(|epoch| epoch.parse::<u64>().is_ok_and(|epoch| epoch >= u64::MAX / 2))
+        let epoch = |name: &str| {
+            let line = text.lines().find(|line| line.contains(name));
+            line.and_then(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).unwrap_or(0)
+        };
+        let current = epoch("current-epoch");
+        current >= u64::MAX / 2 || epoch("leader-epoch") > current
     })
 }
 

@@ -161,7 +161,14 @@ impl<'o> Trial<'o> {
         let written = experiment::write(&self.lab);
         let primary =
             written.clone().unwrap_or_else(|_| self.lab.servers().position(Node::is_primary).unwrap_or(0));
-        let claim = report.claim(&self.lab.nodes[primary], "takesWrites");
+        // Clients ask the sentinels, which may have been pointed at a server outside the set.
+        let entry = match self.lab.sentinels().next() {
+            Some(sentinel) if written.is_err() && report.is_apart(sentinel, &self.lab.nodes[primary]) => {
+                sentinel
+            }
+            _ => &self.lab.nodes[primary],
+        };
+        let claim = report.claim(entry, "takesWrites");
         // The `PUBLISH` of a sentinel waits in a pause, and shows it. A cluster of the lab has no such writer.
         if written.is_err() && claim.answer == "yes" && self.lab.is_cluster() && self.has_hidden_pause() {
             self.outcome.hidden_cause = Some("a paused primary without writers");
@@ -226,7 +233,7 @@ impl<'o> Trial<'o> {
         if experiment::has_outdated_sentinel_login(&self.lab) {
             return Some("the password of a sentinel");
         }
-        if experiment::has_last_sentinel_epoch(&self.lab) {
+        if experiment::has_unusable_sentinel_epoch(&self.lab) {
             return Some("the current epoch of a sentinel");
         }
         self.has_hidden_pause().then_some("a paused replica")
