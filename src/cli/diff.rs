@@ -1,13 +1,11 @@
 //! `cachewright diff`.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use cachewright_diagnostic::Level;
 use cachewright_diff::report::{DiffFormat, DiffReport, EnvironmentReport};
 use cachewright_diff::repository::{EnvironmentDiff, Obstacle};
-use cachewright_diff::sides::{CompareError, RenderedSpec, StackComparison};
-use cachewright_diff::{Diff, diff, report, repository};
+use cachewright_diff::sides::{CompareError, InvalidSide, SpecComparison, StackComparison};
+use cachewright_diff::{Diff, report, repository};
 use cachewright_scan::input::Input;
 use cachewright_scan::repository::Revisions;
 use cachewright_servers::catalog::Release;
@@ -65,16 +63,13 @@ pub(super) fn run(args: &DiffArgs, output: &mut Output) -> Exit {
 fn compare_repository(args: &DiffArgs, output: &mut Output) -> Result<Exit, CompareError> {
     let revisions = Revisions::read(&args.base, args.path.as_deref(), args.file_access.policy(), today());
     let environments = repository::compare(revisions.map_err(CompareError::Input)?, args.release, today());
-    if environments.is_empty() {
-        return Ok(
-            output.usage_error("this repository has no spec or server: write a spec with `cachewright init`")
-        );
-    }
     let reports: Vec<_> = environments.iter().map(EnvironmentDiff::report).collect();
     print(report::emit_all(&reports, args.changes.format, output.human_options()), &args.changes, output);
     let exits = reports.iter().map(|EnvironmentReport { obstacle, changes, .. }| match obstacle {
         Some(Obstacle::Invalid) => Exit::Usage,
-        Some(Obstacle::WasInvalid | Obstacle::Unread) => Exit::Unchecked,
+        Some(Obstacle::WasInvalid | Obstacle::Unread | Obstacle::EditedOutput | Obstacle::LostOutput) => {
+            Exit::Unchecked
+        }
         None => changes.as_ref().map_or(Exit::Clean, |report| exit_code(&report.diff)),
     });
     Ok(args.changes.exit.adjust(exits.fold(Exit::Clean, Exit::most_severe)))
@@ -89,31 +84,17 @@ fn compare_files(
     let read = |path| Input::detect_in_revision(path, args.file_access.policy()).map_err(CompareError::Input);
     let (old, new) = (read(old_path)?, read(new_path)?);
     if !old.is_spec() && !new.is_spec() {
-        let comparison = StackComparison::new(old.stack, new.stack, args.release, today())?;
+        let comparison = StackComparison::new(old.stack, new.stack, args.release, today());
         return Ok(print_report(comparison.report(), &args.changes, output));
     }
     if old.is_spec() != new.is_spec() {
         let message = "only one of the inputs is a spec: convert the other with `cachewright import`";
         return Ok(output.usage_error(message));
     }
-    let new = new.compile(today());
-    let errors = new.diagnostics.iter().filter(|finding| finding.level == Level::Error);
-    let errors: BTreeSet<&str> = errors.map(|error| error.rule.name).collect();
-    let sides = (RenderedSpec::ignoring_rules(old.compile(today())), RenderedSpec::new(new));
-    let (error, path) = match sides {
-        (Ok(old), Ok(new)) => {
-            // The edit is still compared: its risks matter most when a rule objects to it.
-            for rule in errors {
-                let path = new_path.display();
-                output.eprint(format!(
-                    "warning: `check` reports {rule}, so `render` and `apply` refuse {path}\n"
-                ));
-            }
-            let report = new.report(&old, diff(old.as_diff_side(), new.as_diff_side()));
-            return Ok(print_report(report, &args.changes, output));
-        }
-        (Err(error), _) => (error, old_path),
-        (_, Err(error)) => (error, new_path),
+    let (error, path) = match SpecComparison::new(Some(old.compile(today())), new.compile(today())) {
+        Ok(comparison) => return Ok(print_report(comparison.report(), &args.changes, output)),
+        Err(InvalidSide::Old(error)) => (error, old_path),
+        Err(InvalidSide::New(error)) => (error, new_path),
     };
     let exit = print_error(error, output);
     output.eprint(format!("cannot compare {}\n", path.display()));
@@ -130,6 +111,8 @@ fn print(text: String, args: &ChangesArgs, output: &mut Output) {
     match args.format {
         // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
         DiffFormat::Github => output.print_verbatim(text),
+        // An empty comment is one that is not posted.
+        DiffFormat::Human | DiffFormat::Markdown if text.is_empty() => output.eprint("no server changes\n"),
         _ => output.print(text),
     }
 }

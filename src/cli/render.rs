@@ -32,7 +32,7 @@ pub(super) struct RenderArgs {
     out: Option<PathBuf>,
 
     /// Write nothing: show what would change in DIR, and exit with 1 if anything would. Without DIR, check each output below
-    /// this directory that git does not ignore
+    /// this directory that git tracks or does not ignore
     #[arg(long, conflicts_with = "file")]
     check: bool,
 

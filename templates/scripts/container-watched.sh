@@ -23,6 +23,14 @@ names() {
     [ -n "$named" ] && { [ "$named" = "$2" ] || [ "$named" = "$(address_of "$2")" ]; }
 }
 
+# is_peer HOST: whether the spec has this name or its address. A message can name any host, and `ask` would log in there.
+is_peer() {
+    for host in $(printf '%s\n' "$peers" | cut -d ' ' -f 1); do
+        [ -n "$1" ] && { [ "$1" = "$host" ] || [ "$1" = "$(address_of "$host")" ]; } && return
+    done
+    return 1
+}
+
 # A rollout goes on as soon as this passes, so the sentinels must be able to fail over to this server by then.
 check_role() {
     [ -e "$here/joined" ] || not_ready 'it cannot be promoted yet'
@@ -67,7 +75,7 @@ correct_sentinels() {
     if names "$last_hellos" "$announced"; then
         is_named=yes
         [ -z "$misnamed" ] || disconnect_clients "$misnamed" "$port"
-    elif [ -n "$named" ] && [ "$(field "$(ask "$named" "$port" INFO replication)" master_host)" = "$announced" ] && is_primary; then
+    elif is_peer "$named" && [ "$(field "$(ask "$named" "$port" INFO replication)" master_host)" = "$announced" ] && is_primary; then
         misnamed=$named
         announce "$announced" "$port"
     fi

@@ -28,6 +28,7 @@ mod output;
 mod platform_names;
 mod platforms;
 mod repository;
+mod review;
 mod rules;
 mod secret_leaks;
 mod templates;

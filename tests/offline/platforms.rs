@@ -496,7 +496,7 @@ fn an_edit_for_which_terraform_deletes_a_cache_loses_data() {
         (group("a", "count = 1"), "no server changes"),
         (group("a", "for_each = var.names"), "1 deployment changed; worst risk: data-loss"),
         (group("a", "subnet_group_name = \"other\""), "which loses data; worst risk: data-loss"),
-        (group("a", "security_group_ids = [\"sg-1\"]"), "1 deployment changed"),
+        (group("a", "security_group_ids = [\"sg-1\"]"), "1 deployment changed; worst risk: unchecked"),
         (group("b", ""), "which loses data; worst risk: data-loss"),
         (group("b", "") + moved, "no server changes"),
     ] {

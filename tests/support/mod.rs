@@ -11,5 +11,6 @@ pub(crate) mod cli;
 pub(crate) mod hosts;
 pub(crate) mod local_dir;
 pub(crate) mod site;
+pub(crate) mod spec_risks;
 pub(crate) mod team;
 pub(crate) mod writer;

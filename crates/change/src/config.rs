@@ -62,7 +62,9 @@ fn module_change(ModuleDifference { name, old, new }: &ModuleDifference) -> Chan
     let class = if new.is_some() { ChangeClass::Changed } else { ChangeClass::NotInSpec };
     let change = Change::new(subject, class, wanted, live).action(Action::Restart);
     match new {
-        Some(module) => change.with_span(module.span),
+        // It comes with the image.
+        Some(module) if module.is_bundled && old.is_none() => change.with_span(module.span),
+        Some(module) => change.risky(Harm::OtherCode.hazard()).with_span(module.span),
         None => change.risky(Harm::LostModule.hazard()),
     }
 }

@@ -117,7 +117,7 @@ pub fn compare(mut old: Cache<'_>, mut new: Cache<'_>, old_side: OldSide) -> Vec
             // The change of the setting has it already.
             Some(_) if !replaces_settings(property) => None,
             Some(hazard) => Some(hazard),
-            None => property_hazard(property, old.deployment, new.deployment),
+            None => property_hazard(difference, old.deployment, new.deployment),
         };
         changes.push(Change { hazard, note: note.map(str::to_owned), ..change.action(manual(how)) });
     }

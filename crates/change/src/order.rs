@@ -31,18 +31,20 @@ pub fn sort(changes: &mut Vec<Change>, [old_node, node]: [&AnyNode<'_>; 2], [old
         }
     }
     if restarts && let Some(harm) = restart_data_loss(node, old) {
-        let to_value = |text: &str| ComparedValue::Text(text.to_owned());
-        let change = Change::new(
-            Subject::Data,
-            ChangeClass::Changed,
-            to_value("lost at the restart"),
-            to_value("in memory only"),
-        );
-        changes.push(change.action(Action::Restart).risky(harm.hazard()));
+        changes.push(lost_data(harm));
     }
     changes.sort_by_key(|change| {
         (change.subject == Subject::Files, change.needs_restart(), apply_rank(change), change.subject.clone())
     });
+}
+
+/// That a restart empties a server.
+pub fn lost_data(harm: Harm) -> Change {
+    let [live, wanted] =
+        ["in memory only", "lost at the restart"].map(|text| ComparedValue::Text(text.to_owned()));
+    Change::new(Subject::Data, ChangeClass::Changed, wanted, live)
+        .action(Action::Restart)
+        .risky(harm.hazard())
 }
 
 /// The order in which a running server accepts changes.

@@ -1,7 +1,7 @@
 //! Describes one setting that differs: its values, its risk, and what it takes to change it.
 
 use cachewright_model::peers::Address;
-use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::users::{DEFAULT_USER, UsersOrigin};
 use cachewright_model::{
     ConfigEntry, ConfigValue, ReadConfig, ServerConfig, Service, SettingDifference, SettingKey, UnknownValue,
     ValueOrigin,
@@ -97,15 +97,25 @@ impl SettingComparison<'_> {
             return Change::new(subject, ChangeClass::Changed, wanted, live);
         }
         let class = if new.origin.is_configured() { ChangeClass::Changed } else { ChangeClass::NotInSpec };
-        let change = Change {
-            hazard: setting_hazard(self.new.kind, key, &old.value, &new.value),
-            ..Change::new(self.subject(), class, wanted, live)
-        };
+        let mut hazard = setting_hazard(self.new.kind, key, &old.value, &new.value);
+        let is_unread =
+            |entry: &ConfigEntry| matches!(entry.value, ConfigValue::Unknown(UnknownValue::NotUnderstood(_)));
+        // The warning would be about values that the server may not have.
+        if hazard.is_some()
+            && !self.is_running()
+            && key.is_known(&self.new.target)
+            && (is_unread(old) || is_unread(new))
+        {
+            hazard = Some(Harm::UnknownValue.hazard());
+        }
+        let change = Change { hazard, ..Change::new(self.subject(), class, wanted, live) };
         let change = change.action(cost::action(self.difference, self.new)).with_span(new.origin.span());
         match key.name() {
             REQUIREPASS => self.requirepass_change(change),
             // So far, no client has needed a certificate.
             TLS_AUTH_CLIENTS if self.old.number_as::<u16>(TLS_PORT) == Some(0) => Change { hazard: None, ..change },
+            // Its users are usually compared instead, but a spec does not read a sentinel's file.
+            ACLFILE if self.new.users.origin == UsersOrigin::NoAcl => change.risky(Harm::NotAssessed.hazard()),
             MAXCLIENTS if self.is_running() => lowered_maxclients(old, new, change),
             DIR if self.is_running() && new.origin.is_configured() => change.note(
                 "servers report the directory with symbolic links resolved: if this is a link to it, declare the \
@@ -171,11 +181,15 @@ impl SettingComparison<'_> {
                 if before.quorum != after.quorum {
                     let set =
                         Action::command(["SENTINEL", "SET", primary, "quorum", &after.quorum.to_string()]);
-                    changes.push(change(Some("quorum"), quorum(&after), quorum(&before)).action(set));
+                    let hazard = (!self.is_running()).then(|| Harm::OtherQuorum.hazard());
+                    changes.push(Change {
+                        hazard,
+                        ..change(Some("quorum"), quorum(&after), quorum(&before)).action(set)
+                    });
                 }
                 if before.address != after.address && self.is_edit_of_role() {
                     let moved = change(Some("address"), address(&after), address(&before));
-                    changes.push(moved.action(Action::Restart));
+                    changes.push(moved.action(Action::Restart).risky(Harm::OtherPrimary.hazard()));
                 }
                 changes
             }

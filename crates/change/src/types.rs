@@ -58,6 +58,10 @@ pub enum Subject {
     Default(String),
     /// A part of the container, unit or managed cache, such as its memory limit.
     Runtime(&'static str),
+    /// A key of a manifest, a unit or a chart's values that no reader interprets, by its dotted path.
+    Key(String),
+    /// A fact in a facts file, by its dotted path. Only `diff` reports these.
+    Fact(String),
     Data,
     /// A keyspace. Only `diff` reports these.
     Keyspace(String),
@@ -102,6 +106,8 @@ impl Subject {
             | Subject::UnknownNode(name)
             | Subject::Watch { primary: name, .. }
             | Subject::Setting(name)
+            | Subject::Key(name)
+            | Subject::Fact(name)
             | Subject::User(name) => Some(name),
         }
     }
@@ -113,7 +119,8 @@ impl fmt::Display for Subject {
             Subject::AllWatches => f.write_str("all watched primaries"),
             Subject::AllSettings => f.write_str("all settings"),
             Subject::AllUsers => f.write_str("all users"),
-            Subject::Setting(name) | Subject::File(name) => f.write_str(name),
+            Subject::Setting(name) | Subject::File(name) | Subject::Key(name) => f.write_str(name),
+            Subject::Fact(name) => write!(f, "fact {name}"),
             Subject::Runtime(name) => f.write_str(name),
             Subject::Default(name) => write!(f, "default {name}"),
             Subject::Keyspace(name) => write!(f, "keyspace {name}"),
@@ -263,7 +270,7 @@ pub enum Risk {
     SplitBrain,
     /// Clients may lose their login, permissions or connection
     Lockout,
-    /// A server becomes open to more clients
+    /// A server becomes open to more clients, or a login leads to more
     Exposure,
     /// Clients get errors for a while
     Downtime,
@@ -273,7 +280,7 @@ pub enum Risk {
     Removal,
     /// Another unit is stopped and disabled, and its server replaced
     Takeover,
-    /// A stopped server gets new files, whose effect on its data is unknown
+    /// The effect is unknown, as of a learned setting, or of new files for a stopped server
     Unchecked,
 }
 
@@ -319,6 +326,19 @@ impl Hazard {
     /// The worst of its risks.
     pub fn risk(&self) -> Option<Risk> {
         self.risks.first().copied()
+    }
+
+    /// The risks and the warnings of both.
+    #[must_use]
+    pub fn and(mut self, other: Hazard) -> Self {
+        self.risks.extend(other.risks);
+        self.risks.sort_by_key(|risk| (risk.rank(), *risk));
+        self.risks.dedup();
+        Hazard {
+            warning: format!("{}. Also, {}", self.warning, other.warning),
+            user: self.user.or(other.user),
+            ..self
+        }
     }
 
     #[must_use]
@@ -467,6 +487,11 @@ impl Change {
 
     pub fn is_setting(&self, name: &str) -> bool {
         matches!(&self.subject, Subject::Setting(own) if own == name)
+    }
+
+    /// Whether `apply` needs `--accept` with this risk for it.
+    pub fn has_risk(&self, risk: Risk) -> bool {
+        self.hazard.as_ref().is_some_and(|hazard| hazard.risks.contains(&risk))
     }
 
     /// The worst kind of harm that `apply` needs `--accept` for.

@@ -144,6 +144,10 @@ pub fn values(change: &Change) -> Values {
         (Subject::Server, _, ComparedValue::Absent) => "removed".to_owned(),
         (Subject::Server, ..) => format!("renamed from {old}"),
         _ if !change.class.is_compared() => "not compared".to_owned(),
+        (Subject::Key(_), ComparedValue::Absent, ComparedValue::Unknown) => {
+            "new (value not shown)".to_owned()
+        }
+        (Subject::Key(_), ComparedValue::Unknown, ComparedValue::Absent) => "removed".to_owned(),
         (_, ComparedValue::Unknown, ComparedValue::Unknown) => "changed (values not shown)".to_owned(),
         (Subject::Data | Subject::Replacement, ..)
         | (Subject::File(_) | Subject::Runtime(_), ComparedValue::Unknown, _)

@@ -17,6 +17,7 @@ use cachewright_diagnostic::{Diagnostic, Level, Rule, Sources, Tag};
 use cachewright_files::{ConfinedReader, Excludes};
 use cachewright_model::spec::{Date, normalize};
 use cachewright_scan::discover::layers::{SplitInputs, is_spec, split_layers};
+use cachewright_scan::discover::names_development;
 use cachewright_scan::discover::{UnreadFile, discover};
 use cachewright_scan::existing::check_stack;
 use cachewright_scan::input::InputError;
@@ -26,10 +27,6 @@ use cachewright_servers::catalog::Release;
 pub use self::example::example_output;
 pub(crate) use self::inventory::{Coverage, ServerRow};
 use self::report::UncheckedRow;
-
-/// Not `local`, which is also in /usr/local/etc.
-const DEVELOPMENT_WORDS: [&str; 9] =
-    ["ci", "dev", "devcontainer", "devel", "development", "e2e", "test", "testing", "tests"];
 
 pub struct CheckOptions<'a> {
     pub release: Option<Release>,
@@ -104,10 +101,7 @@ pub fn check_inputs(reader: &ConfinedReader, paths: &[PathBuf], options: &CheckO
 /// Whether the part of a path below the searched directory says that it never runs in production.
 fn is_for_development(file: &Path, searched: &[PathBuf]) -> bool {
     let below = searched.iter().filter_map(|dir| file.strip_prefix(normalize(dir)).ok());
-    below.min_by_key(|path| path.as_os_str().len()).is_some_and(|path| {
-        let text = path.to_string_lossy().to_ascii_lowercase();
-        text.split(['/', '.', '-', '_']).any(|word| DEVELOPMENT_WORDS.contains(&word))
-    })
+    below.min_by_key(|path| path.as_os_str().len()).is_some_and(names_development)
 }
 
 /// An open port is also a risk on a laptop. An old version is one if the port is open.

@@ -157,7 +157,7 @@ impl FileReader for Overlay<'_> {
 }
 
 /// Identifies a diagnostic across edits, which move its span.
-pub(crate) type DiagnosticKey = (&'static Rule, String);
+pub type DiagnosticKey = (&'static Rule, String);
 
 pub fn diagnostic_key(diagnostic: &Diagnostic) -> DiagnosticKey {
     (diagnostic.rule, diagnostic.title.clone())

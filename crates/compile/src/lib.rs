@@ -50,7 +50,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Spanned, Tag, merge_duplicates};
-use cachewright_lint::{Gap, apply_lints};
+use cachewright_lint::{Gap, apply_lints, lowered_by_lints};
 use cachewright_model::spec::{Date, FileReader, Layers, Spec};
 use cachewright_model::{Checked, Model, Unknown, lower_layers, spec};
 use cachewright_platforms::{built_in_templates, render_errors};
@@ -70,6 +70,8 @@ pub struct Compiled {
     pub unreadable: bool,
     /// The findings that a comment or `--allow` has silenced.
     pub silenced: Diagnostics,
+    /// The warnings and errors that `[lints]` has allowed or lowered, with their original levels.
+    pub lowered: Diagnostics,
     /// The existing servers that were checked. Empty for a spec.
     pub servers: Vec<CheckedServer>,
 }
@@ -162,11 +164,13 @@ pub fn compile_layers(
     change: impl FnOnce(&mut Spec),
 ) -> Compiled {
     let model = lower_layers(&mut layers, reader, change, &mut diagnostics);
+    let mut lowered = Diagnostics::default();
     if let Some(model) = &model {
         diagnostics.append(cachewright_lint::check(model));
         let template_errors = check_templates(model, &built_in_templates());
         mark_unparsed_templates(&template_errors, &mut layers.sources);
         diagnostics.append(template_errors);
+        lowered = merge_duplicates(lowered_by_lints(model, today, &diagnostics));
         apply_lints(model, today, &mut diagnostics);
     }
     if let Some(main) = layers.main_file_span {
@@ -177,6 +181,7 @@ pub fn compile_layers(
         diagnostics,
         model,
         unreadable: layers.main_file_unreadable,
+        lowered,
         ..Compiled::default()
     };
     silence::silence_in_spec(&mut compiled);

@@ -37,6 +37,10 @@ declare_rule! {
     "ignored-directive", group: Settings, level: Warning, enabled: ByDefault, needs: Version
 }
 declare_rule! {
+    IGNORED_VALUE,
+    "ignored-value", group: Settings, level: Warning, enabled: ByDefault, needs: Runtime
+}
+declare_rule! {
     INVALID_COMMAND,
     "invalid-command", group: Settings, level: Error, enabled: Always, needs: Runtime, tag: Missing
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_change::managed::{self, Cache, IN_NEW_CACHE, OldSide, manual, replacement};
-use cachewright_change::risks::Harm;
+use cachewright_change::risks::{Harm, key_hazard};
 use cachewright_change::{Change, ChangeClass, ComparedValue, Subject};
 use cachewright_diagnostic::{Diagnostics, Sources};
 use cachewright_model::{
@@ -81,7 +81,9 @@ fn add_resource_changes(old: &CacheResource, new: &CacheResource, changes: &mut 
             Change::new(Subject::Runtime("other keys"), ChangeClass::Changed, names, ComparedValue::Unknown);
         let change = change.with_span(Some(span)).action(manual("in place"));
         changes.push(match effect {
-            KeyEffect::InPlace => change,
+            KeyEffect::InPlace => {
+                Change { hazard: edited.iter().find_map(|name| key_hazard(name)), ..change }
+            }
             KeyEffect::Instances => change.risky(Harm::LostInstance.hazard()),
             KeyEffect::NewCache => {
                 replaced_by = Some(replacement(&format!("because of its {first}"), span));

@@ -1,27 +1,36 @@
 //! Compares servers that have no spec, by the configurations that their files give them.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use cachewright_change::managed::replacement;
+use cachewright_change::order::lost_data;
 use cachewright_change::risks::{ENABLE_AOF_FIRST, Harm};
 use cachewright_change::wording::HIDDEN_NAME;
-use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
-use cachewright_diagnostic::{Sources, Span, Syntax};
-use cachewright_model::runtime::{Runtime, Workload};
-use cachewright_model::{AnyNode, Model, ReadConfig, ServerConfig};
-use cachewright_scan::existing::{Fleet, FleetMember};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use cachewright_diagnostic::{MappedText, Provenance, Sources, Span, Syntax};
+use cachewright_model::runtime::{NetworkMode, PublishedPort, Runtime, Storage, Values, Workload};
+use cachewright_model::{AnyNode, Model, ReadConfig, ServerConfig, Unknown, UnknownScope, ValueOrigin};
+use cachewright_scan::existing::{Fleet, FleetMember, stated_release, substitute};
 use cachewright_scan::{ConfigKind, ExistingServer};
-use cachewright_servers::names::{APPENDONLY, REPLICAOF, USER};
+use cachewright_servers::catalog::Release;
+use cachewright_servers::names::{APPENDONLY, DIR, LOADMODULE, PORT, REPLICAOF, USER};
 
+use super::new_servers::{self, RequiredLogin};
 use super::nodes::{MatchKey, NodePairs};
 use super::runtime::{
-    RuntimePart, fixed_keys_change, names_change, other_keys_change, project_change, start_change,
+    RuntimePart, image_change, key_changes, names_change, port_text, project_change, repository_and_tag,
+    start_change,
 };
-use super::{Diff, NodeDiff, ServerPair, groups};
+use super::{Diff, NodeDiff, ServerPair, groups, keys};
 
-/// The spans of the changes point into the files of `new`.
-pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet) -> Diff<'m> {
+/// That of a pod without one. Whatever installs the pod may choose another.
+const DEFAULT_NAMESPACE: &str = "default";
+
+/// The spans of the changes point into the files of `new`. `release` applies to the servers that do not state theirs.
+pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<Release>) -> Diff<'m> {
     let mut pairs = pair_nodes(old, new);
     let mut of_deployments = BTreeMap::new();
     pairs.matched.retain(|(old_node, node)| {
@@ -42,15 +51,19 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet) -> Diff<'m> {
     let servers =
         pairs.matched.iter().map(|(old_node, node)| (old.member(old_node).server, new.member(node).server));
     let servers: Vec<_> = servers.collect();
+    let matched = pairs.matched.clone();
     let kept: BTreeSet<String> = pairs.matched.iter().map(|(old_node, _)| old_node.group_dir()).collect();
     let mut diff = Diff::of_nodes(pairs, &|old_node, node| {
         let upstreams = old.member(old_node).upstream.zip(new.member(node).upstream);
         let keeps_primary = upstreams.is_some_and(|(before, after)| {
             servers.iter().any(|pair| std::ptr::eq(pair.0, before) && std::ptr::eq(pair.1, after))
         });
-        let changes = server_changes(&Side::new(old, old_node), &Side::new(new, node), keeps_primary);
-        NodeDiff { node: *node, changes, reported: Vec::new() }
+        let after = Side::new(new, node);
+        let changes = server_changes([&Side::new(old, old_node), &after], keeps_primary, release);
+        NodeDiff { node: *node, changes, reported: Vec::new(), is_alone: after.is_alone() }
     });
+    diff.new_servers = new_servers::collect(&diff.nodes, |node| Side::new(new, node).entrance());
+    diff.deployments.extend(value_changes([old, new], &matched, &diff.nodes));
     // Files do not say which nodes of a cluster have slots, and nothing moves those away.
     for NodeDiff { node, changes, .. } in &mut diff.nodes {
         if let [removal @ Change { subject: Subject::Server, wanted: ComparedValue::Absent, .. }] =
@@ -65,6 +78,33 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet) -> Diff<'m> {
     diff.deployments.extend(super::caches::changes(&old.stack, &new.stack));
     diff.deployments.sort_by(|a, b| a.0.cmp(&b.0));
     diff
+}
+
+/// The edits of what each chart or operator gets, once for all of its servers.
+fn value_changes<'m>(
+    [old, new]: [&'m Fleet; 2],
+    matched: &[(AnyNode<'m>, AnyNode<'m>)],
+    changed: &[NodeDiff<'m>],
+) -> Vec<(String, Change)> {
+    let changed: BTreeSet<String> = changed.iter().map(|entry| entry.node.group_dir()).collect();
+    let mut releases: Vec<([Arc<Values>; 2], String, bool)> = Vec::new();
+    for (old_node, node) in matched {
+        let values = [Side::new(old, old_node).values(), Side::new(new, node).values()];
+        let [Some(before), Some(after)] = values else { continue };
+        let is_changed = changed.contains(&node.group_dir());
+        match releases.iter_mut().find(|([_, known], ..)| Arc::ptr_eq(known, &after)) {
+            Some((.., is_explained)) => *is_explained |= is_changed,
+            None => releases.push(([before, after], node.group_dir(), is_changed)),
+        }
+    }
+    let mut all = Vec::new();
+    for ([before, after], name, is_explained) in releases {
+        for change in keys::value_changes(&before, &after, is_explained) {
+            let span = change.span.map(|span| new.stack.sources.resolve(span));
+            all.push((name.clone(), change.with_span(span)));
+        }
+    }
+    all
 }
 
 /// Servers are paired by their declarations, because an edit can change their roles and addresses. The two sides are
@@ -94,22 +134,26 @@ fn replacement_reason(old: &Side<'_>, new: &Side<'_>) -> Option<String> {
         return Some(format!("it moves from {} to {}", before.platform.title(), after.platform.title()));
     }
     // Volumes and Services do not move to another Kubernetes namespace.
-    if old.namespace() != new.namespace() {
+    if old.namespace() != new.namespace() && ![old.namespace(), new.namespace()].contains(&DEFAULT_NAMESPACE)
+    {
         return Some("it moves to another namespace".to_owned());
     }
     let is_stateful = before.workload.is_some_and(|workload| workload.value == Workload::StatefulSet);
     let is_renamed = old.server.path().iter().next() != new.server.path().iter().next();
-    (is_stateful && is_renamed).then(|| "its nodes get other names and volumes".to_owned())
+    (is_stateful && is_renamed && !after.is_managed)
+        .then(|| "its nodes get other names and volumes".to_owned())
 }
 
 /// `keeps_primary` says that both sides replicate from the same server, under whatever address.
-fn server_changes(old: &Side<'_>, new: &Side<'_>, keeps_primary: bool) -> Vec<Change> {
+fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Option<Release>) -> Vec<Change> {
     let servers = ServerPair::new([&old.node, &new.node], [old.config.clone(), new.config.clone()]);
     let mut changes = servers.changes();
     if new.server.kind == ConfigKind::Acl {
         changes.retain(|change| matches!(change.subject, Subject::User(_)));
     }
+    let has_known_versions = adapt_to_versions([old, new], release, &mut changes);
     for change in &mut changes {
+        without_assumed_defaults(change, [old, new]);
         // Before the name is hidden, because the span is found by it.
         change.span = new.span_of(change);
         adapt(change, old, new);
@@ -118,21 +162,26 @@ fn server_changes(old: &Side<'_>, new: &Side<'_>, keeps_primary: bool) -> Vec<Ch
         }
     }
     if let Some((before, after)) = old.runtime().zip(new.runtime()) {
-        let has_new_version = changes.iter().any(|change| change.subject == Subject::Version);
-        let image = if has_new_version { None } else { RuntimePart::Image.change(before, after) };
-        let is_image_reported = has_new_version || image.is_some();
-        changes.extend(image);
-        changes.extend(RuntimePart::BESIDES_IMAGE.into_iter().filter_map(|part| part.change(before, after)));
+        let has_new_version =
+            has_known_versions && changes.iter().any(|change| change.subject == Subject::Version);
+        let is_explained = !changes.is_empty() && !old.hides_settings() && !new.hides_settings();
+        changes.extend(image_change(before, after, has_new_version));
+        changes.extend(RuntimePart::ALL.into_iter().filter_map(|part| part.change(before, after)));
         changes.extend(project_change(before, after));
-        changes.extend(other_keys_change(before.0, after.0, is_image_reported));
-        changes.extend(fixed_keys_change(before.0, after.0));
+        changes.extend(key_changes(before.0, after.0, is_explained));
         // Any other reason for a restart says more.
         if !changes.iter().any(Change::needs_restart) {
-            changes.extend(start_change(before.0, after.0));
+            let is_opaque = old.hides_settings() || new.hides_settings();
+            let hazard = is_opaque.then(|| Harm::NotAssessed.hazard());
+            changes.extend(start_change(before.0, after.0).map(|change| Change { hazard, ..change }));
         }
     }
-    if old.container().is_some() && new.container().is_some() {
-        changes.extend(names_change(old.server, new.server));
+    if old.container().zip(new.container()).is_some_and(|(old, new)| old.is_managed == new.is_managed) {
+        changes.extend(if old.namespace() == new.namespace() {
+            names_change(old.server, new.server)
+        } else {
+            Some(namespace_change(old, new))
+        });
     }
     // Below the limit, the difference shows as new or removed nodes.
     if old.copies != new.copies && old.copies.max(new.copies) > Fleet::MAX_COPIES {
@@ -140,10 +189,103 @@ fn server_changes(old: &Side<'_>, new: &Side<'_>, keeps_primary: bool) -> Vec<Ch
         changes.push(Change::new(Subject::Runtime("replicas"), ChangeClass::Changed, after, before));
     }
     servers.sort(&mut changes);
+    let is_emptied = old.has_no_volume() && new.is_alone() && changes.iter().any(Change::needs_restart);
+    if is_emptied && changes.iter().all(|change| !change.has_risk(Risk::DataLoss)) {
+        changes.push(lost_data(Harm::NoVolume));
+    }
+    // Whether it saves may be in what was not read.
+    if old.hides_settings() && old.server.kind != ConfigKind::Memcached {
+        changes.retain(|change| change.subject != Subject::Data);
+    }
     for change in &mut changes {
         change.span = Some(new.sources().resolve(change.span.unwrap_or(new.server.declaration.span)));
     }
     changes
+}
+
+/// For a namespace that only one side states. It may be the one that the pod is in already.
+fn namespace_change(old: &Side<'_>, new: &Side<'_>) -> Change {
+    let [live, wanted] = [old, new].map(|side| match side.namespace() {
+        DEFAULT_NAMESPACE => ComparedValue::Text("(default, or not stated)".to_owned()),
+        name if side.server.is_public(name) => ComparedValue::Text(name.to_owned()),
+        _ => ComparedValue::Text(HIDDEN_NAME.to_owned()),
+    });
+    Change::new(Subject::Runtime("namespace"), ChangeClass::Changed, wanted, live)
+        .risky(Harm::OtherNamespace.hazard())
+}
+
+/// Removes what only follows from a version that was assumed. Returns whether both versions are known.
+fn adapt_to_versions(
+    [old, new]: [&Side<'_>; 2],
+    release: Option<Release>,
+    changes: &mut Vec<Change>,
+) -> bool {
+    let [before, after] = [old, new].map(|side| stated_release(side.server, release));
+    // A tag such as `7` was another release when it was last pulled. `upgrade` keeps the image, and means the newest.
+    let has_other_image = old.image() != new.image();
+    let floating = if has_other_image { [old.floating_major(), new.floating_major()] } else { [None; 2] };
+    let name = |side: &Side<'_>, release: Option<Release>, major: Option<&str>| match (release, major) {
+        (Some(release), Some(major)) => format!("{} {major}", release.engine),
+        (Some(release), None) => format!("{} {}", release.engine, release.versions),
+        (None, _) => {
+            format!("{} (version not stated)", side.server.engine.unwrap_or(side.config.target.engine))
+        }
+    };
+    let [live, wanted] =
+        [name(old, before, floating[0]), name(new, after, floating[1])].map(ComparedValue::Text);
+    let is_known = before.zip(after).is_some_and(|(before, after)| {
+        let [old_major, major] = [before, after].map(|release| release.versions.first.major);
+        let is_in_catalog = substitute(before).is_none() && substitute(after).is_none();
+        is_in_catalog && (floating == [None; 2] || before.engine == after.engine && old_major != major)
+    });
+    if is_known {
+        for change in
+            changes.iter_mut().filter(|change| change.subject == Subject::Version && floating != [None; 2])
+        {
+            (change.live, change.wanted) = (live.clone(), wanted.clone());
+            let note = "a tag without a minor version is taken for its newest release".to_owned();
+            change.note = Some([note].into_iter().chain(change.note.take()).collect::<Vec<_>>().join("; "));
+        }
+        return true;
+    }
+    let has_other_target = old.config.target.release() != new.config.target.release();
+    changes.retain(|change| match &change.subject {
+        Subject::Version | Subject::Default(_) => false,
+        Subject::Module(_) => !has_other_target || old.loads_own_modules() || new.loads_own_modules(),
+        Subject::User(_) => !has_other_target || matches!(change.action, Some(Action::Commands(_))),
+        _ => true,
+    });
+    if live != wanted && !old.server.is_fork() && !new.server.is_fork() {
+        let change =
+            Change::new(Subject::Version, ChangeClass::Changed, wanted, live).action(Action::Restart);
+        changes.push(Change {
+            hazard: new.node.deployment.is_server().then(|| Harm::UnknownVersion.hazard()),
+            ..change
+        });
+    }
+    false
+}
+
+/// A setting that is not in the files may still be in what was not read.
+fn without_assumed_defaults(change: &mut Change, [old, new]: [&Side<'_>; 2]) {
+    let is_assumed = |side: &Side<'_>| match &change.subject {
+        Subject::Setting(name) => {
+            side.hides_settings() && side.config.setting(name).origin == ValueOrigin::Default
+        }
+        Subject::User(name) => side.hides_settings() && side.user_spans(name).is_empty(),
+        _ => false,
+    };
+    let assumed = [is_assumed(old), is_assumed(new)];
+    if assumed == [false; 2] {
+        return;
+    }
+    for (value, is_assumed) in [&mut change.live, &mut change.wanted].into_iter().zip(assumed) {
+        if is_assumed {
+            *value = ComparedValue::Text("(not set here)".to_owned());
+        }
+    }
+    change.access = None;
+    change.hazard = change.hazard.take().map(|_| Harm::UnknownValue.hazard());
 }
 
 /// Adapts a change to the place that sets it.
@@ -178,7 +320,8 @@ fn hide_name(change: &mut Change, sides: [&Side<'_>; 2]) {
     else {
         return;
     };
-    if !sides.iter().any(|side| side.server.has_confidential_name(name, side.sources())) {
+    let is_open = sides.iter().any(|side| side.has_open_name(name));
+    if is_open || !sides.iter().any(|side| side.server.has_confidential_name(name, side.sources())) {
         return;
     }
     HIDDEN_NAME.clone_into(name);
@@ -199,12 +342,47 @@ struct Side<'m> {
     ordinal: usize,
     copies: usize,
     fleet: &'m Fleet,
+    users: OnceCell<UserIndex>,
+}
+
+/// The users of a server, so that a comparison of thousands does not search its files for each.
+struct UserIndex {
+    spans: BTreeMap<Vec<u8>, Vec<Span>>,
+    /// Whether any of its configuration is from an env file or a Secret.
+    has_confidential_text: bool,
+}
+
+impl UserIndex {
+    /// If there are more users and confidential text, the rules of all count as confidential.
+    const MAX_SEARCHED: usize = 200;
+
+    fn new(server: &ExistingServer, sources: &Sources) -> Self {
+        let in_lines = server.lines().filter(|(_, line)| line.has_name(USER));
+        let in_lines = in_lines.filter_map(|(source, line)| {
+            line.args.first().map(|name| (source, &name.value[..], name.span.range()))
+        });
+        let in_file = server.acl_file.iter().flat_map(|(source, file)| {
+            file.users().map(|(_, user)| (*source, &user.name.value[..], user.name.span.range()))
+        });
+        let mut spans: BTreeMap<Vec<u8>, Vec<Span>> = BTreeMap::new();
+        for (source, name, range) in in_lines.chain(in_file) {
+            spans.entry(name.to_vec()).or_default().push(Sources::span(source, range));
+        }
+        let mut texts = server
+            .docs
+            .iter()
+            .map(|(source, _)| source)
+            .chain(server.acl_file.iter().map(|(source, _)| source));
+        let has_confidential_text =
+            texts.any(|source| sources.mapped_source(*source).has(Provenance::Confidential));
+        UserIndex { spans, has_confidential_text }
+    }
 }
 
 impl<'m> Side<'m> {
     fn new(fleet: &'m Fleet, node: &AnyNode<'m>) -> Self {
         let FleetMember { server, config, ordinal, copies, .. } = fleet.member(node);
-        Side { node: *node, server, config, ordinal, copies, fleet }
+        Side { node: *node, server, config, ordinal, copies, fleet, users: OnceCell::new() }
     }
 
     fn sources(&self) -> &Sources {
@@ -214,6 +392,79 @@ impl<'m> Side<'m> {
     /// Set if it is a service or a pod. An image alone does not say where it runs.
     fn container(&self) -> Option<&Runtime> {
         self.server.runtime.as_ref().filter(|runtime| runtime.is_container() && !runtime.is_image_only)
+    }
+
+    /// Whether it may have settings and users besides those that were read.
+    fn hides_settings(&self) -> bool {
+        let is_any =
+            |unknown: &Unknown| matches!(unknown.scope, UnknownScope::AnySetting | UnknownScope::AnyLine);
+        self.server.unknowns.iter().any(is_any)
+    }
+
+    /// An image alone, or an unknown chart, may run any number of times.
+    fn is_alone(&self) -> bool {
+        let has_unknown_copies =
+            self.server.runtime.as_ref().is_some_and(|runtime| !runtime.has_known_mounts());
+        self.node.deployment.is_server()
+            && self.node.deployment.is_standalone()
+            && self.copies == 1
+            && !has_unknown_copies
+    }
+
+    /// Whether it is a pod whose data directory does not outlive it.
+    fn has_no_volume(&self) -> bool {
+        let pod =
+            self.container().filter(|runtime| runtime.platform.has_pods() && runtime.has_known_mounts());
+        let dir = self.config.text(DIR).filter(|dir| dir.starts_with('/'));
+        pod.zip(dir).is_some_and(|(pod, dir)| {
+            pod.mount_containing(dir.as_ref())
+                .is_none_or(|mount| matches!(mount.storage, Storage::Ephemeral | Storage::Memory))
+        })
+    }
+
+    fn values(&self) -> Option<Arc<Values>> {
+        self.server.runtime.as_ref()?.values.clone()
+    }
+
+    fn image(&self) -> Option<&str> {
+        Some(self.server.runtime.as_ref()?.image_name.as_ref()?.as_str())
+    }
+
+    /// The `7` of a tag such as `7-alpine`.
+    fn floating_major(&self) -> Option<&str> {
+        let version = repository_and_tag(self.image()?).1.split(['-', '@']).next()?;
+        version.parse::<u8>().is_ok().then_some(version)
+    }
+
+    fn loads_own_modules(&self) -> bool {
+        self.server.lines().any(|(_, line)| line.has_name(LOADMODULE))
+    }
+
+    /// Where it is reached, and which login it asks for.
+    fn entrance(&self) -> (Vec<String>, RequiredLogin) {
+        let is_unknown =
+            |unknown: &Unknown| matches!(&unknown.scope, UnknownScope::Setting(name) if name == USER);
+        let login = if self.hides_settings() || self.server.unknowns.iter().any(is_unknown) {
+            RequiredLogin::Unknown
+        } else {
+            RequiredLogin::of(&self.node)
+        };
+        let addresses = match self.container() {
+            Some(runtime) if runtime.network.is_some_and(|network| network.value == NetworkMode::Host) => {
+                vec!["the network of its host".to_owned()]
+            }
+            Some(runtime) if !runtime.ports.is_empty() => {
+                let text = |port: &PublishedPort| {
+                    format!("port {}", port_text(port.scope, port.published, port.target))
+                };
+                runtime.ports.iter().map(text).collect()
+            }
+            Some(runtime) if !runtime.is_managed => vec!["the network of its containers".to_owned()],
+            Some(_) => Vec::new(),
+            None if self.hides_settings() || self.config.setting(PORT).is_confidential => Vec::new(),
+            None => vec![format!("port {}", self.node.node.port)],
+        };
+        (addresses, login)
     }
 
     /// Its file, and for a container its namespace and its name.
@@ -239,32 +490,40 @@ impl<'m> Side<'m> {
     }
 
     fn namespace(&self) -> &str {
-        self.server.runtime.as_ref().and_then(|runtime| runtime.namespace.as_deref()).unwrap_or("default")
+        self.server
+            .runtime
+            .as_ref()
+            .and_then(|runtime| runtime.namespace.as_deref())
+            .unwrap_or(DEFAULT_NAMESPACE)
     }
 
     /// Where a user is named in its declarations. The spans are not resolved.
-    fn user_spans(&self, name: &str) -> Vec<Span> {
-        let mut spans = Vec::new();
-        for (source, line) in self.server.lines().filter(|(_, line)| line.has_name(USER)) {
-            let own = line.args.first().filter(|first| first.value == name.as_bytes());
-            spans.extend(own.map(|own| Sources::span(source, own.span.range())));
-        }
-        if let Some((source, file)) = &self.server.acl_file {
-            let own = file.users().filter(|(_, user)| user.name.value == name.as_bytes());
-            spans.extend(own.map(|(_, user)| Sources::span(*source, user.name.span.range())));
-        }
-        spans
+    fn user_spans(&self, name: &str) -> &[Span] {
+        self.users().spans.get(name.as_bytes()).map_or(&[], Vec::as_slice)
+    }
+
+    fn users(&self) -> &UserIndex {
+        self.users.get_or_init(|| UserIndex::new(self.server, self.sources()))
+    }
+
+    /// Whether the name of a user is written in the open.
+    fn has_open_name(&self, name: &str) -> bool {
+        let is_open = |text: MappedText| text.provenance() == Provenance::Verbatim && !text.is_secret();
+        self.user_spans(name).iter().any(|span| is_open(self.sources().mapped(*span)))
     }
 
     fn has_confidential_user(&self, name: &str) -> bool {
-        self.server.has_confidential_user(name, self.sources())
+        let UserIndex { spans, has_confidential_text } = self.users();
+        *has_confidential_text
+            && (spans.len() > UserIndex::MAX_SEARCHED
+                || self.server.has_confidential_user(name, self.sources()))
     }
 
     /// Whether the command line sets it, rather than a file.
     fn is_flag(&self, subject: &Subject) -> bool {
         let spans = match subject {
             Subject::Setting(name) => Vec::from_iter(self.config.setting(name).origin.span()),
-            Subject::User(name) => self.user_spans(name),
+            Subject::User(name) => self.user_spans(name).to_vec(),
             _ => Vec::new(),
         };
         spans.iter().any(|span| match self.sources().get(span.source).syntax {
@@ -281,7 +540,7 @@ impl<'m> Side<'m> {
     fn span_of(&self, change: &Change) -> Option<Span> {
         match &change.subject {
             Subject::Version | Subject::Default(_) => self.server.release.map(|release| release.span),
-            Subject::User(name) => self.user_spans(name).pop(),
+            Subject::User(name) => self.user_spans(name).last().copied(),
             _ => change.span,
         }
     }
@@ -334,10 +593,10 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
                 .unwrap()
         };
         let (old, mut out) = (fleet(&format!("old/{file}"), text), String::new());
-        assert!(diff_existing(&old, &fleet(file, text)).is_empty());
+        assert!(diff_existing(&old, &fleet(file, text), None).is_empty());
         for (from, to) in edits {
             let new = fleet(file, &text.replace(from, to));
-            let diff = diff_existing(&old, &new);
+            let diff = diff_existing(&old, &new, None);
             assert!(!diff.is_empty(), "{from} to {to}");
             writeln!(out, "{from} => {to}").unwrap();
             let of_nodes = diff
@@ -400,18 +659,18 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
           pages/pages-1: image
           pages/pages-1: data, data-loss
         kv:1 => kv:2
-          custom/custom: other keys
+          custom/custom: image
         --appendonly yes => sh -c 'exec redis-server --appendonly yes'
           main/main: startup
           copy: =>   copy:
             environment: [TZ=UTC]
-          main/copy: startup
+          main/copy: environment.TZ
           copy: =>   spare:
           main/copy: server, removal
           main/spare: server
           copy: =>   copy:
             profiles: [debug]
-          main/copy: other keys
+          main/copy: profiles, unchecked
         ");
     }
 
@@ -428,14 +687,14 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
         let claim = "  volumeClaimTemplates: [{metadata: {name: data}, spec: {resources: {requests: {storage: 10Gi}}}}]";
         let pods = PODS.replace("  template:", &format!("  serviceName: front\n{claim}\n  template:"));
         let edits = [("10Gi", "1Gi"), ("  serviceName", "  podManagementPolicy: Parallel\n  serviceName")];
-        assert_eq!(describe_edits("pods.yaml", &pods, &edits).matches(": workload").count(), 2);
+        assert_eq!(describe_edits("pods.yaml", &pods, &edits).matches("  cache/cache: ").count(), 2);
     }
 
     #[test]
     fn an_annotation_of_a_pod_replaces_it() {
         let edits = [("metadata: {labels:", "metadata: {annotations: {restarted: now}, labels:")];
         let text = describe_edits("pods.yaml", PODS, &edits);
-        assert!(text.contains(": other keys"), "{text}");
+        assert!(text.contains(": annotations.restarted"), "{text}");
     }
 
     #[test]

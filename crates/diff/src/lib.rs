@@ -10,6 +10,8 @@
 //! |---|---|
 //! | how the two inputs are loaded; the environments of a repository | `sides/`; `repository.rs` |
 //! | which nodes of two specs are the same; which servers of two other files | `nodes.rs`; `existing.rs` |
+//! | which findings of `check` an edit adds or silences | `findings.rs` |
+//! | the container or unit around a server; the keys that no reader interprets | `runtime.rs`; `keys.rs` |
 //! | what an edit costs on a platform | `platforms.rs` |
 //! | what another version or engine changes; how `upgrade` edits the spec | `versions.rs`; `upgrade.rs` |
 //! | the reports, and the comment for a pull request | `report/` |
@@ -48,8 +50,12 @@
 mod caches;
 mod existing;
 mod files;
+mod findings;
+mod foundations;
 mod groups;
+mod keys;
 mod keyspaces;
+mod new_servers;
 mod nodes;
 pub mod output_dir;
 mod platforms;
@@ -66,7 +72,8 @@ use std::collections::BTreeSet;
 
 use cachewright_change::risks::refills_new_data_dir;
 use cachewright_change::{Action, Change, ChangeClass, Subject, config, order};
-use cachewright_diagnostic::{Diagnostics, Sources, Tag};
+use cachewright_diagnostic::Tag;
+use cachewright_model::sizing::footprint::container_memory;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{
     AnyNode, Checked, ConfigValue, Model, NoSecrets, ServerConfig, compare, is_reported,
@@ -77,6 +84,8 @@ use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{DIR, MONITOR};
 
 pub(crate) use self::existing::diff_existing;
+pub use self::findings::{FindingState, Findings};
+pub use self::new_servers::NewServers;
 
 /// A checked spec with its rendered files.
 #[derive(Clone, Copy)]
@@ -97,16 +106,9 @@ pub struct Diff<'m> {
     /// The secrets that only the new spec refers to.
     pub new_secrets: BTreeSet<&'m SecretRef>,
     /// What `check` reports about the new side.
-    pub diagnostics: Vec<UpgradeDiagnostics>,
-}
-
-/// Diagnostics that appear only with the new version, and the files that they point into.
-#[derive(Debug)]
-pub struct UpgradeDiagnostics {
-    pub diagnostics: Diagnostics,
-    pub sources: Sources,
-    /// Whether `upgrade --write` fixes them.
-    pub is_auto_fixable: bool,
+    pub diagnostics: Vec<Findings>,
+    /// Where the new nodes are reached, and with which login.
+    pub new_servers: Vec<NewServers>,
 }
 
 #[derive(Debug)]
@@ -117,6 +119,15 @@ pub struct NodeDiff<'m> {
     pub changes: Vec<Change>,
     /// What `drift` would report before the edit is applied.
     pub reported: Vec<Change>,
+    /// Whether it is known that no other server takes its clients.
+    pub is_alone: bool,
+}
+
+impl NodeDiff<'_> {
+    /// Whether its clients have no server for a while. On hosts, the steps of `apply` say that too.
+    fn has_downtime(&self) -> bool {
+        self.is_alone && self.changes.iter().any(Change::needs_restart)
+    }
 }
 
 /// Takes the old and the new node of a pair.
@@ -173,6 +184,7 @@ impl<'m> Diff<'m> {
 /// Compares two specs.
 pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
     let (old_files, new_files) = (files::by_node(old.files), files::by_node(new.files));
+    let [old_memory, new_memory] = [old.model, new.model].map(|model| container_memory(model));
     let compare_nodes = |old_node: &AnyNode<'m>, new_node: &AnyNode<'m>| {
         // Two secrets are the same if they have the same reference.
         let configs = [(old.model, old_node), (new.model, new_node)]
@@ -180,20 +192,25 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
         let servers = ServerPair::new([old_node, new_node], configs);
         let mut changes = servers.changes();
         changes.extend(nodes::rename_change(old_node, new_node));
-        changes.extend(nodes::service_change(old_node, new_node));
+        changes.extend(nodes::service_changes(old_node, new_node));
         files::add_file_changes(
             &files::for_node(&old_files, old_node),
             &files::for_node(&new_files, new_node),
             new_node.target(),
             &mut changes,
         );
-        platforms::adjust_for_container(old_node, new_node, &mut changes);
+        let limits =
+            [(&old_memory, old_node), (&new_memory, new_node)].map(|(all, node)| all.get(&node.host()));
+        platforms::adjust_for_container([old_node, new_node], limits, &mut changes);
         servers.sort(&mut changes);
-        NodeDiff { node: *new_node, changes, reported: servers.reported_changes() }
+        let is_alone = new_node.deployment.is_server() && new_node.deployment.is_standalone();
+        NodeDiff { node: *new_node, changes, reported: servers.reported_changes(), is_alone }
     };
-    let deployment_files = files::deployment_changes(&old_files, &new_files);
+    let mut deployment_files = files::deployment_changes(&old_files, &new_files);
+    deployment_files.extend(foundations::changes(old.model, new.model));
     let new_secrets = &secrets(new.model) - &secrets(old.model);
-    Diff { new_secrets, ..diff_models(old.model, new.model, deployment_files, &compare_nodes) }
+    let diff = diff_models(old.model, new.model, deployment_files, &compare_nodes);
+    Diff { new_secrets, new_servers: new_servers::of_spec(new.model, &diff.nodes), ..diff }
 }
 
 fn secrets(model: &Model) -> BTreeSet<&SecretRef> {
@@ -241,7 +258,10 @@ struct ServerPair<'a, 'm> {
 impl<'a, 'm> ServerPair<'a, 'm> {
     fn new(nodes: [&'a AnyNode<'m>; 2], configs: [ServerConfig; 2]) -> Self {
         let targets = configs.each_ref().map(|config| config.target);
-        ServerPair { nodes, targets, configs: configs.map(ServerConfig::on_last_version) }
+        let mut configs = configs.map(ServerConfig::on_last_version);
+        // The file of one server does not show it.
+        configs[1].users.is_monitored = nodes[1].deployment.is_monitored();
+        ServerPair { nodes, targets, configs }
     }
 
     /// The changes of its version, settings, modules and users.

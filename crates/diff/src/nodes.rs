@@ -100,24 +100,29 @@ pub(super) fn rename_change(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> O
 }
 
 /// Another binary or account, which only a restart puts into effect.
-pub(super) fn service_change(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Option<Change> {
-    // Another engine comes with another binary and account. The change of the version already covers that.
-    if old_node.target().engine != new_node.target().engine {
-        return None;
-    }
+pub(super) fn service_changes(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Vec<Change> {
     let (old, new) = (old_node.service(), new_node.service());
-    let (name, live, wanted) = [
-        ("program", Some(&old.binary), Some(&new.binary)),
-        ("system user", Some(&old.user), Some(&new.user)),
-        ("system group", old.group.as_ref(), new.group.as_ref()),
-    ]
-    .into_iter()
-    .find(|(_, old, new)| old != new)?;
+    // Another engine comes with another binary and account. The change of the version covers that, unless the spec names them.
+    let is_of_engine =
+        old_node.target().engine != new_node.target().engine && new_node.deployment.spec.service.is_none();
+    let parts = [
+        ("program", Some(&old.binary), Some(&new.binary), Harm::OtherCode),
+        ("system user", Some(&old.user), Some(&new.user), Harm::OtherSystemUser),
+        ("system group", old.group.as_ref(), new.group.as_ref(), Harm::OtherSystemUser),
+    ];
     let value = |text: Option<&String>| text.cloned().map_or(ComparedValue::Absent, ComparedValue::Text);
-    Some(
-        Change::new(Subject::Runtime(name), ChangeClass::Changed, value(wanted), value(live))
-            .action(Action::Restart),
-    )
+    let mut changes = Vec::new();
+    for (name, live, wanted, harm) in parts.into_iter().filter(|(_, old, new, _)| old != new && !is_of_engine)
+    {
+        let change = Change::new(Subject::Runtime(name), ChangeClass::Changed, value(wanted), value(live));
+        changes.push(change.action(Action::Restart).risky(harm.hazard()));
+    }
+    if new_node.deployment.spec.shares_data_dir() && !old_node.deployment.spec.shares_data_dir() {
+        let [live, wanted] = ["private", "shared"].map(|text| ComparedValue::Text(text.to_owned()));
+        let change = Change::new(Subject::Runtime("data directory"), ChangeClass::Changed, wanted, live);
+        changes.push(change.risky(Harm::SharedData.hazard()));
+    }
+    changes
 }
 
 /// It does not name the node, so that nodes which come or go together are reported together.
@@ -127,7 +132,8 @@ fn present() -> ComparedValue {
 
 pub(super) fn added(node: AnyNode<'_>) -> NodeDiff<'_> {
     let change = Change::new(Subject::Server, ChangeClass::Changed, present(), ComparedValue::Absent);
-    NodeDiff { node, changes: vec![change.with_span(Some(node.group_name().span))], reported: Vec::new() }
+    let changes = vec![change.with_span(Some(node.group_name().span))];
+    NodeDiff { node, changes, reported: Vec::new(), is_alone: false }
 }
 
 /// Like [`removed`], for a node of a deployment that may go on under another name.
@@ -142,5 +148,5 @@ pub(super) fn removed_for_new_name(node: AnyNode<'_>) -> NodeDiff<'_> {
 pub(super) fn removed(node: AnyNode<'_>) -> NodeDiff<'_> {
     let change = Change::new(Subject::Server, ChangeClass::Changed, ComparedValue::Absent, present());
     let change = Change { hazard: Some(removal_hazard(node.deployment)), ..change };
-    NodeDiff { node, changes: vec![change], reported: Vec::new() }
+    NodeDiff { node, changes: vec![change], reported: Vec::new(), is_alone: false }
 }

@@ -3,6 +3,7 @@
 use cachewright_change::managed::{self, Cache, OldSide, replacement};
 use cachewright_change::risks::Harm;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
+use cachewright_model::sizing::footprint::ContainerMemory;
 use cachewright_model::{AnyNode, Model, NoSecrets};
 use cachewright_platforms::{backend, image};
 use cachewright_servers::value::format_size;
@@ -80,40 +81,64 @@ fn changed(name: &'static str, old: String, new: String) -> Change {
     )
 }
 
-/// The keys of `container` that only replace a pod, with their names in a report.
-fn pod_keys<'m>(node: &AnyNode<'m>) -> [(&'static str, Option<&'m str>); 3] {
+/// The keys of `container` that only replace a pod, with their names in a report and what another value can do.
+fn pod_keys<'m>(node: &AnyNode<'m>) -> [(&'static str, Option<&'m str>, Option<Harm>); 3] {
     let container = node.container();
     [
-        ("CPU request", container.and_then(|container| Some(container.cpu.as_ref()?.as_str()))),
-        ("TLS Secret", container.and_then(|container| Some(container.tls_secret.as_ref()?.as_str()))),
-        ("exporter", container.and_then(|container| Some(container.exporter.as_ref()?.as_str()))),
+        ("CPU request", container.and_then(|container| Some(container.cpu.as_ref()?.as_str())), None),
+        (
+            "TLS Secret",
+            container.and_then(|container| Some(container.tls_secret.as_ref()?.as_str())),
+            Some(Harm::NotAssessed),
+        ),
+        (
+            "exporter",
+            container.and_then(|container| Some(container.exporter.as_ref()?.as_str())),
+            Some(Harm::OtherCode),
+        ),
     ]
 }
 
 /// A container is replaced for every change of its files, and keeps only its volume.
-pub(super) fn adjust_for_container(old: &AnyNode<'_>, new: &AnyNode<'_>, changes: &mut Vec<Change>) {
+pub(super) fn adjust_for_container(
+    [old, new]: [&AnyNode<'_>; 2],
+    memory: [Option<&ContainerMemory>; 2],
+    changes: &mut Vec<Change>,
+) {
     if !new.platform().has_containers() {
         return;
     }
-    if image(old) != image(new) && changes.iter().all(|change| change.subject != Subject::Version) {
-        changes.push(changed("image", image(old), image(new)));
+    let has_new_version = changes.iter().any(|change| change.subject == Subject::Version);
+    let mut add = |change: Change, harm: Option<Harm>| {
+        changes.push(Change { hazard: harm.map(Harm::hazard), ..change })
+    };
+    // The default image follows the version.
+    let [before, after] =
+        [old, new].map(|node| node.container().and_then(|container| container.image.as_ref()));
+    if image(old) != image(new) && (!has_new_version || before != after && after.is_some()) {
+        add(changed("image", image(old), image(new)), Some(Harm::OtherCode));
     }
     let [before, after] = [old, new].map(|node| node.deployment.published_port().map(|port| port.value));
     if before != after {
         let text = |port: Option<u16>| port.map_or_else(|| "none".to_owned(), |port| port.to_string());
-        changes.push(changed("published ports", text(before), text(after)));
+        let harm = if before.is_none() { Harm::WiderReach } else { Harm::LostPort };
+        add(changed("published ports", text(before), text(after)), Some(harm));
     }
     let [before, after] = [old, new].map(|node| Some(node.container()?.memory?.0));
     if before != after {
         let text = |limit: Option<u64>| limit.map_or_else(|| "derived".to_owned(), format_size);
-        changes.push(changed("memory limit", text(before), text(after)));
+        let [old_limit, new_limit] = memory.map(|memory| memory.map_or(u64::MAX, |memory| memory.limit));
+        add(
+            changed("memory limit", text(before), text(after)),
+            (new_limit < old_limit).then_some(Harm::LessMemory),
+        );
     }
     if new.platform().has_pods() {
         let [before, after] = [old, new].map(pod_keys);
-        for ((name, before), (_, after)) in before.into_iter().zip(after) {
+        for ((name, before, _), (_, after, harm)) in before.into_iter().zip(after) {
             if before != after {
                 let text = |value: Option<&str>| value.unwrap_or("not set").to_owned();
-                changes.push(changed(name, text(before), text(after)));
+                add(changed(name, text(before), text(after)), after.and(harm));
             }
         }
     }

@@ -3,17 +3,19 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use cachewright_compile::Compiled;
-use cachewright_compile::fix::diagnostic_key;
-use cachewright_diagnostic::{Diagnostics, Level, Tag};
+use cachewright_change::Change;
+use cachewright_diagnostic::Tag;
 use cachewright_model::spec::Date;
+use cachewright_platforms::render_all;
+use cachewright_render::RenderOptions;
+use cachewright_render::output_dir::may_be_beside_output;
 use cachewright_scan::Stack;
-use cachewright_scan::repository::{Content, EnvironmentPair, Revisions};
+use cachewright_scan::repository::{Content, EditedOutput, EnvironmentPair, Revisions};
 use cachewright_servers::catalog::Release;
 
+use super::keys;
 use super::report::{DiffReport, EnvironmentReport};
-use super::sides::{RenderedSpec, StackComparison};
-use super::{UpgradeDiagnostics, diff};
+use super::sides::{InvalidSide, SpecComparison, StackComparison};
 
 /// What has happened to the main file of an environment.
 #[derive(Debug, Clone, PartialEq, Eq, strum::IntoStaticStr)]
@@ -33,8 +35,21 @@ pub enum Obstacle {
     Invalid,
     #[error("it had errors in the base revision")]
     WasInvalid,
-    #[error("it has changed, but cachewright cannot read it; see `cachewright check`")]
+    #[error("cachewright cannot tell what this edit does to a server")]
     Unread,
+    #[error("these files are not what a spec renders; run `cachewright render --check`")]
+    EditedOutput,
+    #[error("it is no longer an output of `render`, so nothing checks its files")]
+    LostOutput,
+}
+
+impl From<InvalidSide> for Obstacle {
+    fn from(side: InvalidSide) -> Self {
+        match side {
+            InvalidSide::Old(_) => Obstacle::WasInvalid,
+            InvalidSide::New(_) => Obstacle::Invalid,
+        }
+    }
 }
 
 pub struct EnvironmentDiff {
@@ -42,27 +57,58 @@ pub struct EnvironmentDiff {
     status: Status,
     /// `None` if nothing has changed.
     sides: Result<Option<Sides>, Obstacle>,
+    /// For [`Obstacle::Unread`], the keys that differ.
+    edits: Vec<Change>,
 }
 
 enum Sides {
-    /// `findings` are new warnings, and the errors of rules. They do not stop the comparison.
-    Specs {
-        old: Box<RenderedSpec>,
-        new: Box<RenderedSpec>,
-        findings: Diagnostics,
-    },
+    Specs(Box<SpecComparison>),
     Stacks(Box<StackComparison>),
 }
 
 /// Sorted by path. `release` applies to the servers that do not state theirs.
 pub fn compare(revisions: Revisions, release: Option<Release>, today: Date) -> Vec<EnvironmentDiff> {
-    let mut all: Vec<_> =
-        revisions.environments.into_iter().map(|pair| compare_pair(pair, release, today)).collect();
-    for path in revisions.unread {
-        all.push(EnvironmentDiff { path, status: Status::Kept, sides: Err(Obstacle::Unread) });
+    let Revisions { environments, unread, outputs } = revisions;
+    let not_compared =
+        |path, obstacle, edits| EnvironmentDiff { path, status: Status::Kept, sides: Err(obstacle), edits };
+    let mut all = Vec::new();
+    for output in outputs {
+        all.extend(
+            output_obstacle(&output, &environments)
+                .map(|obstacle| not_compared(output.dir, obstacle, Vec::new())),
+        );
+    }
+    all.extend(environments.into_iter().map(|pair| compare_pair(pair, release, today)));
+    let broken: BTreeSet<PathBuf> =
+        all.iter().filter(|one| one.sides.is_err()).map(|one| one.path.clone()).collect();
+    for (path, edits) in unread.into_iter().filter(|(path, _)| !broken.contains(path)) {
+        all.push(not_compared(
+            path,
+            Obstacle::Unread,
+            edits.iter().map(|edit| Change { hazard: None, span: None, ..keys::change(edit) }).collect(),
+        ));
     }
     all.sort_by(|a, b| a.path.cmp(&b.path));
     all
+}
+
+/// The comparison of a spec only covers an output directory that has what the spec renders.
+fn output_obstacle(output: &EditedOutput, environments: &[EnvironmentPair]) -> Option<Obstacle> {
+    let Some((name, layout)) = &output.manifest else { return Some(Obstacle::LostOutput) };
+    let renders_it = |pair: &EnvironmentPair| {
+        let (EnvironmentPair::New(new) | EnvironmentPair::Kept { new, .. }) = pair else { return None };
+        let Content::Spec(compiled) = &new.content else { return None };
+        let model = compiled.checked_model().filter(|model| model.name == *name)?;
+        let files = render_all(&model, &RenderOptions { secrets: None, layout: *layout }).ok()?;
+        let is_rendered =
+            |(path, bytes): &(String, Option<Vec<u8>>)| match files.iter().find(|file| file.path == *path) {
+                Some(file) => bytes.as_deref() == Some(&*file.bytes),
+                None => bytes.is_none() || may_be_beside_output(path),
+            };
+        Some(output.files.iter().all(is_rendered))
+    };
+    let is_intact = environments.iter().any(|pair| renders_it(pair) == Some(true));
+    (!is_intact).then_some(Obstacle::EditedOutput)
 }
 
 fn compare_pair(pair: EnvironmentPair, release: Option<Release>, today: Date) -> EnvironmentDiff {
@@ -81,17 +127,13 @@ fn compare_pair(pair: EnvironmentPair, release: Option<Release>, today: Date) ->
     };
     let empty = |stack: &Stack| Stack { sources: stack.sources.clone(), ..Stack::default() };
     let stacks = |old, new| compare_stacks(old, new, release, today).map(Some);
+    let specs = |result: Result<_, InvalidSide>| Ok(Some(Sides::Specs(Box::new(result?))));
     let sides = match (old, new) {
         (Some(Content::Spec(_)), _) if has_same_files => Ok(None),
-        (Some(Content::Spec(old)), Some(Content::Spec(new))) => compare_specs(Some(*old), *new).map(Some),
-        (_, Some(Content::Spec(new))) => compare_specs(None, *new).map(Some),
-        (Some(Content::Spec(old)), _) => render_old(*old).map(|old| {
-            Some(Sides::Specs { new: Box::new(old.without_servers()), old, findings: Diagnostics::default() })
-        }),
-        // An `env_file` can still differ, because it is not among the sources.
-        (Some(Content::Files(old)), Some(Content::Files(new))) if has_same_files => {
-            Ok(compare_stacks(*old, *new, release, today).ok().filter(Sides::has_certain_changes))
-        }
+        (Some(Content::Spec(old)), Some(Content::Spec(new))) => specs(SpecComparison::new(Some(*old), *new)),
+        (_, Some(Content::Spec(new))) => specs(SpecComparison::new(None, *new)),
+        (Some(Content::Spec(old)), _) => specs(SpecComparison::deleted(*old)),
+        // Even with the same files, an `env_file` can differ, because it is not among the sources.
         (Some(Content::Files(old)), Some(Content::Files(new))) => stacks(*old, *new),
         (None, Some(Content::Files(new))) => stacks(empty(&new), *new),
         (Some(Content::Files(old)), None) => {
@@ -100,60 +142,30 @@ fn compare_pair(pair: EnvironmentPair, release: Option<Release>, today: Date) ->
         }
         (None, None) => Ok(None),
     };
-    EnvironmentDiff { path, status, sides }
-}
-
-fn render_old(compiled: Compiled) -> Result<Box<RenderedSpec>, Obstacle> {
-    RenderedSpec::ignoring_rules(compiled).map(Box::new).map_err(|_| Obstacle::WasInvalid)
-}
-
-fn compare_specs(old: Option<Compiled>, new: Compiled) -> Result<Sides, Obstacle> {
-    let known: BTreeSet<_> = old.iter().flat_map(|old| old.diagnostics.iter()).map(diagnostic_key).collect();
-    let mut findings = new.diagnostics.clone();
-    findings.retain_mut(|finding| {
-        finding.level == Level::Error
-            || finding.level == Level::Warning && !known.contains(&diagnostic_key(finding))
-    });
-    let new = RenderedSpec::new(new).map_err(|_| Obstacle::Invalid)?;
-    let old = match old {
-        Some(old) => render_old(old)?,
-        None => Box::new(new.without_servers()),
-    };
-    Ok(Sides::Specs { old, new: Box::new(new), findings })
+    EnvironmentDiff { path, status, sides, edits: Vec::new() }
 }
 
 fn compare_stacks(old: Stack, new: Stack, release: Option<Release>, today: Date) -> Result<Sides, Obstacle> {
-    // The servers of a file that does not parse would look removed, or new.
-    for (stack, obstacle) in [(&new, Obstacle::Invalid), (&old, Obstacle::WasInvalid)] {
-        if stack.diagnostics.iter().any(|finding| finding.rule.has_tag(Tag::Unparsed)) {
-            return Err(obstacle);
-        }
+    // The servers of a file that parses on only one side would look removed, or new.
+    let [before, after] = [&old, &new].map(|stack| {
+        let unparsed = stack.diagnostics.iter().filter(|finding| finding.rule.has_tag(Tag::Unparsed));
+        unparsed
+            .filter_map(|finding| Some(stack.sources.locate(finding.span()?).file.to_owned()))
+            .collect::<BTreeSet<_>>()
+    });
+    if before != after {
+        return Err(if after.is_subset(&before) { Obstacle::WasInvalid } else { Obstacle::Invalid });
     }
-    let comparison = StackComparison::new(old, new, release, today).map_err(|_| Obstacle::Unread)?;
+    let mut comparison = StackComparison::new(old, new, release, today);
+    comparison.drop_old_gaps();
     Ok(Sides::Stacks(Box::new(comparison)))
 }
 
 impl Sides {
-    fn has_certain_changes(&self) -> bool {
-        let diff = self.report().diff;
-        !diff.nodes.is_empty() || diff.deployments.iter().any(|(_, change)| change.class.is_compared())
-    }
-
     fn report(&self) -> DiffReport<'_> {
         match self {
             Sides::Stacks(comparison) => comparison.report(),
-            Sides::Specs { old, new, findings } => {
-                let mut diff = diff(old.as_diff_side(), new.as_diff_side());
-                if !findings.is_empty() {
-                    let (diagnostics, sources) = (findings.clone(), new.sources.clone());
-                    diff.diagnostics.push(UpgradeDiagnostics {
-                        diagnostics,
-                        sources,
-                        is_auto_fixable: false,
-                    });
-                }
-                new.report(old, diff)
-            }
+            Sides::Specs(comparison) => comparison.report(),
         }
     }
 }
@@ -165,6 +177,7 @@ impl EnvironmentDiff {
             status: self.status.clone(),
             changes: None,
             obstacle: None,
+            edits: &self.edits,
         };
         match &self.sides {
             Ok(sides) => {

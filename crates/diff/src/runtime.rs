@@ -1,24 +1,23 @@
 //! Compares the containers or units of two existing servers.
 
-use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use cachewright_change::risks::Harm;
 use cachewright_change::wording::HIDDEN_NAME;
-use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
-use cachewright_diagnostic::{MappedText, Sources, Span};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Subject};
+use cachewright_diagnostic::{MappedText, Provenance, Sources, Span, Spanned};
+use cachewright_model::KeyEdit;
 use cachewright_model::runtime::{
     Mount, NetworkMode, PortScope, ProjectName, PublishedPort, Runtime, Storage,
 };
 use cachewright_scan::ExistingServer;
+use cachewright_servers::value::format_size;
 
-/// An edit of these mostly shows as a change of settings.
-const START_KEYS: [&str; 2] = [Runtime::COMMAND, Runtime::ENVIRONMENT];
+use crate::keys;
 
 #[derive(Clone, Copy, strum::IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
 pub(super) enum RuntimePart {
-    Image,
     #[strum(serialize = "memory limit")]
     MemoryLimit,
     #[strum(serialize = "open files limit")]
@@ -40,7 +39,7 @@ type Side<'a> = (&'a Runtime, &'a Sources);
 /// One entry of a part. It is only for comparing, because it may be confidential.
 #[derive(PartialEq)]
 enum RuntimeValue<'a> {
-    /// An image as it is written, or the name of a Secret or of one of its keys.
+    /// Of a Secret or of one of its keys.
     Name(&'a str),
     Limit(u64),
     Port {
@@ -77,8 +76,7 @@ impl<'a> Entry<'a> {
 }
 
 impl RuntimePart {
-    /// A new version comes with another image, and says more.
-    pub(super) const BESIDES_IMAGE: [Self; 9] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::MemoryLimit,
         Self::OpenFilesLimit,
         Self::Ports,
@@ -90,17 +88,14 @@ impl RuntimePart {
         Self::Secrets,
     ];
 
-    /// Compares values, but shows what was written, so that no variable's value is printed.
     pub(super) fn change(self, old: Side<'_>, new: Side<'_>) -> Option<Change> {
-        let (old_entries, new_entries) = (self.entries(old), self.entries(new));
-        if has_all(&old_entries, &new_entries) && has_all(&new_entries, &old_entries) {
+        let is_known = |runtime: &Runtime| runtime.has_known_mounts() || matches!(self, Self::MemoryLimit);
+        let (old_entries, new_entries) = (self.entries(old.0), self.entries(new.0));
+        let is_same = has_all(&old_entries, &new_entries) && has_all(&new_entries, &old_entries);
+        if is_same || is_known(old.0) != is_known(new.0) {
             return None;
         }
-        let (before, after) = match (written(&old_entries, old.1), written(&new_entries, new.1)) {
-            // The place of a Service's port does not have both of its numbers.
-            (before, after) if before == after && matches!(self, Self::Ports) => {
-                (port_numbers(old.0), port_numbers(new.0))
-            }
+        let (before, after) = match (shown(&old_entries, old), shown(&new_entries, new)) {
             (before, after) if before == after => (ComparedValue::Unknown, ComparedValue::Unknown),
             different => different,
         };
@@ -113,29 +108,55 @@ impl RuntimePart {
         } else {
             change.action(Action::Restart)
         };
-        let harm = match self {
-            Self::Volumes => Some(Harm::OtherVolume),
-            Self::Secrets => Some(Harm::OtherSecret),
-            Self::Ports | Self::Network if reach(new.0) > reach(old.0) => Some(Harm::WiderReach),
-            Self::Ports if loses_port(old.0, new.0) => Some(Harm::LostPort),
-            Self::Network if reach(new.0) < reach(old.0) => Some(Harm::LostPort),
-            _ => None,
-        };
-        Some(Change { hazard: harm.map(Harm::hazard), ..change })
+        Some(Change {
+            hazard: self.harms(old.0, new.0).into_iter().map(Harm::hazard).reduce(Hazard::and),
+            ..change
+        })
     }
 
-    fn entries(self, (runtime, sources): Side<'_>) -> Vec<Entry<'_>> {
+    fn harms(self, old: &Runtime, new: &Runtime) -> Vec<Harm> {
+        let is_lowered = |limit: fn(&Runtime) -> Option<Spanned<u64>>| {
+            limit(new).is_some_and(|new| limit(old).is_none_or(|old| new.value < old.value))
+        };
+        let mounts = |runtime| self.entries(runtime);
+        let harms: &[(Harm, bool)] = match self {
+            Self::MemoryLimit => &[(Harm::LessMemory, is_lowered(|runtime| runtime.memory_limit))],
+            // The default depends on the host.
+            Self::OpenFilesLimit => &[(
+                Harm::FewerFiles,
+                old.open_files_limit.is_some() && is_lowered(|runtime| runtime.open_files_limit),
+            )],
+            Self::Ports
+                if old.ports.iter().chain(&new.ports).any(|port| port.scope == PortScope::Unknown) =>
+            {
+                &[(Harm::UnknownValue, true)]
+            }
+            Self::Ports => {
+                &[(Harm::WiderReach, gains_port(old, new)), (Harm::LostPort, loses_port(old, new))]
+            }
+            Self::Network => &[
+                (Harm::WiderReach, reach(new) > reach(old)),
+                (Harm::LostPort, reach(new) < reach(old)),
+                (Harm::NotAssessed, reach(new) == reach(old)),
+            ],
+            // One more volume beside those that it has is for other files.
+            Self::Volumes if !mounts(old).is_empty() && has_all(&mounts(new), &mounts(old)) => {
+                &[(Harm::OtherMount, true)]
+            }
+            Self::Volumes => &[(Harm::OtherVolume, true)],
+            Self::OtherMounts | Self::Tmpfs => &[(Harm::OtherMount, true)],
+            Self::ReadOnlyRoot => &[(Harm::WritableRoot, new.read_only_root.is_none())],
+            Self::Secrets => &[(Harm::OtherSecret, true)],
+        };
+        harms.iter().filter(|(_, applies)| *applies).map(|(harm, _)| *harm).collect()
+    }
+
+    fn entries(self, runtime: &Runtime) -> Vec<Entry<'_>> {
         use RuntimeValue::{Enabled, Limit, Name, Network, Port};
 
         let mounts = |storage| runtime.mounts.iter().filter(move |mount| mount.storage == storage);
         let is_for_data = |mount: &&Mount| !mount.is_single_file && !mount.is_read_only;
         match self {
-            Self::Image if runtime.is_managed => Vec::new(),
-            Self::Image => runtime
-                .image
-                .iter()
-                .map(|image| Entry::new(Name(sources.slice(image.span)), image.span))
-                .collect(),
             Self::MemoryLimit => {
                 runtime.memory_limit.iter().map(|limit| Entry::new(Limit(limit.value), limit.span)).collect()
             }
@@ -173,6 +194,55 @@ impl RuntimePart {
 
 fn has_all<'a>(entries: &[Entry<'a>], others: &[Entry<'a>]) -> bool {
     others.iter().all(|other| entries.iter().any(|entry| entry.value == other.value))
+}
+
+/// What a pod has is often made by a chart, and not written anywhere. Elsewhere, the text says it best, and does not give
+/// away the value of a variable.
+fn shown(entries: &[Entry<'_>], (runtime, sources): Side<'_>) -> ComparedValue {
+    let is_public = |span: &Span| !sources.slice(*span).contains('$') && !sources.mapped(*span).is_secret();
+    if entries.is_empty()
+        || !runtime.platform.has_pods()
+        || !entries.iter().flat_map(|entry| &entry.spans).all(is_public)
+    {
+        return written(entries, sources);
+    }
+    let texts: Vec<String> = entries.iter().map(|entry| entry.value.in_pod()).collect();
+    ComparedValue::Text(texts.join(", "))
+}
+
+impl RuntimeValue<'_> {
+    /// In the words of Kubernetes.
+    fn in_pod(&self) -> String {
+        match self {
+            RuntimeValue::Name(name) => (*name).to_owned(),
+            RuntimeValue::Limit(bytes) => {
+                format_size(*bytes).replace("gb", "Gi").replace("mb", "Mi").replace("kb", "Ki")
+            }
+            RuntimeValue::Port { scope, published, target, .. } => port_text(*scope, *published, *target),
+            RuntimeValue::Network(NetworkMode::Host) => "host".to_owned(),
+            RuntimeValue::Network(_) | RuntimeValue::Enabled => "set".to_owned(),
+            RuntimeValue::Mount { source, path } => {
+                let source: PathBuf = source.iter().collect();
+                format!("{} at {}", source.display(), path.display())
+            }
+        }
+    }
+}
+
+/// Such as `6380:6379 (load balancer)`.
+pub(super) fn port_text(scope: PortScope, published: Option<u16>, target: u16) -> String {
+    let scope = match scope {
+        PortScope::Unknown => "unknown reach",
+        PortScope::Cluster => "in the cluster",
+        PortScope::Loopback => "loopback",
+        PortScope::Restricted => "one network",
+        PortScope::AllInterfaces => "all interfaces",
+        PortScope::LoadBalancer => "load balancer",
+    };
+    match published.filter(|published| *published != target) {
+        Some(published) => format!("{published}:{target} ({scope})"),
+        None => format!("{target} ({scope})"),
+    }
 }
 
 fn written(entries: &[Entry<'_>], sources: &Sources) -> ComparedValue {
@@ -224,51 +294,91 @@ fn loses_port(old: &Runtime, new: &Runtime) -> bool {
     !old.ports.iter().all(is_kept)
 }
 
-/// An edit of anything else in a container or unit, such as its user. Its values may be secret, so only the keys are
-/// named. That covers images that we do not know, and tags from variables, unless `is_image_reported`.
-pub(super) fn other_keys_change(old: &Runtime, new: &Runtime, is_image_reported: bool) -> Option<Change> {
-    let mut keys: BTreeSet<&str> =
-        old.other_keys.keys().chain(new.other_keys.keys()).map(String::as_str).collect();
-    keys.retain(|key| {
-        !START_KEYS.contains(key) && !Runtime::FIXED_KEYS.contains(key) && has_changed(old, new, key)
-    });
-    if is_image_reported {
-        keys.remove("image");
-    }
-    if keys.is_empty() {
-        return None;
-    }
-    let leaves_network = keys.contains("networks") && old.other_keys.contains_key("networks");
-    let span = keys.iter().find_map(|key| new.other_keys.get(*key)).map(|hash| hash.span);
-    let names = ComparedValue::Text(Vec::from_iter(keys).join(", "));
-    let change =
-        Change::new(Subject::Runtime("other keys"), ChangeClass::Changed, names, ComparedValue::Unknown);
-    let change = change.action(Action::Restart).with_span(span);
-    Some(Change { hazard: leaves_network.then(|| Harm::LeftNetwork.hazard()), ..change })
+/// Whether a port is published to more clients. Another number for the same clients does not count.
+fn gains_port(old: &Runtime, new: &Runtime) -> bool {
+    let is_old = |new: &PublishedPort| {
+        let is_as_wide = |old: &&PublishedPort| old.scope >= new.scope && old.is_udp == new.is_udp;
+        old.ports
+            .iter()
+            .filter(is_as_wide)
+            .any(|old| old.target == new.target || old.published == new.published)
+    };
+    // Pods reach each other without a Service.
+    let is_moved = old.ports.len() == new.ports.len() && reach(new) <= reach(old) && old.ports.len() == 1;
+    !is_moved && new.ports.iter().any(|port| port.scope != PortScope::Cluster && !is_old(port))
 }
 
-/// An edit that an existing workload refuses, such as another size of its volumes.
-pub(super) fn fixed_keys_change(old: &Runtime, new: &Runtime) -> Option<Change> {
-    let keys: Vec<&str> = Runtime::FIXED_KEYS.into_iter().filter(|key| has_changed(old, new, key)).collect();
-    if keys.is_empty() {
+/// Another image. `has_new_version` is whether a change of the version is reported, which says more than another tag.
+pub(super) fn image_change(old: Side<'_>, new: Side<'_>, has_new_version: bool) -> Option<Change> {
+    // For an unknown chart, it is a guess from the values, which are compared themselves.
+    let (before, after) = old.0.image_name.as_ref().zip(new.0.image_name.as_ref())?;
+    if old.0.is_managed || new.0.is_managed || before.as_str() == after.as_str() {
         return None;
     }
-    let span = keys.iter().find_map(|key| new.other_keys.get(*key)).map(|hash| hash.span);
-    let names = ComparedValue::Text(keys.join(", "));
-    let change =
-        Change::new(Subject::Runtime("workload"), ChangeClass::Changed, names, ComparedValue::Unknown);
-    let note = "an existing workload refuses this, so it must be created again; its volumes stay as they are";
-    Some(change.action(Action::Manual("by hand".to_owned())).note(note).with_span(span))
+    let [(old_repository, old_tag), (repository, tag)] =
+        [before, after].map(|image| repository_and_tag(image));
+    if has_new_version && old_repository == repository {
+        return None;
+    }
+    let shown = |image: &MappedText, sources: &Sources| {
+        let is_public = !image.has(Provenance::Confidential) && !image.is_secret();
+        ComparedValue::Text(if is_public { image.as_str().to_owned() } else { sources.quote(image.span()) })
+    };
+    let (live, wanted) = match (shown(before, old.1), shown(after, new.1)) {
+        (live, wanted) if live == wanted => (ComparedValue::Unknown, ComparedValue::Unknown),
+        different => different,
+    };
+    let change = Change::new(Subject::Runtime("image"), ChangeClass::Changed, wanted, live);
+    let hazard = ((old_repository, old_tag) != (repository, tag)).then(|| Harm::OtherCode.hazard());
+    Some(Change { hazard, ..change.action(Action::Restart).with_span(Some(after.span())) })
 }
 
-fn has_changed(old: &Runtime, new: &Runtime, key: &str) -> bool {
-    old.other_keys.get(key).map(|hash| hash.value) != new.other_keys.get(key).map(|hash| hash.value)
+/// The second part has the tag and the digest.
+pub(super) fn repository_and_tag(image: &str) -> (&str, &str) {
+    let image = image.trim_start_matches("docker.io/").trim_start_matches("library/");
+    let name_start = image.rfind('/').unwrap_or(0);
+    let end = image[name_start..].find([':', '@']).map_or(image.len(), |end| name_start + end);
+    (&image[..end], image.get(end + 1..).unwrap_or("latest"))
+}
+
+/// The edits of anything else in a container or unit. `is_explained` is whether its command and its variables are known to
+/// have no other effect than the changes of settings that are reported.
+pub(super) fn key_changes(old: &Runtime, new: &Runtime, is_explained: bool) -> Vec<Change> {
+    // What an unknown chart or an operator adds is not among its keys.
+    if old.is_managed != new.is_managed {
+        return Vec::new();
+    }
+    // Without the key, it is on the default network.
+    let leaves_default =
+        old.other_keys.find("networks").is_none() && !new.other_keys.contains("networks.default");
+    let mut changes = Vec::new();
+    for edit in old.other_keys.edits(&new.other_keys) {
+        let change = keys::change(&edit).action(Action::Restart);
+        let is_code = change.hazard == Some(Harm::OtherCode.hazard());
+        changes.push(match edit.top_key() {
+            // See `start_change`.
+            _ if [Runtime::COMMAND, Runtime::ENVIRONMENT].contains(&edit.path.as_str()) => continue,
+            Runtime::ENVIRONMENT if is_explained && !is_code => continue,
+            key if Runtime::FIXED_KEYS.contains(&key) => {
+                let note = "an existing workload refuses this, so it must be created again; its volumes stay as they are";
+                Change { hazard: None, ..change.action(Action::Manual("by hand".to_owned())).note(note) }
+            }
+            // The values show these. A chart may have defaults for them.
+            "resources" if new.values.is_some() => continue,
+            "networks" if edit.new.is_none() || leaves_default => change.risky(Harm::LeftNetwork.hazard()),
+            _ => change,
+        });
+    }
+    changes
 }
 
 /// An edit of how the server is started. It needs a new container or process even if all settings stay the same.
 pub(super) fn start_change(old: &Runtime, new: &Runtime) -> Option<Change> {
-    let mut parts: Vec<&str> = START_KEYS.into_iter().filter(|key| has_changed(old, new, key)).collect();
-    let span = parts.iter().find_map(|key| new.other_keys.get(*key)).map(|hash| hash.span);
+    let mut edits = old.other_keys.edits(&new.other_keys);
+    edits.retain(|edit| [Runtime::COMMAND, Runtime::ENVIRONMENT].contains(&edit.top_key()));
+    let span = edits.iter().find_map(|edit| Some(edit.new.as_ref()?.span));
+    let mut parts: Vec<&str> = edits.iter().map(KeyEdit::top_key).collect();
+    parts.dedup();
     let has_mounts_of = |one: &Runtime, other: &Runtime| {
         let is_same = |a: &Mount, b: &Mount| {
             (&a.path, a.storage, a.is_read_only) == (&b.path, b.storage, b.is_read_only)
@@ -292,15 +402,6 @@ pub(super) fn start_change(old: &Runtime, new: &Runtime) -> Option<Change> {
     let change =
         Change::new(Subject::Runtime("startup"), ChangeClass::Changed, parts, ComparedValue::Unknown);
     Some(change.action(Action::Restart).with_span(span))
-}
-
-/// Each as `PUBLISHED:TARGET`.
-fn port_numbers(runtime: &Runtime) -> ComparedValue {
-    let numbers = |port: &PublishedPort| match port.published {
-        Some(published) => format!("{published}:{}", port.target),
-        None => port.target.to_string(),
-    };
-    ComparedValue::Text(runtime.ports.iter().map(numbers).collect::<Vec<_>>().join(", "))
 }
 
 /// A Compose project with another name has other volumes. Two versions of a file are often in different directories, so

@@ -31,6 +31,8 @@ pub(super) struct DiffSummary {
     pub replaced: usize,
     /// Other deployments on managed services that change, and volumes.
     pub changed_deployments: usize,
+    /// Edits of values, facts and templates, whose effect on the servers is not known.
+    pub other_edits: usize,
     /// Slots of clusters that move to another shard.
     pub moved_slots: usize,
     /// Keyspaces that are new, changed or removed.
@@ -80,6 +82,11 @@ impl DiffSummary {
             };
             if has(|subject| *subject == Subject::Replacement) {
                 summary.replaced += 1;
+            } else if changes
+                .iter()
+                .any(|(_, change)| matches!(change.subject, Subject::Key(_) | Subject::Fact(_)))
+            {
+                summary.other_edits += changes.len();
             } else if has(|subject| {
                 matches!(
                     subject,
@@ -97,7 +104,8 @@ impl DiffSummary {
         let of_nodes = diff.nodes.iter().flat_map(|node| &node.changes);
         let changes = of_nodes.chain(diff.deployments.iter().map(|(_, change)| change));
         let of_steps = steps.iter().flat_map(|step| &step.risks).map(|warning| warning.risk);
-        summary.worst_risk = Risk::worst(changes.filter_map(Change::risk).chain(of_steps));
+        let downtime = diff.nodes.iter().any(NodeDiff::has_downtime).then_some(Risk::Downtime);
+        summary.worst_risk = Risk::worst(changes.filter_map(Change::risk).chain(of_steps).chain(downtime));
         summary
     }
 }

@@ -14,7 +14,7 @@ use cachewright_model::{Deployment, Topology};
 use cachewright_servers::catalog::{Engine, VersionRange, supported_minors};
 use toml_edit::{DocumentMut, Item, Table, value};
 
-use crate::UpgradeDiagnostics;
+use crate::{FindingState, Findings};
 
 /// Why an upgrade cannot be previewed or written.
 #[derive(Debug, thiserror::Error)]
@@ -216,7 +216,7 @@ fn move_unsets(id: SourceId, source: &Source, keys: &[&str], from: Engine, to: E
 }
 
 /// The diagnostics that appear only after an upgrade, including those that it fixes.
-pub(crate) fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<UpgradeDiagnostics> {
+pub(crate) fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<Findings> {
     let known: BTreeSet<_> = old.iter().map(diagnostic_key).collect();
     let remaining = new.compiled.iter().map(|spec| (&spec.diagnostics, &spec.sources, false));
     let fixed = new.fixed.iter().map(|spec| (&spec.diagnostics, &spec.sources, true));
@@ -228,13 +228,13 @@ pub(crate) fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<Upgrad
             fix: None,
             ..diagnostic.clone()
         });
-        UpgradeDiagnostics {
-            diagnostics: diagnostics.collect(),
-            sources: sources.clone(),
-            is_auto_fixable: is_fixed,
-        }
+        Findings::new(
+            diagnostics.collect(),
+            sources,
+            if is_fixed { FindingState::Fixed } else { FindingState::Reported },
+        )
     });
-    batches.filter(|batch| !batch.diagnostics.is_empty()).collect()
+    batches.flatten().collect()
 }
 
 pub(crate) fn is_known_version(engine: Engine, versions: VersionRange) -> bool {

@@ -133,6 +133,17 @@ impl ConfinedReader {
         Ok([ConfinedReader { revision: Some(Arc::new(tree)), ..old }, new])
     }
 
+    /// The files that differ between the revision of this reader and the working tree, as its listing names them.
+    pub fn changed_files(&self) -> Result<Vec<PathBuf>, FileError> {
+        let Some(tree) = &self.revision else { return Ok(Vec::new()) };
+        Ok(tree
+            .changed_files()?
+            .iter()
+            .flat_map(|path| path.strip_prefix(&self.base_dir))
+            .map(Path::to_owned)
+            .collect())
+    }
+
     /// The repositories of the inputs, or their directories.
     pub fn roots(&self) -> &[PathBuf] {
         &self.roots

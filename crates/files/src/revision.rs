@@ -25,6 +25,7 @@ pub(super) fn split_revision(input: &Path) -> Option<(&str, &Path)> {
 pub(super) struct GitTree {
     /// The top of the working tree.
     pub(super) root: PathBuf,
+    revision: String,
     /// By absolute path.
     blobs: BTreeMap<PathBuf, Blob>,
     objects: Mutex<ObjectReader>,
@@ -54,7 +55,8 @@ impl GitTree {
             }
         };
         let blobs = listing.split(|byte| *byte == 0).filter_map(|entry| {
-            let (columns, path) = str::from_utf8(entry).ok()?.split_once('\t')?;
+            let (columns, path) = entry.split_at(entry.iter().position(|byte| *byte == b'\t')?);
+            let (columns, path) = (str::from_utf8(columns).ok()?, OsStr::from_bytes(&path[1..]));
             if columns.starts_with(SUBMODULE_MODE) {
                 return None;
             }
@@ -63,27 +65,45 @@ impl GitTree {
         });
         Ok(GitTree {
             root: root.to_owned(),
+            revision: revision.to_owned(),
             blobs: blobs.collect(),
             objects: Mutex::new(ObjectReader::start(root)?),
         })
     }
 
-    /// The absolute paths of the regular files.
+    /// The absolute paths of the files and symlinks.
     pub(super) fn files(&self) -> Vec<PathBuf> {
-        self.blobs.iter().filter(|(_, blob)| !blob.is_symlink).map(|(path, _)| path.clone()).collect()
+        self.blobs.keys().cloned().collect()
     }
 
     /// The same for the working tree: the files that `git add --all` would commit.
     pub(super) fn working_files(&self) -> Result<Vec<PathBuf>, FileError> {
-        let listing = git(&self.root, &["ls-files", "--cached", "--others", "--exclude-standard", "-z"])?;
-        let paths =
-            listing.split(|byte| *byte == 0).flat_map(str::from_utf8).map(|path| self.root.join(path));
-        let mut files: Vec<_> =
-            paths.filter(|path| path.symlink_metadata().is_ok_and(|file| file.is_file())).collect();
+        let mut files =
+            git_paths(&self.root, &["ls-files", "--cached", "--others", "--exclude-standard", "-z"])?;
+        files.retain(|path| path.symlink_metadata().is_ok_and(|file| file.is_file() || file.is_symlink()));
         // A file with a merge conflict is listed three times.
         files.sort();
         files.dedup();
         Ok(files)
+    }
+
+    /// The absolute paths of the files that are new, removed or different in the working tree.
+    pub(super) fn changed_files(&self) -> Result<Vec<PathBuf>, FileError> {
+        if self.blobs.is_empty() {
+            return self.working_files();
+        }
+        let diff = [
+            "diff",
+            "--name-only",
+            "--no-renames",
+            "--ignore-submodules",
+            "-z",
+            "--end-of-options",
+            &self.revision,
+            "--",
+        ];
+        let untracked = ["ls-files", "--others", "--exclude-standard", "-z"];
+        Ok([git_paths(&self.root, &diff)?, git_paths(&self.root, &untracked)?].concat())
     }
 
     pub(super) fn read(&self, path: &Path) -> Result<Vec<u8>, FileError> {
@@ -142,6 +162,18 @@ impl Drop for ObjectReader {
     }
 }
 
+/// The absolute paths of the files that are committed although a `.gitignore` names them. Empty outside a repository.
+pub(super) fn tracked_but_ignored(dir: &Path) -> Vec<PathBuf> {
+    let args = ["ls-files", "--cached", "--ignored", "--exclude-per-directory=.gitignore", "-z"];
+    repository_root(dir).and_then(|root| git_paths(root, &args).ok()).unwrap_or_default()
+}
+
+fn git_paths(root: &Path, args: &[&str]) -> Result<Vec<PathBuf>, FileError> {
+    let listing = git(root, args)?;
+    let names = listing.split(|byte| *byte == 0).filter(|name| !name.is_empty());
+    Ok(names.map(|name| root.join(OsStr::from_bytes(name))).collect())
+}
+
 fn has_no_commit(root: &Path) -> bool {
     git(root, &["rev-list", "--all", "--max-count=1"]).is_ok_and(|commits| commits.is_empty())
 }
@@ -178,7 +210,8 @@ fn not_in_revision() -> FileError {
 /// branches and configuration.
 fn git(root: &Path, args: &[&str]) -> Result<Vec<u8>, FileError> {
     let start = Instant::now();
-    let output = Command::new("git").args(args).current_dir(root).output();
+    let output =
+        Command::new("git").args(["-c", "core.fsmonitor=false"]).args(args).current_dir(root).output();
     tracing::debug!(elapsed = ?start.elapsed(), "git {}", args.join(" "));
     let output = output.map_err(|error| FileError::Git(format!("cannot run git: {error}")))?;
     if output.status.success() {

@@ -13,6 +13,7 @@ use ignore::overrides::{Override, OverrideBuilder};
 use ignore::{DirEntry, WalkBuilder, WalkState};
 
 use super::gitignore::IgnoreFiles;
+use super::revision::tracked_but_ignored;
 use super::{ConfinedReader, FileError, MAX_FILE_BYTES, O_NONBLOCK};
 
 /// Other people's code, retired manifests, and the input of unit tests, which never runs and is often wrong on purpose.
@@ -56,8 +57,8 @@ impl Excludes {
 pub(crate) type WalkEntry<T> = (PathBuf, Result<T, FileError>);
 
 impl ConfinedReader {
-    /// Classifies the regular files below `dir` whose path passes `is_candidate`, unless git ignores them. Symlinks are
-    /// not followed, and large files are cut off. The result is sorted by path.
+    /// Classifies the files below `dir` whose path passes `is_candidate`, unless git ignores them and does not track them.
+    /// Large files are cut off. The result is sorted by path.
     pub fn walk<T: Send>(
         &self,
         dir: &Path,
@@ -65,22 +66,35 @@ impl ConfinedReader {
         is_candidate: fn(&Path) -> bool,
         classify: fn(&Path, &str) -> Option<T>,
     ) -> Result<Vec<WalkEntry<T>>, FileError> {
+        let is_wanted = |path: &Path| is_candidate(path) && !excludes.contains(path);
+        let read = |path: PathBuf| {
+            // A symlink only counts if it gives its name to a file that the search would not find by its own.
+            let real_path = self.resolve(&path).ok()?;
+            let is_link = real_path != self.resolve(path.parent()?).ok()?.join(path.file_name()?);
+            if is_link && is_candidate(&real_path) {
+                return None;
+            }
+            match self.read_bytes(&path) {
+                Ok(bytes) => classify_bytes(&path, &bytes, classify).map(|class| (path, Ok(class))),
+                Err(error) => (!is_link && !error.is_not_found()).then_some((path, Err(error))),
+            }
+        };
         if let Some(listing) = &self.listing {
             let dir = normalize(dir);
-            let files = listing.iter().filter(|path| {
-                path.starts_with(&dir)
-                    && is_candidate(path)
-                    && !path.iter().any(is_skipped_dir)
-                    && !excludes.contains(path)
-            });
-            let entries = files.filter_map(|path| {
-                let class = self.read_bytes(path).map(|bytes| classify_bytes(path, &bytes, classify));
-                Some((path.clone(), class.transpose()?))
-            });
-            return Ok(entries.collect());
+            let files = listing
+                .iter()
+                .filter(|path| path.starts_with(&dir) && is_wanted(path) && !path.iter().any(is_skipped_dir));
+            return Ok(files.cloned().filter_map(read).collect());
         }
         let real_dir = self.resolve(dir)?;
         let ignore_files = IgnoreFiles::above(&real_dir)?;
+        let tracked = tracked_but_ignored(&real_dir);
+        let tracked = tracked.iter().flat_map(|path| path.strip_prefix(&real_dir));
+        let tracked: Vec<PathBuf> = tracked
+            .filter(|relative| !relative.iter().any(is_skipped_dir) && !excludes.contains(relative))
+            .map(|relative| dir.join(relative))
+            .collect();
+        let (link_sender, links) = mpsc::channel();
         let (sender, entries) = mpsc::channel();
         let (error_sender, errors) = mpsc::channel();
         let (excludes, root) = (excludes.clone(), dir.to_owned());
@@ -94,6 +108,10 @@ impl ConfinedReader {
             let real_path = real_dir.join(relative);
             if ignore_files.is_ignored(&real_path, is_dir) {
                 return false;
+            }
+            if entry.path_is_symlink() {
+                // The receiver outlives the walk.
+                let _ = link_sender.send(path.to_owned());
             }
             !is_dir
                 || ignore_files
@@ -114,9 +132,12 @@ impl ConfinedReader {
             })
         });
         let errors = errors.try_iter().map(|(path, error)| (path, Err(error)));
-        let mut entries: Vec<_> = entries.try_iter().chain(errors).collect();
+        let others =
+            tracked.into_iter().chain(links.try_iter()).filter(|path| is_wanted(path)).filter_map(read);
+        let mut entries: Vec<_> = entries.try_iter().chain(errors).chain(others).collect();
         // The threads finish in any order.
         entries.sort_unstable_by(|a, b| a.0.as_os_str().cmp(b.0.as_os_str()));
+        entries.dedup_by(|a, b| a.0 == b.0);
         Ok(entries)
     }
 }

@@ -190,7 +190,7 @@ pub(super) fn notes(instances: &[ImportedInstance<'_>], draft: &SpecDraft, sourc
             continue;
         }
         for (key, advice) in POD_KEYS {
-            if let Some(found) = runtime.other_keys.get(key) {
+            if let Some(found) = runtime.other_keys.find(key) {
                 add(found.span, &format!("the spec leaves out `{key}`: {advice}"));
             }
         }

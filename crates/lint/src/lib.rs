@@ -58,9 +58,8 @@ use cachewright_diagnostic::{Audience, Diagnostic, Diagnostics, Fact, Facts, Own
 use cachewright_model::Model;
 use cachewright_model::parallel::map_chunks;
 
-pub use self::access::is_harmless;
 pub use self::gaps::{Gap, gaps};
-pub use self::lints::{apply_lints, lint_level};
+pub use self::lints::{apply_lints, lint_level, lowered_by_lints};
 pub use self::rules::{check_running_release, refusing_peers};
 
 /// A rule with the function that checks it.

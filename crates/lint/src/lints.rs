@@ -44,6 +44,20 @@ pub fn lint_level(model: &Model, today: Date, rule: &'static Rule, owner: Owner<
     }
 }
 
+/// The warnings and errors that [`apply_lints`] removes, or lowers to a level that a review does not show.
+pub fn lowered_by_lints(model: &Model, today: Date, diagnostics: &Diagnostics) -> Diagnostics {
+    let is_lowered = |diagnostic: &&Diagnostic| {
+        let owner = diagnostic.owner.as_ref().map(Owner::as_deref);
+        let is_quiet = match configured_level(model, today, diagnostic.rule, owner) {
+            None => false,
+            Some(ConfiguredLevel::Allow { .. }) => true,
+            Some(ConfiguredLevel::Report(level)) => level > Level::Warning,
+        };
+        is_quiet && diagnostic.level <= Level::Warning && diagnostic.rule.enabled != Enabled::OptIn
+    };
+    diagnostics.iter().filter(is_lowered).cloned().collect()
+}
+
 /// Sets the level of a diagnostic. Returns false if it is silenced, and adds the responsible entry to `silenced`.
 fn apply_level(
     model: &Model,

@@ -1,14 +1,13 @@
 //! Helpers for rules about memcached: the effective options of its servers.
 
 use cachewright_diagnostic::Span;
+use cachewright_model::access::{Reachability, address_reachability};
 use cachewright_model::{Deployment, HostId, Model, Node, Setting};
 use cachewright_servers::catalog::memcached::{OptionFacts, option};
 use cachewright_servers::names::{
     AUTH_FILE, ENABLE_SASL, ENABLE_SSL, LISTEN, PORT, SSL_VERIFY_MODE, UNIX_SOCKET,
 };
 use cachewright_servers::value::NO_TLS_PREFIX;
-
-use super::access::{Reachability, address_reachability};
 
 /// A server of a memcached deployment.
 #[derive(Debug, Clone, Copy)]

@@ -4,6 +4,9 @@ use std::fmt;
 use std::path::PathBuf;
 
 use cachewright_diagnostic::{Span, Spanned};
+use cachewright_model::access::{
+    Authentication, Reachability, authentication, is_non_empty, node_reachability,
+};
 use cachewright_model::runtime::{Mount, PortScope, PublishedPort, Runtime};
 use cachewright_model::{EffectiveConfig, Model, ReadConfig};
 use cachewright_servers::names::{
@@ -11,9 +14,7 @@ use cachewright_servers::names::{
 };
 use cachewright_servers::value::Value;
 
-use super::access::{
-    Authentication, Reachability, authentication, has_invalid_auth_settings, is_non_empty, node_reachability,
-};
+use super::access::has_invalid_auth_settings;
 use super::memcached::MemcachedServer;
 
 /// The one server of a model that has a runtime. It is displayed as its name in backticks.

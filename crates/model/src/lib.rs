@@ -87,6 +87,7 @@
 //! | which server an address means; which servers connect to which | `peers/endpoint.rs` and `resolver.rs`; `peers/link/` |
 //! | a module: its commands and types; its file in an image; its line | `schemas/modules.toml`; `images.toml`; `lower/modules.rs` |
 
+pub mod access;
 mod any_node;
 mod artifacts;
 mod checked;
@@ -94,6 +95,7 @@ mod checksum;
 mod effective_config;
 mod explain;
 pub mod failover;
+mod fingerprint;
 mod keyspace;
 mod knowledge;
 mod library;
@@ -124,6 +126,7 @@ pub use self::checked::Checked;
 pub use self::checksum::sha256_hex;
 pub use self::effective_config::EffectiveConfig;
 pub use self::explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, SettingSource};
+pub use self::fingerprint::{Fingerprint, Fingerprints, KeyEdit};
 pub use self::keyspace::{Application, Grant, Keyspace, Tag, identifier, url_variable};
 pub use self::knowledge::Knowledge;
 pub use self::library::{Library, LibraryData};

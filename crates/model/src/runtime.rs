@@ -1,13 +1,14 @@
 //! The container or unit around an existing server. The readers of `cachewright-scan` fill it in, and rules compare
 //! it with the server's settings.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use cachewright_diagnostic::{MappedText, Span, Spanned};
 use cachewright_servers::catalog::image::{Image, Retirement};
 
+use crate::Fingerprints;
 use crate::spec::Platform;
 
 /// Of a server, a sentinel and memcached.
@@ -23,6 +24,8 @@ pub struct Runtime {
     pub is_image_only: bool,
     /// `None` for a custom image or a unit.
     pub image: Option<Spanned<&'static Image>>,
+    /// The reference of any image, with its tag.
+    pub image_name: Option<MappedText>,
     pub retired_image: Option<Spanned<&'static Retirement>>,
     /// The variable that takes options, if the image's own script starts the server.
     pub flags_variable: Option<&'static str>,
@@ -101,8 +104,18 @@ pub struct Runtime {
     pub declares_default_user: bool,
     /// Set if one of its volumes is named after its Compose project.
     pub project: Option<ProjectName>,
-    /// A hash of the value of each key that no other field covers, such as `user`. Only comparable within one run.
-    pub other_keys: BTreeMap<String, Spanned<u64>>,
+    /// The keys that no other field covers, such as `user`.
+    pub other_keys: Fingerprints,
+    /// Set if a chart or an operator creates it.
+    pub values: Option<Arc<Values>>,
+}
+
+/// What a chart or an operator gets. All of its servers share this.
+#[derive(Debug, Clone, Default)]
+pub struct Values {
+    /// Those that cachewright follows. An edit of them mostly shows as a change of the servers.
+    pub read: Fingerprints,
+    pub unread: Fingerprints,
 }
 
 /// What a Compose project is named after.
@@ -117,8 +130,10 @@ pub struct ProjectName {
 impl Runtime {
     /// In [`Runtime::other_keys`], the whole command line. Most of it is also in the server's settings.
     pub const COMMAND: &'static str = "command";
-    /// Like [`Runtime::COMMAND`], for the variables.
+    /// Like [`Runtime::COMMAND`], for the variables from env files and Secrets. The others are below this key.
     pub const ENVIRONMENT: &'static str = "environment";
+    /// In [`Runtime::other_keys`], the command line without the server and its options.
+    pub const PROGRAM: &'static str = "program";
     /// In [`Runtime::other_keys`], the keys of a workload that cannot change once it exists.
     pub const FIXED_KEYS: [&'static str; 4] =
         ["podManagementPolicy", "selector", "serviceName", "volumeClaimTemplates"];

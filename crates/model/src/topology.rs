@@ -40,6 +40,8 @@ pub struct Model {
     /// Only the keyspaces without errors.
     pub keyspaces: Vec<Keyspace>,
     pub templates: CustomTemplates,
+    /// What its facts files say, for `diff` to show. The catalog of each deployment has them typed.
+    pub learned_facts: BTreeMap<String, String>,
     /// Whether to render files for Prometheus and Grafana.
     pub monitoring: bool,
     /// The settings for `.mcp.json`; `None` if it is not rendered.
@@ -63,6 +65,7 @@ impl Model {
             deployments: Vec::new(),
             keyspaces: Vec::new(),
             templates: CustomTemplates::default(),
+            learned_facts: BTreeMap::new(),
             monitoring: false,
             mcp: None,
             lints: NameMap::default(),
@@ -306,6 +309,10 @@ impl Deployment {
     /// Whether its nodes are Redis or Valkey servers.
     pub fn is_server(&self) -> bool {
         self.kind == NodeKind::Server
+    }
+
+    pub fn is_monitored(&self) -> bool {
+        matches!(self.topology, Topology::Sentinel { .. })
     }
 
     pub fn is_sentinel(&self) -> bool {

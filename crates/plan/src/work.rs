@@ -394,7 +394,7 @@ fn phase(change: &Change) -> Phase {
     });
     match &change.subject {
         _ if opens_server(change) => Phase::Grant,
-        Subject::User(_) if change.hazard.is_none() && !only_loses => Phase::Grant,
+        Subject::User(_) if !change.has_risk(Risk::Lockout) && !only_loses => Phase::Grant,
         Subject::User(_) => Phase::Revoke,
         Subject::Setting(name) if name == REQUIREPASS || name == PROTECTED_MODE => Phase::Revoke,
         _ => Phase::Configure,
@@ -478,8 +478,8 @@ fn is_default_login(subject: &Subject) -> bool {
 
 /// Whether the default user needs no password afterwards, or protected mode is turned off.
 fn opens_server(change: &Change) -> bool {
-    let exposes = change.hazard.as_ref().is_some_and(|hazard| hazard.risks.contains(&Risk::Exposure));
-    is_default_login(&change.subject) && exposes || protected_mode(change) == Some(false)
+    let opens = change.access.as_ref().map_or(change.has_risk(Risk::Exposure), |access| access.opens);
+    is_default_login(&change.subject) && opens || protected_mode(change) == Some(false)
 }
 
 /// Whether the default user stays enabled, and needs a password from now on.

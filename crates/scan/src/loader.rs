@@ -1,6 +1,6 @@
 //! What every reader gets, and what it returns.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Diagnostics, MappedText, Provenance, Sources, Span, Syntax};
@@ -28,6 +28,10 @@ pub struct Stack {
     pub inactive_services: Vec<Span>,
     /// The servers that could not be read, because they are down, busy or out of reach.
     pub unreachable: Vec<Address>,
+    /// The files and directories that its servers see, and the scripts that they run. A path can have `*` in it.
+    pub used_paths: BTreeSet<PathBuf>,
+    /// The files that were read in full as the configuration of a server.
+    pub config_files: BTreeSet<PathBuf>,
 }
 
 impl Stack {
@@ -96,6 +100,11 @@ pub struct Loader<'a> {
     pub(super) client_changes: ClientChanges,
     /// Whether an env file, a password file or a Secret was read.
     pub(super) has_confidential_input: bool,
+    /// See [`Stack::used_paths`].
+    pub(super) used_paths: BTreeSet<PathBuf>,
+    /// The scripts that were loaded, until it is known whether they start a server.
+    pub(super) scripts: Vec<PathBuf>,
+    config_files: BTreeSet<PathBuf>,
     loaded: BTreeMap<PathBuf, MappedText>,
 }
 
@@ -109,6 +118,9 @@ impl<'a> Loader<'a> {
             script_work: 0,
             client_changes: ClientChanges::default(),
             has_confidential_input: false,
+            used_paths: BTreeSet::new(),
+            scripts: Vec::new(),
+            config_files: BTreeSet::new(),
             loaded: BTreeMap::new(),
         }
     }
@@ -152,10 +164,16 @@ impl<'a> Loader<'a> {
             self.has_confidential_input = true;
             return Ok(InputFile { path, text });
         }
-        match self.loaded.get(&path) {
-            Some(text) => Ok(InputFile { text: text.clone(), path }),
-            None => Ok(self.add(&path, &self.files.read_as(&path, kind)?)),
+        let file = match self.loaded.get(&path) {
+            Some(text) => InputFile { text: text.clone(), path: path.clone() },
+            None => self.add(&path, &self.files.read_as(&path, kind)?),
+        };
+        match kind {
+            FileKind::ServerConfig => _ = self.config_files.insert(path),
+            FileKind::Script => self.scripts.push(path),
+            FileKind::Manifest | FileKind::Values | FileKind::Confidential => {}
         }
+        Ok(file)
     }
 
     pub(crate) fn has_caches(&self) -> bool {
@@ -169,6 +187,8 @@ impl<'a> Loader<'a> {
             servers,
             caches: self.caches,
             diagnostics: self.diagnostics,
+            used_paths: self.used_paths,
+            config_files: self.config_files,
             ..Stack::default()
         }
     }

@@ -4,7 +4,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 # The pods only connect to those of their own namespace. It needs its own Secret.
 namespace: staging
-resources: [../out]
+resources: [../out, network-policy.yaml]
 patches:
   - target: { kind: StatefulSet }
     patch: |

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::output::messages::list_nodes;
 use cachewright_diagnostic::quoted_list;
-use cachewright_lint::is_harmless;
+use cachewright_model::access::is_harmless;
 use cachewright_model::users::{Account, DEFAULT_USER, UsersOrigin};
 use cachewright_model::{ReadConfig, ServerConfig, is_loopback};
 use cachewright_servers::catalog::Version;

@@ -1,11 +1,16 @@
 //! What can go wrong with a change: each risk with its text. Other code says which one applies. Only the risks that
 //! come from the steps themselves, such as a restart without a replica, are in `plan/`.
 
+mod keys;
 mod settings;
 
-use cachewright_model::{AnyNode, Deployment, NodeKind, Property};
+use std::collections::BTreeSet;
+
+use cachewright_model::access::Power;
+use cachewright_model::{AnyNode, Deployment, NodeKind, Property, PropertyDifference, PropertyValue};
 use cachewright_servers::catalog::Release;
 
+pub use self::keys::key_hazard;
 pub use self::settings::{DATA_SETTINGS, setting_hazard};
 use super::types::{Hazard, Risk};
 
@@ -17,6 +22,10 @@ pub const ONLY_SERVER_RESTARTS: &str = "no other server takes its clients while 
 const NEW_ADDRESS: &str =
     "clients and servers that use the current address can no longer connect; see who is connected";
 const NO_PASSWORD: &str = "anyone who reaches the port then gets in without a password; check who can";
+const OTHER_CODE: &str =
+    "other code then runs with the server's data and passwords; make sure that you trust it";
+const OTHER_SYSTEM_USER: &str =
+    "the server then has other rights on its host; check them, and that it can still write its files";
 
 /// The risks of turning TLS off, wherever the switch for it is.
 const NO_TLS_RISKS: &[Risk] = &[Risk::Exposure, Risk::Lockout];
@@ -26,6 +35,13 @@ const NO_TLS: &str =
 /// A hazard whose text is always the same.
 #[derive(Debug, Clone, Copy)]
 pub enum Harm {
+    // What cachewright cannot judge.
+    NotAssessed,
+    UnknownValue,
+    UnknownVersion,
+    OtherNamespace,
+    OtherFacts,
+    OtherTemplate,
     // Servers and their data.
     Replacement,
     PossibleRename,
@@ -34,16 +50,28 @@ pub enum Harm {
     PossiblyLostShard,
     LostModule,
     EmptyServer,
+    NoVolume,
     EmptyPrimary,
     EmptyMemcached,
     Unmonitored,
+    OtherQuorum,
+    OtherPrimary,
     // Users.
+    MorePermissions,
+    NewPassword,
     NoPassword,
     FirstPassword,
     LostPassword,
     LostPermissions,
     LostUser,
     // The container or unit around a server.
+    OtherCode,
+    OtherSystemUser,
+    SharedData,
+    OtherMount,
+    WritableRoot,
+    LessMemory,
+    FewerFiles,
     OtherVolume,
     OtherProject,
     OtherSecret,
@@ -74,12 +102,21 @@ impl Harm {
             | Self::PossiblyLostShard
             | Self::LostModule
             | Self::EmptyServer
+            | Self::NoVolume
             | Self::EmptyPrimary
             | Self::EmptyMemcached
             | Self::OtherVolume
             | Self::OtherProject => Some(Risk::DataLoss),
+            Self::NotAssessed
+            | Self::UnknownValue
+            | Self::UnknownVersion
+            | Self::OtherNamespace
+            | Self::OtherFacts
+            | Self::OtherTemplate => Some(Risk::Unchecked),
             Self::NoPassword | Self::WiderReach => Some(Risk::Exposure),
+            Self::LessMemory => Some(Risk::Downtime),
             Self::Unmonitored
+            | Self::FewerFiles
             | Self::FirstPassword
             | Self::LostPassword
             | Self::LostPermissions
@@ -87,7 +124,16 @@ impl Harm {
             | Self::OtherSecret
             | Self::LostPort
             | Self::LostName => Some(Risk::Lockout),
-            Self::LeftNetwork
+            Self::OtherQuorum
+            | Self::OtherPrimary
+            | Self::MorePermissions
+            | Self::NewPassword
+            | Self::OtherCode
+            | Self::OtherSystemUser
+            | Self::SharedData
+            | Self::OtherMount
+            | Self::WritableRoot
+            | Self::LeftNetwork
             | Self::MovedKeys
             | Self::OtherFormat
             | Self::MovedCache
@@ -99,6 +145,41 @@ impl Harm {
 
     fn warning(self) -> &'static str {
         match self {
+            Self::NotAssessed => "not assessed: cachewright does not know what this can do",
+            Self::UnknownValue => "not assessed: its old or new value could not be read",
+            Self::UnknownVersion => {
+                "not assessed: a version is not stated or not known; make sure that the new server can load the old data"
+            }
+            Self::OtherNamespace => {
+                "not assessed: if it runs in another namespace now, the new server starts empty, under another name"
+            }
+            Self::OtherFacts => {
+                "not assessed: this comparison believes the new facts; learn them again from a server"
+            }
+            Self::OtherTemplate => {
+                "not assessed: a template can put anything into the rendered files; read them"
+            }
+            Self::OtherQuorum => {
+                "a higher quorum can prevent a failover, and a lower one can start one too soon; count the sentinels"
+            }
+            Self::OtherPrimary => {
+                "the sentinel logs in at this address, and sends clients there; make sure that it is the primary"
+            }
+            Self::MorePermissions => "its clients can do more than before; make sure that they need to",
+            Self::NewPassword => "whoever has the new password can log in; check where it comes from",
+            Self::OtherCode => OTHER_CODE,
+            Self::OtherSystemUser => OTHER_SYSTEM_USER,
+            Self::SharedData => "the group of the server can then read its data files; check who is in it",
+            Self::OtherMount => "the server then sees other files; check what they are",
+            Self::WritableRoot => {
+                "an attacked server can then change its own programs; make sure that you mean it"
+            }
+            Self::LessMemory => {
+                "a server that needs more is killed; compare `used_memory_rss` in INFO memory, and leave room for a fork"
+            }
+            Self::FewerFiles => {
+                "the server then accepts fewer clients; compare `connected_clients` in INFO clients"
+            }
             Self::Replacement => {
                 "the new servers start without data, at another address; create them under another name, copy the data, \
                  and move the clients"
@@ -123,6 +204,7 @@ impl Harm {
                  commands fail; make sure that nothing uses it"
             }
             Self::EmptyServer => "this server saves nothing, so it comes back empty",
+            Self::NoVolume => "its files are not on a persistent volume, so its new pod starts empty",
             Self::EmptyPrimary => {
                 "this server saves nothing. A primary comes back empty, and its replicas copy that: fail over first"
             }
@@ -173,9 +255,14 @@ impl Harm {
 }
 
 /// Why a property of a managed cache must not be changed without a check, apart from the settings that it stands for.
-pub(super) fn property_hazard(property: Property, old: &Deployment, new: &Deployment) -> Option<Hazard> {
+pub(super) fn property_hazard(
+    difference: &PropertyDifference<'_>,
+    old: &Deployment,
+    new: &Deployment,
+) -> Option<Hazard> {
     let (from, to) = (old.managed.as_ref()?, new.managed.as_ref()?);
-    let (risks, warning): (&[Risk], _) = match property {
+    let is_lowered = to.replicas < from.replicas || difference.new.value == PropertyValue::Switch(false);
+    let (risks, warning): (&[Risk], _) = match difference.property {
         Property::Version => (&[Risk::Irreversible], "an upgrade cannot be undone"),
         Property::Size | Property::Shards if new.total_memory() < old.total_memory() => (
             &[Risk::Eviction],
@@ -189,7 +276,25 @@ pub(super) fn property_hazard(property: Property, old: &Deployment, new: &Deploy
             (&[Risk::DataLoss], "older snapshots are deleted")
         }
         Property::Replicas if to.replicas == 0 => (&[Risk::Removal], "no other node has the data then"),
-        _ => return None,
+        Property::Failover | Property::MultiAz | Property::Replicas if is_lowered => (
+            &[],
+            "it survives fewer failures then; make sure that the application can do without it for longer",
+        ),
+        Property::Port => (&[Risk::Lockout], NEW_ADDRESS),
+        Property::EncryptionAtRest | Property::Plan | Property::Subscription | Property::Database => {
+            return Some(Harm::NotAssessed.hazard());
+        }
+        // The harmless direction of those above, and what has its risks as settings or users.
+        Property::Size
+        | Property::Shards
+        | Property::Snapshots
+        | Property::Replicas
+        | Property::Failover
+        | Property::MultiAz
+        | Property::NodeType
+        | Property::Persistence
+        | Property::Password
+        | Property::Users => return None,
     };
     Some(Hazard::new(risks.iter().copied(), warning))
 }
@@ -251,6 +356,15 @@ pub fn mixed_cluster(old_name: &str, new_name: &str) -> Hazard {
          file. Set up a new cluster beside this one, and copy the keys with a migration tool"
     );
     Hazard::new([Risk::Downtime], warning)
+}
+
+/// A login that leads to more than before.
+pub(super) fn new_powers(powers: &BTreeSet<Power>) -> Hazard {
+    let powers: Vec<String> = powers.iter().map(ToString::to_string).collect();
+    Hazard::new(
+        [Risk::Exposure],
+        format!("its login can then {}; make sure that it needs to", powers.join(", ")),
+    )
 }
 
 /// A new version that reads a user's rules in another way. `losses` is such as `loses &*`.

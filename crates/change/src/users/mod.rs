@@ -3,7 +3,10 @@
 mod commands;
 mod wording;
 
+use std::collections::BTreeSet;
+
 use cachewright_diagnostic::pluralize;
+use cachewright_model::access::{Power, powers};
 use cachewright_model::spec::UserPassword;
 use cachewright_model::users::{
     AccessDifference, Account, AclDialect, DEFAULT_USER, UserDifference, Users, UsersOrigin, compare_users,
@@ -16,7 +19,7 @@ pub(crate) use self::wording::describe_edit;
 use self::wording::{describe_live, display_rules, prevention};
 use super::secrets::missing_secret_reason;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, ServerCommand, Subject};
-use crate::risks::{Harm, reinterpreted_rules};
+use crate::risks::{Harm, new_powers, reinterpreted_rules};
 
 /// The note for a server without a password.
 pub(super) const ANONYMOUS_ACCESS_NOTE: &str = "anyone who reaches the port can use the server";
@@ -29,19 +32,21 @@ pub(super) fn changes(
     new: &Users,
     requirepass_differs: bool,
 ) -> Vec<Change> {
+    let gains = Gains::new(old, new);
     let mut changes = Vec::new();
     for difference in differences {
         let subject = difference.name().map_or(Subject::AllUsers, |name| Subject::User(name.to_owned()));
         let skips_passwords = requirepass_differs && difference.name() == Some(DEFAULT_USER);
         match difference {
-            UserDifference::Added { name, new } => changes.push(added(name, new)),
+            UserDifference::Added { name, new } => changes.push(added(name, new, &gains)),
             UserDifference::Removed { name, old } => {
                 let span = if let UsersOrigin::Declared(span) = new.origin { span } else { None };
                 changes.push(removed(name, old).with_span(span));
             }
             UserDifference::Changed { name, old: before, new: after, access } => {
                 let is_running = old.origin == UsersOrigin::Reported;
-                let user = ChangedUser { name, old: before, new: after, access: &access, is_running };
+                let user =
+                    ChangedUser { name, old: before, new: after, access: &access, gains: &gains, is_running };
                 changes.extend(user.changes(skips_passwords));
             }
             UserDifference::UnknownPassword { .. } if skips_passwords => {}
@@ -84,11 +89,49 @@ pub(super) fn default_login_hazard(differences: &[UserDifference<'_>]) -> Option
     })
 }
 
-fn added(name: &str, new: &Account) -> Change {
+/// Judges what a login leads to after a change.
+struct Gains {
+    /// What needed no login before. No user gains anything by getting that.
+    of_anyone: BTreeSet<Power>,
+    is_monitored: bool,
+    /// A spec is reviewed before it is applied, so a running server only gets the warnings that need `--accept`.
+    is_edit: bool,
+}
+
+impl Gains {
+    fn new(old: &Users, new: &Users) -> Self {
+        let open = old.iter().filter_map(|(_, account)| account.ok()).filter(|account| account.is_open());
+        Gains {
+            of_anyone: open.flat_map(|account| powers(&account.permissions, new.is_monitored)).collect(),
+            is_monitored: new.is_monitored,
+            is_edit: old.origin != UsersOrigin::Reported,
+        }
+    }
+
+    /// For a user that is new or enabled, or has more permissions.
+    fn hazard(&self, old: Option<&Account>, new: &Account) -> Option<Hazard> {
+        if !new.can_log_in() {
+            return None;
+        }
+        if new.is_open() {
+            return Some(Harm::NoPassword.hazard());
+        }
+        let mut gained = &powers(&new.permissions, self.is_monitored) - &self.of_anyone;
+        if let Some(old) = old.filter(|old| old.can_log_in()) {
+            gained = &gained - &powers(&old.permissions, self.is_monitored);
+        }
+        if gained.is_empty() {
+            return self.is_edit.then(|| Harm::MorePermissions.hazard());
+        }
+        Some(new_powers(&gained))
+    }
+}
+
+fn added(name: &str, new: &Account, gains: &Gains) -> Change {
     let subject = Subject::User(name.to_owned());
     let change = Change::new(subject, ChangeClass::Changed, display_rules(new), ComparedValue::Absent);
     let change = change.action(Action::Commands(commands::create(name, new))).with_span(new.span);
-    if new.is_open() { change.risky(Harm::NoPassword.hazard()) } else { change }
+    Change { hazard: gains.hazard(None, new), ..change }
 }
 
 fn removed(name: &str, old: &Account) -> Change {
@@ -120,6 +163,7 @@ struct ChangedUser<'a> {
     old: &'a Account,
     new: &'a Account,
     access: &'a AccessDifference,
+    gains: &'a Gains,
     /// Whether `old` is what a server has now. Changes then get a note on what is wrong with it.
     is_running: bool,
 }
@@ -152,17 +196,15 @@ impl ChangedUser<'_> {
     /// One command replaces all rules, so that the user is never without permissions.
     fn permission_changes(&self, mut shown: AccessDifference) -> Vec<Change> {
         let commands = commands::update(self.name, self.old, self.new, self.access);
-        let hazard = if self.new.is_open() && !self.old.is_open() {
-            Some(Harm::NoPassword.hazard())
-        } else if self.locks_out() {
-            Some(Harm::LostPermissions.hazard().for_user(self.name))
-        } else {
-            None
-        };
+        let opens = self.access.opens;
+        let gains_access = opens || !self.old.can_log_in() || !self.access.gained.is_empty();
+        let gain = if gains_access { self.gains.hazard(Some(self.old), self.new) } else { None };
+        let loss = self.locks_out().then(|| Harm::LostPermissions.hazard().for_user(self.name));
+        let hazard = loss.into_iter().chain(gain).reduce(Hazard::and);
         let mut notes = describe_live(&shown);
         // New passwords need not wait for a risky change. But with `nopass`, adding one would make everyone need it.
         let mut passwords = None;
-        if hazard.is_some() && !self.old.permissions.nopass {
+        if (opens || self.locks_out()) && !self.old.permissions.nopass {
             passwords = self.added_passwords(&shown);
             shown.added_passwords.clear();
         }
@@ -206,6 +248,12 @@ impl ChangedUser<'_> {
         let access = AccessDifference { added_passwords: added.clone(), ..AccessDifference::default() };
         let commands = commands::add_passwords(self.name, added);
         let change = self.change(ComparedValue::Secret, live, access).action(Action::Commands(commands));
+        let hazard = if self.old.can_log_in() {
+            self.gains.is_edit.then(|| Harm::NewPassword.hazard())
+        } else {
+            self.gains.hazard(Some(self.old), self.new)
+        };
+        let change = Change { hazard, ..change };
         let count = pluralize(added.len(), "password");
         Some(self.note_if_running(change, format!("{count} in the spec {} not accepted", verb(added.len()))))
     }

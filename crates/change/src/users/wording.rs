@@ -62,7 +62,13 @@ pub(super) fn prevention(lost: &[AclRule]) -> Option<String> {
     if lost.is_empty() || lost.iter().any(|rule| matches!(rule, AclRule::Selector(_))) {
         return None;
     }
-    Some(format!("to prevent this, add `{}` to its rules", join_rules(lost)))
+    // With all channels, a user can send sentinels to another primary. Sentinels may be added later.
+    let rules = join_rules(lost.iter().filter(|rule| **rule != AclRule::AllChannels));
+    let mut parts = Vec::from_iter((!rules.is_empty()).then(|| format!("`{rules}`")));
+    if lost.contains(&AclRule::AllChannels) {
+        parts.push("the channels that it uses, such as `&orders:*`,".to_owned());
+    }
+    Some(format!("to prevent this, add {} to its rules", parts.join(" and ")))
 }
 
 /// Takes each flag with its text for true and for false.

@@ -23,6 +23,7 @@ const ENGINES: [Engine; 2] = [Engine::Redis, Engine::Valkey];
 pub enum FileChange {
     Missing,
     Obsolete,
+    Foreign,
     Mode {
         old: u32,
         new: u32,
@@ -73,6 +74,9 @@ pub fn file_changes<'c>(
     }
     for path in comparison.obsolete.iter().chain(&comparison.obsolete_but_edited) {
         by_change.entry(FileChange::Obsolete).or_default().push(path);
+    }
+    for path in &comparison.foreign {
+        by_change.entry(FileChange::Foreign).or_default().push(path);
     }
     let mut changes: Vec<_> = by_change.into_iter().chain(by_edits.into_values()).collect();
     changes.sort_by(|a, b| a.1.cmp(&b.1));

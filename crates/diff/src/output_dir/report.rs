@@ -45,6 +45,9 @@ pub fn pending_changes(
     let _ = match changes.iter().map(|(_, paths)| paths.len()).sum::<usize>() {
         0 if comparison.manifest_changed => writeln!(out, "{dir}/{MANIFEST} is out of date: render again"),
         0 => writeln!(out, "{dir} is up to date"),
+        files if files == comparison.foreign.len() => {
+            writeln!(out, "{dir} has {} that `render` did not write", pluralize(files, "file"))
+        }
         files => writeln!(out, "{dir} is out of date, {}: render again", pluralize(files, "file")),
     };
     out
@@ -55,6 +58,9 @@ fn describe(path: &Path, change: &FileChange, color: bool) -> String {
         FileChange::Missing => "missing",
         FileChange::Obsolete => {
             "no longer in the spec; `render` will delete it unless it was changed by hand"
+        }
+        FileChange::Foreign => {
+            "`render` did not write it, and will not delete it: move it out of this directory"
         }
         FileChange::Mode { old, new } => &format!("mode {old:04o} instead of {new:04o}"),
         FileChange::Secret => "differs; not shown, because it may contain secrets",

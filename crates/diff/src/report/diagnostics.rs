@@ -59,7 +59,7 @@ fn suite(report: &DiffReport<'_>, name: &str, section: DeploymentSection<'_>) ->
         all_nodes.extend(nodes);
     }
     let mut suite = Suite { nodes: all_nodes, ..Suite::new(name, diagnostics, report.sources) };
-    suite.messages.splice(0..0, section.messages.into_iter().map(|upgrade| upgrade.message));
+    suite.messages.splice(0..0, section.messages.into_iter().map(|finding| finding.message));
     suite
 }
 

@@ -6,7 +6,7 @@ use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::terminal::{BOLD, GREEN, RED, TerminalText};
 
-use super::{ChangeGroup, DiffReport, EnvironmentReport, overview, sections, summary};
+use super::{ChangeGroup, DiffReport, EnvironmentReport, entrance, overview, sections, summary};
 
 pub(super) fn render(report: &DiffReport<'_>, options: HumanOptions) -> String {
     let mut page = details(report, "", options);
@@ -24,8 +24,17 @@ pub(super) fn render_all(environments: &[EnvironmentReport<'_>], options: HumanO
             page.text +=
                 &details(report, &format!("{}: ", escape_controls_inline(&environment.name)), options).text;
         }
+        if !environment.edits.is_empty() {
+            page.paragraph("", &escape_controls_inline(&environment.name), BOLD);
+            write_blocks(
+                &mut page,
+                &[Block { nodes: None, rows: environment.edits.iter().map(Row::new).collect() }],
+            );
+            page.blank_line();
+        }
     }
-    for [name, summary] in overview(environments) {
+    let (shown, rest) = overview(environments);
+    for [name, summary] in shown.into_iter().map(|one| [one.name.clone(), one.summary()]).chain(rest) {
         page.line(&format!(
             "{}: {}",
             page.paint(BOLD, &escape_controls_inline(&name)),
@@ -40,12 +49,15 @@ fn details(report: &DiffReport<'_>, prefix: &str, options: HumanOptions) -> Term
     let mut page = TerminalText::new(options);
     for (name, section) in sections(report) {
         page.paragraph("", &format!("{prefix}{name}"), BOLD);
-        for upgrade in &section.messages {
-            let text = format!("{}[{}]: {}", upgrade.label(), upgrade.message.rule.name, upgrade.text());
+        for finding in &section.messages {
+            let text = format!("{}[{}]: {}", finding.label(), finding.message.rule.name, finding.text());
             write_warning(&mut page, "    ", &text);
         }
         let blocks: Vec<Block<'_>> = section.groups.iter().map(block).collect();
         write_blocks(&mut page, &blocks);
+        for servers in report.diff.new_servers.iter().filter(|servers| servers.deployment == name) {
+            page.paragraph("    new: ", &escape_controls_inline(&entrance(servers)), Style::new());
+        }
         page.blank_line();
     }
     if !report.diff.new_secrets.is_empty() {

@@ -5,7 +5,7 @@ use cachewright_change::report::json::DifferenceJson;
 use cachewright_diagnostic::output::json;
 use serde::Serialize;
 
-use super::{DiffReport, EnvironmentReport, UpgradeMessage, upgrade_messages};
+use super::{DiffReport, EnvironmentReport, FindingMessage, finding_messages};
 
 const FORMAT: &str = "cachewright.diff";
 const VERSION: u32 = 2;
@@ -21,6 +21,7 @@ pub(super) fn render_all(environments: &[EnvironmentReport<'_>]) -> String {
         path: &one.name,
         status: (&one.status).into(),
         error: one.obstacle.map(|obstacle| obstacle.to_string()),
+        keys: one.edits.iter().filter_map(|change| change.subject.name()).collect(),
         diff: one.changes.as_ref().map(document),
     });
     json::to_pretty_json(&RepositoryDocument {
@@ -32,7 +33,7 @@ pub(super) fn render_all(environments: &[EnvironmentReport<'_>]) -> String {
 
 fn document<'a>(report: &'a DiffReport<'_>) -> DiffDocument<'a> {
     let summary = report.summary();
-    let messages = upgrade_messages(&report.diff);
+    let messages = finding_messages(&report.diff);
     let difference = |change| DifferenceJson::new(change, report.sources);
     let of_deployments = report.diff.deployments.iter();
     DiffDocument {
@@ -52,7 +53,17 @@ fn document<'a>(report: &'a DiffReport<'_>) -> DiffDocument<'a> {
         deployments: of_deployments
             .map(|(name, change)| DeploymentJson { deployment: name, change: difference(change) })
             .collect(),
-        findings: messages.into_iter().map(|(name, upgrade)| finding(name, &upgrade)).collect(),
+        findings: messages.into_iter().map(|(name, finding)| finding_json(name, &finding)).collect(),
+        servers: report
+            .diff
+            .new_servers
+            .iter()
+            .map(|servers| NewServersJson {
+                deployment: &servers.deployment,
+                addresses: &servers.addresses,
+                login: servers.login.into(),
+            })
+            .collect(),
         secrets: report.diff.new_secrets.iter().map(ToString::to_string).collect(),
         steps: cachewright_plan::report::json(&report.steps),
         summary: DiffSummaryJson {
@@ -74,13 +85,13 @@ fn document<'a>(report: &'a DiffReport<'_>) -> DiffDocument<'a> {
     }
 }
 
-fn finding(deployment: String, upgrade: &UpgradeMessage) -> FindingJson {
-    let message = &upgrade.message;
+fn finding_json(deployment: String, finding: &FindingMessage) -> FindingJson {
+    let message = &finding.message;
     FindingJson {
         deployment,
         rule: message.rule.name,
-        level: upgrade.label(),
-        message: upgrade.text(),
+        level: finding.label(),
+        message: finding.text(),
         file: message.fields.file.clone(),
         line: message.fields.line,
     }
@@ -98,6 +109,7 @@ struct EnvironmentJson<'a> {
     path: &'a str,
     status: &'static str,
     error: Option<String>,
+    keys: Vec<&'a str>,
     diff: Option<DiffDocument<'a>>,
 }
 
@@ -108,6 +120,7 @@ struct DiffDocument<'a> {
     nodes: Vec<DiffNodeJson<'a>>,
     deployments: Vec<DeploymentJson<'a>>,
     findings: Vec<FindingJson>,
+    servers: Vec<NewServersJson<'a>>,
     secrets: Vec<String>,
     steps: Vec<cachewright_plan::report::StepJson<'a>>,
     summary: DiffSummaryJson,
@@ -126,6 +139,13 @@ struct DeploymentJson<'a> {
     deployment: &'a str,
     #[serde(flatten)]
     change: DifferenceJson<'a>,
+}
+
+#[derive(Serialize)]
+struct NewServersJson<'a> {
+    deployment: &'a str,
+    addresses: &'a [String],
+    login: &'static str,
 }
 
 #[derive(Serialize)]

@@ -6,171 +6,296 @@ use std::fmt::Write as _;
 use cachewright_change::report::human::node_names;
 use cachewright_change::risks::ONLY_SERVER_RESTARTS;
 use cachewright_change::{Action, Change, Risk, wording};
+use cachewright_diagnostic::Tag;
 use cachewright_diagnostic::escape::markdown::{code, html_text, text};
-use cachewright_model::Topology;
 use cachewright_plan::Operation;
 use cachewright_plan::report::describe;
 
-use super::{DiffReport, EnvironmentReport, overview, sections};
-use crate::NodeDiff;
+use super::{DiffReport, EnvironmentReport, entrance, first_of, overview, sections};
+use crate::FindingState;
 
 /// GitHub refuses a comment of more than 65,536 characters. This leaves room for a workflow's own lines.
 const MAX_BYTES: usize = 60_000;
 const TOO_LONG: &str = "\nThe rest is too long for a comment. Run `cachewright diff` to see it.\n";
+/// How many environments, settings or users a line names.
+const MAX_NAMES: usize = 8;
 
-/// The risks, the new secrets and the overview, and then the details, folded.
+/// A line at the top of the comment, without its place. The worst come first.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Concern {
+    kind: ConcernKind,
+    /// As Markdown.
+    reason: String,
+}
+
+/// In this order, so that a flood of findings cannot push the others out of the comment.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum ConcernKind {
+    /// With the rank of the first.
+    Risks(u8, Vec<Risk>),
+    NotCompared,
+    /// A hazard that needs no `--accept`.
+    CheckFirst,
+    Manual,
+    /// With its label.
+    Finding(&'static str),
+}
+
+impl ConcernKind {
+    fn of(risks: &[Risk]) -> Self {
+        risks
+            .first()
+            .map_or(ConcernKind::CheckFirst, |worst| ConcernKind::Risks(worst.rank(), risks.to_vec()))
+    }
+
+    fn label(&self) -> String {
+        let words = match self {
+            ConcernKind::Risks(_, risks) => risks.iter().map(ToString::to_string).collect(),
+            ConcernKind::NotCompared => vec!["not compared".to_owned()],
+            ConcernKind::CheckFirst => vec!["check first".to_owned()],
+            ConcernKind::Manual => vec!["manual".to_owned()],
+            ConcernKind::Finding(label) => vec![(*label).to_owned()],
+        };
+        words.iter().map(|word| format!("**{word}**")).collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// The risks, the new servers and secrets, the overview, and then the details, folded. Empty if no server changes, so that
+/// an edit of another program gets no comment.
 pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
-    let changed: Vec<(&str, &DiffReport<'_>)> =
-        environments.iter().filter_map(|one| Some((one.name.as_str(), one.changes.as_ref()?))).collect();
-    let mut risks = risk_list(&changed);
-    // Writing to a String cannot fail.
-    for (name, report) in &changed {
-        for (label, deployment, reason) in other_concerns(report) {
-            let _ = writeln!(
-                risks,
-                "- **{label}** in {} of {}: {}",
-                code(&deployment),
-                code(name),
-                text(&reason)
-            );
-        }
+    if !environments.iter().any(EnvironmentReport::needs_review) {
+        return String::new();
     }
-    for one in environments {
-        if one.obstacle.is_some() || one.changes.as_ref().is_some_and(|report| report.diff.is_partial()) {
-            let _ = writeln!(risks, "- **unknown** in {}: it could not be compared in full", code(&one.name));
-        }
-    }
-    let mut out =
-        if risks.is_empty() { "### No risks found\n".to_owned() } else { format!("### Risks\n\n{risks}") };
-    out += &secret_list(&changed);
+    let concerns = concern_list(environments);
+    let mut out = if concerns.is_empty() {
+        "### No risks found\n".to_owned()
+    } else {
+        format!("### Risks\n\n{concerns}")
+    };
+    out += &list("New servers", environments, |report| {
+        let line = |servers: &crate::NewServers| {
+            format!("{} {}", code(&servers.deployment), text(&entrance(servers)))
+        };
+        report.diff.new_servers.iter().map(line).collect()
+    });
+    out += &list("Secrets to create first", environments, |report| {
+        let secrets: Vec<String> =
+            report.diff.new_secrets.iter().map(|secret| code(&secret.to_string())).collect();
+        Vec::from_iter((!secrets.is_empty()).then(|| secrets.join(", ")))
+    });
     out += "\n| environment | changes |\n|---|---|\n";
-    for [name, summary] in overview(environments) {
+    let (shown, rest) = overview(environments);
+    let rows = with_same_changes(&shown);
+    for row in &rows {
+        let names: Vec<String> = row.iter().map(|one| code(&one.name)).collect();
+        let _ = writeln!(out, "| {} | {} |", first_of(&names, MAX_NAMES), text(&row[0].summary()));
+    }
+    if let Some([name, summary]) = rest {
         let _ = writeln!(out, "| {} | {} |", code(&name), text(&summary));
     }
     if out.len() > MAX_BYTES {
         out.truncate(out[..out.floor_char_boundary(MAX_BYTES)].rfind('\n').map_or(0, |end| end + 1));
         return out + TOO_LONG;
     }
-    for (name, report) in changed {
-        // Markdown does not apply in the summary, and in `<code>` GitHub links no mention.
-        let (title, details) = (html_text(name), details(name, report));
+    for row in rows {
+        let details = details(row[0]);
+        if details.is_empty() {
+            continue;
+        }
         if out.len() + details.len() > MAX_BYTES {
             return out + TOO_LONG;
         }
+        // Markdown does not apply in the summary, and in `<code>` GitHub links no mention.
+        let title = html_text(&row[0].name);
+        let others = if row.len() > 1 {
+            format!(", and {} more with the same changes", row.len() - 1)
+        } else {
+            String::new()
+        };
         let _ = write!(
             out,
-            "\n<details><summary>Details of <code>{title}</code></summary>\n{details}\n</details>\n"
+            "\n<details><summary>Details of <code>{title}</code>{others}</summary>\n{details}\n</details>\n"
         );
     }
     out
 }
 
-/// The worst first. A risk that several environments share is listed once.
-fn risk_list(changed: &[(&str, &DiffReport<'_>)]) -> String {
-    let mut environments: BTreeMap<_, Vec<String>> = BTreeMap::new();
-    for (name, report) in changed {
-        for (risk, deployment, reason) in risks(report) {
-            environments.entry((risk.rank(), risk, deployment, reason)).or_default().push(code(name));
+/// Groups the environments that only differ in their names, and in those of their servers.
+fn with_same_changes<'a, 'r>(
+    environments: &[&'a EnvironmentReport<'r>],
+) -> Vec<Vec<&'a EnvironmentReport<'r>>> {
+    let (mut rows, mut positions) = (Vec::<Vec<_>>::new(), BTreeMap::new());
+    for one in environments {
+        let (mut tables, mut rules) = (vec![table(one.edits.iter())], Vec::new());
+        for section in one.changes.iter().flat_map(|report| sections(report).into_values()) {
+            rules.extend(section.messages.iter().map(|finding| finding.message.rule.name));
+            tables.extend(section.groups.iter().map(|group| table(group.changes.iter().copied())));
+        }
+        // The steps name hosts, so they are never the same.
+        let steps = one.changes.as_ref().filter(|report| !report.steps.is_empty()).map(|_| &one.name);
+        let position = *positions.entry((one.summary(), tables, rules, steps)).or_insert(rows.len());
+        rows.resize_with(rows.len().max(position + 1), Vec::new);
+        rows[position].push(*one);
+    }
+    rows
+}
+
+/// A concern that several environments share is listed once.
+fn concern_list(environments: &[EnvironmentReport<'_>]) -> String {
+    let mut places: BTreeMap<Concern, BTreeMap<Option<String>, Vec<String>>> = BTreeMap::new();
+    for one in environments {
+        let of_changes =
+            one.changes.iter().flat_map(concerns).map(|(deployment, concern)| (Some(deployment), concern));
+        for (deployment, concern) in of_changes.chain(obstacle(one).map(|concern| (None, concern))) {
+            places.entry(concern).or_default().entry(deployment).or_default().push(code(&one.name));
         }
     }
     let mut out = String::new();
-    for ((_, risk, deployment, reason), names) in environments {
-        let _ =
-            writeln!(out, "- **{risk}** in {} of {}: {}", code(&deployment), names.join(", "), text(&reason));
+    for (Concern { kind, reason }, deployments) in places {
+        let place =
+            |(deployment, names): (Option<String>, Vec<String>)| match deployment.map(|name| code(&name)) {
+                Some(deployment) if names != [deployment.as_str()] => {
+                    format!("{deployment} of {}", first_of(&names, MAX_NAMES))
+                }
+                _ => first_of(&names, MAX_NAMES),
+            };
+        let places: Vec<String> = deployments.into_iter().map(place).collect();
+        // Writing to a String cannot fail.
+        let _ = writeln!(out, "- {} in {}: {reason}", kind.label(), first_of(&places, MAX_NAMES));
     }
     out
 }
 
-/// Each risk with its deployment and its reason.
-fn risks(report: &DiffReport<'_>) -> BTreeSet<(Risk, String, String)> {
-    let mut risks = BTreeSet::new();
+fn obstacle(environment: &EnvironmentReport<'_>) -> Option<Concern> {
+    let edit = |change: &Change| code(&format!("{}: {}", change.subject, wording::values(change)));
+    let edits: Vec<String> = environment.edits.iter().map(edit).collect();
+    let reason = text(&environment.obstacle?.to_string());
+    let reason = if edits.is_empty() { reason } else { format!("{reason}: {}", first_of(&edits, MAX_NAMES)) };
+    Some(Concern { kind: ConcernKind::NotCompared, reason })
+}
+
+/// What a reviewer must not miss, each with its deployment.
+fn concerns(report: &DiffReport<'_>) -> BTreeSet<(String, Concern)> {
+    // The subjects that have the same warning share a line.
+    let mut subjects: BTreeMap<(String, ConcernKind, String), Vec<String>> = BTreeMap::new();
+    let mut others = Vec::new();
     for (deployment, section) in sections(report) {
         for change in section.groups.iter().flat_map(|group| &group.changes) {
-            if let Some((risk, hazard)) = change.risk().zip(change.hazard.as_ref()) {
-                risks.insert((risk, deployment.clone(), format!("{}: {}", change.subject, hazard.warning)));
+            let mut add = |kind, warning| {
+                subjects
+                    .entry((deployment.clone(), kind, warning))
+                    .or_default()
+                    .push(change.subject.to_string())
+            };
+            let note = change.note.as_ref().map_or(String::new(), |note| format!("; {note}"));
+            if let Some(hazard) = &change.hazard {
+                add(ConcernKind::of(&hazard.risks), hazard.warning.clone());
+            }
+            if !change.class.is_compared() {
+                add(ConcernKind::NotCompared, note.trim_start_matches("; ").to_owned());
+            } else if let Some(Action::Manual(instructions)) = &change.action {
+                add(ConcernKind::Manual, format!("{instructions}{note}"));
             }
         }
-    }
-    // Containers and existing files have no steps that would say so.
-    for NodeDiff { node, changes, .. } in &report.diff.nodes {
-        let is_alone =
-            node.deployment.is_server() && matches!(node.deployment.topology, Topology::Standalone);
-        if is_alone && changes.iter().any(Change::needs_restart) {
-            risks.insert((Risk::Downtime, node.group_dir(), ONLY_SERVER_RESTARTS.to_owned()));
+        for finding in section.messages.iter().filter(|finding| finding.state != FindingState::Fixed) {
+            let is_gap = finding.message.rule.has_tag(Tag::Unchecked);
+            let kind = if is_gap { ConcernKind::NotCompared } else { ConcernKind::Finding(finding.label()) };
+            others.push((deployment.clone(), kind, finding.message.fields.message.clone()));
         }
     }
-    // Steps repeat the risks of their changes, and add their own.
+    // Steps repeat the risks of their changes, and add their own. Containers and existing files have no steps.
+    let mut named = BTreeSet::new();
+    for (deployment, kind, _) in subjects.keys() {
+        if let ConcernKind::Risks(_, risks) = kind {
+            named.extend(risks.iter().map(|risk| (deployment.clone(), *risk)));
+        }
+    }
+    for entry in report.diff.nodes.iter().filter(|entry| entry.has_downtime()) {
+        named.insert((entry.node.group_dir(), Risk::Downtime));
+        others.push((
+            entry.node.group_dir(),
+            ConcernKind::of(&[Risk::Downtime]),
+            ONLY_SERVER_RESTARTS.to_owned(),
+        ));
+    }
     for step in &report.steps {
-        for warning in &step.risks {
-            if !risks.iter().any(|(risk, deployment, _)| *risk == warning.risk && *deployment == step.group) {
-                risks.insert((warning.risk, step.group.clone(), warning.reason.clone()));
-            }
+        for warning in step.risks.iter().filter(|warning| named.insert((step.group.clone(), warning.risk))) {
+            others.push((step.group.clone(), ConcernKind::of(&[warning.risk]), warning.reason.clone()));
+        }
+        if matches!(step.operation, Operation::Manual(_)) {
+            others.push((step.group.clone(), ConcernKind::Manual, describe(step)));
         }
     }
-    risks
+    let of_subjects = subjects.into_iter().map(|((deployment, kind, warning), mut subjects)| {
+        subjects.sort();
+        subjects.dedup();
+        (deployment, kind, format!("{}: {warning}", first_of(&subjects, MAX_NAMES)))
+    });
+    let concern = |(deployment, kind, reason): (String, ConcernKind, String)| {
+        (deployment, Concern { kind, reason: text(&reason) })
+    };
+    of_subjects.chain(others).map(concern).collect()
 }
 
-/// What else a reviewer must not miss: new findings of `check`, and work for a person. Each has a label and a deployment.
-fn other_concerns(report: &DiffReport<'_>) -> BTreeSet<(&'static str, String, String)> {
-    let mut all = BTreeSet::new();
-    for (deployment, section) in sections(report) {
-        for finding in section.messages.iter().filter(|finding| !finding.is_fixed) {
-            all.insert((finding.label(), deployment.clone(), finding.message.fields.message.clone()));
+/// A heading with the lines of each environment, if any has some.
+fn list(
+    title: &str,
+    environments: &[EnvironmentReport<'_>],
+    lines: impl Fn(&DiffReport<'_>) -> Vec<String>,
+) -> String {
+    let mut names: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for one in environments {
+        for line in one.changes.iter().flat_map(&lines) {
+            names.entry(line).or_default().push(code(&one.name));
         }
-        for change in section.groups.iter().flat_map(|group| &group.changes) {
-            if let Some(Action::Manual(instructions)) = &change.action {
-                let note = change.note.as_ref().map_or(String::new(), |note| format!("; {note}"));
-                all.insert((
-                    "manual",
-                    deployment.clone(),
-                    format!("{}: {instructions}{note}", change.subject),
-                ));
-            }
-        }
     }
-    for step in report.steps.iter().filter(|step| matches!(step.operation, Operation::Manual(_))) {
-        all.insert(("manual", step.group.clone(), describe(step)));
+    let mut out = if names.is_empty() { String::new() } else { format!("\n### {title}\n\n") };
+    for (line, names) in names {
+        let _ = writeln!(out, "- {}: {line}", first_of(&names, MAX_NAMES));
     }
-    all
+    out
 }
 
-fn secret_list(changed: &[(&str, &DiffReport<'_>)]) -> String {
-    let mut items = String::new();
-    for (name, report) in changed.iter().filter(|(_, report)| !report.diff.new_secrets.is_empty()) {
-        let secrets: Vec<String> =
-            report.diff.new_secrets.iter().map(|secret| code(&secret.to_string())).collect();
-        let _ = writeln!(items, "- {}: {}", code(name), secrets.join(", "));
-    }
-    if items.is_empty() { items } else { format!("\n### Secrets to create first\n\n{items}") }
-}
-
-fn details(environment: &str, report: &DiffReport<'_>) -> String {
+fn details(environment: &EnvironmentReport<'_>) -> String {
+    let Some(report) = &environment.changes else {
+        return if environment.edits.len() > MAX_NAMES {
+            table(environment.edits.iter())
+        } else {
+            String::new()
+        };
+    };
     let mut out = String::new();
     for (name, section) in sections(report) {
-        let _ = write!(out, "\n#### {} of {}\n", code(&name), code(environment));
-        for upgrade in &section.messages {
-            let (label, rule) = (upgrade.label(), upgrade.message.rule.name);
-            let _ = write!(out, "\n> **{label}** `{rule}`: {}\n", text(&upgrade.text()));
+        let _ = write!(out, "\n#### {} of {}\n", code(&name), code(&environment.name));
+        for finding in &section.messages {
+            let (label, rule) = (finding.label(), finding.message.rule.name);
+            let _ = write!(out, "\n> **{label}** `{rule}`: {}\n", text(&finding.text()));
         }
         for group in section.groups {
             if !group.nodes.is_empty() {
                 let _ = write!(out, "\nOn {}\n", text(&node_names(&group.nodes)));
             }
-            out += "\n| | change | cost |\n|---|---|---|\n";
+            out += &table(group.changes.iter().copied());
+            // The top of the comment has the warnings.
             for change in &group.changes {
-                let cells = [
-                    code(&change.subject.to_string()),
-                    code(&wording::values(change).to_string()),
-                    text(&wording::cost(change)),
-                ];
-                let _ = writeln!(out, "| {} |", cells.join(" | "));
-            }
-            for change in &group.changes {
-                for warning in wording::warnings(change) {
-                    let _ = write!(out, "\n> {}\n", text(&warning));
+                if let Some(note) = &change.note {
+                    let _ = write!(out, "\n> {}\n", text(&format!("{}: {note}", change.subject)));
                 }
             }
         }
     }
     out + &cachewright_plan::report::markdown(&report.steps)
+}
+
+fn table<'c>(changes: impl Iterator<Item = &'c Change>) -> String {
+    let mut out = "\n| | change | cost |\n|---|---|---|\n".to_owned();
+    for change in changes {
+        let cells = [
+            code(&change.subject.to_string()),
+            code(&wording::values(change).to_string()),
+            text(&wording::cost(change)),
+        ];
+        let _ = writeln!(out, "| {} |", cells.join(" | "));
+    }
+    out
 }

@@ -9,8 +9,8 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use cachewright_change::Change;
 use cachewright_change::report::grouping::{node_indexes_by_deployment, shared_changes};
+use cachewright_change::{Change, Subject};
 use cachewright_diagnostic::output::ci::CiFormat;
 use cachewright_diagnostic::output::json::CheckReport;
 use cachewright_diagnostic::output::messages::Message;
@@ -19,9 +19,10 @@ use cachewright_diagnostic::{Owner, Sources, Span, pluralize};
 use cachewright_model::{AnyNode, Model, sentinels_dir};
 use cachewright_plan::Step;
 
+use crate::new_servers::RequiredLogin;
 use crate::repository::{Obstacle, Status};
 use crate::summary::DiffSummary;
-use crate::{Diff, UpgradeDiagnostics};
+use crate::{Diff, FindingState, Findings, NewServers};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum DiffFormat {
@@ -66,11 +67,18 @@ pub struct EnvironmentReport<'a> {
     /// `None` if nothing changes, or if there is an obstacle.
     pub changes: Option<DiffReport<'a>>,
     pub obstacle: Option<Obstacle>,
+    /// The keys that differ in a file that cannot be read.
+    pub edits: &'a [Change],
 }
 
 impl EnvironmentReport<'_> {
+    /// Whether a server changes, or may.
+    pub fn needs_review(&self) -> bool {
+        self.changes.is_some() || self.obstacle.is_some()
+    }
+
     fn is_affected(&self) -> bool {
-        self.changes.is_some() || self.obstacle.is_some() || self.status != Status::Kept
+        self.needs_review() || self.status != Status::Kept
     }
 
     fn summary(&self) -> String {
@@ -95,7 +103,13 @@ pub fn emit(report: DiffReport<'_>, format: DiffFormat, options: HumanOptions) -
         DiffFormat::Markdown => {
             let name = report.sources.locate(report.default_span).file.to_owned();
             let changes = if report.diff.is_empty() { None } else { Some(report) };
-            markdown::render(&[EnvironmentReport { name, status: Status::Kept, changes, obstacle: None }])
+            markdown::render(&[EnvironmentReport {
+                name,
+                status: Status::Kept,
+                changes,
+                obstacle: None,
+                edits: &[],
+            }])
         }
         DiffFormat::Json => json::render(&report),
         DiffFormat::Junit => diagnostics::render(&report, CiFormat::Junit),
@@ -121,16 +135,38 @@ pub fn emit_all(environments: &[EnvironmentReport<'_>], format: DiffFormat, opti
 /// A reviewer wants to see that production does not change, but not a list of a hundred Compose files.
 const MAX_UNAFFECTED_ROWS: usize = 10;
 
-/// The rows of the overview: a name and a summary.
-fn overview(environments: &[EnvironmentReport<'_>]) -> Vec<[String; 2]> {
+/// The environments that the overview has a row for, and the row for the others: a name and a summary.
+fn overview<'a, 'r>(
+    environments: &'a [EnvironmentReport<'r>],
+) -> (Vec<&'a EnvironmentReport<'r>>, Option<[String; 2]>) {
     let unaffected = environments.iter().filter(|one| !one.is_affected()).count();
     let shows_all = unaffected <= MAX_UNAFFECTED_ROWS;
     let shown = environments.iter().filter(|one| shows_all || one.is_affected());
-    let mut rows: Vec<_> = shown.map(|one| [one.name.clone(), one.summary()]).collect();
-    if !shows_all {
-        rows.push([format!("{unaffected} others"), summary(DiffSummary::default())]);
+    let rest = (!shows_all).then(|| [format!("{unaffected} others"), summary(DiffSummary::default())]);
+    (shown.collect(), rest)
+}
+
+/// The first few of a list, and how many more there are.
+fn first_of(items: &[String], limit: usize) -> String {
+    match items.split_at_checked(limit) {
+        Some((first, rest)) if !rest.is_empty() => format!("{} and {} more", first.join(", "), rest.len()),
+        _ => items.join(", "),
     }
-    rows
+}
+
+/// Such as `on 10.0.0.1 port 6379; needs no login`.
+fn entrance(servers: &NewServers) -> String {
+    const MAX_ADDRESSES: usize = 6;
+    let login = match servers.login {
+        RequiredLogin::None => "needs no login",
+        RequiredLogin::Password => "needs a password",
+        RequiredLogin::Certificate => "needs a certificate",
+        RequiredLogin::Unknown => "its login is not known",
+    };
+    if servers.addresses.is_empty() {
+        return format!("its address is not known; {login}");
+    }
+    format!("on {}; {login}", first_of(&servers.addresses, MAX_ADDRESSES))
 }
 
 /// The changes that some nodes of a deployment have in common.
@@ -141,14 +177,18 @@ struct ChangeGroup<'a> {
 }
 
 /// A diagnostic that `check` reports only after the change.
-struct UpgradeMessage {
+struct FindingMessage {
     message: Message,
-    is_fixed: bool,
+    state: FindingState,
 }
 
-impl UpgradeMessage {
+impl FindingMessage {
     fn label(&self) -> &'static str {
-        if self.is_fixed { "fixed" } else { self.message.level.name() }
+        match self.state {
+            FindingState::Reported => self.message.level.name(),
+            FindingState::Fixed => "fixed",
+            FindingState::Silenced => "silenced",
+        }
     }
 
     /// The title and the help on one line.
@@ -162,7 +202,7 @@ impl UpgradeMessage {
 #[derive(Default)]
 struct DeploymentSection<'a> {
     /// Most severe first.
-    messages: Vec<UpgradeMessage>,
+    messages: Vec<FindingMessage>,
     groups: Vec<ChangeGroup<'a>>,
 }
 
@@ -170,14 +210,14 @@ struct DeploymentSection<'a> {
 fn sections<'a>(report: &'a DiffReport<'_>) -> BTreeMap<String, DeploymentSection<'a>> {
     let diff = &report.diff;
     let mut sections: BTreeMap<String, DeploymentSection<'a>> = BTreeMap::new();
-    for (name, message) in upgrade_messages(diff) {
+    for (name, message) in finding_messages(diff) {
         sections.entry(name).or_default().messages.push(message);
     }
     for (name, change) in &diff.deployments {
         let groups = &mut sections.entry(name.clone()).or_default().groups;
         match groups.first_mut() {
             // Nodes without names have the same change once each.
-            Some(group) if group.changes.contains(&change) => {}
+            Some(group) if change.subject == Subject::Server && group.changes.contains(&change) => {}
             Some(group) => group.changes.push(change),
             None => groups.push(ChangeGroup { nodes: Vec::new(), changes: vec![change] }),
         }
@@ -195,9 +235,9 @@ fn sections<'a>(report: &'a DiffReport<'_>) -> BTreeMap<String, DeploymentSectio
 }
 
 /// Each message with the name of its deployment, or else of its file.
-fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
+fn finding_messages(diff: &Diff<'_>) -> Vec<(String, FindingMessage)> {
     let mut all = Vec::new();
-    for UpgradeDiagnostics { diagnostics, sources, is_auto_fixable: is_fixed } in &diff.diagnostics {
+    for Findings { diagnostics, sources, state } in &diff.diagnostics {
         let report = CheckReport { diagnostics, sources };
         for (diagnostic, message) in diagnostics.iter().zip(messages::resolve(&report)) {
             let name = match &diagnostic.owner {
@@ -205,10 +245,10 @@ fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
                 Some(Owner::Sentinels(name)) => sentinels_dir(name),
                 None => message.fields.file.clone(),
             };
-            all.push((name, UpgradeMessage { message, is_fixed: *is_fixed }));
+            all.push((name, FindingMessage { message, state: *state }));
         }
     }
-    all.sort_by_key(|(_, upgrade)| upgrade.message.level);
+    all.sort_by_key(|(_, finding)| finding.message.level);
     all
 }
 
@@ -226,6 +266,7 @@ fn summary(summary: DiffSummary) -> String {
         removed,
         replaced,
         changed_deployments,
+        other_edits,
         moved_slots: slots,
         changed_keyspaces,
         queues_to_drain,
@@ -245,6 +286,7 @@ fn summary(summary: DiffSummary) -> String {
         (removed, format!("{} removed", pluralize(removed, "node"))),
         (slots, if slots == 1 { "1 slot moves".to_owned() } else { format!("{slots} slots move") }),
         (changed_keyspaces, format!("{} changed", pluralize(changed_keyspaces, "keyspace"))),
+        (other_edits, format!("{} changed", pluralize(other_edits, "value"))),
         (partly_compared, format!("{} only partly compared", pluralize(partly_compared, "server"))),
     ];
     let parts: Vec<String> =

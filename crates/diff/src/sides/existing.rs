@@ -4,17 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use cachewright_compile::Compiled;
-use cachewright_compile::fix::{EditedFile, diagnostic_key};
-use cachewright_diagnostic::{Diagnostic, Spanned, Tag};
+use cachewright_compile::fix::{DiagnosticKey, EditedFile, diagnostic_key};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, Tag};
+use cachewright_model::AnyNode;
 use cachewright_model::spec::Date;
 use cachewright_scan::existing::{Fleet, check_stack, stated_release};
-use cachewright_scan::{ExistingServer, Stack};
+use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 use cachewright_servers::catalog::{Engine, Release, supported_minors};
 
 use super::{CompareError, UpgradeRequest};
 use crate::report::DiffReport;
 use crate::upgrade::{UpgradeError, is_known_version, target_engine};
-use crate::{Diff, UpgradeDiagnostics, diff_existing};
+use crate::{Diff, FindingState, Findings, diff_existing};
 
 /// Two states of the same servers.
 pub struct StackComparison {
@@ -22,31 +23,88 @@ pub struct StackComparison {
     pub new: Fleet,
     /// The findings that only the new state has, and what could not be read in either.
     findings: [Compiled; 2],
+    /// Those of the old state.
+    known: BTreeSet<DiagnosticKey>,
+    silenced: Option<Findings>,
+    release: Option<Release>,
 }
 
 impl StackComparison {
     /// `release` applies to the servers that do not state theirs.
-    pub fn new(old: Stack, new: Stack, release: Option<Release>, today: Date) -> Result<Self, CompareError> {
+    pub fn new(old: Stack, new: Stack, release: Option<Release>, today: Date) -> Self {
         // Findings name their server, and two inputs with one server each describe the same one.
         let mut renamed = old.clone();
         if let ([old], [new]) = (renamed.servers.as_mut_slice(), new.servers.as_slice()) {
             old.declaration.value.clone_from(&new.declaration.value);
         }
         let mut findings = [&renamed, &new].map(|stack| check_stack(stack, release, today));
-        let release = release.or_else(|| assumed_release(&findings[1]));
+        let assumed = assumed_release(&findings[1]);
+        let known = findings[0].diagnostics.iter().map(diagnostic_key).collect();
+        let silenced = Findings::newly_silenced(Some(&findings[0]), &findings[1]);
         keep_new_and_unknown(&mut findings);
-        let read = |stack| Fleet::new(stack, release, today).map_err(CompareError::Fleet);
-        Ok(StackComparison { old: read(old)?, new: read(new)?, findings })
+
+        // A server without a version is read as the same one on the other side, or its defaults would seem to change.
+        let stated = |stack: &Stack| -> Vec<_> {
+            stack
+                .servers
+                .iter()
+                .map(|server| (server.path().to_owned(), server.kind, stated_release(server, release)))
+                .collect()
+        };
+        let [old_releases, new_releases] = [&old, &new].map(stated);
+        let is_one = old.servers.len() == 1 && new.servers.len() == 1;
+        let read = |stack, others: &[(PathBuf, ConfigKind, Option<Release>)]| {
+            let release_of = |server: &ExistingServer| {
+                let other = others
+                    .iter()
+                    .find(|(path, kind, _)| *kind == server.kind && (is_one || path == server.path()));
+                let of_other = other.and_then(|(.., release)| *release);
+                stated_release(server, release).or(of_other).or_else(|| stated_release(server, assumed))
+            };
+            Fleet::assuming(stack, release_of, today)
+        };
+        let (old, new) = (read(old, &new_releases), read(new, &old_releases));
+        StackComparison { old, new, findings, known, silenced, release }
+    }
+
+    /// Drops what both sides leave unread if no server changes. Only for a caller that knows which other files have changed.
+    pub(crate) fn drop_old_gaps(&mut self) {
+        if self.findings.iter().all(|side| side.diagnostics.is_empty()) {
+            return;
+        }
+        let diff = diff_existing(&self.old, &self.new, self.release);
+        let nodes = diff.nodes.iter().map(|entry| entry.node.deployment.name.value.clone());
+        let changed: BTreeSet<String> =
+            nodes.chain(diff.deployments.into_iter().map(|(name, _)| name)).collect();
+        let [old, new] = &mut self.findings;
+        if changed.is_empty() {
+            old.diagnostics = Diagnostics::default();
+            new.diagnostics.retain_mut(|finding| !self.known.contains(&diagnostic_key(finding)));
+            return;
+        }
+        // The gaps of one server say nothing about the changes of another.
+        let is_unchanged = |node: &AnyNode<'_>| {
+            !changed.contains(&node.deployment.name.value) && !changed.contains(&node.group_dir())
+        };
+        let unchanged =
+            AnyNode::all(&self.new.model).filter(is_unchanged).map(|node| self.new.member(&node).server);
+        let caches = self.new.stack.caches.iter().filter(|cache| !changed.contains(&cache.name.value));
+        let gaps =
+            unchanged.flat_map(|server| &server.unknowns).chain(caches.flat_map(|cache| &cache.unknowns));
+        let gaps: BTreeSet<Span> = gaps.map(|unknown| self.new.stack.sources.resolve(unknown.span)).collect();
+        let Compiled { diagnostics, sources, .. } = new;
+        diagnostics.retain_mut(|finding| {
+            !self.known.contains(&diagnostic_key(finding))
+                || finding.span().is_none_or(|span| !gaps.contains(&sources.resolve(span)))
+        });
     }
 
     pub fn diff(&self) -> Diff<'_> {
-        let findings = self.findings.iter().filter(|checked| !checked.diagnostics.is_empty());
-        let batches = findings.map(|checked| UpgradeDiagnostics {
-            diagnostics: checked.diagnostics.clone(),
-            sources: checked.sources.clone(),
-            is_auto_fixable: false,
-        });
-        Diff { diagnostics: batches.collect(), ..diff_existing(&self.old, &self.new) }
+        let of_side = |checked: &Compiled| {
+            Findings::new(checked.diagnostics.clone(), &checked.sources, FindingState::Reported)
+        };
+        let diagnostics = self.findings.iter().filter_map(of_side).chain(self.silenced.clone()).collect();
+        Diff { diagnostics, ..diff_existing(&self.old, &self.new, self.release) }
     }
 
     pub fn report(&self) -> DiffReport<'_> {
@@ -170,7 +228,11 @@ impl UpgradeRequest<'_> {
         if current.diagnostics.has_errors() {
             return Err(CompareError::DoesNotStart(Box::new(current)));
         }
-        StackComparison::new(stack.clone(), upgraded, self.from, today)
+        // Unlike `diff`, this has nothing to say about a version that the catalog lacks.
+        for side in [stack, &upgraded] {
+            Fleet::new(side.clone(), self.from, today).map_err(CompareError::Fleet)?;
+        }
+        Ok(StackComparison::new(stack.clone(), upgraded, self.from, today))
     }
 
     fn apply_to(&self, mut stack: Stack) -> Result<Stack, UpgradeError> {

@@ -21,7 +21,7 @@ pub use self::existing::StackComparison;
 use crate::report::DiffReport;
 pub use crate::upgrade::UpgradeError;
 use crate::upgrade::{new_diagnostics, upgrade_edits};
-use crate::{Diff, DiffSide, UpgradeDiagnostics, diff};
+use crate::{Diff, DiffSide, Findings, diff};
 
 pub enum CompareError {
     Input(InputError),
@@ -75,6 +75,45 @@ impl RenderedSpec {
     }
 }
 
+/// Two states of a spec.
+pub struct SpecComparison {
+    old: RenderedSpec,
+    new: RenderedSpec,
+    findings: Vec<Findings>,
+}
+
+/// The side of a [`SpecComparison`] that cannot be rendered, and why.
+pub enum InvalidSide {
+    Old(CompareError),
+    New(CompareError),
+}
+
+impl SpecComparison {
+    /// Without `old`, the spec is new. The errors of rules do not stop the comparison: its risks matter most then.
+    pub fn new(mut old: Option<Compiled>, new: Compiled) -> Result<Self, InvalidSide> {
+        let findings = Findings::of_spec(old.as_ref(), &new);
+        if let Some(old) = old.take_if(|old| old.unreadable) {
+            return Err(InvalidSide::Old(CompareError::InvalidSpec(Box::new(old))));
+        }
+        let new = RenderedSpec::new(new).map_err(InvalidSide::New)?;
+        let old = match old {
+            Some(old) => RenderedSpec::ignoring_rules(old).map_err(InvalidSide::Old)?,
+            None => new.without_servers(),
+        };
+        Ok(SpecComparison { old, new, findings })
+    }
+
+    pub(crate) fn deleted(old: Compiled) -> Result<Self, InvalidSide> {
+        let old = RenderedSpec::ignoring_rules(old).map_err(InvalidSide::Old)?;
+        Ok(SpecComparison { new: old.without_servers(), old, findings: Vec::new() })
+    }
+
+    pub fn report(&self) -> DiffReport<'_> {
+        let changes = diff(self.old.as_diff_side(), self.new.as_diff_side());
+        self.new.report(&self.old, Diff { diagnostics: self.findings.clone(), ..changes })
+    }
+}
+
 pub struct UpgradeRequest<'a> {
     /// The current release, for configuration files that do not state it.
     pub from: Option<Release>,
@@ -90,7 +129,7 @@ pub struct UpgradePreview {
     pub old: Option<RenderedSpec>,
     pub new: RenderedSpec,
     /// What `check` reports only after the upgrade.
-    pub diagnostics: Vec<UpgradeDiagnostics>,
+    pub diagnostics: Vec<Findings>,
     pub edited_files: BTreeMap<PathBuf, EditedFile>,
 }
 

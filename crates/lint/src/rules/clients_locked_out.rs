@@ -2,6 +2,7 @@
 //! reject the clients of their primary after a failover.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts};
+use cachewright_model::access::{Reachability, node_reachability, refuses_other_hosts};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind};
 use cachewright_model::runtime::Runtime;
 use cachewright_model::{
@@ -13,9 +14,7 @@ use cachewright_servers::names::{
 
 use super::ignored_variable::{may_be_lost, password_help};
 use super::peers_locked_out::refusing_peers;
-use crate::access::{
-    Reachability, has_invalid_auth_settings, node_reachability, password_step, refuses_other_hosts,
-};
+use crate::access::{has_invalid_auth_settings, password_step};
 use crate::failover::{ObstacleKind, ObstacleRule, client_losses};
 use crate::rule;
 use crate::runtime::HostedServer;

@@ -1,10 +1,11 @@
 //! Detects a `requirepass` that has no effect because ACL rules define the default user.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::access::{default_user, is_non_empty};
 use cachewright_model::{Deployment, Model, Node, Origin, Setting, User};
 use cachewright_servers::names::{ACLFILE, REQUIREPASS};
 
-use crate::access::{default_user, has_invalid_users, is_non_empty};
+use crate::access::has_invalid_users;
 use crate::rule;
 
 rule!("ignored-requirepass", group: Security, level: Warning, enabled: ByDefault, needs: Settings & DefaultUserRules);

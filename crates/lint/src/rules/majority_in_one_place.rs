@@ -2,11 +2,11 @@
 //! failover.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Span};
+use cachewright_model::access::{Reachability, address_reachability};
 use cachewright_model::failover::{MIN_PRIMARIES, can_be_primary};
 use cachewright_model::spec::Survives;
 use cachewright_model::{Deployment, Model, Topology};
 
-use crate::access::{Reachability, address_reachability};
 use crate::failover::{
     ConfiguredSet, Failover, FailureDomain, FaultTolerance, MIN_SENTINELS, ObstacleKind, failure_domains,
     fault_tolerance, help_to_spread_primaries, majority, sentinel_hosts_span,

@@ -2,9 +2,9 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
+use cachewright_model::access::Reachability;
 use cachewright_servers::names::LISTEN;
 
-use crate::access::Reachability;
 use crate::memcached::MemcachedServer;
 use crate::rule;
 

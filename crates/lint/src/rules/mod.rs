@@ -36,6 +36,7 @@ mod failing_probe;
 mod few_sentinels;
 mod fixed_hash_table;
 mod flapping_replication;
+mod forgeable_hello;
 mod fork_refused;
 mod frozen_image;
 mod fsync_every_write;

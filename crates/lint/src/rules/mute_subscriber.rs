@@ -45,7 +45,7 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
         format!("`{name}` has `{rule_text}` but cannot use any channel: its rules have no `&` pattern");
     Some(
         Diagnostic::new(RULE, granting.span, title)
-            .help("add the channels it uses, such as `&orders:*`, or `&*` for all")
+            .help("add the channels it uses, such as `&orders:*`")
             .note("since 7.0, a new user has no channels unless `acl-pubsub-default` is `allchannels`")
             .owned_by(&deployment.name),
     )

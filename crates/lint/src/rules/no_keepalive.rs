@@ -1,10 +1,10 @@
 //! Detects servers with neither TCP keepalive nor an idle timeout, which keep dead connections forever.
 
 use cachewright_diagnostic::Diagnostics;
+use cachewright_model::access::{Reachability, node_reachability};
 use cachewright_model::{Model, ReadConfig};
 use cachewright_servers::names::{BIND, TCP_KEEPALIVE, TIMEOUT};
 
-use crate::access::{Reachability, node_reachability};
 use crate::rule;
 use crate::threshold::{Condition, Threshold};
 

@@ -1,11 +1,12 @@
 //! Detects a `volatile-*` eviction policy when no ACL user is allowed to set a TTL.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::access::{default_user, has_unmanaged_users};
 use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig};
 use cachewright_servers::catalog::Modules;
 use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 
-use crate::access::{default_user, has_invalid_users, has_unmanaged_users};
+use crate::access::has_invalid_users;
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 

@@ -1,10 +1,10 @@
 //! Detects a memcached that anyone on its network can use without authentication.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::access::Reachability;
 use cachewright_model::{Model, Origin};
 use cachewright_servers::names::LISTEN;
 
-use crate::access::Reachability;
 use crate::memcached::MemcachedServer;
 use crate::rule;
 

@@ -1,10 +1,10 @@
 //! Detects sentinels that other hosts can reach and control without authentication.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Owner};
+use cachewright_model::access::{Reachability, node_reachability};
 use cachewright_model::{Model, Node, Origin, Setting};
 use cachewright_servers::names::{ACLFILE, REQUIREPASS, USER};
 
-use crate::access::{Reachability, node_reachability};
 use crate::rule;
 
 rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Settings & Users);

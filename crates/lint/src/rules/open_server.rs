@@ -1,17 +1,17 @@
 //! Detects a server that other hosts can use without a password or client certificate.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
+use cachewright_model::access::{
+    Authentication, Reachability, authentication, default_user, is_harmless, node_reachability,
+    protected_mode_applies, requires_client_certificate,
+};
 use cachewright_model::runtime::{NetworkMode, PortScope, Runtime};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model, Node, ReadConfig};
 use cachewright_servers::names::{PORT, PROTECTED_MODE, TLS_AUTH_CLIENTS, TLS_PORT};
 
 use super::ignored_variable::{ignored_password, password_help};
-use crate::access::{
-    Authentication, Reachability, authentication, default_user, has_invalid_auth_settings,
-    has_written_nopass, is_harmless, node_reachability, password_step, protected_mode_applies,
-    requires_client_certificate,
-};
+use crate::access::{has_invalid_auth_settings, has_written_nopass, password_step};
 use crate::memcached::MemcachedServer;
 use crate::rule;
 use crate::runtime::{HostedServer, Program};

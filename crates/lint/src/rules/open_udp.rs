@@ -2,10 +2,10 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
 use cachewright_model::Model;
+use cachewright_model::access::Reachability;
 use cachewright_model::runtime::{NetworkMode, PortScope, Runtime};
 use cachewright_servers::names::UDP_PORT;
 
-use crate::access::Reachability;
 use crate::memcached::MemcachedServer;
 use crate::rule;
 

@@ -1,14 +1,14 @@
 //! Detects a `nopass` ACL user, other than `default`, that other hosts can log in as.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::access::{
+    Reachability, is_harmless, is_passwordless, node_reachability, requires_client_certificate,
+};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::text::acl::AclRule;
 
-use crate::access::{
-    Reachability, format_acl_rule, has_invalid_auth_settings, is_harmless, is_passwordless,
-    node_reachability, requires_client_certificate,
-};
+use crate::access::{format_acl_rule, has_invalid_auth_settings};
 use crate::rule;
 
 rule!("open-user", group: Security, level: Warning, enabled: ByDefault, needs: Users);

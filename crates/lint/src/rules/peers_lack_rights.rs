@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned};
+use cachewright_model::access::{Authentication, authentication, has_unmanaged_users};
 use cachewright_model::peers::{Link, LinkKind, PeerCredentials};
 use cachewright_model::users::{DEFAULT_USER, Permissions};
 use cachewright_model::{Deployment, Model, User};
@@ -11,10 +12,7 @@ use cachewright_servers::names::ACL_PUBSUB_DEFAULT;
 use cachewright_servers::text::acl::AclRule;
 
 use super::undone_rule;
-use crate::access::{
-    Authentication, abbreviated_quoted_list, authentication, format_acl_rule, has_invalid_users,
-    has_unmanaged_users,
-};
+use crate::access::{abbreviated_quoted_list, format_acl_rule, has_invalid_users};
 use crate::failover::{ObstacleKind, ObstacleRule, PeerCommand, PeerTask};
 use crate::rule;
 
@@ -305,7 +303,7 @@ mod tests {
         assert_eq!(check(&format!("&* {enough}")), NONE);
         assert_eq!(check(&format!("&__sentinel__:* {enough}")), NONE);
         assert_eq!(check(&format!("&other:* {enough}")), LACKS);
-        assert_eq!(check("~* &* +@all -@dangerous"), LACKS);
+        assert_eq!(check("~* &* +@all -@dangerous -publish"), LACKS);
         let found = diagnose(&spec("", &format!("{LOGIN}{}", user("hand", "~* +@all")), table));
         assert_eq!(found.len(), 1);
         assert_eq!(

@@ -4,15 +4,15 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Level, Rule, Span};
+use cachewright_model::access::{
+    Authentication, authentication, default_user, is_passwordless, refuses_other_hosts,
+};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind, PeerCredentials, Route};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Model, Origin, Topology};
 use cachewright_servers::names::{MASTERAUTH, PROTECTED_MODE, REQUIREPASS};
 
-use crate::access::{
-    Authentication, authentication, default_user, has_invalid_auth_settings, is_passwordless,
-    refuses_other_hosts,
-};
+use crate::access::has_invalid_auth_settings;
 use crate::failover::{ObstacleKind, ObstacleRule};
 use crate::rule;
 

@@ -1,14 +1,15 @@
 //! Detects servers on a public address: Redis and Valkey without TLS, and memcached without authentication.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned};
+use cachewright_model::access::{
+    Authentication, Reachability, address_reachability, authentication, default_user, is_harmless,
+    node_reachability, protected_mode_applies,
+};
 use cachewright_model::{Deployment, Model, Node, ReadConfig, SettingValue};
 use cachewright_servers::names::{BIND, LISTEN, PORT};
 use cachewright_servers::value::Value;
 
-use crate::access::{
-    Authentication, Reachability, address_reachability, authentication, default_user,
-    has_invalid_auth_settings, is_harmless, node_reachability, protected_mode_applies,
-};
+use crate::access::has_invalid_auth_settings;
 use crate::memcached::MemcachedServer;
 use crate::rule;
 

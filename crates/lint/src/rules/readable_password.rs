@@ -1,9 +1,10 @@
-//! Detects a privileged user's password that the observer can read with `CONFIG GET`.
+//! Detects a privileged user's password that a limited user can read with `CONFIG GET`.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::access::{Power, is_admin};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::{DEFAULT_USER, evaluate_rules, replication_rules};
-use cachewright_model::{Deployment, Login, Model, Origin, Setting, SettingValue, Topology, User};
+use cachewright_model::{Deployment, Model, Origin, Setting, SettingValue, Topology, User};
 use cachewright_servers::names::{MASTERAUTH, PRIMARYAUTH, REQUIREPASS};
 
 use crate::access::has_invalid_users;
@@ -16,7 +17,8 @@ const PASSWORD_DIRECTIVES: [&str; 3] = [MASTERAUTH, PRIMARYAUTH, REQUIREPASS];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
-        let Some(observer) = &deployment.observer else { continue };
+        let readers: Vec<&User> =
+            deployment.users.iter().filter(|user| is_limited_reader(deployment, user)).collect();
         let mut reported: Vec<&SecretRef> = Vec::new();
         for setting in PASSWORD_DIRECTIVES.iter().filter_map(|name| setting_on_any_node(deployment, name)) {
             let SettingValue::Secret(password) = &setting.value else { continue };
@@ -26,10 +28,19 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             };
             if !reported.contains(&password) {
                 reported.push(password);
-                diagnostics.extend(diagnostic(deployment, observer, setting, user));
+                let others = readers.iter().filter(|reader| !has_password(reader, password));
+                diagnostics.extend(others.filter_map(|reader| diagnostic(deployment, reader, setting, user)));
             }
         }
     }
+}
+
+fn is_limited_reader(deployment: &Deployment, user: &User) -> bool {
+    let permissions = deployment.permissions(user);
+    permissions.enabled
+        && user.rules_valid
+        && Power::ReadPasswords.is_given_by(permissions)
+        && !is_admin(permissions)
 }
 
 fn setting_on_any_node<'m>(deployment: &'m Deployment, name: &str) -> Option<&'m Setting> {
@@ -50,27 +61,26 @@ fn exceeds_replication_permissions(deployment: &Deployment, user: &User) -> bool
         && granted.all_selectors().any(|selector| needed.root.missing_commands(selector).next().is_some())
 }
 
-fn diagnostic(
-    deployment: &Deployment,
-    observer: &Login,
-    setting: &Setting,
-    user: &User,
-) -> Option<Diagnostic> {
+fn diagnostic(deployment: &Deployment, reader: &User, setting: &Setting, user: &User) -> Option<Diagnostic> {
     let user = &user.name.value;
-    let title = format!("the observer can read the password of `{user}`, which allows more than replication");
+    let name = &reader.name.value;
+    let title = format!("`{name}` can read the password of `{user}`, which allows more than replication");
     let explicit = setting.name == REQUIREPASS && !matches!(setting.origin, Origin::Derived(..));
     let help = if explicit && user == DEFAULT_USER {
         "declare the user `default` with this password instead: servers then store only its hash"
     } else if deployment.platform().has_containers()
         && deployment.replication.as_ref().is_some_and(|login| login.user.is_some())
     {
-        "in containers, this user also hands over, so guard the observer's password like an admin's, and allow this rule"
+        "in containers, this user also hands over, so guard the reader's password like an admin's, and allow this rule"
     } else {
         "give replicas their own user: `replication = { user = \"replica\", password = … }`"
     };
     Some(
         Diagnostic::new(RULE, setting.origin.span()?, title)
-            .related(observer.password.span, "anyone with this password can read the other one")
+            .related(
+                reader.passwords.first().map_or(reader.name.span, |password| password.span),
+                "anyone with this password can read the other one",
+            )
             .help(help)
             .note(format!("`CONFIG GET {}` shows it in plain text", setting.name))
             .owned_by(&deployment.name),
@@ -104,6 +114,12 @@ mod tests {
         assert_eq!(
             check(&format!("{observer}{dedicated}config.requirepass = {{ env = \"P\" }}\n")),
             ["readable-password"]
+        );
+        let exporter = "users.metrics = { password.env = \"M\", rules = \"+info +config|get\" }\n";
+        let password = "config.requirepass = { env = \"D\" }\n";
+        assert!(
+            check(&format!("{dedicated}{default_user_toml}{exporter}{password}"))
+                .contains(&"readable-password")
         );
         let app = "users.app = { passwords = { env = \"A\" }, rules = \"~* &* +@all\" }\n";
         let explicit = "config.masteruser = \"app\"\nconfig.masterauth = { env = \"A\" }\n";

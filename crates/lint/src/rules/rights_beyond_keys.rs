@@ -1,10 +1,10 @@
 //! Detects an ACL user who is limited to some keys, but may run commands such as `FLUSHALL` that affect all keys.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
+use cachewright_model::access::Power;
 use cachewright_model::users::Permissions;
 use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::catalog::acl;
-use cachewright_servers::names::{REPLICAOF, SLAVEOF};
 use cachewright_servers::text::acl::AclRule;
 
 use crate::access::{abbreviated_quoted_list, format_acl_rule, has_invalid_users};
@@ -12,21 +12,14 @@ use crate::rule;
 
 rule!("rights-beyond-keys", group: Security, level: Warning, enabled: ByDefault, needs: Settings & Users);
 
-/// Commands without a key that affect all keys, the worst first.
-const GLOBAL_COMMANDS: [(&str, Option<&str>); 13] = [
-    ("flushall", None),
-    ("flushdb", None),
-    ("swapdb", None),
-    ("acl", Some("setuser")),
-    ("config", Some("set")),
-    (REPLICAOF, None),
-    (SLAVEOF, None),
-    ("psync", None),
-    ("sync", None),
-    ("monitor", None),
-    ("cluster", Some("reset")),
-    ("failover", None),
-    ("shutdown", None),
+/// What affects all keys without naming one, the worst first.
+const BEYOND_KEYS: [Power; 6] = [
+    Power::WriteAllKeys,
+    Power::ChangeUsers,
+    Power::ChangeSettings,
+    Power::ChangeRoles,
+    Power::ReadAllKeys,
+    Power::Stop,
 ];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
@@ -44,8 +37,9 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     if !is_limited_to_key_patterns || !permissions.enabled {
         return None;
     }
-    let commands: Vec<String> = GLOBAL_COMMANDS
+    let commands: Vec<String> = BEYOND_KEYS
         .into_iter()
+        .flat_map(|power| power.commands().iter().copied())
         .filter(|(name, sub)| {
             permissions.allows(name, *sub) && !has_explicit_rule(deployment, user, name, *sub)
         })
@@ -150,7 +144,7 @@ mod tests {
         let found = &diagnose(&text)[0];
         assert_eq!(
             found.title,
-            "`app` is limited to `a:* …`, but can run `flushall`, `flushdb`, `swapdb` and 10 more"
+            "`app` is limited to `a:* …`, but can run `flushall`, `flushdb`, `swapdb` and 13 more"
         );
         let fix = found.fix.clone().unwrap();
         let mut fixed = text.clone();

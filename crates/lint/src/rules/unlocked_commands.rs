@@ -1,13 +1,13 @@
 //! Detects `DEBUG`, `MODULE LOAD` or protected settings enabled for remote clients.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::access::{Reachability, node_reachability, refuses_other_hosts};
 use cachewright_model::{EffectiveConfig, Model, SettingValue};
 use cachewright_servers::names::{
     BIND, ENABLE_DEBUG_COMMAND, ENABLE_MODULE_COMMAND, ENABLE_PROTECTED_CONFIGS, PROTECTED_MODE,
 };
 use cachewright_servers::value::Value;
 
-use crate::access::{Reachability, node_reachability, refuses_other_hosts};
 use crate::nodes::group_by_span;
 use crate::rule;
 use crate::runtime::HostedServer;

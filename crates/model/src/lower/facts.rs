@@ -1,5 +1,7 @@
 //! Loads the spec's `facts` files (written by `cachewright learn`), which extend the built-in catalog.
 
+use std::collections::BTreeMap;
+
 use cachewright_diagnostic::{Diagnostic, Diagnostics, builtin};
 use cachewright_servers::catalog::managed::{ManagedService, Parameter};
 use cachewright_servers::catalog::{
@@ -50,6 +52,21 @@ impl LearnedCatalogs {
             .filter(|(release, catalog)| catalog.engine() == engine && versions.contains(*release));
         matching.max_by_key(|(release, _)| *release).map_or_else(|| engine.into(), |(_, catalog)| *catalog)
     }
+}
+
+/// Each fact of the files as JSON, by its name and its release.
+pub(super) fn as_text(files: &[FactsSpec]) -> BTreeMap<String, String> {
+    let mut all = BTreeMap::new();
+    for file in files {
+        let Some((engine, version)) = file.engine.zip(file.version) else { continue };
+        let tables = [&file.settings, &file.commands, &file.parameters].into_iter().flatten();
+        for entry in tables.flat_map(|table| &table.entries) {
+            let name = format!("{} of {} {}", entry.name.value, Engine::from(engine.value), version.value);
+            let text: &mut String = all.entry(name).or_default();
+            text.push_str(&json(&entry.value.value).to_string());
+        }
+    }
+    all
 }
 
 fn family(file: &FactsSpec, diagnostics: &mut Diagnostics) -> Option<ParameterFamily> {

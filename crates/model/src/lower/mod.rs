@@ -123,6 +123,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
         deployments,
         keyspaces: lowering.keyspaces,
         templates,
+        learned_facts: facts::as_text(&layers.facts),
         monitoring: integrations.and_then(|all| all.monitoring).is_some_and(|on| on.value),
         mcp: integrations.and_then(|all| Some(all.mcp.clone()?.value)),
         lints: spec.lints.clone(),

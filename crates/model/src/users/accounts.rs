@@ -17,6 +17,8 @@ use crate::{AnyNode, SecretSource, Setting};
 #[derive(Debug, Clone, Default)]
 pub struct Users {
     pub origin: UsersOrigin,
+    /// Whether sentinels are known to monitor the server.
+    pub is_monitored: bool,
     /// Each user by name, or why its rules are unknown.
     pub(super) accounts: BTreeMap<String, Result<Account, String>>,
     /// Why there may be more users than these.
@@ -92,6 +94,7 @@ impl Users {
         }
         Users {
             origin: UsersOrigin::Declared(Some(deployment.name.span)),
+            is_monitored: deployment.is_monitored(),
             accounts,
             incomplete: None,
             service: deployment.platform().service(),
@@ -129,7 +132,7 @@ impl Users {
         // Every server has a default user, and a line without a name may be for any user.
         let is_complete = !accounts.is_empty() && accounts.len() == lines.len();
         let incomplete = (!is_complete).then(|| unparsable(file.errors().count().max(1), "line"));
-        Users { origin: UsersOrigin::Reported, accounts, incomplete, service: None }
+        Users { origin: UsersOrigin::Reported, accounts, incomplete, ..Users::default() }
     }
 
     /// The users of a running server that does not show them.

@@ -5,6 +5,7 @@ use cachewright_servers::names::{REPLICAOF, SLAVEOF};
 use cachewright_servers::text::acl::AclRule;
 
 use super::UserInputs;
+use crate::access::HELLO_CHANNEL;
 
 /// The rules for what a replica sends to its primary (`syncWithMaster`, replication.c of 6.0.16 to 7.2.6): PING,
 /// REPLCONF and PSYNC; on Valkey from 8.0 also SYNC, over the second connection of dual-channel replication
@@ -39,7 +40,7 @@ pub(super) fn container_rules(in_cluster: bool, is_watched: bool) -> Vec<AclRule
         let subcommands = ["addslots", "forget", "info", "meet", "replicate"];
         rules.extend(subcommands.map(|sub| allow_command("cluster", Some(sub))));
     } else if is_watched {
-        rules.push(AclRule::Channel(b"__sentinel__:hello".to_vec()));
+        rules.push(AclRule::Channel(HELLO_CHANNEL.into()));
         rules.extend(["failover", "publish", REPLICAOF, "subscribe"].map(|name| allow_command(name, None)));
         rules.extend([allow_command("config", Some("rewrite")), allow_command("pubsub", Some("numsub"))]);
         rules.push(allow_command("client", Some("kill")));
@@ -56,7 +57,7 @@ pub(super) fn container_rules(in_cluster: bool, is_watched: bool) -> Vec<AclRule
 pub fn sentinel_rules(engine: Engine, version: Version) -> Vec<AclRule> {
     let mut rules = Vec::new();
     if supports_channel_acls(version) {
-        rules.extend([AclRule::ResetChannels, AclRule::Channel(b"__sentinel__:hello".to_vec())]);
+        rules.extend([AclRule::ResetChannels, AclRule::Channel(HELLO_CHANNEL.into())]);
     }
     let commands = ["exec", "info", "multi", "ping", "publish", "role", SLAVEOF, "subscribe"];
     rules.extend(commands.map(|name| allow_command(name, None)));

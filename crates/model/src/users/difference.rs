@@ -58,6 +58,8 @@ pub struct AccessDifference {
     pub enabled: Option<bool>,
     pub nopass: Option<bool>,
     pub skips_sanitizing: Option<bool>,
+    /// Whether anyone can log in as the new user, and not as the old one.
+    pub opens: bool,
     /// What only the new user may do, as the rules that would grant it: commands, patterns, databases and selectors.
     pub gained: Vec<AclRule>,
     /// What only the old user may do, in the same form.
@@ -136,6 +138,7 @@ fn compare_accounts<'u>(
         enabled: changed(old.permissions.enabled, new.permissions.enabled),
         nopass: changed(old.permissions.nopass, new.permissions.nopass),
         skips_sanitizing: changed(old.skips_sanitizing, new.skips_sanitizing),
+        opens: new.is_open() && !old.is_open(),
         gained: only_in(new, old, is_blocked),
         lost: only_in(old, new, is_blocked),
         ..AccessDifference::default()

@@ -154,15 +154,15 @@ impl AclSelector {
 
     /// Whether its patterns allow reading a key, or writing it.
     pub fn allows_key(&self, key: &str, to_write: bool) -> bool {
-        let matches = |pattern: &[u8]| {
-            glob::Pattern::new(&String::from_utf8_lossy(pattern).replace("[^", "[!"))
-                .is_ok_and(|pattern| pattern.matches(key))
-        };
         self.all_keys
             || self
                 .keys
                 .iter()
-                .any(|(read, write, pattern)| *(if to_write { write } else { read }) && matches(pattern))
+                .any(|(read, write, pattern)| *(if to_write { write } else { read }) && matches(pattern, key))
+    }
+
+    pub fn allows_channel(&self, channel: &str) -> bool {
+        self.all_channels || self.channels.iter().any(|pattern| matches(pattern, channel))
     }
 
     pub fn has_all_commands(&self) -> bool {
@@ -320,6 +320,15 @@ impl AclSelector {
             self.commands.remove(index);
         }
     }
+}
+
+/// Whether a pattern of a rule matches a name that has no special characters.
+fn matches(pattern: &[u8], name: &str) -> bool {
+    // To servers, `**` is the same as `*`, and `\a` the same as `a`.
+    let mut pattern: Vec<u8> = pattern.iter().copied().filter(|byte| *byte != b'\\').collect();
+    pattern.dedup_by(|a, b| *a == b'*' && *b == b'*');
+    glob::Pattern::new(&String::from_utf8_lossy(&pattern).replace("[^", "[!"))
+        .is_ok_and(|pattern| pattern.matches(name))
 }
 
 /// The same rule with `+` instead of `-`.

@@ -76,7 +76,10 @@ fn an_upgrade_only_sets_live_what_the_running_version_accepts() {
 #[test]
 fn a_change_that_is_left_to_the_restart_keeps_its_risk() {
     let new = SPEC.replace("users.app", "users.other") + "databases = 20";
-    assert_eq!(lines(&between(SPEC, &new))[..3], ["configure a,b", "install a,b", "restart b !lockout"]);
+    assert_eq!(
+        lines(&between(SPEC, &new))[..3],
+        ["configure a,b !exposure", "install a,b", "restart b !lockout"]
+    );
 }
 
 /// [`SPEC`] with other logins, and these settings.

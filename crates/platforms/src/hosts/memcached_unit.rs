@@ -87,6 +87,7 @@ pub(super) fn render_unit(
         privileges: Privileges {
             low_port: (1..FIRST_UNPRIVILEGED_PORT).contains(&u64::from(node.port)),
             modules: false,
+            system_calls: Vec::new(),
         },
     };
     renderer.render_template("memcached.service.j2", data)

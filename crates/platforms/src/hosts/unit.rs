@@ -8,7 +8,8 @@ use cachewright_render::{
 };
 use cachewright_servers::catalog::Modules;
 use cachewright_servers::names::{
-    CLUSTER_PORT, DIR, LOADMODULE, MAXCLIENTS, PORT, SHUTDOWN_ON_SIGTERM, SHUTDOWN_TIMEOUT, TLS_PORT,
+    AOF_REWRITE_CPULIST, BGSAVE_CPULIST, BIO_CPULIST, CLUSTER_PORT, DIR, LOADMODULE, MAXCLIENTS, PORT,
+    SERVER_CPULIST, SHUTDOWN_ON_SIGTERM, SHUTDOWN_TIMEOUT, TLS_PORT, UNIXSOCKETGROUP,
 };
 use cachewright_servers::text::systemd::{escape_value, quote_exec, write_path_list};
 use serde::Serialize;
@@ -64,6 +65,8 @@ pub(super) struct Privileges {
     pub(super) low_port: bool,
     /// Whether it loads modules, which may generate code at run time.
     pub(super) modules: bool,
+    /// The system calls that its settings need, and that other servers must not make.
+    pub(super) system_calls: Vec<&'static str>,
 }
 
 pub(super) fn add(renderer: &mut Renderer<'_>, node: &AnyNode<'_>, config: &EffectiveConfig<'_>) {
@@ -135,7 +138,16 @@ fn privileges(server: &EffectiveConfig<'_>) -> Privileges {
     let ports = [PORT, TLS_PORT, CLUSTER_PORT].map(|name| number_setting(server, name).unwrap_or_default());
     let modules =
         server.deployment.target.build.modules != Modules::NONE || server.setting(LOADMODULE).is_some();
-    Privileges { low_port: ports.iter().any(|port| (1..FIRST_UNPRIVILEGED_PORT).contains(port)), modules }
+    let has = |names: &[&str]| names.iter().any(|name| server.setting(name).is_some());
+    let calls = [
+        (has(&[AOF_REWRITE_CPULIST, BGSAVE_CPULIST, BIO_CPULIST, SERVER_CPULIST]), "sched_setaffinity"),
+        (has(&[UNIXSOCKETGROUP]), "@chown"),
+    ];
+    Privileges {
+        low_port: ports.iter().any(|port| (1..FIRST_UNPRIVILEGED_PORT).contains(port)),
+        modules,
+        system_calls: calls.into_iter().filter(|(is_needed, _)| *is_needed).map(|(_, call)| call).collect(),
+    }
 }
 
 /// Whether it writes a snapshot when it is stopped (`prepareForShutdown` in server.c).

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use cachewright_model::Model;
 
-use super::OutputError;
 use super::dir::{OutputDir, file_name, parent};
 use super::previous::PreviousRuns;
+use super::{OutputError, WORK_DIR};
 use crate::conflicts::parents;
 use crate::manifest::versions;
 use crate::{Artifact, Bytes, MANIFEST};
@@ -24,6 +24,8 @@ pub struct OutputComparison<'a> {
     pub obsolete: BTreeSet<String>,
     /// Files that are no longer rendered, but were edited by hand. Writing keeps them.
     pub obsolete_but_edited: Vec<String>,
+    /// Files that `render` did not write. Writing keeps them, and does not look for them.
+    pub foreign: Vec<String>,
     /// The directories of files that are no longer rendered, even if an interrupted run has removed the files.
     pub(super) obsolete_dirs: BTreeSet<String>,
     /// Whether the manifest is missing or has different content.
@@ -126,10 +128,38 @@ pub fn compare<'a>(
     files: &'a [Artifact],
 ) -> Result<OutputComparison<'a>, OutputError> {
     if let Some(dir) = OutputDir::open(root)? {
-        return compare_dir(&dir, model, files);
+        let mut comparison = compare_dir(&dir, model, files)?;
+        comparison.foreign = foreign_files(&dir, files, &comparison)?;
+        return Ok(comparison);
     }
     let changed = files.iter().filter(|file| file.path != MANIFEST).map(|new| ChangedFile { old: None, new });
     Ok(OutputComparison { changed: changed.collect(), manifest_changed: true, ..OutputComparison::default() })
+}
+
+/// Whether a path in an output directory may be the user's own: a spec, a text, or a file of git, all at the top.
+pub fn may_be_beside_output(path: &str) -> bool {
+    let has_extension =
+        |wanted: &str| Path::new(path).extension().is_some_and(|extension| extension == wanted);
+    !path.contains('/') && (path.starts_with(".git") || has_extension("md") || has_extension("toml"))
+}
+
+/// Scripts and tools take what they find beside the rendered files. A foreign directory is named as a whole.
+fn foreign_files(
+    dir: &OutputDir,
+    files: &[Artifact],
+    comparison: &OutputComparison<'_>,
+) -> Result<Vec<String>, OutputError> {
+    let obsolete = comparison.obsolete.iter().chain(&comparison.obsolete_but_edited);
+    let known: BTreeSet<&str> =
+        files.iter().map(|file| &file.path).chain(obsolete).map(String::as_str).collect();
+    let dirs: BTreeSet<&str> = known.iter().flat_map(|path| parents(path)).collect();
+    let mut foreign = Vec::new();
+    for path in dirs.iter().copied().chain(["."]).filter(|path| dir.is_dir(path)) {
+        let entries = dir.list(path)?.into_iter().map(|entry| entry.trim_start_matches("./").to_owned());
+        let is_ours = |entry: &str| known.contains(entry) || dirs.contains(entry) || entry == WORK_DIR;
+        foreign.extend(entries.filter(|entry| !is_ours(entry) && !may_be_beside_output(entry)));
+    }
+    Ok(foreign)
 }
 
 pub(super) fn compare_dir<'a>(

@@ -9,7 +9,9 @@ mod error;
 mod previous;
 mod write;
 
-pub use self::compare::{ExistingFile, FileOrigin, OutputComparison, VersionChange, compare};
+pub use self::compare::{
+    ExistingFile, FileOrigin, OutputComparison, VersionChange, compare, may_be_beside_output,
+};
 pub(crate) use self::error::OutputError;
 pub use self::previous::spec_and_layout;
 pub use self::write::write;

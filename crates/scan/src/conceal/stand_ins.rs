@@ -128,12 +128,15 @@ impl StandIns {
             unused_config_files,
             missing_dirs,
             // These keep their marks.
+            image_name: _,
             secret_references: _,
             project: _,
             // Only set if all of it is written in the open.
             project_hosts: _,
-            // No text from the input, except for the keys of its format.
+            // No rule reads these, and they only have text that is written in the open.
             other_keys: _,
+            values: _,
+            // No text from the input.
             platform: _,
             is_image_only: _,
             image: _,

@@ -8,7 +8,7 @@ use cachewright_diagnostic::{Span, Tag};
 use cachewright_files::ConfinedReader;
 use cachewright_model::spec::FileReader;
 
-use super::{InputText, parent};
+use super::{InputText, names_development, parent};
 use crate::confined::ServerConfigReader;
 use crate::format::{file_name, mentions_server};
 use crate::readers::unit_label;
@@ -36,13 +36,15 @@ impl Group {
         &self.inputs[0].path
     }
 
-    /// Unlike [`Self::name`], it differs between Compose projects that share their first file.
-    pub(crate) fn distinct_name(&self) -> &Path {
+    /// The file that declares its first server. Compose projects can share that, so they go by their last file.
+    pub(crate) fn main_file(&self, stack: &Stack) -> &Path {
         if self.format() == InputFormat::Compose {
-            &self.inputs[self.inputs.len() - 1].path
-        } else {
-            self.name()
+            return &self.inputs[self.inputs.len() - 1].path;
         }
+        let servers = stack.servers.iter().map(|server| server.declaration.span);
+        let first = servers.chain(stack.caches.iter().map(|cache| cache.name.span)).next();
+        let file = first.map(|span| Path::new(stack.sources.locate(span).file));
+        self.inputs.iter().find(|input| Some(&*input.path) == file).map_or(self.name(), |input| &input.path)
     }
 
     pub fn format(&self) -> InputFormat {
@@ -277,7 +279,13 @@ fn without_included(mut stacks: Vec<(Group, Stack)>, reader: &ConfinedReader) ->
         let is_used = |path: PathBuf| {
             let is_beside = |group: &Group| group.real_paths().any(|other| other.parent() == path.parent());
             stacks.iter().zip(&referenced).any(|((group, _), files)| {
-                files.contains(&path) && !(is_default_compose_file(&path) && is_beside(group))
+                // And a chart's own values are what is installed if the others are only for development.
+                let is_for_development = group.format() == InputFormat::HelmValues
+                    && names_development(file_name(group.name()).as_ref())
+                    && !names_development(file_name(&path).as_ref());
+                files.contains(&path)
+                    && !(is_default_compose_file(&path) && is_beside(group))
+                    && !is_for_development
             })
         };
         if stacks[index].0.real_paths().all(is_used) {

@@ -25,6 +25,10 @@ use crate::format::{extension, file_name};
 use crate::input::InputError;
 use crate::{FileKind, InputFormat, RepositoryFiles, Stack, UnsupportedFormat, normalize};
 
+/// Not `local`, which is also in /usr/local/etc.
+const DEVELOPMENT_WORDS: [&str; 9] =
+    ["ci", "dev", "devcontainer", "devel", "development", "e2e", "test", "testing", "tests"];
+
 #[derive(Default)]
 pub struct Discovery {
     pub named_specs: Vec<PathBuf>,
@@ -173,6 +177,12 @@ impl Discovery {
         // One finding for each chart or module, and none for a file that a stack has already read.
         self.unread.retain(|file| used.insert(reader.canonical_path(file.unit())));
     }
+}
+
+/// Whether a word in a path says that it never runs in production.
+pub fn names_development(path: &Path) -> bool {
+    let text = path.to_string_lossy().to_ascii_lowercase();
+    text.split(['/', '.', '-', '_']).any(|word| DEVELOPMENT_WORDS.contains(&word))
 }
 
 /// Whether this is the `Chart.yaml` of a chart that is only named after a server, such as one with its Secrets.

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::{Provenance, Sources};
 use cachewright_model::spec::secrets::{is_number_or_boolean, is_tuning, may_hold_secret};
 use cachewright_model::{
-    ConfigEntry, ConfigValue, DecidingLines, LineKey, NodeKind, ReadLines, ServerConfig, SettingKey,
-    UnknownScope, UnknownValue, ValueOrigin,
+    ConfigEntry, ConfigValue, DecidingLines, LineKey, NodeKind, ReadConfig, ReadLines, ServerConfig,
+    SettingKey, UnknownScope, UnknownValue, ValueOrigin,
 };
 use cachewright_servers::catalog::{Modules, Target};
-use cachewright_servers::names::{DIR, INCLUDE, LOADMODULE, RENAME_COMMAND};
-use cachewright_servers::value::Value;
+use cachewright_servers::names::{DIR, INCLUDE, LOADMODULE, RENAME_COMMAND, SAVE};
+use cachewright_servers::value::{SavePoint, Value};
 
 use super::lower::{Lowered, read_server};
 use crate::ExistingServer;
@@ -46,6 +46,23 @@ pub(super) fn server_config(sources: &Sources, server: &ExistingServer, target: 
     }
     if server.unknowns.iter().all(|unknown| unknown.scope != UnknownScope::AnySetting) {
         config.remove(&SettingKey::setting(&target, INCLUDE));
+    }
+    // Redis 6.0 only keeps its built-in save points without any file or argument (`main`, server.c).
+    let has_no_arguments = server.runtime.as_ref().is_some_and(|runtime| {
+        runtime.config_file.is_none() && runtime.image_directives.len() == server.lines().count()
+    });
+    if has_no_arguments
+        && config.kind == NodeKind::Server
+        && config.saves_snapshots() == Some(false)
+        && config.setting(SAVE).origin == ValueOrigin::Default
+    {
+        let points =
+            [(3600, 1), (300, 100), (60, 10_000)].map(|(seconds, changes)| SavePoint { seconds, changes });
+        config.set(
+            SettingKey::setting(&target, SAVE),
+            vec![Value::Save(points.into())],
+            ValueOrigin::Default,
+        );
     }
     let key = SettingKey::setting(&target, DIR);
     if config.kind == NodeKind::Server

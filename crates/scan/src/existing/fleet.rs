@@ -9,11 +9,11 @@ use cachewright_diagnostic::{Span, Spanned};
 use cachewright_model::peers::{Endpoint, Resolver};
 use cachewright_model::spec::Date;
 use cachewright_model::{AnyNode, Deployment, Host, HostId, Model, Node, NodeId, ServerConfig, Topology};
-use cachewright_servers::catalog::Release;
+use cachewright_servers::catalog::{Release, Target};
 
 use super::config::server_config;
 use super::declared_replicas;
-use super::release::target_for_import;
+use super::release::{substitute, target_for_import};
 use super::server::ServerCheck;
 use crate::{ExistingServer, Stack};
 
@@ -76,10 +76,36 @@ impl Fleet {
     /// # Errors
     /// If a server runs a version that the catalog cannot describe.
     pub fn new(stack: Stack, release: Option<Release>, today: Date) -> Result<Self, FleetError> {
+        let target = |server: &ExistingServer| {
+            target_for_import(&stack.sources, server, release, today)
+                .map_err(|_| FleetError { path: server.path().to_owned() })
+        };
+        let targets = stack.servers.iter().map(target).collect::<Result<Vec<_>, _>>()?;
+        Ok(Self::with_targets(stack, &targets, today))
+    }
+
+    /// Reads each server as the release that `release_of` gives it, or else as a likely one. The next release that the
+    /// catalog has stands in for one that it lacks.
+    pub fn assuming(
+        stack: Stack,
+        release_of: impl Fn(&ExistingServer) -> Option<Release>,
+        today: Date,
+    ) -> Self {
+        let target = |server: &ExistingServer| {
+            let likely = || {
+                target_for_import(&stack.sources, server, None, today)
+                    .map_or_else(|release| release, |target| target.release())
+            };
+            let release = release_of(server).unwrap_or_else(likely);
+            ServerCheck::new(&stack.sources, server, today).target(substitute(release).unwrap_or(release))
+        };
+        let targets: Vec<Target> = stack.servers.iter().map(target).collect();
+        Self::with_targets(stack, &targets, today)
+    }
+
+    fn with_targets(stack: Stack, targets: &[Target], today: Date) -> Self {
         let (mut models, mut configs, mut endpoints) = (Vec::new(), Vec::new(), Vec::new());
-        for server in &stack.servers {
-            let target = target_for_import(&stack.sources, server, release, today)
-                .map_err(|_| FleetError { path: server.path().to_owned() })?;
+        for (server, &target) in stack.servers.iter().zip(targets) {
             let lowered = ServerCheck::new(&stack.sources, server, today).lower(server.kind, &target);
             endpoints.push(server.endpoint(&lowered.config));
             models.push(lowered.model);
@@ -135,7 +161,7 @@ impl Fleet {
         let resolver = Resolver::new(endpoints.clone());
         let upstream = |replica: &Endpoint| resolver.resolve(replica, replica.replicaof.as_ref()?);
         let upstreams = endpoints.iter().map(upstream).collect();
-        Ok(Fleet { stack, model, configs, upstreams, processes })
+        Fleet { stack, model, configs, upstreams, processes }
     }
 
     /// `node` must be of [`Fleet::model`].

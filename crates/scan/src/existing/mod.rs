@@ -27,7 +27,7 @@ use cachewright_servers::catalog::Release;
 pub use self::config::{Restriction, absolute_dir, restrict};
 pub use self::fleet::{Fleet, FleetError, FleetMember};
 pub use self::lower::{Lowered, read_server};
-pub use self::release::{stated_release, target_for_import};
+pub use self::release::{stated_release, substitute, target_for_import};
 pub use self::secrets::ImportedSecrets;
 pub use self::server::STOCK_LINES;
 use self::server::{ServerCheck, ServerResult};

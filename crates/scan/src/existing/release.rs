@@ -77,7 +77,7 @@ fn minor(release: Release) -> Option<&'static MinorVersion> {
 }
 
 /// For a release that is too old, or between two supported ones: the next supported one.
-fn substitute(release: Release) -> Option<Release> {
+pub fn substitute(release: Release) -> Option<Release> {
     let next =
         supported_minors(release.engine).iter().find(|minor| minor.range.last >= release.versions.first)?;
     (next.range.first > release.versions.first).then_some(Release { versions: next.range, ..release })

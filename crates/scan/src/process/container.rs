@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use cachewright_diagnostic::{MappedText, Span, Spanned, Syntax};
+use cachewright_diagnostic::{MappedText, Provenance, Span, Spanned, Syntax};
 use cachewright_model::runtime::{Mount, NetworkMode, ProbeKind, Runtime, Storage, Workload};
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::Engine;
@@ -72,6 +72,16 @@ struct Startup {
 impl Container {
     /// Empty for applications, sidecars and clients.
     pub(crate) fn servers(self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+        let (earlier_scripts, visible) = (loader.scripts.len(), self.files.repository_paths());
+        let servers = self.read_servers(loader);
+        let scripts = loader.scripts.split_off(earlier_scripts);
+        if !servers.is_empty() {
+            loader.used_paths.extend(visible.into_iter().chain(scripts));
+        }
+        servers
+    }
+
+    fn read_servers(self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
         let image = ContainerImage::new(&self);
         if image.product.is_none() && !self.is_built && !self.mentions_server() {
             return Vec::new();
@@ -87,7 +97,7 @@ impl Container {
                 .map(|unknown| Unknown { scope: UnknownScope::AnyLine, ..unknown });
             let unknowns = self.unknowns.iter().cloned().chain(reasons).collect();
             return Container { entrypoint: self.command.clone(), command: None, unknowns, ..self }
-                .servers(loader);
+                .read_servers(loader);
         }
         if startup.server_calls.is_empty() || matches!(image.product, Some(Product::Fork(_))) {
             // Outside a pod, a client has no local server, so its host is one that we could not read.
@@ -328,6 +338,7 @@ impl Container {
         }
         let mut runtime = Runtime {
             image: image.spanned_facts(),
+            image_name: Some(self.image.clone()),
             retired_image: image.retirement(),
             ..self.runtime.clone()
         };
@@ -340,14 +351,46 @@ impl Container {
         }
         let args: Vec<&str> = self.own_args().map(MappedText::as_str).collect();
         let span = self.own_args().next().unwrap_or(&self.name).span();
-        other_keys::add(&mut runtime, Runtime::COMMAND, args, span);
+        let program = without_server_calls(&args);
+        if !program.is_empty() {
+            runtime.other_keys.add_hidden(Runtime::PROGRAM, program, span);
+        }
+        runtime.other_keys.add_hidden(Runtime::COMMAND, args, span);
         for (name, variable) in &self.env.variables {
             let span = variable.declared_at.unwrap_or(self.name.span());
-            other_keys::add(&mut runtime, Runtime::ENVIRONMENT, (name, variable.value.as_str()), span);
+            // A line of an env file may be a secret as a whole.
+            if variable.declared_at.is_none() || variable.value.has(Provenance::Confidential) {
+                runtime.other_keys.add_hidden(Runtime::ENVIRONMENT, (name, variable.value.as_str()), span);
+            } else {
+                let path = format!("{}.{name}", Runtime::ENVIRONMENT);
+                other_keys::add_text(&mut runtime.other_keys, &path, &variable.value, span);
+            }
         }
         server.addresses.clone_from(&self.addresses);
         server.runtime = Some(runtime);
     }
+}
+
+/// The words of a command line or script that are not a server, its options, or the shell around them.
+fn without_server_calls<'a>(args: &[&'a str]) -> Vec<&'a str> {
+    const WRAPPERS: [&str; 8] =
+        ["sh", "bash", "/bin/sh", "/bin/bash", "-c", "exec", "docker-entrypoint.sh", "\\"];
+    // An image adds its server to a command that starts with an option or a file.
+    let mut is_in_call = args.first().is_some_and(|first| first.starts_with('-') || first.ends_with(".conf"));
+    let mut others = Vec::new();
+    for line in args.iter().flat_map(|arg| arg.split_inclusive('\n')) {
+        for word in line.split_whitespace().take_while(|word| *word != "#") {
+            is_in_call |= server_binary(word).is_some();
+            let starts_program =
+                word.contains([';', '|', '`']) || word.contains("&&") || word.contains("$(") || word == "&";
+            if starts_program || !is_in_call && !WRAPPERS.contains(&word) {
+                others.push(word);
+            }
+            is_in_call &= !word.ends_with([';', '|', '&']);
+        }
+        is_in_call &= !line.ends_with('\n') || line.trim_end().ends_with('\\');
+    }
+    others
 }
 
 fn unused_variables(env: &Environment) -> Vec<Spanned<String>> {

@@ -73,6 +73,15 @@ impl FileSystem {
         }
     }
 
+    /// The files and directories of the repository that are mounted or copied.
+    pub(crate) fn repository_paths(&self) -> Vec<PathBuf> {
+        let path = |entry: &Spanned<FileEntry>| match &entry.value {
+            FileEntry::Repository(path) => Some(normalize(path)),
+            _ => None,
+        };
+        self.entries.values().filter_map(path).collect()
+    }
+
     /// Roughly the bytes that `clone` allocates. File contents are shared.
     pub(crate) fn clone_size(&self) -> usize {
         const RECORD_BYTES: usize = 200;

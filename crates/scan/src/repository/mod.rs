@@ -2,8 +2,10 @@
 //!
 //! An *environment* is a spec that is not only a layer, or a group of other files such as a Compose project.
 
+mod outline;
 mod outputs;
 mod revisions;
+mod unread_edits;
 
 use std::path::{Path, PathBuf};
 
@@ -12,7 +14,7 @@ use cachewright_diagnostic::Sources;
 use cachewright_files::{ConfinedReader, Excludes};
 use cachewright_model::spec::{Date, FileReader};
 
-pub use self::outputs::{OutputError, RenderedOutput, find_outputs};
+pub use self::outputs::{EditedOutput, OutputError, RenderedOutput, find_outputs};
 pub use self::revisions::{Content, Environment, EnvironmentPair, Revisions};
 use crate::discover::discover;
 use crate::discover::layers::{SplitInputs, is_spec, split_layers};

@@ -1,9 +1,10 @@
 //! Finds the directories that `render` has written, and the spec of each.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
-use cachewright_model::spec::Date;
+use cachewright_model::spec::{Date, FileReader};
 use cachewright_render::output_dir::spec_and_layout;
 use cachewright_render::{Layout, MANIFEST};
 
@@ -17,6 +18,36 @@ pub struct RenderedOutput {
     pub spec: PathBuf,
     pub dir: PathBuf,
     pub layout: Layout,
+}
+
+/// An output directory that differs from the base revision.
+pub struct EditedOutput {
+    pub dir: PathBuf,
+    /// The name of its spec, and its layout. `None` if it no longer has a valid manifest.
+    pub manifest: Option<(String, Layout)>,
+    /// The changed files by their paths in it, with their new content unless they are gone.
+    pub files: Vec<(String, Option<Vec<u8>>)>,
+}
+
+/// `dirs` are the output directories of both revisions. One that is removed with all of its files is left out.
+pub(super) fn edited_outputs(
+    dirs: BTreeSet<PathBuf>,
+    changed: &[PathBuf],
+    reader: &ConfinedReader,
+) -> Vec<EditedOutput> {
+    let edited = |dir: PathBuf| {
+        let files = changed.iter().filter_map(|path| Some((path.strip_prefix(&dir).ok()?, path)));
+        let files: Vec<_> = files
+            .map(|(name, path)| (name.to_string_lossy().into_owned(), reader.read_bytes(path).ok()))
+            .collect();
+        let listing = reader.listing.as_deref().unwrap_or_default();
+        let exists = listing.iter().any(|path| path.starts_with(&dir));
+        // Through a symlink, it would be another directory, whose edits are not among these.
+        let has_manifest = listing.contains(&dir.join(MANIFEST));
+        let manifest = if has_manifest { spec_and_layout(&reader.canonical_path(&dir)) } else { None };
+        (exists && !files.is_empty()).then_some(EditedOutput { dir, manifest, files })
+    };
+    dirs.into_iter().filter_map(edited).collect()
 }
 
 /// Why the spec of an output directory is not known.
@@ -34,7 +65,7 @@ pub enum OutputError {
     SeveralSpecs { dir: PathBuf, name: String },
 }
 
-/// The output directories below the current one, unless git ignores them.
+/// The output directories below the current one, unless git ignores them and does not track them.
 pub fn find_outputs(policy: AccessPolicy<'_>, today: Date) -> Vec<Result<RenderedOutput, OutputError>> {
     let reader = ConfinedReader::for_inputs(&["."], policy);
     let found = discover(&reader, &[".".into()], &Excludes::default());

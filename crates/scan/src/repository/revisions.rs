@@ -6,8 +6,11 @@ use std::path::{Path, PathBuf};
 use cachewright_compile::Compiled;
 use cachewright_diagnostic::Sources;
 use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
+use cachewright_model::KeyEdit;
 use cachewright_model::spec::{Date, FileReader};
 
+use super::outputs::{EditedOutput, edited_outputs};
+use super::unread_edits::{self, Coverage};
 use super::{compile_specs, reads};
 use crate::discover::{Discovery, Group, discover};
 use crate::format::file_name;
@@ -20,7 +23,7 @@ pub struct Environment {
     pub path: PathBuf,
     pub content: Content,
     /// `None` for a spec.
-    format: Option<InputFormat>,
+    pub(super) format: Option<InputFormat>,
     /// The files that its tool takes variables from. They may hold secrets, so they are not among its sources.
     variable_files: Vec<(PathBuf, Option<Vec<u8>>)>,
 }
@@ -39,8 +42,9 @@ pub enum EnvironmentPair {
 
 pub struct Revisions {
     pub environments: Vec<EnvironmentPair>,
-    /// Files, charts and modules that have changed and may define servers, but that we cannot read.
-    pub unread: BTreeSet<PathBuf>,
+    /// The files with edits that are about a server, but that no reader has understood.
+    pub unread: BTreeMap<PathBuf, Vec<KeyEdit>>,
+    pub outputs: Vec<EditedOutput>,
 }
 
 impl Revisions {
@@ -56,12 +60,16 @@ impl Revisions {
     ) -> Result<Self, InputError> {
         let readers = ConfinedReader::for_repository(base, policy).map_err(InputError::Revision)?;
         let [old_reader, reader] = &readers;
-        let [old, mut new] =
+        let [mut old, mut new] =
             readers.each_ref().map(|reader| discover(reader, &[".".into()], &Excludes::default()));
-        let unread = old.unread.iter().chain(&new.unread);
-        let changed =
-            unread.filter(|file| !contents(old_reader, file.unit()).eq(contents(reader, file.unit())));
-        let unread = changed.map(|file| file.name().to_owned()).collect();
+        let mut changed = old_reader.changed_files().map_err(InputError::Revision)?;
+        changed.sort();
+        let output_dirs = old.output_dirs.iter().chain(&new.output_dirs).map(|dir| normalize(dir));
+        let outputs = edited_outputs(output_dirs.collect(), &changed, reader);
+        changed.retain(|file| {
+            !old.output_dirs.iter().chain(&new.output_dirs).any(|dir| file.starts_with(normalize(dir)))
+        });
+        let [old_unread, new_unread] = [&mut old, &mut new].map(|found| std::mem::take(&mut found.unread));
 
         // A spec that an edit has broken is not deleted.
         let old = environments(old, &[], old_reader, today);
@@ -72,7 +80,10 @@ impl Revisions {
         new.found_specs.extend(known.iter().cloned());
         let new = environments(new, &known, reader, today);
 
-        let mut revisions = Revisions { environments: pair(old, new), unread };
+        let coverage =
+            [Coverage::new(old_reader, &old, &old_unread), Coverage::new(reader, &new, &new_unread)];
+        let unread = unread_edits::find(&changed, &coverage);
+        let mut revisions = Revisions { environments: pair(old, new), unread, outputs };
         if let Some(path) = only {
             revisions.select(path, reader)?;
         }
@@ -90,11 +101,9 @@ impl Revisions {
             EnvironmentPair::New(one) | EnvironmentPair::Deleted(one) => is_selected(one),
             EnvironmentPair::Kept { old, new } => is_selected(old) || is_selected(new),
         });
-        self.unread.retain(|unit| {
-            let unit = reader.canonical_path(unit);
-            unit.starts_with(&real_path) || real_path.starts_with(&unit)
-        });
-        if self.environments.is_empty() && self.unread.is_empty() {
+        self.unread.retain(|file, _| reader.canonical_path(file).starts_with(&real_path));
+        self.outputs.retain(|output| reader.canonical_path(&output.dir).starts_with(&real_path));
+        if self.environments.is_empty() && self.unread.is_empty() && self.outputs.is_empty() {
             return Err(InputError::NotInRepository(path.to_owned()));
         }
         Ok(())
@@ -106,7 +115,7 @@ impl Environment {
         matches!(self.content, Content::Spec(_))
     }
 
-    fn sources(&self) -> &Sources {
+    pub(super) fn sources(&self) -> &Sources {
         match &self.content {
             Content::Spec(compiled) => &compiled.sources,
             Content::Files(stack) => &stack.sources,
@@ -168,7 +177,7 @@ fn environments(
     }
     for (group, stack) in found.stacks {
         all.push(Environment {
-            path: group.distinct_name().to_owned(),
+            path: group.main_file(&stack).to_owned(),
             content: Content::Files(Box::new(stack)),
             format: Some(group.format()),
             variable_files: variable_files(&group, reader),
@@ -185,16 +194,6 @@ fn variable_files(group: &Group, reader: &ConfinedReader) -> Vec<(PathBuf, Optio
         _ => false,
     });
     files.map(|path| (path.clone(), reader.read_bytes(path).ok())).collect()
-}
-
-/// The files at or below a path.
-fn contents<'r>(
-    reader: &'r ConfinedReader,
-    unit: &Path,
-) -> impl Iterator<Item = (&'r PathBuf, Option<Vec<u8>>)> {
-    let unit = normalize(unit);
-    let files = reader.listing.as_deref().into_iter().flatten().filter(move |path| path.starts_with(&unit));
-    files.map(|path| (path, reader.read_bytes(path).ok()))
 }
 
 /// Pairs by path. Of the rest, it pairs two that have a file in common, and then two that have a server in common, if no

@@ -97,6 +97,15 @@ impl UnsupportedFormat {
     }
 }
 
+/// Whether text names a server or one of the managed services, and not a tool for them.
+pub(crate) fn names_server(text: &str) -> bool {
+    // The second word of a resource, as in `aws_memorydb_cluster`.
+    let mut services =
+        TERRAFORM_RESOURCES.iter().filter_map(|resource| resource.split('_').nth(1)).chain(["dragonfly"]);
+    let lowercase = text.to_ascii_lowercase();
+    (mentions_server(text) || services.any(|name| lowercase.contains(name))) && !is_tool(text)
+}
+
 fn is_tool(text: &str) -> bool {
     TOOL_WORDS.iter().any(|word| text.to_ascii_lowercase().contains(word))
 }

@@ -7,6 +7,7 @@ use std::path::Path;
 use cachewright_model::spec::secrets::mentions_secret;
 use cachewright_servers::text::{code_lines, shell};
 
+pub(crate) use self::evidence::names_server;
 use super::format::{extension, file_name, first_word, indentation, yaml_key};
 use crate::config_kind::is_directive;
 

@@ -1,5 +1,7 @@
 //! The spec that the judge edits, as a tree without types, so that any key fits in.
 
+use std::collections::BTreeMap;
+
 use cachewright_test_servers::servers::{Engine, Server};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -237,7 +239,21 @@ impl Draft {
         nodes.filter_map(|node| node["config"][name].as_u64()).fold(common, u64::min)
     }
 
+    /// Each value by its dotted path.
+    pub(super) fn keys(&self) -> BTreeMap<String, String> {
+        let mut keys = BTreeMap::new();
+        flatten(&self.root, "", &mut keys);
+        keys
+    }
+
     pub(super) fn text(&self) -> String {
         toml::to_string(&self.root).unwrap()
+    }
+}
+
+fn flatten(value: &Value, path: &str, keys: &mut BTreeMap<String, String>) {
+    match value.as_object() {
+        Some(table) => table.iter().for_each(|(key, value)| flatten(value, &format!("{path}.{key}"), keys)),
+        None => _ = keys.insert(path[1..].to_owned(), value.to_string()),
     }
 }

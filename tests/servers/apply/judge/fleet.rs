@@ -178,6 +178,18 @@ impl Fleet {
         self.access_to(self.draft.cache(), user, secret)
     }
 
+    /// With a user and the name of its secret, which `apply` may not have made yet.
+    pub(super) fn access_as(&self, login: Option<(&str, &str)>) -> Access {
+        let anonymous = self.access_to(self.draft.cache(), "default", None);
+        let Some((user, secret)) = login else { return anonymous };
+        let password = std::fs::read_to_string(self.dir.path().join("site/secrets").join(secret));
+        Access {
+            user: user.to_owned(),
+            password: password.unwrap_or_else(|_| "unknown".to_owned()),
+            ..anonymous
+        }
+    }
+
     /// If an edit has disabled `admin` or taken its permissions, `up` has added another.
     pub(super) fn admin_access(&self) -> Access {
         const SPARE_SECRET: &str = "LOCAL_ADMIN_PASSWORD";

@@ -9,6 +9,8 @@ use super::clients::{Clients, Experience, Fill, Harm};
 use super::draft::Draft;
 use super::failover;
 use super::fleet::{Fleet, Plan};
+use super::logins::{Outcomes, risks_in};
+use crate::support::spec_risks::SpecRisks;
 use crate::support::writer::Symptom;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -31,6 +33,9 @@ pub(super) enum Violation {
     Unfinished,
     Drift,
     UnnamedHarm(Harm, String),
+    /// A risk, and what has shown it.
+    NotInDiff(String, String),
+    UndeclaredRisk(String),
     NoFailover,
     NoWayBack,
     UnpredictedRestart,
@@ -43,6 +48,10 @@ impl fmt::Display for Violation {
             Self::Unfinished => write!(f, "`apply` changed something, and then failed"),
             Self::Drift => write!(f, "the servers should match the spec, but there is drift"),
             Self::UnnamedHarm(harm, example) => write!(f, "the plan has no risk for {harm:?} ({example})"),
+            Self::NotInDiff(risk, example) => write!(f, "`diff` does not name {risk} ({example})"),
+            Self::UndeclaredRisk(risk) => {
+                write!(f, "schemas/spec-risks.toml lacks {risk} for the edited keys")
+            }
             Self::NoFailover => write!(f, "a dead primary is no longer replaced, and nothing said so"),
             Self::NoWayBack => write!(f, "the previous spec cannot be applied again"),
             Self::UnpredictedRestart => write!(f, "the plan has a restart, but `diff` has none"),
@@ -95,6 +104,7 @@ pub(super) fn judge(fleet: &mut Fleet, new: &Draft, warnings: &BTreeSet<String>,
     }
     let could_fail_over = failover::is_possible(fleet);
     let was_open = fleet.is_open();
+    let old_outcomes = Outcomes::new(fleet, [&old, new]);
     let Some(mut clients) = Clients::start(fleet, new, fill) else {
         return verdict.end(Ending::NotTried, None);
     };
@@ -134,6 +144,13 @@ pub(super) fn judge(fleet: &mut Fleet, new: &Draft, warnings: &BTreeSet<String>,
         verdict.violations.push(Violation::UnpredictedRestart);
     }
     let is_exposed = !was_open && fleet.is_open();
+    if let Ok(report) = serde_json::from_str(&diff.out) {
+        let unannounced = old_outcomes.unannounced(&Outcomes::new(fleet, [&old, new]), &report);
+        verdict.violations.extend(
+            unannounced.into_iter().map(|(risk, example)| Violation::NotInDiff(risk.to_owned(), example)),
+        );
+        verdict.violations.extend(compare_risks(&risks_in(&report), &verdict.risks, [&old, new]));
+    }
 
     verdict.ending = Ending::Applied;
     if !clients.recover(fleet) {
@@ -173,6 +190,35 @@ pub(super) fn judge(fleet: &mut Fleet, new: &Draft, warnings: &BTreeSet<String>,
         verdict.violations.push(Violation::NoFailover);
     }
     verdict
+}
+
+/// Compares the risks of `diff` with those of the plan, and with those that the edited keys declare.
+fn compare_risks(
+    of_diff: &BTreeSet<String>,
+    of_plan: &BTreeSet<String>,
+    [old, new]: [&Draft; 2],
+) -> Vec<Violation> {
+    const WITHOUT_LIVE_DATA: [&str; 3] = ["exposure", "irreversible", "lockout"];
+    const OF_RESTARTS: [&str; 2] = ["data-loss", "downtime"];
+    let missing = of_plan.difference(of_diff).filter(|risk| WITHOUT_LIVE_DATA.contains(&risk.as_str()));
+    let mut violations: Vec<_> =
+        missing.map(|risk| Violation::NotInDiff(risk.clone(), "the plan has it".to_owned())).collect();
+    let (all, [before, after]) = (SpecRisks::read(), [old, new].map(Draft::keys));
+    let edited = before.keys().chain(after.keys()).filter(|key| before.get(*key) != after.get(*key));
+    let of_pins = (old.pins != new.pins).then_some("redis.cache.pins.node.host");
+    let declared = edited
+        .map(String::as_str)
+        .chain(of_pins)
+        .flat_map(|key| all.find(key).unwrap_or_else(|| panic!("{key}")).1);
+    let declared: BTreeSet<&str> = declared.map(String::as_str).chain(OF_RESTARTS).collect();
+    violations.extend(
+        of_diff
+            .iter()
+            .filter(|risk| !declared.contains(risk.as_str()))
+            .cloned()
+            .map(Violation::UndeclaredRisk),
+    );
+    violations
 }
 
 /// Runs `failover` without accepting a risk, so it must do no harm. `apply` alone would always restart or remove the old

@@ -6,6 +6,8 @@
 //!
 //! - `apply` refused before it changed anything, or it finished without drift.
 //! - Each harm that the `clients` saw was a risk in the plan.
+//! - If more `logins` get through, or fewer, `diff` said so. It names the risks of the plan that need no live data, and only
+//!   those that `schemas/spec-risks.toml` declares for the edited keys.
 //! - A set that could fail over still can, unless `check` warns of that or the edit asks for it.
 //! - The previous spec can be applied again, unless the plan said `irreversible`.
 //! - An empty `diff` means no drift, and `diff` shows that there are restarts.
@@ -21,6 +23,7 @@ mod draft;
 mod failover;
 mod fleet;
 mod laws;
+mod logins;
 mod schema;
 mod script;
 mod settings;

@@ -1,6 +1,6 @@
 //! One fleet, and one random edit after another.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 
@@ -267,20 +267,9 @@ impl Walker<'_> {
 
 /// The keys that differ, such as `redis.cache.shards = 4; -redis.cache.port`.
 fn describe(old: &Draft, new: &Draft) -> String {
-    let [old, new] = [old, new].map(|draft| {
-        let mut keys = BTreeMap::new();
-        flatten(&draft.root, "", &mut keys);
-        keys
-    });
+    let [old, new] = [old, new].map(Draft::keys);
     let set = new.iter().filter(|(key, value)| old.get(*key) != Some(value));
     let mut parts: Vec<String> = set.map(|(key, value)| format!("{key} = {value}")).collect();
     parts.extend(old.keys().filter(|key| !new.contains_key(*key)).map(|key| format!("-{key}")));
     parts.join("; ")
-}
-
-fn flatten(value: &Value, path: &str, keys: &mut BTreeMap<String, String>) {
-    match value.as_object() {
-        Some(table) => table.iter().for_each(|(key, value)| flatten(value, &format!("{path}.{key}"), keys)),
-        None => _ = keys.insert(path[1..].to_owned(), value.to_string()),
-    }
 }

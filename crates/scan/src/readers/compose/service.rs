@@ -18,7 +18,7 @@ use crate::yaml::Yaml;
 use crate::{FileKind, Loader, ReadError};
 
 /// The keys of a service that become a part of its server or its runtime, or that do not change its container.
-const INTERPRETED: [&str; 22] = [
+const INTERPRETED: [&str; 23] = [
     "build",
     "command",
     "configs",
@@ -29,6 +29,7 @@ const INTERPRETED: [&str; 22] = [
     "env_file",
     "environment",
     "extends",
+    "image",
     "mem_limit",
     "network_mode",
     "ports",
@@ -87,7 +88,7 @@ impl Service {
         set_command(&self.definition, &mut container);
         set_health_check(&self.definition["healthcheck"], &mut container);
         set_limits(&self.definition, &mut container);
-        other_keys::add_mapping(&mut container.runtime, &self.definition, &INTERPRETED);
+        other_keys::add_mapping(&mut container.runtime.other_keys, &self.definition, &INTERPRETED);
         network::configure(self, links, &mut container);
         mounts.add_to(&mut container, self, loader);
         for hook in self.definition["post_start"].items() {

@@ -8,11 +8,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{MappedText, Span};
-use cachewright_model::{Unknown, UnknownScope};
+use cachewright_model::{Fingerprints, Unknown, UnknownScope};
 use cachewright_platforms::compose;
+use cachewright_servers::text::code_lines;
 
 use self::stage::Builder;
-use crate::format::mentions_server;
+use crate::format::{first_word, mentions_server};
 use crate::loader::InputFile;
 use crate::process::Container;
 use crate::readers::interpolation::{Budget, LimitExceeded};
@@ -72,7 +73,9 @@ impl Build {
             .into_iter()
             .chain(self.args.values())
             .any(|text| mentions_server(text.as_str()));
-        Builder::new(self, &text, heredocs, budget, tracks_files).run(&parsed, loader)
+        let mut container = Builder::new(self, &text, heredocs, budget, tracks_files).run(&parsed, loader)?;
+        add_instructions(&mut container.runtime.other_keys, &text);
+        Ok(container)
     }
 
     /// A template or newer syntax is not an error. Its base image still shows whether it is a server.
@@ -90,6 +93,26 @@ impl Build {
             is_built: true,
             unknowns: vec![Unknown::new(UnknownScope::AnyLine, span, "cannot parse its Dockerfile")],
             ..Container::default()
+        }
+    }
+}
+
+/// Records the instructions that put other code into the image, or choose its user.
+fn add_instructions(keys: &mut Fingerprints, text: &MappedText) {
+    const INTERPRETED: [&str; 9] =
+        ["ARG", "CMD", "ENTRYPOINT", "ENV", "EXPOSE", "FROM", "LABEL", "MAINTAINER", "WORKDIR"];
+    const RECORDED: [&str; 8] =
+        ["ADD", "COPY", "HEALTHCHECK", "RUN", "SHELL", "STOPSIGNAL", "USER", "VOLUME"];
+    let (mut current, mut is_continued) = (None, false);
+    for line in code_lines(text) {
+        let word = first_word(line).to_ascii_uppercase();
+        if !is_continued && (INTERPRETED.contains(&word.as_str()) || RECORDED.contains(&word.as_str())) {
+            current = RECORDED.into_iter().find(|name| *name == word);
+        }
+        is_continued = line.trim_end().ends_with('\\');
+        if let Some(name) = current {
+            let words: Vec<&str> = line.split_whitespace().collect();
+            keys.add_hidden(&format!("Dockerfile.{name}"), words, text.slice_ref(line).span());
         }
     }
 }

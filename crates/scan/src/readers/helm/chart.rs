@@ -2,9 +2,12 @@
 
 use std::sync::LazyLock;
 
+use cachewright_diagnostic::{Diagnostic, MappedText, builtin};
+use cachewright_model::spec::secrets::mentions_secret;
 use cachewright_servers::catalog::{Engine, Version};
 use serde::Deserialize;
 
+use super::Release;
 use crate::yaml::Yaml;
 
 #[derive(Deserialize)]
@@ -23,9 +26,24 @@ pub(in crate::readers) struct Chart {
     pub template: String,
     #[serde(default)]
     pub settings_fields: Vec<String>,
+    /// Top-level values that it does not have, each with where they belong.
+    #[serde(default)]
+    ignored: Vec<IgnoredValues>,
     last_known: Version,
     /// (Chart version, image tag), in ascending order.
     images: Vec<(Version, String)>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct IgnoredValues {
+    keys: Vec<String>,
+    /// With `KEY` for the key.
+    instead: String,
+    /// The first chart version that this is true for.
+    since: Option<Version>,
+    /// The first chart version that this is no longer true for.
+    until: Option<Version>,
 }
 
 static CATALOG: LazyLock<ChartCatalog> = LazyLock::new(|| {
@@ -63,6 +81,38 @@ impl Chart {
     fn own_key_count(&self, values: &Yaml) -> usize {
         let is_set = |path: &&String| !path.split('.').fold(values, |yaml, key| &yaml[key]).is_null();
         self.keys.iter().filter(is_set).count()
+    }
+
+    /// Helm accepts any key, so a value at the wrong level silently does nothing.
+    pub(in crate::readers) fn ignored_values(&self, release: &Release) -> Vec<Diagnostic> {
+        let version = release.chart_version();
+        let applies = |ignored: &&IgnoredValues| {
+            ignored.since.is_none_or(|since| since <= version)
+                && ignored.until.is_none_or(|until| version < until)
+        };
+        // Without a version, the chart is a guess.
+        if release.version.as_ref().is_none_or(|version| version.known().is_none()) {
+            return Vec::new();
+        }
+        let set = release
+            .values
+            .entries()
+            .iter()
+            .filter(|(_, value)| value.text().is_some() || value.node_count() > 1);
+        // A parent chart often reads the login of its dependency itself.
+        let set = set.filter(|(key, _)| !release.is_dependency || !mentions_secret(key));
+        let diagnose = |(key, _): &(MappedText, Yaml)| {
+            let ignored = self
+                .ignored
+                .iter()
+                .filter(applies)
+                .find(|ignored| ignored.keys.iter().any(|own| own == key.as_str()))?;
+            let title = format!("the chart `{}` ignores `{}`", self.name, key.as_str());
+            let help = format!("it reads {}", ignored.instead.replace("KEY", key));
+            let note = "the value takes effect once it is moved, so review that with `cachewright diff`";
+            Some(Diagnostic::new(builtin::IGNORED_VALUE, key.span(), title).help(help).note(note))
+        };
+        set.filter_map(diagnose).collect()
     }
 
     /// The default tag of the server's image. `None` if the chart version is older than those that we know.

@@ -3,7 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, MappedText, builtin};
 
 use super::engine_named;
-use super::release::Release;
+use super::release::{Release, as_pattern};
 use super::values::without_template_lines;
 use crate::Loader;
 use crate::loader::InputFile;
@@ -45,13 +45,21 @@ pub(super) fn releases(input: &InputFile, loader: &mut Loader<'_>) -> Vec<Releas
 
 fn add_values(release: &mut Release, entry: &Yaml, input: &InputFile, loader: &mut Loader<'_>) {
     for item in entry["values"].items() {
-        match item.as_str() {
-            Some(path) => release.add_file(&input.dir().join(path), item.span, loader),
+        match item.text() {
+            Some(path) => {
+                release.add_file(&input.dir().join(with_name(path, release, loader)), item.span, loader)
+            }
             None => release.add_values(item),
         }
     }
     for item in entry["set"].items().iter().chain(entry["setString"].items()) {
         release.set(&item["name"], if item["values"].is_null() { &item["value"] } else { &item["values"] });
+    }
+    if release.needs_all_values() {
+        let secrets = entry["secrets"].items().iter().filter_map(Yaml::text);
+        let paths: Vec<_> =
+            secrets.map(|path| as_pattern(&input.dir().join(with_name(path, release, loader)))).collect();
+        loader.used_paths.extend(paths);
     }
     for key in ["secrets", "inherit", "valuesTemplate", "setTemplate", "jsonPatches", "strategicMergePatches"]
     {
@@ -59,6 +67,19 @@ fn add_values(release: &mut Release, entry: &Yaml, input: &InputFile, loader: &m
             release.add_unknown(entry[key].span, format!("`{key}` may change its values"));
         }
     }
+}
+
+/// Helmfile fills in the name of the release. A Helmfile that is a template itself has to quote that action.
+fn with_name(path: &MappedText, release: &Release, loader: &Loader<'_>) -> String {
+    // By now, the text has placeholders for its actions.
+    let path = if path.known().is_some() { path } else { loader.sources.slice(path.span()) };
+    let actions = [
+        "{{`{{ .Release.Name }}`}}",
+        "{{ `{{ .Release.Name }}` }}",
+        "{{ .Release.Name }}",
+        "{{.Release.Name}}",
+    ];
+    actions.into_iter().fold(path.to_owned(), |path, action| path.replace(action, &release.name))
 }
 
 /// Whether a template action is among the indented lines of a release. One around it only decides whether it is installed.

@@ -58,6 +58,10 @@ fn release_of_file(input: &InputFile, loader: &mut Loader<'_>) -> Option<Release
 
     let names = [input.path.file_stem(), input.dir().file_name()];
     let engine = names.into_iter().flatten().find_map(|name| engine_named(&name.to_string_lossy()));
+    // No chart of another program has these keys. Those of Valkey are the same.
+    let is_cluster = ["nodes", "replicas"].iter().all(|key| !values["cluster"][*key].is_null())
+        && ["usePassword", "existingSecret", "password"].iter().any(|key| !values[*key].is_null());
+    let engine = engine.or(is_cluster.then_some(Engine::Redis));
     // A team's own chart may have the keys of the one that it was copied from.
     if chart_dir.is_none()
         // Bitnami's charts for PostgreSQL and others have the same keys, so something else must show the engine.

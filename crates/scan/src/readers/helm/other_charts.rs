@@ -2,6 +2,7 @@
 //! servers are only partly checked.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, MappedText, builtin};
 use cachewright_model::runtime::Runtime;
@@ -62,7 +63,7 @@ pub(in crate::readers) fn read(release: &Release, loader: &mut Loader<'_>) -> Ve
         _ => top_level_chart(values, release.engine_of_path)
             .map_or_else(|| subcharts(values), |chart| vec![chart]),
     };
-    read_charts(&charts, loader)
+    read_charts(&charts, release, loader)
 }
 
 /// The engine in the name of a server's chart, image or workload, such as `bitnami/redis-cluster`.
@@ -185,14 +186,29 @@ fn container_flags(values: &Yaml) -> Vec<&Yaml> {
     words.skip_while(|word| !is_option(word)).collect()
 }
 
-fn read_charts(charts: &[Chart<'_>], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+fn read_charts(charts: &[Chart<'_>], release: &Release, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
     if let Some(chart) = charts.get(MAX_CHARTS) {
         let title =
             format!("the values from here on are not checked: they exceed the limit of {MAX_CHARTS} charts");
         loader.diagnostics.push(Diagnostic::new(builtin::PARTLY_CHECKED, chart.name.span(), title));
     }
-    let containers = charts.iter().take(MAX_CHARTS).flat_map(Chart::containers);
-    containers.flat_map(|container| container.servers(loader)).collect()
+    let is_read = |path: &str| {
+        let key = path.rsplit('.').next().unwrap_or(path);
+        COMMON_BLOCKS.contains(&key)
+            || ["configuration", "extraFlags"].contains(&key)
+            || path.ends_with("limits.memory")
+    };
+    let mut servers = Vec::new();
+    for chart in charts.iter().take(MAX_CHARTS) {
+        // A release that is named after its server has nothing else.
+        let own = if engine_named(&release.name).is_some() { &release.values } else { chart.values };
+        let values = Arc::new(release.fingerprints(own, is_read));
+        for mut container in chart.containers() {
+            container.runtime.values = Some(values.clone());
+            servers.extend(container.servers(loader));
+        }
+    }
+    servers
 }
 
 impl Chart<'_> {

@@ -3,12 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{MappedText, Span};
+use cachewright_model::runtime::Values;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::{Engine, Version};
 
 use super::chart::{Chart, highest_version};
 use super::values::{merge, with_path, without_template_lines};
 use crate::readers::kubernetes::mark_placeholders;
+use crate::readers::other_keys;
 use crate::unsupported::is_yaml_template;
 use crate::yaml::{Yaml, YamlValue};
 use crate::{FileKind, Loader};
@@ -27,8 +29,12 @@ pub(in crate::readers) struct Release {
     pub(super) local_chart: Option<(PathBuf, Yaml)>,
     /// For a file of values alone, the engine that it is named after.
     pub engine_of_path: Option<Engine>,
+    /// Whether it is a dependency of a chart in the repository.
+    pub(super) is_dependency: bool,
     pub values: Yaml,
     pub unknowns: Vec<Unknown>,
+    /// The resource that declares it, if that has keys which change its manifests.
+    pub declaration: Yaml,
 }
 
 impl Release {
@@ -113,7 +119,10 @@ impl Release {
         }
         match loader.load(path, FileKind::Values, reference) {
             Ok(file) => self.add_text(&file.text, reference),
-            Err(error) => self.add_unknown(reference, format!("cannot read a file of its values: {error}")),
+            Err(error) => {
+                self.add_unknown(reference, format!("cannot read a file of its values: {error}"));
+                loader.used_paths.insert(as_pattern(path));
+            }
         }
     }
 
@@ -128,6 +137,21 @@ impl Release {
     pub(in crate::readers) fn add_unknown(&mut self, span: Span, reason: impl Into<String>) {
         let help = "run `helm template CHART --values FILE | cachewright check -`";
         self.unknowns.push(Unknown::new(UnknownScope::AnySetting, span, reason).help(help));
+    }
+
+    /// `values` are those of its servers. `is_read` takes a dotted path.
+    pub(super) fn fingerprints(&self, values: &Yaml, is_read: impl Fn(&str) -> bool) -> Values {
+        let mut all = other_keys::values(values, is_read);
+        other_keys::add_keys(&mut all.unread, &self.declaration, &["postRenderers", "valuesFrom"]);
+        // The version of an application's chart says nothing about the servers in its values.
+        if super::engine_named(&self.chart).is_some() || super::engine_named(&self.name).is_some() {
+            other_keys::add_text(&mut all.unread, "chart", &self.chart, self.chart.span());
+            all.unread.add_hidden("chart repository", self.repository.trim(), self.chart.span());
+            if let Some(version) = &self.version {
+                other_keys::add_text(&mut all.unread, "chart version", version, version.span());
+            }
+        }
+        all
     }
 
     pub(super) fn chart_version(&self) -> Version {
@@ -163,6 +187,7 @@ impl Release {
             releases.push(Release {
                 namespace: self.namespace.clone(),
                 unknowns: self.unknowns.clone(),
+                is_dependency: true,
                 ..release
             });
         }
@@ -185,6 +210,15 @@ impl Release {
             Some(condition) => condition != "false",
             None => tags.is_empty() || tags.iter().any(|tag| *tag != "false"),
         }
+    }
+}
+
+/// A path with `*` for its template actions.
+pub(super) fn as_pattern(path: &Path) -> PathBuf {
+    let path = path.to_string_lossy();
+    match path.find("{{").zip(path.rfind("}}")).filter(|(start, end)| start < end) {
+        Some((start, end)) => crate::normalize(format!("{}*{}", &path[..start], &path[end + 2..]).as_ref()),
+        None => crate::normalize(path.as_ref().as_ref()),
     }
 }
 

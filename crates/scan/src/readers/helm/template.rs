@@ -14,10 +14,12 @@
 //! - `TEXT | located_at(VALUE)`: findings about the text point at the value, if that is set.
 //! - `VALUE is written(TEXT)`, `VALUE | number(DEFAULT)`, `VALUE | names` and `VALUE | lookup(MAP)`.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
 use cachewright_diagnostic::MappedText;
+use cachewright_model::runtime::Values;
 use minijinja::value::{Enumerator, Object, ObjectRepr};
 use minijinja::{Environment, UndefinedBehavior, Value, context};
 
@@ -76,14 +78,18 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     environment
 });
 
-/// The manifests of a release. Adds to its unknowns.
-pub(in crate::readers) fn render(chart: &'static Chart, release: &mut Release) -> Vec<Yaml> {
+/// The manifests of a release, and which of its values went into them. Adds to its unknowns.
+pub(in crate::readers) fn render(chart: &'static Chart, release: &mut Release) -> (Vec<Yaml>, Values) {
     let (version, span) = (release.chart_version(), release.chart.span());
-    let rendering =
-        Arc::new(Rendering { chart, release: Mutex::new(release.clone()), printed: Mutex::default() });
+    let rendering = Arc::new(Rendering {
+        chart,
+        release: Mutex::new(release.clone()),
+        printed: Mutex::default(),
+        read: Mutex::default(),
+    });
     let (for_image, for_password) = (rendering.clone(), rendering.clone());
     let context = context! {
-        v => rendering.value(&release.values),
+        v => rendering.value(&release.values, String::new()),
         release => rendering.scalar(full_name(chart, release)),
         engine => chart.engine.name(),
         since => Value::from_function(move |since: &str| highest_version(since) <= version),
@@ -97,7 +103,15 @@ pub(in crate::readers) fn render(chart: &'static Chart, release: &mut Release) -
     let documents = text.ok().and_then(|text| Yaml::parse(&MappedText::derived(text, span)).ok());
     let documents = documents.iter().flatten().map(|document| rendering.fill_in(document)).collect();
     release.unknowns = std::mem::take(&mut rendering.release().unknowns);
-    documents
+    let read = rendering.read();
+    // Only the memory limit of `resources` is followed, and which Secret has a password is not.
+    let is_read = |path: &str| {
+        let is_lost =
+            path.contains("resources.") && !path.ends_with("limits.memory") || path.contains("Secret");
+        let mut prefixes = path.match_indices('.').map(|(end, _)| &path[..end]).chain([path]);
+        !is_lost && prefixes.any(|prefix| read.contains(prefix))
+    };
+    (documents, release.fingerprints(&release.values, is_read))
 }
 
 /// As nearly all charts derive it.
@@ -118,6 +132,8 @@ struct Rendering {
     release: Mutex<Release>,
     /// By the index in their marker.
     printed: Mutex<Vec<Yaml>>,
+    /// The dotted paths of the values that the template has looked at or printed.
+    read: Mutex<BTreeSet<String>>,
 }
 
 impl Rendering {
@@ -129,19 +145,29 @@ impl Rendering {
         self.printed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn value(self: &Arc<Self>, yaml: &Yaml) -> Value {
+    fn read(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.read.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn value(self: &Arc<Self>, yaml: &Yaml, path: String) -> Value {
+        if yaml.entries().is_empty() {
+            self.read().insert(path.clone());
+        }
         if yaml.is_null() {
             return Value::from(());
         }
-        Value::from_object(ChartValue { yaml: yaml.clone(), rendering: self.clone() })
+        Value::from_object(ChartValue { yaml: yaml.clone(), path, rendering: self.clone() })
     }
 
     fn scalar(self: &Arc<Self>, text: MappedText) -> Value {
-        self.value(&Yaml { span: text.span(), value: YamlValue::Scalar(text), tag: None })
+        self.value(&Yaml { span: text.span(), value: YamlValue::Scalar(text), tag: None }, String::new())
     }
 
     /// It is located at what the user would change to get another one: the tag, the repository or the chart version.
     fn image(self: &Arc<Self>, section: &Value, default_repository: &str) -> Value {
+        if let Some(section) = ChartValue::of(section) {
+            self.read().extend(["registry", "repository", "tag", "digest"].map(|key| section.path_of(key)));
+        }
         let section = ChartValue::of(section).map(|section| section.yaml.clone()).unwrap_or_default();
         let given = |yaml: &Yaml| yaml.text().filter(|text| !text.is_empty()).map(mark_placeholders);
         let release = self.release().clone();
@@ -250,12 +276,18 @@ impl Rendering {
 /// A part of the values that is not null.
 struct ChartValue {
     yaml: Yaml,
+    /// Empty for the whole, and for text that the template has made.
+    path: String,
     rendering: Arc<Rendering>,
 }
 
 impl ChartValue {
     fn of(value: &Value) -> Option<&Self> {
         value.downcast_object_ref()
+    }
+
+    fn path_of(&self, key: &str) -> String {
+        if self.path.is_empty() { key.to_owned() } else { format!("{}.{key}", self.path) }
     }
 
     /// The text, for a decision of the template. A placeholder makes what follows from it unknown.
@@ -300,13 +332,16 @@ impl Object for ChartValue {
         let (_, value) = self.yaml.entries().iter().find(|(name, _)| name.as_str() == key)?;
         // Other placeholders are true whatever fills them in, such as the name of a Secret.
         if key == "enabled" {
-            ChartValue { yaml: value.clone(), rendering: self.rendering.clone() }.known_text();
+            ChartValue { yaml: value.clone(), path: String::new(), rendering: self.rendering.clone() }
+                .known_text();
         }
-        Some(self.rendering.value(value))
+        Some(self.rendering.value(value, self.path_of(key)))
     }
 
     fn enumerate(self: &Arc<Self>) -> Enumerator {
-        Enumerator::Values(self.yaml.items().iter().map(|item| self.rendering.value(item)).collect())
+        Enumerator::Values(
+            self.yaml.items().iter().map(|item| self.rendering.value(item, self.path.clone())).collect(),
+        )
     }
 
     fn is_true(self: &Arc<Self>) -> bool {
@@ -317,6 +352,7 @@ impl Object for ChartValue {
     }
 
     fn render(self: &Arc<Self>, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.rendering.read().insert(self.path.clone());
         let mut printed = self.rendering.printed();
         printed.push(self.yaml.clone());
         write!(out, "{MARKER}{}{MARKER}", printed.len() - 1)

@@ -2,10 +2,12 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use cachewright_diagnostic::{Diagnostic, Diagnostics, MappedText, Provenance, Span};
 use cachewright_model::Unknown;
+use cachewright_model::runtime::Values;
 
 use super::budget::Budget;
 use super::kustomize::Kustomization;
@@ -36,6 +38,7 @@ pub(super) struct Resource {
 pub(super) struct ChartOrigin {
     /// What is unknown about the release.
     pub unknowns: Vec<Unknown>,
+    pub values: Arc<Values>,
     /// The value that takes the settings of a workload's servers.
     pub settings_field: Option<&'static str>,
     /// Of a workload that is a cluster.
@@ -156,7 +159,10 @@ impl Manifests {
             return true;
         }
         let (mut release, first) = (release.clone(), self.resources.len());
-        for document in helm::render(chart, &mut release) {
+        loader.diagnostics.extend(chart.ignored_values(&release));
+        let (documents, values) = helm::render(chart, &mut release);
+        let values = Arc::new(values);
+        for document in documents {
             self.add_document(&document, loader);
         }
         for resource in &mut self.resources[first..] {
@@ -164,8 +170,12 @@ impl Manifests {
             let settings_field =
                 chart.settings_fields.iter().map(String::as_str).find(|known| Some(*known) == field);
             let shards = resource.yaml["metadata"]["shards"].as_str().and_then(|count| count.parse().ok());
-            resource.chart_origin =
-                Some(ChartOrigin { unknowns: release.unknowns.clone(), settings_field, shards });
+            resource.chart_origin = Some(ChartOrigin {
+                unknowns: release.unknowns.clone(),
+                values: values.clone(),
+                settings_field,
+                shards,
+            });
             resource.namespace = release.namespace.clone().or(resource.namespace.take());
             // Its files for other roles are no servers of their own.
             resource.is_used.set(resource.kind == "ConfigMap");

@@ -76,6 +76,7 @@ fn read_all(
                 server.unknowns.extend(origin.unknowns.iter().cloned());
                 if let Some(runtime) = &mut server.runtime {
                     runtime.shards = origin.shards;
+                    runtime.values = Some(origin.values.clone());
                     runtime.settings_field =
                         if server.kind == ConfigKind::Server { origin.settings_field } else { None };
                 }

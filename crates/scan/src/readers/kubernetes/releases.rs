@@ -64,6 +64,8 @@ fn flux(resource: &Resource, manifests: &Manifests, dir: &Path, loader: &mut Loa
     };
     release.namespace = spec["targetNamespace"].as_str().map(str::to_owned).or(resource.namespace.clone());
 
+    release.declaration = spec.clone();
+
     // A value with a `targetPath` overrides even those in the release.
     let (single, whole): (Vec<_>, Vec<_>) =
         spec["valuesFrom"].items().iter().partition(|from| !from["targetPath"].is_null());

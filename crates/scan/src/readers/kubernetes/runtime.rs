@@ -2,14 +2,14 @@
 
 use std::str::FromStr;
 
-use cachewright_diagnostic::Spanned;
+use cachewright_diagnostic::{MappedText, Spanned};
 use cachewright_model::runtime::{Probe, ProbeAction, ProbeKind, Runtime};
 
 use super::network::container_port;
 use super::pod::Pod;
 use crate::process::{Container, Environment, ExecProbe};
 use crate::readers::{other_keys, scale_decimal};
-use crate::yaml::Yaml;
+use crate::yaml::{Yaml, YamlValue};
 
 const PROBES: [(&str, ProbeKind); 3] = [
     ("livenessProbe", ProbeKind::Liveness),
@@ -19,11 +19,12 @@ const PROBES: [(&str, ProbeKind); 3] = [
 
 /// The keys that become a part of a server or its runtime.
 const INTERPRETED_IN_POD: [&str; 4] = ["containers", "hostNetwork", "initContainers", "volumes"];
-const INTERPRETED_IN_CONTAINER: [&str; 8] = [
+const INTERPRETED_IN_CONTAINER: [&str; 9] = [
     "args",
     "command",
     "env",
     "envFrom",
+    "image",
     "resources.limits.memory",
     "securityContext.readOnlyRootFilesystem",
     "volumeMounts",
@@ -43,13 +44,32 @@ impl Pod<'_> {
             read_only_root: read_only.is_true().then_some(read_only.span),
             ..with_limits(&container["resources"])
         };
-        other_keys::add_mapping(&mut runtime, self.spec, &INTERPRETED_IN_POD);
-        other_keys::add_mapping(&mut runtime, container, &INTERPRETED_IN_CONTAINER);
+        other_keys::add_mapping(&mut runtime.other_keys, self.spec, &INTERPRETED_IN_POD);
+        other_keys::add_mapping(&mut runtime.other_keys, container, &INTERPRETED_IN_CONTAINER);
+        // The other containers share its network and can share its files. But beside an application, it is their helper.
+        let mut containers = self.spec["containers"].items().iter();
+        if self.workload.chart_origin.is_none()
+            && containers.next().is_some_and(|first| std::ptr::eq(first, container))
+        {
+            let others =
+                self.spec["containers"].with_value(YamlValue::Sequence(containers.cloned().collect()));
+            let entries = [(MappedText::derived("containers", others.span), others)];
+            other_keys::add_mapping(
+                &mut runtime.other_keys,
+                &self.spec.with_value(YamlValue::Mapping(entries.into())),
+                &[],
+            );
+            other_keys::add_keys(&mut runtime.other_keys, self.spec, &["initContainers"]);
+        }
         // The workload's other keys only say how many pods there are, and how they are replaced.
         let workload = self.workload.spec();
-        other_keys::add_keys(&mut runtime, workload, &Runtime::FIXED_KEYS);
+        other_keys::add_keys(&mut runtime.other_keys, workload, &Runtime::FIXED_KEYS);
         // Any edit of the template replaces the pods, which is how `kubectl rollout restart` works.
-        other_keys::add_keys(&mut runtime, &workload["template"]["metadata"], &["annotations", "labels"]);
+        other_keys::add_keys(
+            &mut runtime.other_keys,
+            &workload["template"]["metadata"],
+            &["annotations", "labels"],
+        );
         runtime
     }
 

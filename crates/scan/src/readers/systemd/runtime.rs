@@ -48,7 +48,7 @@ impl Unit {
                 other => other,
             };
             if !INTERPRETED.contains(&key) && WRITABLE_PATHS.iter().all(|(writable, ..)| *writable != key) {
-                other_keys::add(&mut runtime, key, assignment.value.as_str(), assignment.span);
+                other_keys::add_text(&mut runtime.other_keys, key, &assignment.value, assignment.span);
             }
         }
         // An unknown path may make anything writable.

@@ -6,16 +6,22 @@ mod pod_set;
 mod spotahome;
 mod valkey;
 
+use std::sync::Arc;
+
 use cachewright_diagnostic::{Diagnostic, builtin};
 use cachewright_servers::catalog::Engine;
 
 use super::manifests::{Manifests, Resource};
 use super::pod::expanded_size;
+use crate::readers::other_keys;
 use crate::{ExistingServer, Loader};
 
 /// What follows the engine in a kind that declares servers, as opposed to `RedisUser` or `RedisBackup`.
 const SERVER_KIND_SUFFIXES: [&str; 9] =
     ["", "cache", "cluster", "enterprisecluster", "failover", "instance", "node", "replication", "sentinel"];
+
+/// The ends of the paths in a `spec` whose edits show as changes of its servers.
+const READ_KEYS: [&str; 5] = ["clusterSize", "customConfig", "limits.memory", "replicas", "shards"];
 
 pub(super) fn read(
     resource: &Resource,
@@ -41,7 +47,14 @@ pub(super) fn read(
     if is_status || !manifests.budget.add_bytes(expanded_size(resource.spec())) {
         return Vec::new();
     }
-    pod_sets(resource, manifests).into_iter().flat_map(|pods| pods.servers(loader)).collect()
+    let mut servers: Vec<_> =
+        pod_sets(resource, manifests).into_iter().flat_map(|pods| pods.servers(loader)).collect();
+    let is_read = |path: &str| READ_KEYS.iter().any(|end| path.ends_with(end));
+    let values = Arc::new(other_keys::values(resource.spec(), is_read));
+    for runtime in servers.iter_mut().filter_map(|server| server.runtime.as_mut()) {
+        runtime.values = Some(values.clone());
+    }
+    servers
 }
 
 fn unsupported(resource: &Resource) -> Option<Diagnostic> {

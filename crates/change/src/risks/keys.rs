@@ -1,0 +1,126 @@
+//! What can go wrong when a key changes that no reader interprets, such as `user` of a container or a value of a chart.
+//! The same words mean the same in most formats. A key that has none of them is not assessed.
+
+use super::Harm;
+use crate::Hazard;
+
+/// The last part of its path, in lower case and without `_`.
+const SYSTEM_USERS: [&str; 8] =
+    ["dynamicuser", "fsgroup", "group", "groupadd", "runasgroup", "runasnonroot", "runasuser", "user"];
+const LOGINS: [&str; 4] =
+    ["existingsecret", "existingsecretpasswordkey", "secretname", "usersexistingsecret"];
+/// Any part of its path, in the same form.
+const CODE: [&str; 20] = [
+    "args",
+    "bashenv",
+    "command",
+    "containers",
+    "digest",
+    "dockerfile",
+    "execstartpost",
+    "execstartpre",
+    "execstop",
+    "image",
+    "initcontainers",
+    "ldlibrarypath",
+    "ldpreload",
+    "lifecycle",
+    "path",
+    "poststart",
+    "prestop",
+    "program",
+    "sidecars",
+    "test",
+];
+const HARMLESS: [&str; 44] = [
+    "affinity",
+    "annotations",
+    "applyimmediately",
+    "autominorversionupgrade",
+    "commonlabels",
+    "containername",
+    "hostname",
+    "cpus",
+    "cpushares",
+    "description",
+    "expose",
+    "healthcheck",
+    "imagepullpolicy",
+    "imagepullsecrets",
+    "labels",
+    "livenessprobe",
+    "logdeliveryconfiguration",
+    "logging",
+    "maintenancewindow",
+    "memreservation",
+    "metrics",
+    "nodeselector",
+    "notificationtopicarn",
+    "pdb",
+    "podannotations",
+    "podlabels",
+    "podmonitor",
+    "ports",
+    "priorityclassname",
+    "pullpolicy",
+    "pullsecrets",
+    "readinessprobe",
+    "requests",
+    "resources",
+    "restart",
+    "restartsec",
+    "servicemonitor",
+    "snapshotwindow",
+    "startupprobe",
+    "tags",
+    "tolerations",
+    "topologyspreadconstraints",
+    "tty",
+    "tz",
+];
+/// With these, a harmless word is not enough: they route traffic, or limit memory.
+const EXCEPTIONS: [&str; 7] =
+    ["caddy", "hostport", "ingress", "limits.memory", "route", "service.", "traefik"];
+
+/// `path` is dotted, such as `master.resources.requests.cpu`.
+pub fn key_hazard(path: &str) -> Option<Hazard> {
+    let path = path.to_ascii_lowercase().replace('_', "");
+    let (parts, last) = (path.split('.').collect::<Vec<_>>(), path.rsplit('.').next().unwrap_or_default());
+    let has = |words: &[&str]| parts.iter().any(|part| words.contains(part));
+    let is_harmless = has(&HARMLESS) && !EXCEPTIONS.iter().any(|word| path.contains(word));
+    // The image of an exporter is code, but its resources and its pull policy are not.
+    let is_tuning = parts.contains(&"resources") || HARMLESS.contains(&last);
+    let harm = match last {
+        _ if SYSTEM_USERS.contains(&last) => Harm::OtherSystemUser,
+        _ if LOGINS.contains(&last) => Harm::OtherSecret,
+        "path" if parts[0] != "environment" => Harm::NotAssessed,
+        _ if has(&CODE) && !is_tuning => Harm::OtherCode,
+        _ if is_harmless => return None,
+        _ => Harm::NotAssessed,
+    };
+    Some(harm.hazard())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_known_words_make_a_key_harmless() {
+        let cases = [
+            ("master.resources.requests.cpu", None),
+            ("healthcheck.interval", None),
+            ("image.pullPolicy", None),
+            ("healthcheck.test", Some(Harm::OtherCode)),
+            ("metrics.image.tag", Some(Harm::OtherCode)),
+            ("environment.LD_PRELOAD", Some(Harm::OtherCode)),
+            ("securityContext.runAsUser", Some(Harm::OtherSystemUser)),
+            ("labels.traefik.enable", Some(Harm::NotAssessed)),
+            ("ports.redis.hostPort", Some(Harm::NotAssessed)),
+            ("privileged", Some(Harm::NotAssessed)),
+        ];
+        for (path, harm) in cases {
+            assert_eq!(key_hazard(path), harm.map(Harm::hazard), "{path}");
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! The conditions under which a change of a setting is safe. Each takes the old and the new value, and is false if a
+//! value that matters is unknown.
+
+use std::net::Ipv6Addr;
+
+use cachewright_model::access::{Reachability, address_reachability};
+use cachewright_model::{ConfigValue, Service};
+use cachewright_servers::value::{SavePoint, Value};
+
+pub(super) fn never_safe(_: &ConfigValue, _: &ConfigValue) -> bool {
+    false
+}
+
+pub(super) fn changes_to_yes(_: &ConfigValue, new: &ConfigValue) -> bool {
+    new.known() == Some(&Value::Bool(true))
+}
+
+pub(super) fn changes_to_no(_: &ConfigValue, new: &ConfigValue) -> bool {
+    new.known() == Some(&Value::Bool(false))
+}
+
+pub(super) fn stays_open(_: &ConfigValue, new: &ConfigValue) -> bool {
+    number(new) != Some(0)
+}
+
+pub(super) fn changes_to_non_empty(_: &ConfigValue, new: &ConfigValue) -> bool {
+    match new {
+        ConfigValue::Secret { .. } => true,
+        ConfigValue::Known(Value::Text(text)) => !text.is_empty(),
+        ConfigValue::Known(Value::Save(points)) => !points.is_empty(),
+        _ => false,
+    }
+}
+
+/// A port that was closed has no clients.
+pub(super) fn was_closed(old: &ConfigValue, _: &ConfigValue) -> bool {
+    number(old) == Some(0)
+}
+
+/// The addresses of `bind`, or of memcached's `-l`. `* -::*` is another way to write `0.0.0.0 ::`: the dash only lets the
+/// server start without that address.
+fn addresses(value: &ConfigValue) -> Option<Vec<String>> {
+    let all: Vec<&[u8]> = match value {
+        ConfigValue::Known(Value::Addresses(list)) if !list.is_empty() => {
+            list.iter().map(Vec::as_slice).collect()
+        }
+        ConfigValue::Known(Value::Text(list)) => list.split(|byte| *byte == b',').collect(),
+        // Without an address, servers listen everywhere.
+        ConfigValue::Unset | ConfigValue::Known(Value::Addresses(_)) => vec![b"*", b"::*"],
+        _ => return None,
+    };
+    let canonical = |address: &[u8]| match address.strip_prefix(b"-").unwrap_or(address) {
+        b"*" => "0.0.0.0".to_owned(),
+        b"::*" => "::".to_owned(),
+        other => String::from_utf8_lossy(other).into_owned(),
+    };
+    Some(all.into_iter().map(canonical).collect())
+}
+
+fn listens_on(addresses: &[String], address: &str) -> bool {
+    let wildcard = if address.parse::<Ipv6Addr>().is_ok() { "::" } else { "0.0.0.0" };
+    addresses.iter().any(|own| own == address || own == wildcard)
+}
+
+pub(super) fn keeps_addresses(old: &ConfigValue, new: &ConfigValue) -> bool {
+    let Some((old, new)) = addresses(old).zip(addresses(new)) else { return false };
+    old.iter().all(|address| listens_on(&new, address))
+}
+
+/// A server that only moves to another address of the same kind does not reach further.
+pub(super) fn reaches_no_further(old: &ConfigValue, new: &ConfigValue) -> bool {
+    let Some((old, new)) = addresses(old).zip(addresses(new)) else { return false };
+    let reach = |all: &[String]| {
+        let remote = all.iter().filter(|address| address_reachability(address) > Reachability::Host);
+        let is_everywhere = all.iter().any(|address| address == "0.0.0.0" || address == "::");
+        (is_everywhere, remote.clone().map(|address| address_reachability(address)).max(), remote.count())
+    };
+    new.iter().all(|address| listens_on(&old, address)) || reach(&new) <= reach(&old)
+}
+
+/// For a file or a name that was not set before, so that nothing depends on it.
+pub(super) fn was_empty(old: &ConfigValue, _: &ConfigValue) -> bool {
+    *old == ConfigValue::Unset || matches!(old.known(), Some(Value::Text(text)) if text.is_empty())
+}
+
+pub(super) fn changes_to_empty(old: &ConfigValue, new: &ConfigValue) -> bool {
+    was_empty(new, old)
+}
+
+pub(super) fn not_lowered(old: &ConfigValue, new: &ConfigValue) -> bool {
+    number(old).zip(number(new)).is_some_and(|(old, new)| new >= old)
+}
+
+pub(super) fn not_raised(old: &ConfigValue, new: &ConfigValue) -> bool {
+    not_lowered(new, old)
+}
+
+/// Whether a keyword moves to the right in this list.
+pub(super) fn moves_up(order: [&str; 3], old: &ConfigValue, new: &ConfigValue) -> bool {
+    let rank = |value| order.into_iter().position(|known| keyword(value) == Some(known));
+    rank(old).zip(rank(new)).is_some_and(|(old, new)| new >= old)
+}
+
+/// Whether the permissions of a socket have no new bits.
+pub(super) fn gains_no_bits(old: &ConfigValue, new: &ConfigValue) -> bool {
+    matches!((old.known(), new.known()), (Some(Value::Octal(old)), Some(Value::Octal(new))) if new & !old == 0)
+}
+
+/// Whether each old save point is still met. No save points at all are a risk of their own.
+pub(super) fn saves_as_often(old: &ConfigValue, new: &ConfigValue) -> bool {
+    let (Some(Value::Save(old)), Some(Value::Save(new))) = (old.known(), new.known()) else { return false };
+    let is_met =
+        |old: &SavePoint| new.iter().any(|new| new.seconds <= old.seconds && new.changes <= old.changes);
+    new.is_empty() || old.iter().all(is_met)
+}
+
+pub(super) fn number(value: &ConfigValue) -> Option<i128> {
+    value.known()?.as_number()
+}
+
+pub(super) fn keyword(value: &ConfigValue) -> Option<&'static str> {
+    value.known()?.as_enum()
+}
+
+/// Whether the new limit is at least the old one, where 0 means unlimited. If a size is compared with a percentage,
+/// this is only true if the limit is removed.
+pub(super) fn limit_not_lowered(old: &ConfigValue, new: &ConfigValue) -> bool {
+    if let (Some(Value::Percent(old)), Some(Value::Percent(new))) = (old.known(), new.known()) {
+        return new >= old;
+    }
+    match (number(old), number(new)) {
+        (_, Some(0)) => true,
+        (Some(old), Some(new)) => old != 0 && new >= old,
+        _ => false,
+    }
+}
+
+/// Whether this many clients fit into the lowest open file limit that a rendered unit sets. Servers do not report their
+/// actual limit.
+pub(super) fn fits_min_file_limit(clients: &ConfigValue) -> bool {
+    number(clients)
+        .is_some_and(|clients| clients <= i128::from(Service::MIN_OPEN_FILES - Service::RESERVED_FDS))
+}
+
+/// Whether the same kind of keys is evicted: `allkeys-lru` and `allkeys-lfu` only differ in the order.
+pub(super) fn evicts_same_keys(old: &ConfigValue, new: &ConfigValue) -> bool {
+    let kind = |policy| keyword(policy)?.split('-').next();
+    kind(old).is_some() && kind(old) == kind(new)
+}
+
+pub(super) fn keeps_all_events(old: &ConfigValue, new: &ConfigValue) -> bool {
+    matches!((old.known(), new.known()), (Some(Value::Events(old)), Some(Value::Events(new))) if new.has(*old))
+}

@@ -1,0 +1,78 @@
+//! The risks of the `sentinel` directives.
+
+use cachewright_servers::names::{
+    ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, ANNOUNCE_PORT, AUTH_PASS, AUTH_USER, CLIENT_RECONFIG_SCRIPT,
+    DENY_SCRIPTS_RECONFIG, DOWN_AFTER_MILLISECONDS, FAILOVER_TIMEOUT, KNOWN_REPLICA, KNOWN_SENTINEL, MONITOR,
+    NOTIFICATION_SCRIPT, RENAME_COMMAND, RESOLVE_HOSTNAMES, SENTINEL_PASS, SENTINEL_USER,
+};
+
+use super::RiskyChange;
+use super::conditions::{changes_to_empty, changes_to_non_empty, changes_to_yes, never_safe, not_lowered};
+use crate::Risk;
+use crate::risks::OTHER_CODE;
+
+pub(super) const RISKY: &[RiskyChange] = &[
+    RiskyChange {
+        settings: &[SENTINEL_PASS],
+        is_safe: changes_to_non_empty,
+        risks: &[],
+        warning: "sentinels that require a password then refuse this one; check their ACL LIST",
+    },
+    RiskyChange {
+        settings: &[AUTH_PASS, AUTH_USER],
+        is_safe: never_safe,
+        risks: &[],
+        warning: "sentinels that cannot log in consider a healthy primary down. Let the servers accept both passwords \
+                  until all sentinels use the new one",
+    },
+    RiskyChange {
+        settings: &[SENTINEL_USER],
+        is_safe: never_safe,
+        risks: &[],
+        warning: "sentinels that lack this user then refuse this one; check their ACL LIST",
+    },
+    RiskyChange {
+        settings: &[DOWN_AFTER_MILLISECONDS, FAILOVER_TIMEOUT],
+        is_safe: not_lowered,
+        risks: &[],
+        warning: "a short pause of the primary then starts or aborts a failover; see LATENCY LATEST on it",
+    },
+    RiskyChange {
+        settings: &[CLIENT_RECONFIG_SCRIPT, NOTIFICATION_SCRIPT],
+        is_safe: changes_to_empty,
+        risks: &[],
+        warning: OTHER_CODE,
+    },
+    RiskyChange {
+        settings: &[DENY_SCRIPTS_RECONFIG],
+        is_safe: changes_to_yes,
+        risks: &[Risk::Exposure],
+        warning: "a client of the sentinel can then make it run any program; check who can connect",
+    },
+    RiskyChange {
+        settings: &[ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, ANNOUNCE_PORT, RESOLVE_HOSTNAMES],
+        is_safe: never_safe,
+        risks: &[],
+        warning: "clients and sentinels may be sent to another address; make sure that they reach it",
+    },
+    RiskyChange {
+        settings: &[KNOWN_REPLICA, KNOWN_SENTINEL, MONITOR],
+        is_safe: never_safe,
+        risks: &[],
+        warning: "the sentinel connects to this address, and logs in there; make sure that it is one of yours",
+    },
+    RiskyChange {
+        settings: &[RENAME_COMMAND],
+        is_safe: never_safe,
+        risks: &[],
+        warning: "no failover works unless the servers have the command under this name; check their files",
+    },
+];
+
+/// The settings that have no risk, whatever their values are.
+pub(super) const HARMLESS: &[&str] = &[
+    // The state that a sentinel writes itself.
+    "myid current-epoch config-epoch leader-epoch",
+    // The pace of a failover.
+    "parallel-syncs master-reboot-down-after-period primary-reboot-down-after-period",
+];

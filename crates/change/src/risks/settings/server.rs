@@ -1,0 +1,681 @@
+//! The risks of the directives of redis.conf.
+
+use cachewright_servers::names::{
+    AOF_DISABLE_AUTO_GC, AOF_LOAD_CORRUPT_TAIL_MAX_SIZE, AOF_LOAD_TRUNCATED, APPENDDIRNAME, APPENDFILENAME,
+    APPENDFSYNC, APPENDONLY, AUTO_AOF_REWRITE_PERCENTAGE, BACKUP_SEALED_TTL, BIND, BIND_SOURCE_ADDR,
+    BUSY_REPLY_THRESHOLD, CLIENT_DEFAULT_RESP, CLIENT_OUTPUT_BUFFER_LIMIT, CLIENT_QUERY_BUFFER_LIMIT,
+    CLUSTER_ALLOW_PUBSUBSHARD_WHEN_DOWN, CLUSTER_ALLOW_READS_WHEN_DOWN, CLUSTER_ANNOUNCE_BUS_PORT,
+    CLUSTER_ANNOUNCE_CLIENT_IPV4, CLUSTER_ANNOUNCE_CLIENT_IPV6, CLUSTER_ANNOUNCE_CLIENT_PORT,
+    CLUSTER_ANNOUNCE_CLIENT_TLS_PORT, CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT,
+    CLUSTER_ANNOUNCE_TLS_PORT, CLUSTER_BUS_PORT_PROTECTED_MODE, CLUSTER_CONFIG_FILE, CLUSTER_DATABASES,
+    CLUSTER_ENABLED, CLUSTER_LINK_SENDBUF_LIMIT, CLUSTER_NODE_TIMEOUT, CLUSTER_PORT,
+    CLUSTER_PREFERRED_ENDPOINT_TYPE, CLUSTER_REPLICA_NO_FAILOVER, CLUSTER_REPLICA_VALIDITY_FACTOR,
+    CLUSTER_REQUIRE_FULL_COVERAGE, DATABASES, DBFILENAME, DIR, ENABLE_DEBUG_ASSERT, ENABLE_DEBUG_COMMAND,
+    ENABLE_MODULE_COMMAND, ENABLE_PROTECTED_CONFIGS, EXTENDED_REDIS_COMPATIBILITY, GOPHER_ENABLED,
+    HIDE_USER_DATA_FROM_LOG, IMPORT_MODE, INCLUDE, JSON_AUTO_CREATE_DEEP_PATHS, JSON_MAX_DOCUMENT_SIZE,
+    JSON_MAX_PATH_LIMIT, KEY_LOAD_DELAY, LUA_ENABLE_DEPRECATED_API, LUA_ENABLE_INSECURE_API,
+    LUA_REPLICATE_COMMANDS, MAXCLIENTS, MAXCLIENTS_RESERVED, MAXMEMORY, MAXMEMORY_CLIENTS, MAXMEMORY_POLICY,
+    MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE, NO_APPENDFSYNC_ON_REWRITE, NOTIFY_KEYSPACE_EVENTS, PORT,
+    PRELOAD_FILE, PRIORITY_SUBNETS, PROPAGATION_ERROR_BEHAVIOR, PROTECTED_MODE, PROTO_MAX_BULK_LEN,
+    RDB_DEL_SYNC_FILES, RDB_KEY_SAVE_DELAY, RDB_VERSION_CHECK, RDBCHECKSUM, RDMA_BIND, RDMA_PORT,
+    RENAME_COMMAND, REPL_DISKLESS_LOAD, REPL_TIMEOUT, REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT,
+    REPLICA_ANNOUNCED, REPLICA_FULL_SYNC_BUFFER_LIMIT, REPLICA_IGNORE_DISK_WRITE_ERRORS,
+    REPLICA_IGNORE_MAXMEMORY, REPLICA_PRIORITY, REPLICA_READ_ONLY, REPLICA_SERVE_STALE_DATA, REPLICAOF,
+    REQ_RES_LOGFILE, REQUIREPASS, SANITIZE_DUMP_PAYLOAD, SAVE, SEARCH__SIMULATE_IN_FLEX,
+    SEARCH_CURSOR_MAX_IDLE, SEARCH_DEFAULT_DIALECT, SEARCH_DEFAULT_SCORER, SEARCH_EXT_LOAD,
+    SEARCH_INDEX_CURSOR_LIMIT, SEARCH_MAX_AGGREGATE_GROUPS, SEARCH_MAX_AGGREGATE_RESULTS,
+    SEARCH_MAX_PREFIX_EXPANSIONS, SEARCH_MAX_SEARCH_RESULTS, SEARCH_MIN_PREFIX, SEARCH_ON_OOM,
+    SEARCH_ON_TIMEOUT, SEARCH_TIMEOUT, SHUTDOWN_ON_SIGINT, SHUTDOWN_ON_SIGTERM, SHUTDOWN_TIMEOUT,
+    SOCKET_MARK_ID, STOP_WRITES_ON_BGSAVE_ERROR, TIMEOUT, TLS_ALT_CERT_FILE, TLS_AUTH_CLIENTS,
+    TLS_AUTH_CLIENTS_USER, TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CIPHERS, TLS_CIPHERSUITES,
+    TLS_CLIENT_CERT_FILE, TLS_CLUSTER, TLS_EXPECTED_PEER_NAME, TLS_GROUPS, TLS_PORT, TLS_PROTOCOLS,
+    TLS_REPLICATION, TS_DUPLICATE_POLICY, TS_IGNORE_MAX_TIME_DIFF, TS_IGNORE_MAX_VAL_DIFF,
+    TS_RETENTION_POLICY, UNIXSOCKET, UNIXSOCKETGROUP, UNIXSOCKETPERM, USER, WATCHDOG_PERIOD,
+};
+use cachewright_servers::value::Value;
+
+use super::conditions::{
+    changes_to_empty, changes_to_no, changes_to_non_empty, changes_to_yes, evicts_same_keys,
+    fits_min_file_limit, gains_no_bits, keeps_addresses, keeps_all_events, keyword, limit_not_lowered,
+    moves_up, never_safe, not_raised, number, reaches_no_further, saves_as_often, stays_open, was_closed,
+    was_empty,
+};
+use super::{
+    FEWER_LOCAL_USERS, MORE_ADDRESSES, MORE_LOCAL_USERS, NO_CERTIFICATE, OTHER_AUTHORITY, OTHER_CERTIFICATE,
+    OTHER_TLS, RiskyChange,
+};
+use crate::risks::{NEW_ADDRESS, NO_PASSWORD, NO_TLS, NO_TLS_RISKS, OTHER_CODE};
+use crate::{REPLICATION_LOGIN, Risk};
+
+const FULL_DISK: &str = "the append-only files then grow until the disk is full; check how much is free";
+const NO_TAKEOVER: &str =
+    "this replica may then not take over from a dead primary; make sure that another one can";
+
+pub(super) const RISKY: &[RiskyChange] = &[
+    RiskyChange {
+        settings: &[MAXMEMORY],
+        is_safe: limit_not_lowered,
+        risks: &[Risk::Eviction],
+        warning: "if more memory is in use, the server evicts keys or refuses writes at once; compare `used_memory` in \
+                  INFO memory",
+    },
+    RiskyChange {
+        settings: &[MAXMEMORY],
+        is_safe: |_, new| number(new) != Some(0),
+        risks: &[Risk::Downtime],
+        warning: "without a limit, the server grows until the host has no memory left; check how much is free",
+    },
+    RiskyChange {
+        settings: &[MAXMEMORY_POLICY],
+        is_safe: evicts_same_keys,
+        risks: &[Risk::Eviction],
+        warning: "at its memory limit, the server would evict other keys than before, or refuse writes; compare \
+                  `used_memory` and `maxmemory` in INFO memory",
+    },
+    RiskyChange {
+        settings: &[REPLICA_IGNORE_MAXMEMORY],
+        is_safe: changes_to_yes,
+        risks: &[Risk::Eviction],
+        warning: "a replica above its memory limit evicts keys that its primary has; compare `used_memory` and \
+                  `maxmemory` in INFO memory",
+    },
+    RiskyChange {
+        settings: &[MAXCLIENTS],
+        is_safe: limit_not_lowered,
+        risks: &[Risk::Lockout],
+        warning: "if more clients are connected, new ones are refused; compare `connected_clients` in INFO clients",
+    },
+    RiskyChange {
+        settings: &[MAXCLIENTS],
+        is_safe: |old, new| not_raised(old, new) || fits_min_file_limit(new),
+        risks: &[],
+        warning: "the server refuses this if its limit of open files is too low: `Max open files` in /proc/PID/limits must \
+                  be 32 more. If it is lower, roll out the rendered unit, which raises it, and restart the server instead",
+    },
+    RiskyChange {
+        settings: &[TIMEOUT],
+        is_safe: limit_not_lowered,
+        risks: &[Risk::Lockout],
+        warning: "clients that are idle for longer are disconnected; see `idle` in CLIENT LIST",
+    },
+    RiskyChange {
+        settings: &[MAXMEMORY_CLIENTS, CLIENT_QUERY_BUFFER_LIMIT, PROTO_MAX_BULK_LEN],
+        is_safe: limit_not_lowered,
+        risks: &[Risk::Lockout],
+        warning: "clients that need more are disconnected; see `tot-mem` in CLIENT LIST",
+    },
+    RiskyChange {
+        settings: &[CLIENT_OUTPUT_BUFFER_LIMIT],
+        is_safe: never_safe,
+        risks: &[Risk::Lockout],
+        warning: "clients and replicas with more waiting output are disconnected; see `omem` in CLIENT LIST",
+    },
+    RiskyChange {
+        settings: &[BUSY_REPLY_THRESHOLD],
+        is_safe: limit_not_lowered,
+        risks: &[],
+        warning: "clients get BUSY errors sooner while a script runs; see how long scripts take",
+    },
+    RiskyChange {
+        settings: &[
+            REPL_TIMEOUT,
+            CLUSTER_NODE_TIMEOUT,
+            CLUSTER_LINK_SENDBUF_LIMIT,
+            REPLICA_FULL_SYNC_BUFFER_LIMIT,
+        ],
+        is_safe: limit_not_lowered,
+        risks: &[Risk::Downtime],
+        warning: "a lower limit can break links between the servers, or start failovers; make sure that all links are up and \
+                  no sync is under way",
+    },
+    RiskyChange {
+        settings: &[APPENDONLY],
+        is_safe: changes_to_yes,
+        risks: &[Risk::DataLoss],
+        warning: "writes are no longer logged, so a crash loses all since the last RDB file; make sure that `save` is set, and \
+                  run BGSAVE",
+    },
+    RiskyChange {
+        settings: &[APPENDFSYNC],
+        is_safe: |old, new| moves_up(["no", "everysec", "always"], old, new),
+        risks: &[Risk::DataLoss],
+        warning: "a crash loses more of the last writes; make sure that the application can do without them",
+    },
+    RiskyChange {
+        settings: &[NO_APPENDFSYNC_ON_REWRITE],
+        is_safe: changes_to_no,
+        risks: &[Risk::DataLoss],
+        warning: "a crash while the append-only file is rewritten loses more of the last writes; make sure that the \
+                  application can do without them",
+    },
+    RiskyChange {
+        settings: &[SAVE],
+        is_safe: changes_to_non_empty,
+        risks: &[Risk::DataLoss],
+        warning: "no RDB file is written any more, not even when the server stops; make sure that `aof_enabled` is 1 in INFO \
+                  persistence, or that the data may be lost",
+    },
+    RiskyChange {
+        settings: &[SHUTDOWN_ON_SIGINT, SHUTDOWN_ON_SIGTERM, SHUTDOWN_TIMEOUT],
+        is_safe: never_safe,
+        risks: &[Risk::DataLoss],
+        warning: "this decides whether the next stop saves the data and waits for the replicas; make sure that no one is \
+                  about to stop the server",
+    },
+    RiskyChange {
+        settings: &[REPLICAOF],
+        is_safe: |_, new| new.known() == Some(&Value::ReplicaOf(None)),
+        risks: &[Risk::DataLoss],
+        warning: "the server and its replicas drop their data for a copy of the new primary's; make sure that this has \
+                  all of it",
+    },
+    RiskyChange {
+        settings: &[REPLICAOF],
+        is_safe: |_, new| new.known() != Some(&Value::ReplicaOf(None)),
+        risks: &[],
+        warning: "the server stops following its primary, and both accept writes; make sure that clients use only one",
+    },
+    RiskyChange {
+        settings: &[RDB_DEL_SYNC_FILES],
+        is_safe: changes_to_no,
+        risks: &[Risk::DataLoss],
+        warning: "a server that saves nothing deletes its RDB file after the next sync; make sure that the file is not needed",
+    },
+    RiskyChange {
+        settings: &[DIR, DBFILENAME, APPENDFILENAME, APPENDDIRNAME],
+        is_safe: never_safe,
+        risks: &[Risk::DataLoss],
+        warning: "the next start looks for the data in the new place, and begins empty if there are none; see \
+                  `cachewright explain rollout#data-files`",
+    },
+    RiskyChange {
+        settings: &[CLUSTER_DATABASES, DATABASES],
+        is_safe: limit_not_lowered,
+        risks: &[Risk::DataLoss],
+        warning: "a server with keys in a database above the limit does not start; see INFO keyspace",
+    },
+    RiskyChange {
+        settings: &[MIN_REPLICAS_TO_WRITE, MIN_REPLICAS_MAX_LAG],
+        is_safe: never_safe,
+        risks: &[Risk::Downtime],
+        warning: "a stricter check refuses writes while too few replicas are in step, a weaker one lets a failover lose \
+                  more; see the replicas' `lag` in INFO replication",
+    },
+    RiskyChange {
+        settings: &[REPLICA_READ_ONLY],
+        is_safe: never_safe,
+        risks: &[Risk::Lockout],
+        warning: "clients that write to a replica get errors, or lose what they write at the next sync; see who connects \
+                  to it",
+    },
+    RiskyChange {
+        settings: &[
+            CLUSTER_ALLOW_PUBSUBSHARD_WHEN_DOWN,
+            CLUSTER_ALLOW_READS_WHEN_DOWN,
+            REPLICA_IGNORE_DISK_WRITE_ERRORS,
+            REPLICA_SERVE_STALE_DATA,
+        ],
+        is_safe: changes_to_yes,
+        risks: &[Risk::Downtime],
+        warning: "clients get errors while a link, the cluster or the disk has a problem; make sure that all of them work",
+    },
+    RiskyChange {
+        settings: &[CLUSTER_REQUIRE_FULL_COVERAGE, STOP_WRITES_ON_BGSAVE_ERROR],
+        is_safe: changes_to_no,
+        risks: &[Risk::Downtime],
+        warning: "clients get errors while slots are not served or the last save failed; see `cluster_state` in CLUSTER \
+                  INFO and `rdb_last_bgsave_status` in INFO persistence",
+    },
+    RiskyChange {
+        settings: &[PROPAGATION_ERROR_BEHAVIOR],
+        is_safe: |_, new| keyword(new) == Some("ignore"),
+        risks: &[Risk::Downtime],
+        warning: "the server stops when a command from its primary fails; make sure that none does",
+    },
+    RiskyChange {
+        settings: &[BIND, RDMA_BIND],
+        is_safe: reaches_no_further,
+        risks: &[Risk::Exposure],
+        warning: MORE_ADDRESSES,
+    },
+    RiskyChange { settings: &[TLS_PORT], is_safe: stays_open, risks: NO_TLS_RISKS, warning: NO_TLS },
+    RiskyChange {
+        settings: &[PORT, RDMA_PORT],
+        is_safe: |old, new| !was_closed(old, new),
+        risks: &[Risk::Exposure],
+        warning: "clients can then connect without TLS or a certificate; check who can reach the port",
+    },
+    RiskyChange {
+        settings: &[BIND_SOURCE_ADDR, PORT, RDMA_PORT],
+        is_safe: was_closed,
+        risks: &[Risk::Lockout],
+        warning: NEW_ADDRESS,
+    },
+    RiskyChange {
+        settings: &[TLS_PORT],
+        is_safe: |old, new| was_closed(old, new) || !stays_open(old, new),
+        risks: &[Risk::Lockout],
+        warning: NEW_ADDRESS,
+    },
+    RiskyChange {
+        settings: &[BIND, RDMA_BIND],
+        is_safe: keeps_addresses,
+        risks: &[Risk::Lockout],
+        warning: NEW_ADDRESS,
+    },
+    RiskyChange {
+        settings: &[
+            CLUSTER_ANNOUNCE_BUS_PORT,
+            CLUSTER_ANNOUNCE_CLIENT_IPV4,
+            CLUSTER_ANNOUNCE_CLIENT_IPV6,
+            CLUSTER_ANNOUNCE_CLIENT_PORT,
+            CLUSTER_ANNOUNCE_CLIENT_TLS_PORT,
+            CLUSTER_ANNOUNCE_HOSTNAME,
+            CLUSTER_ANNOUNCE_IP,
+            CLUSTER_ANNOUNCE_PORT,
+            CLUSTER_ANNOUNCE_TLS_PORT,
+            CLUSTER_PREFERRED_ENDPOINT_TYPE,
+            REPLICA_ANNOUNCE_IP,
+            REPLICA_ANNOUNCE_PORT,
+            REPLICA_ANNOUNCED,
+        ],
+        is_safe: never_safe,
+        risks: &[Risk::Lockout],
+        warning: "clients and servers are sent to another address; make sure that they reach it",
+    },
+    RiskyChange {
+        settings: &[PROTECTED_MODE],
+        is_safe: changes_to_no,
+        risks: &[Risk::Lockout],
+        warning: "without passwords, other hosts are then refused; check ACL LIST",
+    },
+    RiskyChange {
+        settings: &[PROTECTED_MODE],
+        is_safe: changes_to_yes,
+        risks: &[Risk::Exposure],
+        warning: "without passwords, anyone who reaches the port then gets in; check ACL LIST",
+    },
+    RiskyChange {
+        settings: &[CLUSTER_BUS_PORT_PROTECTED_MODE],
+        is_safe: changes_to_yes,
+        risks: &[Risk::Exposure],
+        warning: "without TLS on the bus, anyone who reaches its port can join the cluster and change all data; make sure \
+                  that a firewall lets only the nodes in",
+    },
+    RiskyChange {
+        settings: &[REQUIREPASS],
+        is_safe: changes_to_non_empty,
+        risks: &[Risk::Exposure],
+        warning: NO_PASSWORD,
+    },
+    RiskyChange {
+        settings: &[REQUIREPASS],
+        is_safe: changes_to_empty,
+        risks: &[Risk::Lockout],
+        warning: "clients that log in with the current password can no longer connect; make sure that all clients have \
+                  the new one",
+    },
+    RiskyChange {
+        settings: &REPLICATION_LOGIN,
+        is_safe: changes_to_non_empty,
+        risks: &[Risk::Downtime],
+        warning: "a primary that asks for a login then refuses this server; see its ACL LIST",
+    },
+    RiskyChange {
+        settings: &[TLS_AUTH_CLIENTS],
+        is_safe: |old, _| keyword(old) != Some("yes"),
+        risks: &[Risk::Exposure],
+        warning: NO_CERTIFICATE,
+    },
+    RiskyChange {
+        settings: &[TLS_AUTH_CLIENTS],
+        is_safe: |old, new| moves_up(["yes", "optional", "no"], old, new),
+        risks: &[Risk::Lockout],
+        warning: OTHER_TLS,
+    },
+    RiskyChange {
+        settings: &[TLS_CIPHERS, TLS_CIPHERSUITES, TLS_EXPECTED_PEER_NAME, TLS_GROUPS, TLS_PROTOCOLS],
+        is_safe: never_safe,
+        risks: &[Risk::Lockout],
+        warning: OTHER_TLS,
+    },
+    RiskyChange {
+        settings: &[TLS_CA_CERT_DIR, TLS_CA_CERT_FILE],
+        is_safe: was_empty,
+        risks: &[Risk::Exposure, Risk::Lockout],
+        warning: OTHER_AUTHORITY,
+    },
+    RiskyChange {
+        settings: &[TLS_AUTH_CLIENTS_USER],
+        is_safe: never_safe,
+        risks: &[Risk::Exposure, Risk::Lockout],
+        warning: "this decides whether a certificate logs a client in without a password; check who has one",
+    },
+    RiskyChange {
+        settings: &[TLS_ALT_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE],
+        is_safe: was_empty,
+        risks: &[],
+        warning: OTHER_CERTIFICATE,
+    },
+    RiskyChange {
+        settings: &[TLS_CLUSTER, TLS_REPLICATION],
+        is_safe: changes_to_yes,
+        risks: &[Risk::Exposure, Risk::Downtime],
+        warning: "links break until all servers have changed, and then carry passwords and data in plain text",
+    },
+    RiskyChange {
+        settings: &[TLS_CLUSTER, TLS_REPLICATION],
+        is_safe: changes_to_no,
+        risks: &[Risk::Downtime],
+        warning: "links break until all servers have changed; follow `cachewright explain rollout#moving-to-tls`",
+    },
+    RiskyChange {
+        settings: &[RENAME_COMMAND],
+        is_safe: never_safe,
+        risks: &[],
+        // The AOF contains commands under their old names (`loadSingleAppendOnlyFile`, aof.c).
+        warning: "a server does not start if its append-only file has a command that it no longer knows; with \
+                  `appendonly yes`, run BGREWRITEAOF right before the restart",
+    },
+    RiskyChange {
+        settings: &[NOTIFY_KEYSPACE_EVENTS],
+        is_safe: keeps_all_events,
+        risks: &[],
+        warning: "clients that subscribe to events may no longer get them; see `psub` in CLIENT LIST",
+    },
+    RiskyChange {
+        settings: &[IMPORT_MODE, LUA_ENABLE_DEPRECATED_API, LUA_ENABLE_INSECURE_API, LUA_REPLICATE_COMMANDS],
+        is_safe: never_safe,
+        risks: &[],
+        warning: "an import or scripts may depend on the current value; make sure that none does",
+    },
+    RiskyChange {
+        settings: &[LUA_ENABLE_INSECURE_API],
+        is_safe: changes_to_no,
+        risks: &[Risk::Exposure],
+        warning: "scripts can then reach into the scripts of other users; check who may run EVAL",
+    },
+    RiskyChange {
+        settings: &[ENABLE_DEBUG_COMMAND, ENABLE_MODULE_COMMAND, ENABLE_PROTECTED_CONFIGS],
+        is_safe: |old, new| moves_up(["yes", "local", "no"], old, new),
+        risks: &[Risk::Exposure],
+        warning: "an admin can then run any code on the host; check who has a login with these commands",
+    },
+    RiskyChange {
+        settings: &[ENABLE_DEBUG_COMMAND, ENABLE_MODULE_COMMAND, ENABLE_PROTECTED_CONFIGS],
+        is_safe: |old, new| moves_up(["no", "local", "yes"], old, new),
+        risks: &[Risk::Lockout],
+        warning: "tools that use these commands get errors; see INFO commandstats",
+    },
+    RiskyChange {
+        settings: &[GOPHER_ENABLED],
+        is_safe: changes_to_no,
+        risks: &[Risk::Exposure],
+        warning: "the port then serves keys to Gopher clients; check who can reach it",
+    },
+    RiskyChange {
+        settings: &[UNIXSOCKET],
+        is_safe: |old, new| !was_empty(old, new),
+        risks: &[Risk::Exposure],
+        warning: MORE_LOCAL_USERS,
+    },
+    RiskyChange {
+        settings: &[UNIXSOCKET],
+        is_safe: was_empty,
+        risks: &[Risk::Lockout],
+        warning: NEW_ADDRESS,
+    },
+    RiskyChange {
+        settings: &[UNIXSOCKETPERM],
+        is_safe: gains_no_bits,
+        risks: &[Risk::Exposure],
+        warning: MORE_LOCAL_USERS,
+    },
+    RiskyChange {
+        settings: &[UNIXSOCKETPERM],
+        is_safe: |old, new| gains_no_bits(new, old),
+        risks: &[Risk::Lockout],
+        warning: FEWER_LOCAL_USERS,
+    },
+    RiskyChange {
+        settings: &[UNIXSOCKETGROUP],
+        is_safe: never_safe,
+        risks: &[Risk::Exposure, Risk::Lockout],
+        warning: "other users of the host can then connect to the socket; check who is in both groups",
+    },
+    RiskyChange {
+        settings: &[INCLUDE, USER],
+        is_safe: never_safe,
+        risks: &[Risk::Unchecked],
+        warning: "not assessed: these lines can change any setting or user; read them yourself",
+    },
+    RiskyChange {
+        settings: &[MAXCLIENTS_RESERVED],
+        is_safe: not_raised,
+        risks: &[Risk::Lockout],
+        warning: "fewer connections are left for other clients; compare `connected_clients` in INFO clients",
+    },
+    RiskyChange {
+        settings: &[CLIENT_DEFAULT_RESP, EXTENDED_REDIS_COMPATIBILITY, PRIORITY_SUBNETS, SOCKET_MARK_ID],
+        is_safe: never_safe,
+        risks: &[],
+        warning: "clients or firewall rules may depend on the current value; make sure that none does",
+    },
+    RiskyChange {
+        settings: &[SAVE],
+        is_safe: saves_as_often,
+        risks: &[],
+        warning: "a crash loses more of the last writes, unless `appendonly` is on; make sure that the application \
+                  can do without them",
+    },
+    RiskyChange {
+        settings: &[PRELOAD_FILE],
+        is_safe: changes_to_empty,
+        risks: &[Risk::DataLoss],
+        warning: "every start then loads this file instead of the saved data; make sure that the data may be lost",
+    },
+    RiskyChange {
+        settings: &[BACKUP_SEALED_TTL],
+        is_safe: limit_not_lowered,
+        risks: &[Risk::DataLoss],
+        warning: "older backups are deleted; copy those that you need",
+    },
+    RiskyChange {
+        settings: &[
+            AOF_LOAD_CORRUPT_TAIL_MAX_SIZE,
+            AOF_LOAD_TRUNCATED,
+            RDB_VERSION_CHECK,
+            RDBCHECKSUM,
+            SANITIZE_DUMP_PAYLOAD,
+        ],
+        is_safe: never_safe,
+        risks: &[],
+        warning: "this decides whether a server refuses a damaged or foreign file, or loads a part of it; make sure \
+                  that you have a backup",
+    },
+    RiskyChange {
+        settings: &[AUTO_AOF_REWRITE_PERCENTAGE],
+        is_safe: |_, new| number(new) != Some(0),
+        risks: &[],
+        warning: FULL_DISK,
+    },
+    RiskyChange { settings: &[AOF_DISABLE_AUTO_GC], is_safe: changes_to_no, risks: &[], warning: FULL_DISK },
+    RiskyChange {
+        settings: &[REPL_DISKLESS_LOAD],
+        is_safe: |_, new| keyword(new) == Some("disabled"),
+        risks: &[],
+        warning: "a replica may need twice the memory during a sync, or is empty after a failed one; check its free \
+                  memory",
+    },
+    RiskyChange {
+        settings: &[CLUSTER_ENABLED],
+        is_safe: never_safe,
+        risks: &[Risk::Lockout, Risk::Downtime],
+        warning: "clients must change too, and a cluster node serves no keys until it has slots; set up a new \
+                  deployment instead",
+    },
+    RiskyChange {
+        settings: &[CLUSTER_CONFIG_FILE],
+        is_safe: never_safe,
+        risks: &[],
+        warning: "a node that starts without its old file forgets its slots and its peers; rename the file while the \
+                  node is stopped",
+    },
+    RiskyChange {
+        settings: &[CLUSTER_PORT],
+        is_safe: never_safe,
+        risks: &[Risk::Downtime],
+        warning: "the other nodes lose this one until they learn the port; make sure that a firewall lets them in",
+    },
+    RiskyChange {
+        settings: &[REPLICA_PRIORITY],
+        is_safe: |_, new| number(new) != Some(0),
+        risks: &[],
+        warning: NO_TAKEOVER,
+    },
+    RiskyChange {
+        settings: &[CLUSTER_REPLICA_NO_FAILOVER],
+        is_safe: changes_to_no,
+        risks: &[],
+        warning: NO_TAKEOVER,
+    },
+    RiskyChange {
+        settings: &[CLUSTER_REPLICA_VALIDITY_FACTOR],
+        is_safe: limit_not_lowered,
+        risks: &[],
+        warning: NO_TAKEOVER,
+    },
+    RiskyChange {
+        settings: &[HIDE_USER_DATA_FROM_LOG],
+        is_safe: changes_to_yes,
+        risks: &[],
+        warning: "keys and values then appear in the log; check who can read it",
+    },
+    RiskyChange {
+        settings: &[
+            ENABLE_DEBUG_ASSERT,
+            KEY_LOAD_DELAY,
+            RDB_KEY_SAVE_DELAY,
+            REQ_RES_LOGFILE,
+            SEARCH__SIMULATE_IN_FLEX,
+            WATCHDOG_PERIOD,
+        ],
+        is_safe: never_safe,
+        risks: &[],
+        warning: "this is for tests, and can stop or slow down a server; make sure that you mean it",
+    },
+    RiskyChange { settings: &[SEARCH_EXT_LOAD], is_safe: changes_to_empty, risks: &[], warning: OTHER_CODE },
+    RiskyChange {
+        settings: &[TS_RETENTION_POLICY],
+        is_safe: limit_not_lowered,
+        risks: &[Risk::DataLoss],
+        warning: "new series drop their samples sooner; make sure that the application can do without them",
+    },
+    RiskyChange {
+        settings: &[
+            JSON_MAX_DOCUMENT_SIZE,
+            JSON_MAX_PATH_LIMIT,
+            SEARCH_CURSOR_MAX_IDLE,
+            SEARCH_INDEX_CURSOR_LIMIT,
+            SEARCH_MAX_AGGREGATE_GROUPS,
+            SEARCH_MAX_AGGREGATE_RESULTS,
+            SEARCH_MAX_PREFIX_EXPANSIONS,
+            SEARCH_MAX_SEARCH_RESULTS,
+            SEARCH_TIMEOUT,
+        ],
+        is_safe: limit_not_lowered,
+        risks: &[],
+        warning: "commands above the new limit fail, or return less; see what the application sends",
+    },
+    RiskyChange {
+        settings: &[
+            JSON_AUTO_CREATE_DEEP_PATHS,
+            SEARCH_DEFAULT_DIALECT,
+            SEARCH_DEFAULT_SCORER,
+            SEARCH_MIN_PREFIX,
+            SEARCH_ON_OOM,
+            SEARCH_ON_TIMEOUT,
+            TS_DUPLICATE_POLICY,
+            TS_IGNORE_MAX_TIME_DIFF,
+            TS_IGNORE_MAX_VAL_DIFF,
+        ],
+        is_safe: never_safe,
+        risks: &[],
+        warning: "the same commands can then have other results; test the application with it",
+    },
+];
+
+/// The settings that have no risk, whatever their values are.
+pub(super) const HARMLESS: &[&str] = &[
+    // Their effects are compared as users, modules and options of Sentinel.
+    "acl-pubsub-default aclfile loadmodule sentinel",
+    // Logs, statistics and names.
+    "acllog-max-len always-show-logo availability-zone cluster-announce-human-nodename \
+     commandlog-execution-slower-than commandlog-slow-execution-max-len \
+     commandlog-large-reply-max-len commandlog-large-request-max-len commandlog-reply-larger-than \
+     commandlog-request-larger-than crash-log-enabled crash-memcheck-enabled daemonize debug-context \
+     ignore-warnings latency-monitor-threshold latency-tracking latency-tracking-info-percentiles \
+     locale-collate log-format log-timestamp-format logfile loglevel off-cpu-tracking pidfile \
+     proc-title-template set-proc-title slowlog-entry-max-argc slowlog-entry-max-string-len \
+     slowlog-log-slower-than slowlog-max-len supervised syslog-enabled syslog-facility syslog-ident \
+     use-exit-on-panic",
+    // How data is stored in memory, and when that is freed.
+    "active-defrag-cycle-max active-defrag-cycle-min active-defrag-cycle-us active-defrag-ignore-bytes \
+     active-defrag-max-scan-fields active-defrag-threshold-lower active-defrag-threshold-upper \
+     active-expire-effort activedefrag activerehashing array-slice-size array-sparse-kmax array-sparse-kmin \
+     bitmap-default-roaring dynamic-hz hash-max-listpack-entries hash-max-listpack-value \
+     hash-max-template-entries hash-min-template-entries hash-rdb-load-max-template-entries \
+     hash-rdb-load-min-template-entries hash-rdb-load-template-disassembly-threshold hash-seed \
+     hll-sparse-max-bytes hotkeys-sampling-percentage hotkeys-top-k hotkeys-window-seconds hz \
+     jemalloc-bg-thread key-memory-histograms lazyfree-lazy-eviction lazyfree-lazy-expire \
+     lazyfree-lazy-server-del lazyfree-lazy-user-del lazyfree-lazy-user-flush lfu-decay-time lfu-log-factor \
+     list-compress-depth list-max-listpack-size list-max-ziplist-entries list-max-ziplist-value \
+     loading-process-events-interval-bytes lookahead maxmemory-eviction-tenacity maxmemory-samples \
+     maxmemory-scripts replica-lazy-flush set-max-intset-entries set-max-listpack-entries \
+     set-max-listpack-value stream-idmp-duration stream-idmp-maxsize stream-node-max-bytes \
+     stream-node-max-entries stream-stats tracking-table-max-keys zset-max-listpack-entries \
+     zset-max-listpack-value",
+    // Threads, sockets and the kernel.
+    "aof-rewrite-cpulist bgsave-cpulist bio-cpulist disable-thp events-per-io-thread io-threads \
+     io-threads-always-active io-threads-do-reads max-new-connections-per-cycle \
+     min-io-threads-avoid-copy-reply min-string-size-avoid-copy-reply \
+     min-string-size-avoid-copy-reply-threaded mptcp oom-score-adj oom-score-adj-values \
+     prefetch-batch-max-size priority-preemptive-poll-interval-us rdma-completion-vector rdma-rx-size \
+     server-cpulist tcp-backlog tcp-keepalive",
+    // How files are written. The server still loads the old ones.
+    "aof-rewrite-incremental-fsync aof-timestamp-enabled aof-use-rdb-preamble auto-aof-rewrite-min-size \
+     backupdirname forkless-infrastructure-enabled forkless-policy rdb-save-incremental-fsync rdbcompression",
+    // The pace of replication and of the cluster bus.
+    "cluster-allow-replica-migration cluster-blacklist-ttl cluster-compatibility-sample-ratio \
+     cluster-config-save-behavior cluster-manual-failover-timeout cluster-message-gossip-perc \
+     cluster-migration-barrier cluster-ping-interval cluster-replica-priority \
+     cluster-slot-migration-handoff-max-lag-bytes cluster-slot-migration-log-max-len \
+     cluster-slot-migration-write-pause-timeout cluster-slot-stats-enabled dual-channel-replication-enabled \
+     repl-backlog-size repl-backlog-ttl repl-compression repl-disable-tcp-nodelay repl-diskless-sync \
+     repl-diskless-sync-delay repl-diskless-sync-max-replicas repl-mptcp repl-ping-replica-period \
+     repl-rdb-channel repl-throttling-enabled slot-migration-max-failover-repl-bytes",
+    // A key comes with its certificate, and sessions only save time.
+    "max-new-tls-connections-per-cycle tls-alt-key-file tls-alt-key-file-pass tls-auto-reload-interval \
+     tls-client-key-file tls-client-key-file-pass tls-dh-params-file tls-key-file tls-key-file-pass \
+     tls-prefer-server-ciphers tls-session-cache-size tls-session-cache-timeout tls-session-caching",
+    // The tuning of modules.
+    "bf-error-rate bf-expansion-factor bf-initial-size cf-bucket-size cf-expansion-factor cf-initial-size \
+     cf-max-expansions cf-max-iterations search-_bg-index-mem-pct-thr search-_bg-index-oom-pause-time \
+     search-_fallback-to-main-thread-when-block-client-unavailable search-_free-resource-on-thread \
+     search-_info-on-zero-indexes search-_max-foreground-timeout-limit search-_max-trim-delay-ms \
+     search-_min-trim-delay-ms search-_numeric-compress search-_numeric-ranges-parents \
+     search-_print-profile-clock search-_prioritize-intersect-union-children \
+     search-_trimming-state-check-delay-ms search-bg-index-sleep-duration-us search-bg-index-sleep-gap \
+     search-bm25std-tanh-factor search-conn-per-shard search-connect-timeout search-cursor-reply-threshold \
+     search-disk-buffer-percentage search-disk-drop-read-cache search-disk-max-open-files \
+     search-disk-use-direct-reads search-enable-unstable-features search-fork-gc-clean-threshold \
+     search-fork-gc-retry-interval search-fork-gc-run-interval search-fork-gc-sleep-before-exit \
+     search-friso-ini search-gc-scan-size search-indexer-yield-every-ops search-io-threads \
+     search-max-doctablesize search-min-operation-workers search-min-phonetic-term-len search-min-stem-len \
+     search-monitor-expiration search-multi-text-slop search-no-gc search-no-mem-pools \
+     search-partial-indexed-docs search-raw-docid-encoding search-threads search-tiered-hnsw-buffer-limit \
+     search-topology-validation-timeout search-union-iterator-heap search-vss-max-resize search-workers \
+     search-workers-priority-bias-threshold search.high-priority-weight search.max-worker-suspension-secs \
+     search.utility-threads ts-chunk-size-bytes ts-compaction-policy ts-encoding ts-libmr-protocol \
+     ts-num-threads ts-topology-events vset-force-single-threaded-execution",
+];

@@ -1,0 +1,47 @@
+//! Detects a limited user that can publish on the channel of the sentinels, and so send them to another primary.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::access::{HELLO_CHANNEL, Power, is_admin};
+use cachewright_model::{Deployment, Model, User};
+use cachewright_servers::catalog::Version;
+use cachewright_servers::text::acl::AclRule;
+
+use crate::access::has_invalid_users;
+use crate::rule;
+
+rule!("forgeable-hello", group: Security, level: Warning, enabled: ByDefault, needs: Users & ChannelDefault & Roles);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in
+        model.servers().filter(|deployment| deployment.is_monitored() && !has_invalid_users(deployment))
+    {
+        let declared_users =
+            deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid);
+        diagnostics.extend(declared_users.filter_map(|user| check_user(deployment, user)));
+    }
+}
+
+fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+    let permissions = deployment.permissions(user);
+    // That includes the sentinels' own user in a file, which needs the channel.
+    let can_do_it_anyway = is_admin(permissions) || Power::ChangeRoles.is_given_by(permissions);
+    if !permissions.enabled || can_do_it_anyway || !Power::ForgeHellos.is_given_by(permissions) {
+        return None;
+    }
+    let all_channels = user.rules.iter().rfind(|rule| rule.value == AclRule::AllChannels);
+    let help = if deployment.target.versions.first < Version::new(6, 2, 0) {
+        "add `-publish` to its rules, or upgrade: rules can only name channels from 6.2 on"
+    } else if deployment.allows_all_channels_by_default() {
+        "start its rules with `resetchannels`, and name only the channels that it uses, such as `&orders:*`"
+    } else {
+        "name only the channels that it uses, such as `&orders:*`"
+    };
+    let title = format!("`{}` can {}", user.name.value, Power::ForgeHellos);
+    Some(
+        Diagnostic::new(RULE, all_channels.map_or(user.name.span, |rule| rule.span), title)
+            .label(format!("it may publish on `{HELLO_CHANNEL}`"))
+            .help(help)
+            .note("with one message, all servers copy the data of a host that it names, and log in there")
+            .owned_by(&deployment.name),
+    )
+}

@@ -1,0 +1,137 @@
+//! What a login leads to, beyond the keys and channels that its rules name.
+
+use std::collections::BTreeSet;
+
+use cachewright_servers::names::{REPLICAOF, SLAVEOF};
+use strum::VariantArray;
+
+use crate::users::{AclSelector, Permissions};
+
+/// Sentinels take each message on this channel for one from another sentinel (`sentinelProcessHelloMessage`, sentinel.c).
+pub const HELLO_CHANNEL: &str = "__sentinel__:hello";
+
+/// Something that reaches past the user's own data, the worst first. Its text completes "can …".
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display, strum::VariantArray)]
+pub enum Power {
+    #[strum(to_string = "change users")]
+    ChangeUsers,
+    #[strum(to_string = "change settings")]
+    ChangeSettings,
+    #[strum(to_string = "send the sentinels to another primary")]
+    ForgeHellos,
+    #[strum(to_string = "change which server is the primary")]
+    ChangeRoles,
+    /// `CONFIG GET` shows `requirepass` and `masterauth` in plain text.
+    #[strum(to_string = "read the passwords in the settings")]
+    ReadPasswords,
+    #[strum(to_string = "read all keys")]
+    ReadAllKeys,
+    #[strum(to_string = "change or delete all keys")]
+    WriteAllKeys,
+    #[strum(to_string = "stop the server")]
+    Stop,
+}
+
+impl Power {
+    /// The commands that give it, whatever keys and channels the user has. A subcommand is the second word.
+    pub fn commands(self) -> &'static [(&'static str, Option<&'static str>)] {
+        match self {
+            Power::ChangeUsers => &[("acl", Some("setuser")), ("acl", Some("deluser"))],
+            Power::ChangeSettings => {
+                &[("config", Some("set")), ("module", Some("load")), ("sentinel", Some("set"))]
+            }
+            Power::ForgeHellos => &[],
+            Power::ChangeRoles => &[
+                (REPLICAOF, None),
+                (SLAVEOF, None),
+                ("cluster", Some("reset")),
+                ("failover", None),
+                ("sentinel", Some("monitor")),
+            ],
+            Power::ReadPasswords => &[("config", Some("get"))],
+            Power::ReadAllKeys => &[("psync", None), ("sync", None), ("monitor", None)],
+            Power::WriteAllKeys => &[("flushall", None), ("flushdb", None), ("swapdb", None)],
+            Power::Stop => &[("shutdown", None), ("debug", None)],
+        }
+    }
+
+    /// Whether these permissions give it. [`Power::ForgeHellos`] only has an effect where sentinels monitor the server.
+    pub fn is_given_by(self, permissions: &Permissions) -> bool {
+        let is_in_scope = |selector: &AclSelector| match self {
+            Power::ForgeHellos => selector.allows("publish", None) && selector.allows_channel(HELLO_CHANNEL),
+            Power::ReadAllKeys => has_all_keys(selector, false) && has_command_in(selector, "read"),
+            Power::WriteAllKeys => has_all_keys(selector, true) && has_command_in(selector, "write"),
+            _ => false,
+        };
+        self.commands().iter().any(|(name, sub)| permissions.allows(name, *sub))
+            || permissions.all_selectors().any(is_in_scope)
+    }
+}
+
+/// Whether the user can log in is not considered. `is_monitored` is whether sentinels monitor its server.
+pub fn powers(permissions: &Permissions, is_monitored: bool) -> BTreeSet<Power> {
+    let applies = |power: &Power| is_monitored || *power != Power::ForgeHellos;
+    Power::VARIANTS.iter().copied().filter(|power| applies(power) && power.is_given_by(permissions)).collect()
+}
+
+/// Whether a user can give itself any permission, so that no other one matters.
+pub fn is_admin(permissions: &Permissions) -> bool {
+    permissions.allows("acl", Some("setuser"))
+}
+
+fn has_all_keys(selector: &AclSelector, to_write: bool) -> bool {
+    let is_everything = |(read, write, pattern): &(bool, bool, Vec<u8>)| {
+        *(if to_write { write } else { read })
+            && pattern.iter().all(|byte| b"*?".contains(byte))
+            && pattern.contains(&b'*')
+    };
+    selector.all_keys || selector.keys.iter().any(is_everything)
+}
+
+fn has_command_in(selector: &AclSelector, category: &str) -> bool {
+    let mut newest = selector.commands().filter_map(|command| command.revisions.last());
+    newest.any(|facts| facts.categories.contains(&category))
+}
+
+/// Whether a user can only use harmless commands, such as `+ping` or `+client|setname`.
+pub fn is_harmless(permissions: &Permissions) -> bool {
+    const SENSITIVE_CATEGORIES: [&str; 6] = ["read", "write", "admin", "dangerous", "pubsub", "scripting"];
+    // Monitoring uses these without a login. They change nothing and show no data.
+    const MONITORING_COMMANDS: [&str; 4] = ["info", "role", "cluster|info", "lastsave"];
+    permissions.all_selectors().flat_map(AclSelector::commands).all(|command| {
+        let newest = command.revisions.last();
+        let is_sensitive = newest.is_some_and(|facts| {
+            facts.categories.iter().any(|category| SENSITIVE_CATEGORIES.contains(category))
+        });
+        !is_sensitive || MONITORING_COMMANDS.contains(&command.name)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_servers::catalog::Engine;
+    use cachewright_servers::text::acl::read_rules;
+
+    use super::*;
+    use crate::users::evaluate_rules;
+
+    #[test]
+    fn a_login_leads_to_what_one_selector_allows() {
+        let cases: [(&str, &[Power]); 8] = [
+            ("~web:* &web:* +@read +@write +@pubsub -@dangerous", &[]),
+            ("%R~* +get +set", &[Power::ReadAllKeys]),
+            ("~?* +del", &[Power::WriteAllKeys]),
+            ("~web:* +flushdb +config|get", &[Power::ReadPasswords, Power::WriteAllKeys]),
+            ("&* +publish", &[Power::ForgeHellos]),
+            ("&_*o +publish", &[Power::ForgeHellos]),
+            ("&* +subscribe (&web:* +publish)", &[]),
+            ("~* &* +@all", Power::VARIANTS),
+        ];
+        for (rules, expected) in cases {
+            let read = read_rules(rules).without_spans();
+            let permissions = evaluate_rules(&read, Engine::Redis, "7.2.6".parse().unwrap(), false);
+            assert_eq!(Vec::from_iter(powers(&permissions, true)), expected, "{rules}");
+            assert!(!powers(&permissions, false).contains(&Power::ForgeHellos));
+        }
+    }
+}

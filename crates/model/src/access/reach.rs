@@ -1,0 +1,123 @@
+//! From where a server is reached.
+
+use std::net::IpAddr;
+
+use cachewright_servers::names::{BIND, PORT, TLS_PORT};
+use cachewright_servers::value::Value;
+
+use crate::{Model, Node, Setting, SettingValue, Settings};
+
+/// How widely a server is reachable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reachability {
+    /// From its own host.
+    Host,
+    /// From other hosts.
+    Network,
+    /// From the internet: one of its addresses is public.
+    Internet,
+}
+
+/// How widely a node is reachable, based on its ports and `bind` addresses; `None` if they are unknown.
+pub fn node_reachability(model: &Model, shared: &Settings, node: &Node) -> Option<Reachability> {
+    let setting = |name| node.overrides.get(name).or_else(|| shared.get(name));
+    // Without any TCP port, only its Unix socket is left.
+    let has_no_port = setting(PORT).is_some_and(|port| port.value == SettingValue::Value(Value::Integer(0)));
+    if has_no_port && setting(TLS_PORT).and_then(Setting::port).is_none() {
+        return Some(Reachability::Host);
+    }
+    let host = model.host(node.host).address.value.as_str();
+    // A server without `bind` listens on all addresses.
+    let Some(bind) = setting(BIND) else {
+        return Some(address_reachability(host).max(Reachability::Network));
+    };
+    let SettingValue::Value(Value::Addresses(addresses)) = &bind.value else { return None };
+    let reach_of_address = |address: &Vec<u8>| {
+        let text = String::from_utf8_lossy(address);
+        let text = text.strip_prefix('-').unwrap_or(&text);
+        // Listening on all addresses includes the declared one, and possibly others.
+        let is_wildcard = matches!(text, "*" | "0.0.0.0" | "::" | "::*");
+        if is_wildcard {
+            address_reachability(host).max(Reachability::Network)
+        } else {
+            address_reachability(text)
+        }
+    };
+    addresses.iter().map(reach_of_address).max()
+}
+
+/// How widely an address is reachable. For a host name, all we know is that other hosts reach it.
+pub fn address_reachability(address: &str) -> Reachability {
+    match address.parse::<IpAddr>() {
+        Ok(ip) if ip.is_loopback() => Reachability::Host,
+        Ok(ip) if is_public(ip) => Reachability::Internet,
+        Err(_) if address == "localhost" => Reachability::Host,
+        _ => Reachability::Network,
+    }
+}
+
+/// Whether an address can be reached from the internet: not one of the private, shared, link-local, documentation,
+/// benchmarking, multicast or reserved blocks (RFC 6890, RFC 3849, RFC 9637).
+fn is_public(ip: IpAddr) -> bool {
+    match ip {
+        IpAddr::V4(ip) => {
+            let [a, b, ..] = ip.octets();
+            let shared = a == 100 && (64..128).contains(&b);
+            let benchmark = a == 198 && (b == 18 || b == 19);
+            let protocol = ip.octets()[..3] == [192, 0, 0];
+            let reserved = a == 0 || a >= 240;
+            let local = ip.is_private() || ip.is_loopback() || ip.is_link_local();
+            !(local
+                || ip.is_documentation()
+                || ip.is_multicast()
+                || shared
+                || benchmark
+                || protocol
+                || reserved)
+        }
+        IpAddr::V6(ip) => {
+            let [first, second, ..] = ip.segments();
+            // Only 2000::/3 is allocated.
+            let global = first & 0xe000 == 0x2000;
+            let documentation = (first == 0x2001 && second == 0x0db8) || (first == 0x3fff && second < 0x1000);
+            global && !documentation
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_allocated_addresses_are_public() {
+        for private in [
+            "10.0.0.1",
+            "172.16.0.1",
+            "192.168.1.1",
+            "169.254.1.1",
+            "100.64.0.1",
+            "100.127.255.255",
+            "192.0.2.1",
+            "198.51.100.7",
+            "203.0.113.9",
+            "198.18.0.1",
+            "224.0.0.1",
+            "255.255.255.255",
+            "fd00::1",
+            "fe80::1",
+            "2001:db8::1",
+            "3fff::1",
+            "::ffff:8.8.8.8",
+            "cache-a.internal",
+        ] {
+            assert_eq!(address_reachability(private), Reachability::Network, "{private}");
+        }
+        for public in ["8.8.8.8", "100.63.0.1", "100.128.0.1", "172.32.0.1", "2a00:1450::1", "2606:4700::1"] {
+            assert_eq!(address_reachability(public), Reachability::Internet, "{public}");
+        }
+        for loopback in ["127.0.0.1", "127.9.9.9", "::1", "localhost"] {
+            assert_eq!(address_reachability(loopback), Reachability::Host, "{loopback}");
+        }
+    }
+}

@@ -1,0 +1,350 @@
+//! The blocks and keys of a file in any format that nests by indentation, such as YAML, HCL or a script. No meaning is
+//! given to them: this only finds out which lines are about a server, so that an edit of the others gets no comment.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::LazyLock;
+
+use cachewright_model::spec::secrets::mentions_secret;
+use regex::Regex;
+
+use crate::config_kind::is_directive;
+use crate::format::{first_word, indentation};
+use crate::server::server_binary;
+use crate::unsupported::names_server;
+
+/// Below these keys, a server's name belongs to one of its clients.
+const CLIENT_BLOCKS: [&str; 17] = [
+    "annotations",
+    "data",
+    "depends_on",
+    "dependsOn",
+    "egress",
+    "env",
+    "envFrom",
+    "environment",
+    "healthChecks",
+    "labels",
+    "links",
+    "needs",
+    "output",
+    "secrets",
+    "selector",
+    "valueFrom",
+    "volumeMounts",
+];
+/// Parts of the keys with which an application finds its server.
+const CLIENT_WORDS: [&str; 12] = [
+    "addr",
+    "client",
+    "connection",
+    "database",
+    "db",
+    "dsn",
+    "endpoint",
+    "host",
+    "prefix",
+    "ttl",
+    "uri",
+    "url",
+];
+/// If one of these keys names a server, the block around it defines that.
+const NAMING_KEYS: [&str; 9] =
+    ["chart", "id", "image", "name", "repository", "resource", "role", "source", "type"];
+/// The blocks that only have such a key for the block around them.
+const NAMING_BLOCKS: [&str; 7] = ["chart", "chartRef", "config", "image", "metadata", "spec", "target"];
+/// Parts of the keys that the block of a server has, and that of a client does not.
+const SERVER_WORDS: [&str; 15] = [
+    "architecture",
+    "command",
+    "config",
+    "driver",
+    "enabled",
+    "external",
+    "image",
+    "master",
+    "memory",
+    "persistence",
+    "replica",
+    "resources",
+    "size",
+    "storage",
+    "version",
+];
+/// Resources that have the name of a server, but neither run it nor decide who reaches it.
+const BYSTANDER_KINDS: [&str; 11] = [
+    "GitRepository",
+    "GrafanaDashboard",
+    "HelmRepository",
+    "ImagePolicy",
+    "ImageRepository",
+    "Kustomization",
+    "Namespace",
+    "PodMonitor",
+    "PrometheusRule",
+    "ServiceMonitor",
+    "VMServiceScrape",
+];
+const BOOKKEEPING_KEYS: [&str; 4] = ["apiVersion", "description", "interval", "retryInterval"];
+const MAX_KEY_BYTES: usize = 100;
+const MAX_DEPTH: usize = 20;
+
+/// A value of a chart, a variable of Terraform, of Jinja or of a shell, or a helper of a chart.
+static REFERENCE: LazyLock<Regex> = LazyLock::new(|| {
+    let pattern = r#"\.Values\.([\w.]+)|\b(?:var|local)\.([\w-]+)|\{[{%]-? *(?:(?:el)?if +)?(?:not +)?([a-z][\w.]*)|\$[{(]?(\w+)|(?:include|template) "([\w.-]+)""#;
+    Regex::new(pattern).expect("it is valid")
+});
+
+pub(super) struct Line<'t> {
+    /// Empty for a document or an item of a list, which are only there to group their lines.
+    pub(super) text: &'t str,
+    /// The dotted path of its key, or of its block if it has none.
+    pub(super) path: String,
+    key: &'t str,
+    /// `None` if it has no key.
+    pub(super) value: Option<&'t str>,
+    parent: Option<usize>,
+    /// The index after the last line of its block.
+    end: usize,
+    /// Its place in the file.
+    bytes: Range<usize>,
+}
+
+pub(super) struct Outline<'t> {
+    pub(super) lines: Vec<Line<'t>>,
+}
+
+impl<'t> Outline<'t> {
+    pub(super) fn new(text: &'t str) -> Self {
+        let mut outline = Outline { lines: Vec::new() };
+        // The blocks around the current line, each with its indentation.
+        let mut open: Vec<(isize, usize)> = Vec::new();
+        for raw in text.lines() {
+            let (start, line) = (raw.as_ptr().addr() - text.as_ptr().addr(), raw.trim());
+            if raw.starts_with("---") {
+                open.clear();
+            }
+            if line.is_empty()
+                || line.starts_with(['#'])
+                || line.starts_with("//")
+                || line.chars().all(|c| "-{}[](),".contains(c))
+            {
+                continue;
+            }
+            let bytes = start..start + raw.len();
+            let mut margin = indentation(raw).cast_signed();
+            let is_action = line.starts_with("{{") || line.starts_with("{%") || line.starts_with("<%");
+            if is_action && line.contains("define \"") {
+                open.clear();
+                let name = line.split('"').nth(1).unwrap_or_default();
+                outline.open(&mut open, -1, (name, None), line, bytes);
+                continue;
+            }
+            if is_action {
+                // Templates do not indent their actions with the text.
+                outline.open(&mut open, isize::MAX, ("", None), line, bytes);
+                continue;
+            }
+            if open.is_empty() && (line.starts_with("apiVersion:") || line.starts_with("kind:")) {
+                outline.open(&mut open, -1, ("", None), "", start..start);
+            }
+            let entry = line.strip_prefix("- ").map(str::trim_start);
+            if let Some(entry) = entry {
+                let name = entry.strip_prefix("name:").map(|name| name.trim_matches([' ', '"', '\'']));
+                outline.open(&mut open, margin + 1, (name.unwrap_or_default(), None), "", start..start);
+                margin += 2;
+            }
+            let line = entry.unwrap_or(line);
+            outline.open(&mut open, margin, split(line), line, bytes);
+        }
+        outline.name_documents();
+        outline
+    }
+
+    fn open(
+        &mut self,
+        open: &mut Vec<(isize, usize)>,
+        margin: isize,
+        (key, value): (&'t str, Option<&'t str>),
+        text: &'t str,
+        bytes: Range<usize>,
+    ) {
+        while open.len() > MAX_DEPTH || open.last().is_some_and(|(other, _)| *other >= margin) {
+            open.pop();
+        }
+        let (index, parent) = (self.lines.len(), open.last().map(|(_, index)| *index));
+        let above = parent.map_or("", |parent| &self.lines[parent].path);
+        // The lines of a secret may look like keys.
+        let is_secret = parent.is_some_and(|parent| {
+            let Line { key, value, .. } = self.lines[parent];
+            value.is_some_and(|value| !["", "{", "["].contains(&value)) && mentions_secret(key)
+        });
+        let (key, value) = if is_secret || key.len() > MAX_KEY_BYTES { ("", None) } else { (key, value) };
+        let words = std::iter::once(above).chain(key.split([' ', '"', '\'', '[', ']']));
+        let path = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(".");
+        for (_, block) in &*open {
+            (self.lines[*block].end, self.lines[*block].bytes.end) = (index + 1, bytes.end);
+        }
+        self.lines.push(Line { text, path, key, value, parent, end: index + 1, bytes });
+        open.push((margin, index));
+    }
+
+    /// Starts the paths in each Kubernetes resource with its kind and its name, so that those of a file differ.
+    fn name_documents(&mut self) {
+        for index in 0..self.lines.len() {
+            let Some(kind) = self.kind(index) else { continue };
+            let block = self.block(index);
+            let name = self.lines[block.clone()]
+                .iter()
+                .find(|line| line.path == "metadata.name")
+                .and_then(|line| line.value);
+            let name = name.filter(|name| is_key(name) && name.len() <= MAX_KEY_BYTES);
+            let prefix = name.map_or_else(|| kind.to_owned(), |name| format!("{kind}/{name}"));
+            for line in &mut self.lines[block] {
+                line.path = format!("{prefix}.{}", line.path).trim_end_matches('.').to_owned();
+            }
+        }
+    }
+
+    /// Whether an edit of a line changes no server, or shows in the paths of other lines.
+    pub(super) fn is_bookkeeping(&self, index: usize) -> bool {
+        let Line { key, value, end, parent, .. } = self.lines[index];
+        let is_kind = key == "kind" && parent.is_some_and(|parent| self.lines[parent].parent.is_none());
+        let opens_block = end > index + 1 && matches!(value, Some("" | "{" | "[" | "|" | "|-"));
+        let is_name =
+            key == "name" && value.is_some_and(|name| self.lines[index].path.contains(&format!("{name}.")));
+        is_kind || is_name || opens_block || BOOKKEEPING_KEYS.contains(&key)
+    }
+
+    /// The path of the outermost block around a line.
+    pub(super) fn top_path(&self, index: usize) -> &str {
+        &self.lines[self.ancestors(index).last().unwrap_or(index)].path
+    }
+
+    /// Set if the line stands for a whole Kubernetes resource.
+    fn kind(&self, index: usize) -> Option<&'t str> {
+        let root = &self.lines[index];
+        let block =
+            if root.parent.is_none() && root.text.is_empty() { &self.lines[index..root.end] } else { &[] };
+        let kind = block.iter().find(|line| line.parent == Some(index) && line.key == "kind")?.value?;
+        kind.chars().all(|c| c.is_ascii_alphanumeric()).then_some(kind)
+    }
+
+    /// The indexes of the lines of a block.
+    pub(super) fn block(&self, index: usize) -> Range<usize> {
+        index..self.lines[index].end
+    }
+
+    /// The bytes that a block covers.
+    pub(super) fn bytes(&self, index: usize) -> Range<usize> {
+        self.lines[index].bytes.clone()
+    }
+
+    fn ancestors(&self, index: usize) -> impl Iterator<Item = usize> {
+        std::iter::successors(self.lines[index].parent, |parent| self.lines[*parent].parent)
+    }
+
+    /// The blocks that are about a server. With `is_all_about_server`, that is every block at the top.
+    pub(super) fn server_blocks(&self, is_all_about_server: bool) -> BTreeSet<usize> {
+        let is_bystander = |index: usize| {
+            // A kustomization of Flux has a `spec`. That of Kustomize changes the resources.
+            let is_overlay =
+                |root: usize| self.lines[self.block(root)].iter().all(|line| line.key != "sourceRef");
+            let root = self.ancestors(index).last().unwrap_or(index);
+            match self.kind(root) {
+                Some("Kustomization") => !is_overlay(root),
+                Some(kind) => BYSTANDER_KINDS.contains(&kind),
+                None => {
+                    let kind = first_word(self.lines[root].key);
+                    ["data", "output", "provider", "terraform"].contains(&kind)
+                        || ["_alarm", "_alert", "_dashboard", "_monitor"]
+                            .iter()
+                            .any(|word| kind.contains(word))
+                }
+            }
+        };
+        let block_of = |index: usize| match self.lines[index].parent {
+            None if is_all_about_server => Some(index),
+            _ => self.server_block(index),
+        };
+        let blocks: BTreeSet<usize> = (0..self.lines.len()).filter_map(block_of).collect();
+        blocks.into_iter().filter(|index| !is_bystander(*index)).collect()
+    }
+
+    /// The block that a line shows to be about a server.
+    fn server_block(&self, index: usize) -> Option<usize> {
+        let Line { text, key, value, parent, end, .. } = self.lines[index];
+        if !names_server(text)
+            || self.ancestors(index).any(|above| CLIENT_BLOCKS.contains(&self.lines[above].key))
+        {
+            return None;
+        }
+        let has =
+            |text: &str, words: &[&str]| words.iter().any(|word| text.to_ascii_lowercase().contains(word));
+        if names_server(key) && end > index + 1 {
+            let is_yaml = text.ends_with(':');
+            let defines = self.block(index).skip(1).any(|line| has(self.lines[line].key, &SERVER_WORDS));
+            return (!is_yaml || defines).then_some(index);
+        }
+        if names_server(key) {
+            // A variable in capitals is usually for an application, and a bare name is a library.
+            let is_for_client =
+                has(key, &CLIENT_WORDS) || !key.contains(char::is_lowercase) && !has(key, &SERVER_WORDS);
+            let is_bare = key.chars().all(|c| c.is_ascii_lowercase())
+                && !value.is_some_and(|value| value.contains("image"));
+            return (!is_for_client && !is_bare).then_some(index);
+        }
+        if NAMING_KEYS.contains(&key.to_ascii_lowercase().as_str())
+            && value.is_some_and(|value| value.contains(char::is_lowercase))
+        {
+            let is_naming = |above: &usize| NAMING_BLOCKS.contains(&self.lines[*above].key);
+            return self
+                .ancestors(index)
+                .find(|above| !is_naming(above))
+                .or(self.ancestors(index).last())
+                .or(Some(index));
+        }
+        let list = parent.and_then(|item| self.lines[item].parent).map(|list| self.lines[list].key);
+        let is_listed = matches!(list, Some("bases" | "components" | "resources" | "roles"));
+        let starts = text.contains("docker run")
+            || text.split([' ', '"', '\'']).any(|word| server_binary(word).is_some());
+        (is_listed || starts).then_some(index)
+    }
+
+    /// The names that a line refers to.
+    pub(super) fn references(&self, index: usize) -> impl Iterator<Item = &'t str> {
+        let found = REFERENCE.captures_iter(self.lines[index].text);
+        found.filter_map(|groups| Some(groups.iter().skip(1).flatten().next()?.as_str()))
+    }
+
+    /// The name that others refer to a line by.
+    pub(super) fn defined_name(&self, index: usize) -> &str {
+        let path = self.lines[index].path.as_str();
+        ["variable.", "locals."].iter().find_map(|prefix| path.strip_prefix(prefix)).unwrap_or(path)
+    }
+}
+
+fn is_key(text: &str) -> bool {
+    text.contains(char::is_alphabetic) && text.chars().all(|c| c.is_alphanumeric() || "-_./\"'[]".contains(c))
+}
+
+/// The key and the value of a line. The key is empty if it has none.
+fn split(line: &str) -> (&str, Option<&str>) {
+    let line = line.strip_prefix("export ").unwrap_or(line);
+    let pair = match line.split_once([':', '=']) {
+        Some((key, value))
+            if is_key(key.trim_end()) && !value.starts_with(['/', '=']) && !line.ends_with('=') =>
+        {
+            Some((key.trim_end().trim_matches(['"', '\'']), value))
+        }
+        _ if line.ends_with('{') && line.trim_end_matches('{').split_whitespace().all(is_key) => {
+            Some((line.trim_start_matches("resource ").trim_end_matches(['{', ' ']), ""))
+        }
+        _ => line
+            .split_once(' ')
+            .filter(|(word, _)| is_directive(word) || word.len() == 2 && word.starts_with('-')),
+    };
+    let Some((key, value)) = pair else { return ("", None) };
+    let value = value.split(" #").next().unwrap_or(value).trim().trim_end_matches(',');
+    (key, Some(value.trim_matches(['"', '\''])))
+}

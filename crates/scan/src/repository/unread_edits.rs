@@ -1,0 +1,359 @@
+//! Finds the edits that are about a server, but that no reader has understood. So a review never says that nothing has
+//! changed because we could not read the change, and it stays silent about the other programs in the same files.
+//!
+//! The lines that count are the blocks that name a server, and whatever they refer to in their chart, module or role. A
+//! file that a server runs or mounts counts as a whole.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::{Sources, Span};
+use cachewright_files::ConfinedReader;
+use cachewright_model::{Fingerprints, KeyEdit};
+
+use super::outline::{Line, Outline};
+use super::revisions::{Content, Environment};
+use crate::discover::UnreadFile;
+use crate::format::{extension, file_name};
+use crate::unsupported::names_server;
+use crate::{ExistingServer, InputFormat, Stack, normalize};
+
+/// The formats in which infrastructure is described. Programs and their manifests only name their client library.
+const EXTENSIONS: [&str; 23] = [
+    "bicep",
+    "cfg",
+    "conf",
+    "container",
+    "cue",
+    "epp",
+    "erb",
+    "gotmpl",
+    "hcl",
+    "j2",
+    "jsonnet",
+    "nix",
+    "nomad",
+    "pp",
+    "service",
+    "sh",
+    "sls",
+    "tf",
+    "tfvars",
+    "tmpl",
+    "tpl",
+    "yaml",
+    "yml",
+];
+/// Where Ruby is the language of Chef.
+const CHEF_DIRS: [&str; 4] = ["attributes", "environments", "recipes", "roles"];
+/// The servers in these only run for a test, if at all.
+const IGNORED_DIRS: [&str; 7] =
+    [".circleci", ".github", ".woodpecker", "molecule", "node_modules", "test", "tests"];
+/// The directories of an Ansible role.
+const ROLE_DIRS: [&str; 6] = ["defaults", "files", "handlers", "tasks", "templates", "vars"];
+
+/// What the readers have made of the files of one revision.
+pub(super) struct Coverage<'r> {
+    reader: &'r ConfinedReader,
+    /// The files that are compared as a whole.
+    complete: BTreeSet<PathBuf>,
+    /// Those that are in the syntax of a server, whether one reads them or not.
+    config_files: BTreeSet<PathBuf>,
+    /// The other files of environments, each with the places that a server was read from.
+    read: BTreeMap<PathBuf, Places>,
+    /// The files that a search has reported as unread.
+    unread: BTreeSet<PathBuf>,
+    /// See [`Stack::used_paths`].
+    used: BTreeSet<PathBuf>,
+}
+
+#[derive(Default)]
+struct Places {
+    offsets: BTreeSet<usize>,
+    /// Whether the variables there could not all be resolved.
+    has_unknowns: bool,
+}
+
+impl Places {
+    fn has_one_in(&self, bytes: Range<usize>) -> bool {
+        self.offsets.range(bytes.start..=bytes.end).next().is_some()
+    }
+}
+
+impl<'r> Coverage<'r> {
+    pub(super) fn new(
+        reader: &'r ConfinedReader,
+        environments: &[Environment],
+        unread: &[UnreadFile],
+    ) -> Self {
+        let unread = unread.iter().map(|file| file.path.clone()).collect();
+        let (complete, config_files, read, used) = Default::default();
+        let mut coverage = Coverage { reader, complete, config_files, read, unread, used };
+        for environment in environments {
+            let files = environment.sources().iter().filter(|source| !source.is_mapped());
+            let files = files.map(|source| normalize(source.name.as_ref()));
+            match (&environment.content, environment.format) {
+                (Content::Spec(_), _) | (_, Some(InputFormat::Conf)) => coverage.complete.extend(files),
+                (Content::Files(stack), format) => {
+                    for path in files {
+                        coverage.read.entry(path).or_default();
+                    }
+                    coverage.add_stack(stack, format == Some(InputFormat::Ansible));
+                }
+            }
+        }
+        coverage
+    }
+
+    fn add_stack(&mut self, stack: &Stack, has_variables: bool) {
+        self.config_files.extend(stack.config_files.iter().cloned());
+        // An image that gets a whole project mostly has it for an application.
+        let is_project = |path: &&PathBuf| {
+            stack.sources.iter().take(1).any(|main| Path::new(&main.name).starts_with(path))
+        };
+        self.used.extend(stack.used_paths.iter().filter(|path| !is_project(path)).cloned());
+        let of_servers = stack.servers.iter().flat_map(spans);
+        let mut all: Vec<(Span, bool)> = of_servers.map(|span| (span, has_variables)).collect();
+        for cache in &stack.caches {
+            let address = cache.resource.iter().map(|resource| resource.address.span);
+            let spans = address.chain(cache.parameter_spans()).chain([cache.name.span]);
+            all.extend(spans.map(|span| (span, !cache.unknowns.is_empty())));
+        }
+        for (span, has_unknowns) in all {
+            let span = stack.sources.resolve(span);
+            let places =
+                self.read.entry(normalize(stack.sources.get(span.source).name.as_ref())).or_default();
+            places.offsets.insert(span.range().start);
+            places.has_unknowns |= has_unknowns;
+        }
+        let is_read = |path: &&PathBuf| self.read.get(*path).is_some_and(|places| !places.offsets.is_empty());
+        self.complete.extend(stack.config_files.iter().filter(is_read).cloned());
+    }
+
+    fn is_used(&self, file: &Path) -> bool {
+        let matches = |used: &PathBuf| {
+            glob::Pattern::new(&used.to_string_lossy()).is_ok_and(|glob| glob.matches_path(file))
+        };
+        self.used.iter().any(|used| file.starts_with(used) || matches(used)) && extension(file) != "md"
+    }
+
+    fn may_define_server(&self, file: &Path) -> bool {
+        let has_dir = |names: &[&str]| file.iter().any(|part| names.iter().any(|name| part == *name));
+        let is_infrastructure =
+            EXTENSIONS.contains(&extension(file)) || extension(file) == "rb" && has_dir(&CHEF_DIRS);
+        let name = file_name(file);
+        let is_bystander = has_dir(&IGNORED_DIRS) || name.starts_with('.') || name.contains("lock");
+        self.unread.contains(file) || self.read.contains_key(file) || is_infrastructure && !is_bystander
+    }
+
+    fn text(&self, file: &Path) -> Option<String> {
+        Some(String::from_utf8_lossy(&self.reader.read_bytes(file).ok()?).into_owned())
+    }
+
+    /// The files that can refer to each other: those of a chart, a module or a role.
+    fn unit(&self, file: &Path) -> Vec<PathBuf> {
+        let (listing, dir) =
+            (self.reader.listing.as_deref().unwrap_or_default(), file.parent().unwrap_or(file));
+        let is_terraform = |path: &Path| matches!(extension(path), "tf" | "tfvars");
+        let is_chart = |dir: &&Path| listing.binary_search(&dir.join("Chart.yaml")).is_ok();
+        let is_role_dir = |dir: &&Path| ROLE_DIRS.iter().any(|name| dir.ends_with(name));
+        let top =
+            dir.ancestors().find(is_chart).or_else(|| dir.ancestors().take(2).find(is_role_dir)?.parent());
+        let is_member = |path: &&PathBuf| match top {
+            _ if is_terraform(file) => is_terraform(path) && path.parent() == Some(dir),
+            Some(top) => path.starts_with(top) && self.may_define_server(path),
+            None => *path == file,
+        };
+        listing.iter().filter(is_member).cloned().collect()
+    }
+
+    /// The lines of each file of a unit.
+    fn entries(&self, unit: &[PathBuf]) -> BTreeMap<PathBuf, Vec<Entry>> {
+        let texts: Vec<(&PathBuf, String)> =
+            unit.iter().filter_map(|path| Some((path, self.text(path)?))).collect();
+        let outlines: Vec<Outline<'_>> = texts.iter().map(|(_, text)| Outline::new(text)).collect();
+        let (mut read, mut partly_read, mut unread) = (Vec::new(), Vec::new(), Vec::new());
+        for (file, ((path, _), outline)) in texts.iter().zip(&outlines).enumerate() {
+            let (places, is_used) = (self.read.get(*path), self.is_used(path));
+            if self.complete.contains(*path)
+                || places.is_some_and(|places| !places.offsets.is_empty()) && !has_blocks(path) && !is_used
+            {
+                continue;
+            }
+            // A manifest says itself which of its parts are servers.
+            let is_manifest = places.is_some() && matches!(extension(path), "yaml" | "yml");
+            for block in outline.server_blocks(is_used || !is_manifest && is_named_after_server(path)) {
+                let lines = outline.block(block).map(|line| (file, line));
+                match places.filter(|places| !is_used && places.has_one_in(outline.bytes(block))) {
+                    Some(places) if places.has_unknowns => partly_read.extend(lines),
+                    Some(_) => read.extend(lines),
+                    None => unread.extend(lines),
+                }
+            }
+        }
+        let (read, partly_read) = (with_references(&outlines, read), BTreeSet::from_iter(partly_read));
+        unread.retain(|line| !read.contains(line));
+        unread.extend(&partly_read);
+        let unread = &with_references(&outlines, unread) - &read;
+
+        let mut all = BTreeMap::new();
+        for (file, ((path, _), outline)) in texts.iter().zip(&outlines).enumerate() {
+            // It can be any file, even a list of passwords.
+            let is_opaque = self.is_used(path) && !self.config_files.contains(*path);
+            let entry = |(index, line): (usize, &Line<'_>)| {
+                let state = match (file, index) {
+                    id if partly_read.contains(&id) => State::PartlyRead(outline.top_path(index).to_owned()),
+                    id if unread.contains(&id) => State::Unread,
+                    _ => State::Other,
+                };
+                let (key, text) =
+                    if is_opaque { ("", line.text) } else { (&*line.path, line.value.unwrap_or(line.text)) };
+                let counts = !line.text.is_empty() && (is_opaque || !outline.is_bookkeeping(index));
+                counts.then(|| Entry { key: key.to_owned(), text: text.to_owned(), state })
+            };
+            all.insert((*path).clone(), outline.lines.iter().enumerate().filter_map(entry).collect());
+        }
+        all
+    }
+}
+
+/// A line, as far as an edit of it matters.
+struct Entry {
+    key: String,
+    text: String,
+    state: State,
+}
+
+enum State {
+    /// It is about a server, and no reader has followed it.
+    Unread,
+    /// A reader knows that its block, which has this path, is a server. It could not resolve all of its values.
+    PartlyRead(String),
+    Other,
+}
+
+/// Each file with such edits, and the keys that differ. A key without a path stands for lines that have no key. `changed` must
+/// be sorted.
+pub(super) fn find(changed: &[PathBuf], [old, new]: &[Coverage<'_>; 2]) -> BTreeMap<PathBuf, Vec<KeyEdit>> {
+    let (mut all, mut seen) = (BTreeMap::new(), BTreeSet::new());
+    for file in changed {
+        let counts = |side: &Coverage<'_>| side.may_define_server(file) || side.is_used(file);
+        if !(counts(old) || counts(new)) {
+            continue;
+        }
+        // What is too large to read may be anything.
+        let is_unreadable = new.reader.read_bytes(file).is_err_and(|error| !error.is_not_found());
+        if is_unreadable && (new.is_used(file) || new.unread.contains(file)) {
+            all.insert(file.clone(), Vec::new());
+        }
+        if seen.contains(file) {
+            continue;
+        }
+        let unit = Vec::from_iter(BTreeSet::from_iter(
+            [old.unit(file), new.unit(file), vec![file.clone()]].concat(),
+        ));
+        let [before, after] = [old, new].map(|side| side.entries(&unit));
+        for path in unit.iter().filter(|path| changed.binary_search(path).is_ok()) {
+            let edits = only_in(path, &before, &after).edits(&only_in(path, &after, &before));
+            if !edits.is_empty() {
+                all.insert(path.clone(), edits);
+            }
+        }
+        seen.extend(unit);
+    }
+    all
+}
+
+/// The unread lines of a file that the other revision lacks.
+fn only_in(
+    file: &Path,
+    own: &BTreeMap<PathBuf, Vec<Entry>>,
+    other: &BTreeMap<PathBuf, Vec<Entry>>,
+) -> Fingerprints {
+    // To Terraform, it does not matter which file of a module has a block.
+    let is_same_file = |path: &Path| path == file || [path, file].iter().all(|path| extension(path) == "tf");
+    let mut counts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+    for entry in other.iter().filter(|(path, _)| is_same_file(path)).flat_map(|(_, entries)| entries) {
+        *counts.entry((&entry.key, &entry.text)).or_default() += 1;
+    }
+    let mut keys = Fingerprints::default();
+    let (unread, others): (Vec<&Entry>, Vec<&Entry>) =
+        own.get(file).into_iter().flatten().partition(|entry| !matches!(entry.state, State::Other));
+    // The other lines take their equals first, so that a line which moves into a server's block counts.
+    for entry in others.into_iter().chain(unread) {
+        if let Some(count @ 1..) = counts.get_mut(&(&*entry.key, &*entry.text)) {
+            *count -= 1;
+            continue;
+        }
+        let has_block = |block: &str| {
+            counts.range((block, "")..).next().is_some_and(|((key, _), _)| key.starts_with(block))
+        };
+        match &entry.state {
+            // That a whole server is new or removed is reported by its reader.
+            State::PartlyRead(block) if !has_block(block) => {}
+            State::PartlyRead(_) | State::Unread => keys.add(&entry.key, &entry.text, Span::default()),
+            State::Other => {}
+        }
+    }
+    keys
+}
+
+/// A unit or a Dockerfile has one server, and its reader takes all of its lines.
+fn has_blocks(file: &Path) -> bool {
+    matches!(extension(file), "yaml" | "yml" | "tf" | "tfvars" | "gotmpl")
+}
+
+/// As in `redis.tf`, `redis/main.tf` and `redis/tasks/main.yml`.
+fn is_named_after_server(file: &Path) -> bool {
+    let parts = file.iter().rev().take(3).map(|part| part.to_string_lossy());
+    let parts: Vec<_> = parts.collect();
+    let is_in_role =
+        parts.get(1).is_some_and(|dir| ROLE_DIRS.contains(&&**dir) || CHEF_DIRS.contains(&&**dir));
+    let is_about_others = ["Chart.yaml", "kustomization.yaml", "outputs.tf", "versions.tf"]
+        .iter()
+        .any(|name| file.ends_with(name));
+    !is_about_others && parts.iter().take(if is_in_role { 3 } else { 2 }).any(|part| names_server(part))
+}
+
+/// Adds the blocks that the lines refer to, and so on. A line is the index of its file, and its own.
+fn with_references(outlines: &[Outline<'_>], mut pending: Vec<(usize, usize)>) -> BTreeSet<(usize, usize)> {
+    let mut definitions: BTreeMap<&str, Vec<(usize, usize)>> = BTreeMap::new();
+    for (file, outline) in outlines.iter().enumerate() {
+        for line in 0..outline.lines.len() {
+            definitions.entry(outline.defined_name(line)).or_default().push((file, line));
+        }
+    }
+    let mut all = BTreeSet::new();
+    while let Some((file, line)) = pending.pop() {
+        if !all.insert((file, line)) {
+            continue;
+        }
+        for (file, block) in
+            outlines[file].references(line).filter_map(|name| definitions.remove(name)).flatten()
+        {
+            pending.extend(outlines[file].block(block).map(|line| (file, line)));
+        }
+    }
+    all
+}
+
+/// The places that a server was read from.
+fn spans(server: &ExistingServer) -> Vec<Span> {
+    let mut spans = vec![server.declaration.span];
+    spans.extend(
+        server
+            .lines()
+            .filter_map(|(source, line)| Some(Sources::span(source, line.args.first()?.span.range()))),
+    );
+    spans.extend(server.acl_file.iter().map(|(source, _)| Sources::span(*source, 0..0)));
+    spans.extend(server.release.map(|release| release.span));
+    if let Some(runtime) = &server.runtime {
+        spans.extend(runtime.other_keys.spans().chain(runtime.ports.iter().map(|port| port.span)));
+        spans.extend(runtime.image_name.iter().map(cachewright_diagnostic::MappedText::span));
+        spans.extend(
+            runtime.values.iter().flat_map(|values| values.read.spans().chain(values.unread.spans())),
+        );
+    }
+    spans
+}

@@ -1,0 +1,23 @@
+# Only pods with the label `cache-client: "true"`, and the servers themselves, reach the servers. Label your applications,
+# and whatever scrapes an exporter, before you apply this.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: caches
+spec:
+  podSelector: &servers
+    matchLabels: { app.kubernetes.io/managed-by: cachewright }
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - from:
+        - podSelector: *servers
+        - namespaceSelector: {}
+          podSelector:
+            matchLabels: { cache-client: "true" }
+  # A server that is sent to a foreign primary then cannot reach it.
+  egress:
+    - to:
+        - podSelector: *servers
+    - ports:
+        - { port: 53, protocol: UDP }
+        - { port: 53, protocol: TCP }

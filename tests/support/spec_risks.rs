@@ -1,0 +1,44 @@
+//! The risks that `schemas/spec-risks.toml` declares for the keys of a spec.
+
+use cachewright_test_servers::files::repo_path;
+use serde::Deserialize;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SpecRisks {
+    group: Vec<Group>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Group {
+    risks: Vec<String>,
+    keys: Vec<String>,
+}
+
+impl SpecRisks {
+    pub(crate) fn read() -> Self {
+        toml::from_str(&std::fs::read_to_string(repo_path("schemas/spec-risks.toml")).unwrap()).unwrap()
+    }
+
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &str> {
+        self.group.iter().flat_map(|group| &group.keys).map(String::as_str)
+    }
+
+    /// The declared key for a dotted path in a spec, such as `redis.cache.users.app.rules`, and its risks.
+    pub(crate) fn find(&self, path: &str) -> Option<(&str, &[String])> {
+        let parts: Vec<&str> = match path.split('.').collect::<Vec<_>>()[..] {
+            ["redis" | "valkey" | "memcached" | "sentinels", _, ref rest @ ..] => {
+                [&["deployment"], rest].concat()
+            }
+            ref all => all.to_vec(),
+        };
+        let covers = |key: &str| {
+            key.split('.').count() <= parts.len()
+                && key.split('.').zip(&parts).all(|(own, part)| own == "*" || own == *part)
+        };
+        let all =
+            self.group.iter().flat_map(|group| group.keys.iter().map(|key| (key.as_str(), &group.risks[..])));
+        all.filter(|(key, _)| covers(key)).min_by_key(|(key, _)| key.ends_with('*'))
+    }
+}
