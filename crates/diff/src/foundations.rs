@@ -1,11 +1,11 @@
-//! Edits of what the comparison of two specs relies on: learned facts, and the templates of the rendered files. With
-//! other ones, it could say anything, so they are reported themselves.
+//! Edits of what the comparison of two specs relies on: learned facts, the templates of the rendered files, and what a
+//! deployment is for. With other ones, it could say anything, so they are reported themselves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_change::risks::Harm;
 use cachewright_change::{Change, ChangeClass, ComparedValue, Subject};
-use cachewright_model::{CustomArtifact, Model};
+use cachewright_model::{CustomArtifact, Deployment, Model};
 
 /// Each change with the name of its section in a report.
 pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
@@ -28,7 +28,29 @@ pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
         let change = Change::new(Subject::Key(name.clone()), ChangeClass::Changed, wanted, live);
         all.push(("templates".to_owned(), change.risky(Harm::OtherTemplate.hazard())));
     }
+    for deployment in new.servers() {
+        let Some(previous) = old.servers().find(|other| other.name.value == deployment.name.value) else {
+            continue;
+        };
+        all.extend(declarations(previous, deployment).map(|change| (deployment.name.value.clone(), change)));
+    }
     all
+}
+
+/// The keys that change no server, but what protects its data, and where others log in.
+fn declarations(old: &Deployment, new: &Deployment) -> impl Iterator<Item = Change> {
+    let purpose =
+        |deployment: &Deployment| Some(format!("{:?}", deployment.spec.purpose?.value).to_lowercase());
+    let endpoint =
+        |deployment: &Deployment| Some(deployment.spec.managed.as_ref()?.endpoint.as_ref()?.value.clone());
+    let keys = [
+        ("purpose", [old, new].map(purpose), Harm::OtherPurpose),
+        ("managed.endpoint", [old, new].map(endpoint), Harm::OtherEndpoint),
+    ];
+    keys.into_iter().filter(|(_, [old, new], _)| old.is_some() && old != new).map(|(name, values, harm)| {
+        let [live, wanted] = values.map(|value| value.map_or(ComparedValue::Absent, ComparedValue::Text));
+        Change::new(Subject::Key(name.to_owned()), ChangeClass::Changed, wanted, live).risky(harm.hazard())
+    })
 }
 
 /// The text of each template, and what each artifact does with one.

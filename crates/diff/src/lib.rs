@@ -206,8 +206,7 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
         let is_alone = new_node.deployment.is_server() && new_node.deployment.is_standalone();
         NodeDiff { node: *new_node, changes, reported: servers.reported_changes(), is_alone }
     };
-    let mut deployment_files = files::deployment_changes(&old_files, &new_files);
-    deployment_files.extend(foundations::changes(old.model, new.model));
+    let deployment_files = files::deployment_changes(&old_files, &new_files);
     let new_secrets = &secrets(new.model) - &secrets(old.model);
     let diff = diff_models(old.model, new.model, deployment_files, &compare_nodes);
     Diff { new_secrets, new_servers: new_servers::of_spec(new.model, &diff.nodes), ..diff }
@@ -242,6 +241,7 @@ fn diff_models<'m>(
     diff.deployments.retain(|(name, _)| !settled.contains(name));
     diff.deployments.extend(of_groups);
     diff.deployments.extend(keyspaces::changes(old, new));
+    diff.deployments.extend(foundations::changes(old, new));
     diff.deployments.sort_by(|a, b| (&a.0, &a.1.subject).cmp(&(&b.0, &b.1.subject)));
     diff
 }

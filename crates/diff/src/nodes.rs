@@ -107,6 +107,12 @@ pub(super) fn service_changes(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) ->
         old_node.target().engine != new_node.target().engine && new_node.deployment.spec.service.is_none();
     let parts = [
         ("program", Some(&old.binary), Some(&new.binary), Harm::OtherCode),
+        (
+            "scripts",
+            old_node.deployment.spec.install_dir.as_ref().map(|_| &old.install_dir),
+            new_node.deployment.spec.install_dir.as_ref().map(|_| &new.install_dir),
+            Harm::OtherCode,
+        ),
         ("system user", Some(&old.user), Some(&new.user), Harm::OtherSystemUser),
         ("system group", old.group.as_ref(), new.group.as_ref(), Harm::OtherSystemUser),
     ];

@@ -104,7 +104,8 @@ pub(crate) fn has_server_name(path: &Path) -> bool {
 }
 
 pub(crate) fn is_distinctive_line(line: &str) -> bool {
-    let is_acl_user = line.starts_with("user ") && line.contains(" +@");
+    let is_acl_user =
+        line.starts_with("user ") && (line.contains(" +@") || line.contains(" ~") && line.contains(" +"));
     is_acl_user || DISTINCTIVE_PREFIXES.iter().any(|prefix| line.starts_with(prefix)) && is_config_line(line)
 }
 

@@ -10,9 +10,10 @@ const SYSTEM_USERS: [&str; 8] =
 const LOGINS: [&str; 4] =
     ["existingsecret", "existingsecretpasswordkey", "secretname", "usersexistingsecret"];
 /// Any part of its path, in the same form.
-const CODE: [&str; 20] = [
+const CODE: [&str; 21] = [
     "args",
     "bashenv",
+    "build",
     "command",
     "containers",
     "digest",

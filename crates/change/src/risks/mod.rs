@@ -54,6 +54,8 @@ pub enum Harm {
     EmptyPrimary,
     EmptyMemcached,
     Unmonitored,
+    OtherPurpose,
+    OtherEndpoint,
     OtherQuorum,
     OtherPrimary,
     // Users.
@@ -124,7 +126,9 @@ impl Harm {
             | Self::OtherSecret
             | Self::LostPort
             | Self::LostName => Some(Risk::Lockout),
-            Self::OtherQuorum
+            Self::OtherPurpose
+            | Self::OtherEndpoint
+            | Self::OtherQuorum
             | Self::OtherPrimary
             | Self::MorePermissions
             | Self::NewPassword
@@ -158,6 +162,12 @@ impl Harm {
             }
             Self::OtherTemplate => {
                 "not assessed: a template can put anything into the rendered files; read them"
+            }
+            Self::OtherPurpose => {
+                "the rules and the guards for its data follow from this; make sure that it is true"
+            }
+            Self::OtherEndpoint => {
+                "clients and `drift` then log in there; make sure that it is the same cache"
             }
             Self::OtherQuorum => {
                 "a higher quorum can prevent a failover, and a lower one can start one too soon; count the sentinels"

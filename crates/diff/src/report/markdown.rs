@@ -19,6 +19,8 @@ const MAX_BYTES: usize = 60_000;
 const TOO_LONG: &str = "\nThe rest is too long for a comment. Run `cachewright diff` to see it.\n";
 /// How many environments, settings or users a line names.
 const MAX_NAMES: usize = 8;
+/// For each kind of concern, so that a flood of one cannot push the others out of the comment.
+const MAX_BYTES_OF_KIND: usize = 6000;
 
 /// A line at the top of the comment, without its place. The worst come first.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,14 +30,13 @@ struct Concern {
     reason: String,
 }
 
-/// In this order, so that a flood of findings cannot push the others out of the comment.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum ConcernKind {
     /// With the rank of the first.
     Risks(u8, Vec<Risk>),
-    NotCompared,
     /// A hazard that needs no `--accept`.
     CheckFirst,
+    NotCompared,
     Manual,
     /// With its label.
     Finding(&'static str),
@@ -150,7 +151,7 @@ fn concern_list(environments: &[EnvironmentReport<'_>]) -> String {
             places.entry(concern).or_default().entry(deployment).or_default().push(code(&one.name));
         }
     }
-    let mut out = String::new();
+    let mut lines: BTreeMap<ConcernKind, Vec<String>> = BTreeMap::new();
     for (Concern { kind, reason }, deployments) in places {
         let place =
             |(deployment, names): (Option<String>, Vec<String>)| match deployment.map(|name| code(&name)) {
@@ -160,8 +161,26 @@ fn concern_list(environments: &[EnvironmentReport<'_>]) -> String {
                 _ => first_of(&names, MAX_NAMES),
             };
         let places: Vec<String> = deployments.into_iter().map(place).collect();
-        // Writing to a String cannot fail.
-        let _ = writeln!(out, "- {} in {}: {reason}", kind.label(), first_of(&places, MAX_NAMES));
+        let line = format!("- {} in {}: {reason}\n", kind.label(), first_of(&places, MAX_NAMES));
+        lines.entry(kind).or_default().push(line);
+    }
+    let mut out = String::new();
+    for (kind, lines) in lines {
+        let (start, mut lines) = (out.len(), lines.into_iter());
+        while out.len() - start < MAX_BYTES_OF_KIND
+            && let Some(line) = lines.next()
+        {
+            out += &line;
+        }
+        if lines.len() > 0 {
+            // Writing to a String cannot fail.
+            let _ = writeln!(
+                out,
+                "- {} {} more times: run `cachewright diff` to see them",
+                kind.label(),
+                lines.len()
+            );
+        }
     }
     out
 }

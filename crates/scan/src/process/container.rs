@@ -19,6 +19,8 @@ use crate::{ConfigKind, ExistingServer, FileKind, Loader};
 
 /// An image's scripts and the user's may call each other without end.
 const MAX_SCRIPT_CALLS: usize = 16;
+/// With these, any program runs other code.
+const LOADER_VARIABLES: [&str; 4] = ["BASH_ENV", "LD_LIBRARY_PATH", "LD_PRELOAD", "PATH"];
 /// Parts of the commands that start services, whose own configuration we do not read.
 const SERVICE_MANAGERS: [&str; 7] =
     ["supervisord", "s6-svscan", "runsvdir", "my_init", "/init", "service ", "systemd"];
@@ -31,6 +33,8 @@ pub(crate) struct Container {
     pub image: MappedText,
     /// Whether a Dockerfile adds to `image`.
     pub is_built: bool,
+    /// The files of the repository that earlier stages of that Dockerfile copy.
+    pub build_inputs: Vec<PathBuf>,
     /// The server whose package the Dockerfile installs.
     pub installed_engine: Option<Engine>,
     /// Whether it looks like a sidecar or a web application, so that only a command can show it to be a server.
@@ -72,7 +76,14 @@ struct Startup {
 impl Container {
     /// Empty for applications, sidecars and clients.
     pub(crate) fn servers(self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
-        let (earlier_scripts, visible) = (loader.scripts.len(), self.files.repository_paths());
+        // An image that is built on another one has the files of an application too.
+        let is_for_server = !self.is_built || mentions_server(self.image.as_str());
+        let visible = if is_for_server {
+            [self.files.repository_paths(), self.build_inputs.clone()].concat()
+        } else {
+            Vec::new()
+        };
+        let earlier_scripts = loader.scripts.len();
         let servers = self.read_servers(loader);
         let scripts = loader.scripts.split_off(earlier_scripts);
         if !servers.is_empty() {
@@ -359,7 +370,8 @@ impl Container {
         for (name, variable) in &self.env.variables {
             let span = variable.declared_at.unwrap_or(self.name.span());
             // A line of an env file may be a secret as a whole.
-            if variable.declared_at.is_none() || variable.value.has(Provenance::Confidential) {
+            let is_hidden = variable.declared_at.is_none() || variable.value.has(Provenance::Confidential);
+            if is_hidden && !LOADER_VARIABLES.contains(&name.as_str()) {
                 runtime.other_keys.add_hidden(Runtime::ENVIRONMENT, (name, variable.value.as_str()), span);
             } else {
                 let path = format!("{}.{name}", Runtime::ENVIRONMENT);
@@ -369,6 +381,14 @@ impl Container {
         server.addresses.clone_from(&self.addresses);
         server.runtime = Some(runtime);
     }
+}
+
+/// Whether a word runs a server from another place than those of packages and images, or with a prefix of systemd.
+pub(crate) fn is_unusual_binary(word: &str) -> bool {
+    let dir = word.rsplit_once('/').map(|(dir, _)| dir);
+    let is_usual =
+        |dir: &str| ["/bin", "/usr/bin", "/usr/local/bin"].contains(&dir) || dir.starts_with("/opt/bitnami/");
+    server_binary(word).is_some() && dir.is_some_and(|dir| !is_usual(dir))
 }
 
 /// The words of a command line or script that are not a server, its options, or the shell around them.
@@ -383,7 +403,7 @@ fn without_server_calls<'a>(args: &[&'a str]) -> Vec<&'a str> {
             is_in_call |= server_binary(word).is_some();
             let starts_program =
                 word.contains([';', '|', '`']) || word.contains("&&") || word.contains("$(") || word == "&";
-            if starts_program || !is_in_call && !WRAPPERS.contains(&word) {
+            if starts_program || is_unusual_binary(word) || !is_in_call && !WRAPPERS.contains(&word) {
                 others.push(word);
             }
             is_in_call &= !word.ends_with([';', '|', '&']);

@@ -19,7 +19,7 @@ use cachewright_diagnostic::{MappedText, Span};
 use cachewright_model::Unknown;
 
 pub(super) use self::client_changes::ClientChanges;
-pub(super) use self::container::{Container, ExecProbe};
+pub(super) use self::container::{Container, ExecProbe, is_unusual_binary};
 pub(super) use self::filesystem::{FileEntry, FileSystem, LookupError};
 use crate::conceal::passwords::mark_variable;
 

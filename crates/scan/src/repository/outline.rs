@@ -1,7 +1,7 @@
 //! The blocks and keys of a file in any format that nests by indentation, such as YAML, HCL or a script. No meaning is
 //! given to them: this only finds out which lines are about a server, so that an edit of the others gets no comment.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::LazyLock;
 
@@ -89,9 +89,9 @@ const BOOKKEEPING_KEYS: [&str; 4] = ["apiVersion", "description", "interval", "r
 const MAX_KEY_BYTES: usize = 100;
 const MAX_DEPTH: usize = 20;
 
-/// A value of a chart, a variable of Terraform, of Jinja or of a shell, or a helper of a chart.
+/// A value or a helper of a chart, a variable of Terraform, of Jinja or of a shell, or a security group.
 static REFERENCE: LazyLock<Regex> = LazyLock::new(|| {
-    let pattern = r#"\.Values\.([\w.]+)|\b(?:var|local)\.([\w-]+)|\{[{%]-? *(?:(?:el)?if +)?(?:not +)?([a-z][\w.]*)|\$[{(]?(\w+)|(?:include|template) "([\w.-]+)""#;
+    let pattern = r#"\.Values\.([\w.]+)|\b(?:var|local)\.([\w-]+)|\{[{%]-? *(?:(?:el)?if +)?(?:not +)?([a-z][\w.]*)|\$[{(]?(\w+)|(?:include|template) "([\w.-]+)"|\b(aws_security_group\.[\w-]+)"#;
     Regex::new(pattern).expect("it is valid")
 });
 
@@ -100,7 +100,7 @@ pub(super) struct Line<'t> {
     pub(super) text: &'t str,
     /// The dotted path of its key, or of its block if it has none.
     pub(super) path: String,
-    key: &'t str,
+    pub(super) key: &'t str,
     /// `None` if it has no key.
     pub(super) value: Option<&'t str>,
     parent: Option<usize>,
@@ -112,11 +112,13 @@ pub(super) struct Line<'t> {
 
 pub(super) struct Outline<'t> {
     pub(super) lines: Vec<Line<'t>>,
+    /// By the index of the line that stands for a Kubernetes resource.
+    kinds: BTreeMap<usize, &'t str>,
 }
 
 impl<'t> Outline<'t> {
     pub(super) fn new(text: &'t str) -> Self {
-        let mut outline = Outline { lines: Vec::new() };
+        let mut outline = Outline { lines: Vec::new(), kinds: BTreeMap::new() };
         // The blocks around the current line, each with its indentation.
         let mut open: Vec<(isize, usize)> = Vec::new();
         for raw in text.lines() {
@@ -193,12 +195,9 @@ impl<'t> Outline<'t> {
     fn name_documents(&mut self) {
         for index in 0..self.lines.len() {
             let Some(kind) = self.kind(index) else { continue };
+            self.kinds.insert(index, kind);
             let block = self.block(index);
-            let name = self.lines[block.clone()]
-                .iter()
-                .find(|line| line.path == "metadata.name")
-                .and_then(|line| line.value);
-            let name = name.filter(|name| is_key(name) && name.len() <= MAX_KEY_BYTES);
+            let name = self.name(index).filter(|name| is_key(name) && name.len() <= MAX_KEY_BYTES);
             let prefix = name.map_or_else(|| kind.to_owned(), |name| format!("{kind}/{name}"));
             for line in &mut self.lines[block] {
                 line.path = format!("{prefix}.{}", line.path).trim_end_matches('.').to_owned();
@@ -216,11 +215,6 @@ impl<'t> Outline<'t> {
         is_kind || is_name || opens_block || BOOKKEEPING_KEYS.contains(&key)
     }
 
-    /// The path of the outermost block around a line.
-    pub(super) fn top_path(&self, index: usize) -> &str {
-        &self.lines[self.ancestors(index).last().unwrap_or(index)].path
-    }
-
     /// Set if the line stands for a whole Kubernetes resource.
     fn kind(&self, index: usize) -> Option<&'t str> {
         let root = &self.lines[index];
@@ -228,6 +222,40 @@ impl<'t> Outline<'t> {
             if root.parent.is_none() && root.text.is_empty() { &self.lines[index..root.end] } else { &[] };
         let kind = block.iter().find(|line| line.parent == Some(index) && line.key == "kind")?.value?;
         kind.chars().all(|c| c.is_ascii_alphanumeric()).then_some(kind)
+    }
+
+    /// The kind of the Kubernetes resource that a line is in.
+    pub(super) fn kind_of(&self, index: usize) -> Option<&'t str> {
+        self.kinds.get(&self.root(index)).copied()
+    }
+
+    /// The name of a Kubernetes resource.
+    pub(super) fn name(&self, root: usize) -> Option<&'t str> {
+        let metadata = self.block(root).find(|line| self.lines[*line].key == "metadata")?;
+        let is_own = |line: &usize| *line == metadata || self.lines[*line].parent == Some(metadata);
+        let mut words = self.block(metadata).filter(is_own).flat_map(|line| self.own_words(line));
+        words.find(|word| *word == "name").and_then(|_| words.next())
+    }
+
+    /// The outermost block around a line.
+    pub(super) fn root(&self, index: usize) -> usize {
+        self.ancestors(index).last().unwrap_or(index)
+    }
+
+    /// The line that has this byte of the file.
+    pub(super) fn line_at(&self, byte: usize) -> Option<usize> {
+        self.lines.partition_point(|line| line.bytes.start <= byte).checked_sub(1)
+    }
+
+    /// The words of one line.
+    pub(super) fn own_words(&self, index: usize) -> impl Iterator<Item = &'t str> + use<'t> {
+        let words = self.lines[index].text.split(|c: char| !c.is_alphanumeric() && !"-_.".contains(c));
+        words.filter(|word| !word.is_empty())
+    }
+
+    /// The words of a block.
+    pub(super) fn words(&self, index: usize) -> impl Iterator<Item = &'t str> {
+        self.block(index).flat_map(|line| self.own_words(line))
     }
 
     /// The indexes of the lines of a block.
@@ -250,8 +278,8 @@ impl<'t> Outline<'t> {
             // A kustomization of Flux has a `spec`. That of Kustomize changes the resources.
             let is_overlay =
                 |root: usize| self.lines[self.block(root)].iter().all(|line| line.key != "sourceRef");
-            let root = self.ancestors(index).last().unwrap_or(index);
-            match self.kind(root) {
+            let root = self.root(index);
+            match self.kind_of(root) {
                 Some("Kustomization") => !is_overlay(root),
                 Some(kind) => BYSTANDER_KINDS.contains(&kind),
                 None => {

@@ -69,6 +69,8 @@ impl Revisions {
         changed.retain(|file| {
             !old.output_dirs.iter().chain(&new.output_dirs).any(|dir| file.starts_with(normalize(dir)))
         });
+        let [old_outputs, new_outputs] =
+            [&mut old, &mut new].map(|found| std::mem::take(&mut found.output_dirs));
         let [old_unread, new_unread] = [&mut old, &mut new].map(|found| std::mem::take(&mut found.unread));
 
         // A spec that an edit has broken is not deleted.
@@ -80,8 +82,10 @@ impl Revisions {
         new.found_specs.extend(known.iter().cloned());
         let new = environments(new, &known, reader, today);
 
-        let coverage =
-            [Coverage::new(old_reader, &old, &old_unread), Coverage::new(reader, &new, &new_unread)];
+        let coverage = [
+            Coverage::new(old_reader, &old, &old_unread, &old_outputs),
+            Coverage::new(reader, &new, &new_unread, &new_outputs),
+        ];
         let unread = unread_edits::find(&changed, &coverage);
         let mut revisions = Revisions { environments: pair(old, new), unread, outputs };
         if let Some(path) = only {

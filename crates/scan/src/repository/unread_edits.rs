@@ -1,9 +1,10 @@
 //! Finds the edits that are about a server, but that no reader has understood. So a review never says that nothing has
 //! changed because we could not read the change, and it stays silent about the other programs in the same files.
 //!
-//! The lines that count are the blocks that name a server, and whatever they refer to in their chart, module or role. A
-//! file that a server runs or mounts counts as a whole.
+//! The lines that count are the blocks that name an engine (`outline.rs`) or one of the servers (`attachments.rs`), and
+//! whatever these refer to in their chart, module or role. A file that a server runs or mounts counts as a whole.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -11,7 +12,9 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::{Sources, Span};
 use cachewright_files::ConfinedReader;
 use cachewright_model::{Fingerprints, KeyEdit};
+use cachewright_servers::names::{ACLFILE, INCLUDE, LOADMODULE, TLS_CA_CERT_FILE};
 
+use super::attachments::Names;
 use super::outline::{Line, Outline};
 use super::revisions::{Content, Environment};
 use crate::discover::UnreadFile;
@@ -20,7 +23,7 @@ use crate::unsupported::names_server;
 use crate::{ExistingServer, InputFormat, Stack, normalize};
 
 /// The formats in which infrastructure is described. Programs and their manifests only name their client library.
-const EXTENSIONS: [&str; 23] = [
+const EXTENSIONS: [&str; 24] = [
     "bicep",
     "cfg",
     "conf",
@@ -41,6 +44,7 @@ const EXTENSIONS: [&str; 23] = [
     "tf",
     "tfvars",
     "tmpl",
+    "tofu",
     "tpl",
     "yaml",
     "yml",
@@ -52,6 +56,11 @@ const IGNORED_DIRS: [&str; 7] =
     [".circleci", ".github", ".woodpecker", "molecule", "node_modules", "test", "tests"];
 /// The directories of an Ansible role.
 const ROLE_DIRS: [&str; 6] = ["defaults", "files", "handlers", "tasks", "templates", "vars"];
+const COMPOSE_VARIABLES: &str = ".env";
+/// The settings that name a file which decides what a server runs, or who gets in.
+const FILE_SETTINGS: [&str; 4] = [ACLFILE, INCLUDE, LOADMODULE, TLS_CA_CERT_FILE];
+const UNIT_HELPERS: [&str; 5] =
+    ["EnvironmentFile", "ExecStartPost", "ExecStartPre", "ExecStop", "ExecStopPost"];
 
 /// What the readers have made of the files of one revision.
 pub(super) struct Coverage<'r> {
@@ -66,6 +75,11 @@ pub(super) struct Coverage<'r> {
     unread: BTreeSet<PathBuf>,
     /// See [`Stack::used_paths`].
     used: BTreeSet<PathBuf>,
+    /// The names of files that servers use by a path on their host. Any file with such a name may be the one.
+    installed: BTreeSet<String>,
+    names: Vec<Names>,
+    /// For each Terraform module that was looked at, the variables of its servers if it has any.
+    modules: RefCell<BTreeMap<PathBuf, Option<BTreeSet<String>>>>,
 }
 
 #[derive(Default)]
@@ -86,13 +100,20 @@ impl<'r> Coverage<'r> {
         reader: &'r ConfinedReader,
         environments: &[Environment],
         unread: &[UnreadFile],
+        output_dirs: &[PathBuf],
     ) -> Self {
         let unread = unread.iter().map(|file| file.path.clone()).collect();
-        let (complete, config_files, read, used) = Default::default();
-        let mut coverage = Coverage { reader, complete, config_files, read, unread, used };
+        let names = output_dirs.iter().map(|dir| Names::of_output(dir)).collect();
+        let (complete, config_files, read, used, installed, modules) = Default::default();
+        let mut coverage =
+            Coverage { reader, complete, config_files, read, unread, used, installed, names, modules };
         for environment in environments {
             let files = environment.sources().iter().filter(|source| !source.is_mapped());
             let files = files.map(|source| normalize(source.name.as_ref()));
+            if let Content::Files(stack) = &environment.content {
+                coverage.installed.extend(installed_files(stack, environment.format));
+                coverage.names.push(Names::of_stack(stack));
+            }
             match (&environment.content, environment.format) {
                 (Content::Spec(_), _) | (_, Some(InputFormat::Conf)) => coverage.complete.extend(files),
                 (Content::Files(stack), format) => {
@@ -135,7 +156,9 @@ impl<'r> Coverage<'r> {
         let matches = |used: &PathBuf| {
             glob::Pattern::new(&used.to_string_lossy()).is_ok_and(|glob| glob.matches_path(file))
         };
-        self.used.iter().any(|used| file.starts_with(used) || matches(used)) && extension(file) != "md"
+        let is_installed = self.installed.contains(&*file.file_name().unwrap_or_default().to_string_lossy());
+        (is_installed || self.used.iter().any(|used| file.starts_with(used) || matches(used)))
+            && extension(file) != "md"
     }
 
     fn may_define_server(&self, file: &Path) -> bool {
@@ -144,7 +167,9 @@ impl<'r> Coverage<'r> {
             EXTENSIONS.contains(&extension(file)) || extension(file) == "rb" && has_dir(&CHEF_DIRS);
         let name = file_name(file);
         let is_bystander = has_dir(&IGNORED_DIRS) || name.starts_with('.') || name.contains("lock");
-        self.unread.contains(file) || self.read.contains_key(file) || is_infrastructure && !is_bystander
+        let is_named =
+            self.unread.contains(file) || self.read.contains_key(file) || name == COMPOSE_VARIABLES;
+        is_named || (is_infrastructure || is_inventory(file)) && !is_bystander
     }
 
     fn text(&self, file: &Path) -> Option<String> {
@@ -155,7 +180,7 @@ impl<'r> Coverage<'r> {
     fn unit(&self, file: &Path) -> Vec<PathBuf> {
         let (listing, dir) =
             (self.reader.listing.as_deref().unwrap_or_default(), file.parent().unwrap_or(file));
-        let is_terraform = |path: &Path| matches!(extension(path), "tf" | "tfvars");
+        let is_terraform = |path: &Path| matches!(extension(path), "tf" | "tfvars" | "tofu");
         let is_chart = |dir: &&Path| listing.binary_search(&dir.join("Chart.yaml")).is_ok();
         let is_role_dir = |dir: &&Path| ROLE_DIRS.iter().any(|name| dir.ends_with(name));
         let top =
@@ -163,9 +188,76 @@ impl<'r> Coverage<'r> {
         let is_member = |path: &&PathBuf| match top {
             _ if is_terraform(file) => is_terraform(path) && path.parent() == Some(dir),
             Some(top) => path.starts_with(top) && self.may_define_server(path),
+            // Its variables override those of the roles.
+            None if is_inventory(file) => {
+                path.iter().any(|part| part == "roles") && is_named_after_server(path)
+            }
             None => *path == file,
         };
         listing.iter().filter(is_member).cloned().collect()
+    }
+
+    /// The blocks that are about a server without naming its engine.
+    fn attached_blocks(&self, file: &Path, outline: &Outline<'_>) -> Vec<usize> {
+        let lines = 0..outline.lines.len();
+        let dir = file.parent().unwrap_or(file);
+        match extension(file) {
+            "yaml" | "yml" => {
+                self.names.iter().flat_map(|names| names.blocks(file, outline, self.reader)).collect()
+            }
+            "tf" => {
+                let roots = lines.filter(|line| outline.root(*line) == *line);
+                let of_root = |root| {
+                    if Names::opens_port(outline, root) {
+                        vec![root]
+                    } else {
+                        self.module_arguments(dir, outline, root)
+                    }
+                };
+                roots.flat_map(of_root).collect()
+            }
+            // These choose the files and the volumes of a project.
+            _ if file_name(file) == COMPOSE_VARIABLES
+                && self.read.keys().any(|path| path.parent() == Some(dir)) =>
+            {
+                lines
+                    .filter(|line| {
+                        ["COMPOSE_FILE", "COMPOSE_PROJECT_NAME"].contains(&outline.lines[*line].key)
+                    })
+                    .collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// If a block calls a local module with a server: the lines that decide whether it does, and what that server gets.
+    fn module_arguments(&self, dir: &Path, outline: &Outline<'_>, root: usize) -> Vec<usize> {
+        let source = outline.lines[outline.block(root)]
+            .iter()
+            .find(|line| line.key == "source")
+            .and_then(|line| line.value);
+        let Some(module) =
+            source.filter(|source| source.starts_with('.')).map(|source| normalize(&dir.join(source)))
+        else {
+            return Vec::new();
+        };
+        // Modules may call each other in a circle, which Terraform refuses.
+        if !self.modules.borrow().contains_key(&module) {
+            self.modules.borrow_mut().insert(module.clone(), None);
+            let entries = self.entries(&self.unit(&module.join("main.tf")));
+            let own: Vec<&Entry> =
+                entries.values().flatten().filter(|entry| !matches!(entry.state, State::Other)).collect();
+            let words = own
+                .iter()
+                .flat_map(|entry| entry.text.split(|c: char| !c.is_alphanumeric() && !"_-.".contains(c)));
+            let variables =
+                words.filter_map(|word| word.strip_prefix("var.")?.split('.').next()).map(str::to_owned);
+            self.modules.borrow_mut().insert(module.clone(), (!own.is_empty()).then(|| variables.collect()));
+        }
+        let modules = self.modules.borrow();
+        let Some(Some(variables)) = modules.get(&module) else { return Vec::new() };
+        let counts = |key: &str| variables.contains(key) || ["count", "for_each", "source"].contains(&key);
+        outline.block(root).filter(|line| counts(outline.lines[*line].key)).collect()
     }
 
     /// The lines of each file of a unit.
@@ -176,14 +268,21 @@ impl<'r> Coverage<'r> {
         let (mut read, mut partly_read, mut unread) = (Vec::new(), Vec::new(), Vec::new());
         for (file, ((path, _), outline)) in texts.iter().zip(&outlines).enumerate() {
             let (places, is_used) = (self.read.get(*path), self.is_used(path));
-            if self.complete.contains(*path)
-                || places.is_some_and(|places| !places.offsets.is_empty()) && !has_blocks(path) && !is_used
-            {
+            let is_taken =
+                places.is_some_and(|places| !places.offsets.is_empty()) && !has_blocks(path) && !is_used;
+            // A fragment may look like a whole configuration.
+            let is_fragment = self.installed.contains(&file_name(path));
+            if self.complete.contains(*path) && !is_fragment || is_taken {
                 continue;
             }
             // A manifest says itself which of its parts are servers.
             let is_manifest = places.is_some() && matches!(extension(path), "yaml" | "yml");
-            for block in outline.server_blocks(is_used || !is_manifest && is_named_after_server(path)) {
+            let mut blocks = match &*file_name(path) {
+                COMPOSE_VARIABLES if !is_used => BTreeSet::new(),
+                _ => outline.server_blocks(is_used || !is_manifest && is_named_after_server(path)),
+            };
+            blocks.extend(self.attached_blocks(path, outline));
+            for block in blocks {
                 let lines = outline.block(block).map(|line| (file, line));
                 match places.filter(|places| !is_used && places.has_one_in(outline.bytes(block))) {
                     Some(places) if places.has_unknowns => partly_read.extend(lines),
@@ -192,7 +291,15 @@ impl<'r> Coverage<'r> {
                 }
             }
         }
-        let (read, partly_read) = (with_references(&outlines, read), BTreeSet::from_iter(partly_read));
+        // A reader resolves the variables of its server, but does not look into its security groups.
+        let is_group = |(file, line): &(usize, usize)| {
+            outlines[*file].lines[*line].path.starts_with("aws_security_group.")
+        };
+        let (groups, read): (BTreeSet<_>, BTreeSet<_>) =
+            with_references(&outlines, read).into_iter().partition(is_group);
+        let read = &read - &with_references(&outlines, groups.iter().copied().collect());
+        let partly_read = BTreeSet::from_iter(partly_read);
+        unread.extend(groups);
         unread.retain(|line| !read.contains(line));
         unread.extend(&partly_read);
         let unread = &with_references(&outlines, unread) - &read;
@@ -203,8 +310,11 @@ impl<'r> Coverage<'r> {
             let is_opaque = self.is_used(path) && !self.config_files.contains(*path);
             let entry = |(index, line): (usize, &Line<'_>)| {
                 let state = match (file, index) {
-                    id if partly_read.contains(&id) => State::PartlyRead(outline.top_path(index).to_owned()),
+                    id if partly_read.contains(&id) => {
+                        State::PartlyRead(outline.lines[outline.root(index)].path.clone())
+                    }
                     id if unread.contains(&id) => State::Unread,
+                    id if read.contains(&id) => State::Read,
                     _ => State::Other,
                 };
                 let (key, text) =
@@ -230,6 +340,7 @@ enum State {
     Unread,
     /// A reader knows that its block, which has this path, is a server. It could not resolve all of its values.
     PartlyRead(String),
+    Read,
     Other,
 }
 
@@ -278,8 +389,11 @@ fn only_in(
         *counts.entry((&entry.key, &entry.text)).or_default() += 1;
     }
     let mut keys = Fingerprints::default();
-    let (unread, others): (Vec<&Entry>, Vec<&Entry>) =
-        own.get(file).into_iter().flatten().partition(|entry| !matches!(entry.state, State::Other));
+    let (unread, others): (Vec<&Entry>, Vec<&Entry>) = own
+        .get(file)
+        .into_iter()
+        .flatten()
+        .partition(|entry| !matches!(entry.state, State::Read | State::Other));
     // The other lines take their equals first, so that a line which moves into a server's block counts.
     for entry in others.into_iter().chain(unread) {
         if let Some(count @ 1..) = counts.get_mut(&(&*entry.key, &*entry.text)) {
@@ -293,10 +407,50 @@ fn only_in(
             // That a whole server is new or removed is reported by its reader.
             State::PartlyRead(block) if !has_block(block) => {}
             State::PartlyRead(_) | State::Unread => keys.add(&entry.key, &entry.text, Span::default()),
-            State::Other => {}
+            State::Read | State::Other => {}
         }
     }
     keys
+}
+
+/// Whether it has variables for the roles of Ansible.
+fn is_inventory(file: &Path) -> bool {
+    let name = file_name(file);
+    file.iter().any(|part| part == "group_vars" || part == "host_vars")
+        || name.starts_with("inventory")
+        || name == "hosts.ini"
+}
+
+/// The names of the files that the servers of a stack use on their host, and that were not found.
+fn installed_files(stack: &Stack, format: Option<InputFormat>) -> BTreeSet<String> {
+    let mut paths: Vec<String> = Vec::new();
+    for (_, line) in stack.servers.iter().flat_map(ExistingServer::lines) {
+        let has_file =
+            FILE_SETTINGS.iter().any(|name| line.has_name(name)) || line.setting_name().ends_with("-script");
+        paths.extend(
+            line.args
+                .iter()
+                .filter(|arg| has_file && arg.value.contains(&b'.'))
+                .map(|arg| arg.to_string_lossy().into_owned()),
+        );
+    }
+    if format == Some(InputFormat::Systemd) {
+        let lines = stack.sources.iter().flat_map(|source| source.text.lines());
+        let helpers =
+            lines.filter_map(|line| line.split_once('=')).filter(|(key, _)| UNIT_HELPERS.contains(key));
+        paths.extend(
+            helpers
+                .flat_map(|(_, value)| value.split(' '))
+                .filter(|word| word.contains('/'))
+                .map(str::to_owned),
+        );
+    }
+    let is_read = |name: &String| stack.config_files.iter().any(|path| path.ends_with(name));
+    paths
+        .iter()
+        .filter_map(|path| Some(path.rsplit('/').next()?.to_owned()))
+        .filter(|name| !is_read(name))
+        .collect()
 }
 
 /// A unit or a Dockerfile has one server, and its reader takes all of its lines.

@@ -18,8 +18,7 @@ use crate::yaml::Yaml;
 use crate::{FileKind, Loader, ReadError};
 
 /// The keys of a service that become a part of its server or its runtime, or that do not change its container.
-const INTERPRETED: [&str; 23] = [
-    "build",
+const INTERPRETED: [&str; 22] = [
     "command",
     "configs",
     "depends_on",

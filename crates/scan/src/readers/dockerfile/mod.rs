@@ -103,6 +103,11 @@ fn add_instructions(keys: &mut Fingerprints, text: &MappedText) {
         ["ARG", "CMD", "ENTRYPOINT", "ENV", "EXPOSE", "FROM", "LABEL", "MAINTAINER", "WORKDIR"];
     const RECORDED: [&str; 8] =
         ["ADD", "COPY", "HEALTHCHECK", "RUN", "SHELL", "STOPSIGNAL", "USER", "VOLUME"];
+    // It chooses the program that builds the image.
+    if let Some(syntax) = text.lines().take(3).find(|line| line.starts_with('#') && line.contains("syntax="))
+    {
+        keys.add_hidden("Dockerfile.syntax", syntax, text.slice_ref(syntax).span());
+    }
     let (mut current, mut is_continued) = (None, false);
     for line in code_lines(text) {
         let word = first_word(line).to_ascii_uppercase();

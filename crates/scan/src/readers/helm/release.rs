@@ -6,6 +6,7 @@ use cachewright_diagnostic::{MappedText, Span};
 use cachewright_model::runtime::Values;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::text::code_lines;
 
 use super::chart::{Chart, highest_version};
 use super::values::{merge, with_path, without_template_lines};
@@ -71,6 +72,12 @@ impl Release {
         let Some(metadata) = Yaml::parse(&file.text).ok().and_then(|mut documents| documents.pop()) else {
             return false;
         };
+        // Helm installs a copy in `charts`, whatever the dependency says.
+        let names =
+            metadata["dependencies"].items().iter().filter_map(|dependency| dependency["name"].as_str());
+        let copies =
+            names.filter(|name| super::engine_named(name).is_some()).map(|name| format!("charts/{name}*"));
+        loader.used_paths.extend(copies.map(|copy| crate::normalize(&dir.join(copy))));
         let start = metadata["dependencies"].span;
         self.local_chart = Some((dir.to_owned(), metadata));
         if let Ok(file) = loader.load(&dir.join("values.yaml"), FileKind::Values, self.chart.span()) {
@@ -225,9 +232,8 @@ pub(super) fn as_pattern(path: &Path) -> PathBuf {
 /// Whether a `Chart.yaml` depends on a chart with the name of one that we know.
 pub(crate) fn has_known_dependency(metadata: &str) -> bool {
     let dependencies = metadata.split_once("dependencies:").unwrap_or_default().1;
-    let names =
-        dependencies.lines().filter_map(|line| line.trim_start_matches([' ', '-']).strip_prefix("name:"));
+    let names = code_lines(dependencies).filter_map(|line| Some(line.split_once("name:")?.1));
     names
-        .filter_map(|name| name.split_whitespace().next())
+        .filter_map(|name| name.split([' ', ',', '}']).find(|word| !word.is_empty()))
         .any(|name| Chart::named(name.trim_matches(['"', '\''])).next().is_some())
 }

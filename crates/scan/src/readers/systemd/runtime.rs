@@ -6,7 +6,9 @@ use cachewright_diagnostic::{Span, Spanned};
 use cachewright_model::runtime::{Mount, NetworkMode, Runtime, Storage, UnitType};
 
 use super::unit::Unit;
+use crate::process::is_unusual_binary;
 use crate::readers::{other_keys, parse_binary_size};
+use crate::server::server_binary;
 
 /// Each key with the directory that its paths are relative to.
 const WRITABLE_PATHS: [(&str, &str, Storage); 8] = [
@@ -42,6 +44,14 @@ impl Unit {
             ..Runtime::default()
         };
         for (key, assignment) in self.assignments() {
+            let program = assignment.value.split(' ').next().unwrap_or_default();
+            if key == "ExecStart" && (is_unusual_binary(program) || server_binary(program).is_none()) {
+                runtime.other_keys.add_hidden(Runtime::PROGRAM, program, assignment.span);
+            }
+            // Other variables show as settings, if at all.
+            if key == "Environment" && assignment.value.contains("LD_") {
+                runtime.other_keys.add_hidden(Runtime::PROGRAM, assignment.value.as_str(), assignment.span);
+            }
             let key = match key {
                 "ExecStart" => Runtime::COMMAND,
                 "Environment" | "EnvironmentFile" => Runtime::ENVIRONMENT,

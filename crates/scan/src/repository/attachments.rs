@@ -1,0 +1,249 @@
+//! Finds the lines that are about a server without saying `redis`: those that use its own names, such as a Service in
+//! another directory, an overlay that patches it, or a container that mounts its volume.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use cachewright_files::ConfinedReader;
+use cachewright_model::runtime::DEFAULT_PORTS;
+
+use super::outline::Outline;
+use crate::format::{extension, file_name};
+use crate::{Stack, normalize};
+
+/// Resources that lead to a workload, or decide who may reach it.
+const ROUTING_KINDS: [&str; 6] =
+    ["CiliumNetworkPolicy", "IngressRouteTCP", "NetworkPolicy", "Service", "TCPRoute", "TLSRoute"];
+const WORKLOAD_KINDS: [&str; 4] = ["DaemonSet", "Deployment", "HelmRelease", "StatefulSet"];
+/// With these, another container shares the network, the name or the files of a service.
+const SHARING_KEYS: [&str; 4] = ["aliases", "network_mode", "pid", "volumes_from"];
+/// The keys of a kustomization that affect all of its resources.
+const OVERLAY_KEYS: [&str; 4] = ["components", "namePrefix", "nameSuffix", "namespace"];
+const MAX_OVERLAY_DEPTH: usize = 4;
+
+/// The names by which other files can refer to the servers of one environment.
+#[derive(Default)]
+pub(super) struct Names {
+    /// The files that declare the servers, or the output directory that has them.
+    homes: BTreeSet<PathBuf>,
+    /// All files that the environment was read from.
+    sources: BTreeSet<PathBuf>,
+    /// Those of the services and workloads, and of the Services that lead to them.
+    servers: BTreeSet<String>,
+    /// The volumes and claims with their data.
+    volumes: BTreeSet<String>,
+    /// Every word of their declarations, which includes the names of their networks, `ConfigMap`s and Secrets.
+    words: BTreeSet<String>,
+}
+
+impl Names {
+    pub(super) fn of_stack(stack: &Stack) -> Self {
+        let sources = stack.sources.iter().map(|source| normalize(source.name.as_ref())).collect();
+        let mut names = Names { sources, ..Names::default() };
+        let declarations: BTreeSet<_> =
+            stack.servers.iter().map(|server| stack.sources.resolve(server.declaration.span)).collect();
+        for span in declarations {
+            let source = stack.sources.get(span.source);
+            names.homes.insert(normalize(source.name.as_ref()));
+            let outline = Outline::new(&source.text);
+            let Some(line) = outline.line_at(span.range().start) else { continue };
+            let block = if outline.kind_of(line).is_some() { outline.root(line) } else { line };
+            names.words.extend(outline.words(block).map(str::to_owned));
+        }
+        // A server beside an application has the names of that.
+        for server in stack
+            .servers
+            .iter()
+            .filter(|server| server.is_named_container() && server.path().iter().count() == 1)
+        {
+            names.servers.insert(server.path().to_string_lossy().into_owned());
+            let Some(runtime) = &server.runtime else { continue };
+            names.servers.extend(runtime.services.iter().flat_map(|service| service.names.iter().cloned()));
+            let for_data = runtime
+                .mounts
+                .iter()
+                .filter(|mount| !mount.is_read_only && !mount.is_single_file && mount.claim.is_none());
+            names
+                .volumes
+                .extend(for_data.filter_map(|mount| Some(mount.source.first()?.as_str().to_owned())));
+        }
+        names
+    }
+
+    /// `render` labels its pods with the name of this program.
+    pub(super) fn of_output(dir: &Path) -> Self {
+        let words = ["Deployment", "StatefulSet"].map(str::to_owned).into();
+        Names {
+            homes: [normalize(dir)].into(),
+            servers: ["cachewright".to_owned()].into(),
+            words,
+            ..Names::default()
+        }
+    }
+
+    /// The blocks of a file that refer to the servers.
+    pub(super) fn blocks(&self, file: &Path, outline: &Outline<'_>, reader: &ConfinedReader) -> Vec<usize> {
+        let lines = 0..outline.lines.len();
+        let dir = file.parent().unwrap_or(file);
+        // Overlays and shared resources are beside the directory of a server, or below it.
+        let is_near =
+            self.homes.iter().any(|home| file.starts_with(home.ancestors().nth(2).unwrap_or("".as_ref())));
+        let is_beside = self.homes.iter().any(|home| home.parent() == Some(dir));
+        if file_name(file).starts_with("kustomization.") {
+            let is_overlay = self.is_included_by(dir, outline, reader, MAX_OVERLAY_DEPTH);
+            return lines
+                .filter(|line| is_overlay && self.is_overlay_line(dir, outline, *line, reader))
+                .collect();
+        }
+        let refers = |line: &usize| match outline.kind_of(*line) {
+            Some(kind) => self.is_attached_resource(kind, file, outline, *line, is_near),
+            None => is_beside && self.is_attached_in_project(outline, *line),
+        };
+        lines.filter(refers).collect()
+    }
+
+    /// Whether `root` is the top of a block that is for a server's port, such as a rule of a firewall.
+    pub(super) fn opens_port(outline: &Outline<'_>, root: usize) -> bool {
+        let is_firewall = ["firewall", "security"].iter().any(|word| outline.lines[root].key.contains(word));
+        let has_port = |line: usize| {
+            let is_outgoing = outline.lines[line].path.contains("egress");
+            !is_outgoing
+                && outline
+                    .words(line)
+                    .any(|word| word.parse().is_ok_and(|port| DEFAULT_PORTS.contains(&port)))
+        };
+        is_firewall && outline.block(root).any(|line| outline.block(line).len() == 1 && has_port(line))
+    }
+
+    fn is_attached_resource(
+        &self,
+        kind: &str,
+        file: &Path,
+        outline: &Outline<'_>,
+        line: usize,
+        is_near: bool,
+    ) -> bool {
+        let root = outline.root(line);
+        let has_name = |names: &BTreeSet<String>| outline.name(root).is_some_and(|name| names.contains(name));
+        let says =
+            |line: usize, names: &BTreeSet<String>| outline.own_words(line).any(|word| names.contains(word));
+        if line != root {
+            // A Secret may have the passwords of other programs too. One that was read shows in the server's settings.
+            let is_secret = kind.ends_with("Secret") && (kind != "Secret" || !self.sources.contains(file));
+            let is_own_key = is_secret
+                && outline.lines[line].path.contains("ata.")
+                && !outline.lines[line].path.contains("metadata.");
+            let shares_claim = outline.lines[line].text.contains("claimName") && says(line, &self.volumes);
+            return is_near
+                && (shares_claim
+                    || is_own_key && self.words.contains(outline.lines[line].key) && has_name(&self.words));
+        }
+        match kind {
+            _ if ROUTING_KINDS.contains(&kind) => outline.block(root).any(|line| {
+                !outline.lines[line].path.contains("egress")
+                    && !outline.lines[line].path.contains(".from")
+                    && says(line, &self.servers)
+            }),
+            _ if WORKLOAD_KINDS.contains(&kind) => self.words.contains(kind) && has_name(&self.servers),
+            "PersistentVolumeClaim" => is_near && has_name(&self.volumes),
+            "ConfigMap" => is_near && !self.sources.contains(file) && has_name(&self.words),
+            _ => false,
+        }
+    }
+
+    /// For a Compose file or a chart in the directory of the servers.
+    fn is_attached_in_project(&self, outline: &Outline<'_>, line: usize) -> bool {
+        let (text, path) = (outline.lines[line].text, outline.lines[line].path.as_str());
+        let says = |names: &BTreeSet<String>| outline.own_words(line).any(|word| names.contains(word));
+        match path.split('.').collect::<Vec<_>>()[..] {
+            ["services", name] => self.servers.contains(name) && !text.is_empty(),
+            ["volumes", name] => self.volumes.contains(name),
+            ["networks", name] => self.words.contains(name),
+            ["services", _, "volumes", ..] => {
+                text.split_once(':')
+                    .is_some_and(|(source, _)| self.volumes.contains(source.trim_matches(['"', '\''])))
+                    || text.starts_with("volumes: [") && says(&self.volumes)
+            }
+            // A proxy, rather than a client with its URL.
+            ["services", _, "command" | "entrypoint"] => {
+                text.to_ascii_lowercase().contains("listen") && says(&self.servers)
+            }
+            ["services", ..] => {
+                SHARING_KEYS.iter().any(|key| path.ends_with(key) || text.contains(key))
+                    && says(&self.servers)
+            }
+            _ => false,
+        }
+    }
+
+    fn is_overlay_line(
+        &self,
+        dir: &Path,
+        outline: &Outline<'_>,
+        line: usize,
+        reader: &ConfinedReader,
+    ) -> bool {
+        let path = outline.lines[line].path.trim_start_matches("Kustomization.");
+        let is_item = outline.lines[line].text.is_empty();
+        let says = |names: &BTreeSet<String>| outline.words(line).any(|word| names.contains(word));
+        match path {
+            _ if OVERLAY_KEYS.contains(&path) => true,
+            "bases" | "resources" => {
+                self.leads_here(dir, outline.lines[line].text, reader, MAX_OVERLAY_DEPTH)
+            }
+            "patches" | "patchesJson6902" if is_item => {
+                // A patch without a name is for all resources of its kind.
+                let target = outline.block(line).find(|line| outline.lines[*line].key == "target");
+                let is_for_kind = |target: usize| {
+                    let is_ours = |word: &str| {
+                        word == "Service" || WORKLOAD_KINDS.contains(&word) && self.words.contains(word)
+                    };
+                    let names_one =
+                        outline.words(target).any(|word| word == "name" || word.ends_with("Selector"));
+                    let is_pattern = outline.block(target).any(|line| outline.lines[line].text.contains('*'));
+                    outline.words(target).any(is_ours) && (!names_one || is_pattern)
+                };
+                says(&self.servers) || target.is_some_and(is_for_kind)
+            }
+            _ if is_item
+                && (path.starts_with("configMapGenerator") || path.starts_with("secretGenerator")) =>
+            {
+                let is_ours =
+                    |word: &str| self.words.contains(word) && !["name", "namespace"].contains(&word);
+                outline.words(line).any(|word| word == "behavior") && outline.words(line).any(is_ours)
+            }
+            _ => false,
+        }
+    }
+
+    fn is_included_by(
+        &self,
+        dir: &Path,
+        kustomization: &Outline<'_>,
+        reader: &ConfinedReader,
+        depth: usize,
+    ) -> bool {
+        let mut resources = kustomization
+            .lines
+            .iter()
+            .filter(|line| line.path.ends_with("resources") || line.path.ends_with("bases"));
+        resources.any(|line| self.leads_here(dir, line.text, reader, depth))
+    }
+
+    /// Whether one of the paths in a line of a kustomization has the servers.
+    fn leads_here(&self, dir: &Path, line: &str, reader: &ConfinedReader, depth: usize) -> bool {
+        let paths = line
+            .split([' ', ',', '[', ']', '"', '\''])
+            .filter(|word| !word.is_empty() && !word.ends_with(':'));
+        paths.map(|path| normalize(&dir.join(path))).any(|path| {
+            if self.homes.contains(&path) {
+                return true;
+            }
+            let is_dir = !matches!(extension(&path), "yaml" | "yml") && path != dir && depth > 0;
+            let text = is_dir.then(|| reader.read_bytes(&path.join("kustomization.yaml")).ok()).flatten();
+            text.is_some_and(|text| {
+                self.is_included_by(&path, &Outline::new(&String::from_utf8_lossy(&text)), reader, depth - 1)
+            })
+        })
+    }
+}
