@@ -46,6 +46,29 @@ spec:
   storageClassName: fast
 ";
 
+/// Only its image says what it is.
+const WORKLOAD: &str = "apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: store}
+spec:
+  template:
+    metadata:
+      labels: {app: store}
+    spec:
+      containers:
+        - name: main
+          image: redis:7.4.7
+          args: [--requirepass, $(PASSWORD)]
+          env:
+            - {name: PASSWORD, valueFrom: {secretKeyRef: {name: login, key: password}}}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: login}
+stringData:
+  password: example-only-password
+";
+
 const TERRAFORM: &str = r#"variable "size" {
   default = 4
 }
@@ -71,7 +94,7 @@ const HELMFILE: &str = "releases:
 /// The example of a team, and servers without a spec in other formats.
 fn repository() -> Team {
     let team = Team::new();
-    team.run("mkdir -p apps cloud helm/values roles/redis/defaults", 0);
+    team.run("mkdir -p apps cloud helm/values k8s/base k8s/prod roles/redis/defaults", 0);
     for (name, text) in [
         ("compose.yaml", COMPOSE),
         ("start.sh", "#!/bin/sh\necho ready\n"),
@@ -80,6 +103,9 @@ fn repository() -> Team {
         ("cloud/main.tf", TERRAFORM),
         ("helm/helmfile.yaml.gotmpl", HELMFILE),
         ("helm/values/queue.yaml.gotmpl", "master:\n  extraFlags: [--maxmemory 100mb]\n"),
+        ("k8s/base/kustomization.yaml", "resources:\n  - store.yaml\n"),
+        ("k8s/base/store.yaml", WORKLOAD),
+        ("k8s/prod/kustomization.yaml", "resources:\n  - ../base\n"),
         ("roles/redis/defaults/main.yml", "memory: 1gb\n"),
     ] {
         team.write(name, text);
@@ -191,6 +217,29 @@ fn an_edit_that_no_reader_follows_is_named() {
         ("echo 'rm -r /data' >>start.sh", &["**not compared** in `start.sh`"]),
         ("sed -i s/100mb/2gb/ helm/values/*", &["may store 2gb"]),
         ("sed -i s/our-redis:1/our-redis:2/ compose.yaml", &["image: other code", "only partly checked"]),
+    ]);
+}
+
+#[test]
+fn an_edit_that_reaches_a_server_from_elsewhere_is_named() {
+    let service = "apiVersion: v1\\nkind: Service\\nmetadata: {name: a}\\nspec:\\n  type: NodePort\\n  selector: {app: store}\\n";
+    assert_named(&[
+        (&format!("printf '{service}' >apps/a.yaml"), &["Service/a.spec.type: (none) → NodePort"]),
+        (
+            "printf 'patches:\\n  - target: {kind: StatefulSet}\\n    path: a.yaml\\n' >>k8s/prod/kustomization.yaml",
+            &["**not compared** in `k8s/prod/kustomization.yaml`"],
+        ),
+        ("echo 'namePrefix: a-' >>k8s/prod/kustomization.yaml", &["namePrefix"]),
+        ("sed -i 's/example-only-password/\"\"/' k8s/base/store.yaml", &["password: (not shown) → \"\""]),
+        (
+            "printf '  job:\\n    image: a\\n    volumes:\\n      - data:/a\\n' >>compose.yaml",
+            &["services.job.volumes"],
+        ),
+        ("echo COMPOSE_PROJECT_NAME=a >.env", &["COMPOSE_PROJECT_NAME"]),
+        (
+            "sed -i 's#command: redis-server#command: /opt/redis-server#' compose.yaml",
+            &["program: other code"],
+        ),
     ]);
 }
 

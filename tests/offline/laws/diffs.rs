@@ -35,6 +35,10 @@ impl Diff {
         of_nodes.chain(list(&self.0["deployments"]))
     }
 
+    pub(super) fn nodes(&self) -> &[Value] {
+        list(&self.0["nodes"])
+    }
+
     pub(super) fn steps(&self) -> &[Value] {
         list(&self.0["steps"])
     }

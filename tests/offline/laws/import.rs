@@ -128,6 +128,10 @@ fn the_laws_hold_for_examples_and_cases() {
             input: "cases/replica-with-small-container/compose.yaml",
             why: "a spec reports the container of that replica as `unlimited-memory`",
         },
+        Exception {
+            input: "cases/sentinel-announces-a-name/node3/sentinel.conf",
+            why: "the spec has the other sentinel that the quorum needs, and `import` says that it ignores the name",
+        },
         Exception { input: "cases/published-sentinel/compose.yaml", why: UNPUBLISHED },
         Exception { input: "cases/manifest-mistakes/external.yaml", why: UNPUBLISHED },
         Exception {

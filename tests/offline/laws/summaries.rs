@@ -84,7 +84,10 @@ fn disagreements(diff: &Diff, on_hosts: bool) -> Vec<String> {
     let of_steps = diff.steps().iter().flat_map(|step| list(&step["risks"]));
     let risks =
         of_steps.filter_map(|warning| warning["risk"].as_str()).chain(diff.changes().filter_map(risk));
-    let worst = risks.min_by_key(|risk| RISKS.iter().position(|known| known == risk).unwrap());
+    let has_downtime = diff.nodes().iter().any(|node| node["downtime"] == true);
+    let worst = risks
+        .chain(has_downtime.then_some("downtime"))
+        .min_by_key(|risk| RISKS.iter().position(|known| known == risk).unwrap());
     if summary["risk"].as_str() != worst {
         found.push(format!("the worst risk is {worst:?}, but the summary names {}", summary["risk"]));
     }

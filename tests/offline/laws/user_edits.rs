@@ -20,7 +20,7 @@ const EDITS: [Edit; 20] = [
     Edit("on >A ~a:* +get", "on >A ~a:* +get +client|setname", &["gains client|setname"]),
     Edit("on >A ~a:* +get", "on >A ~a:* +get +@transaction", &["gains discard, exec, multi, unwatch, watch"]),
     Edit("on >A ~a:* +get", "on >A ~a:* ~b:* +get", &["gains ~b:*"]),
-    Edit("on >A ~a:* +get", "on >A ~* +get", &["gains all keys"]),
+    Edit("on >A ~a:* +get", "on >A ~* +get", &["gains all keys: exposure"]),
     Edit("on >A ~* +get", "on >A ~a:* +get", &["loses all keys except ~a:*: lockout"]),
     Edit("on >A ~a:* +get +set", "on >A %R~a:* +get +set", &["loses %W~a:*: lockout"]),
     Edit("on >A &* +publish", "on >A resetchannels &a +publish", &["loses all channels except &a: lockout"]),

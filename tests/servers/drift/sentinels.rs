@@ -145,10 +145,11 @@ fn change_primary_options(fixture: &Fixture, server: &Server) -> usize {
             continue;
         };
         let before = sentinel_master_field(sentinel, MASTER_NAME, option).unwrap_or_default();
-        // With a very short time, servers would immediately count as down, which would also be reported.
+        // A fix that lowers a time is not suggested as a command, and a very short time would count the servers as down.
+        let shorter = before.parse::<u32>().map_or(0, |time| time.saturating_sub(1)).to_string();
         let value = match option {
             option if option.ends_with("script") => "/bin/true",
-            option if option.contains("milliseconds") || option.contains("timeout") => "170003",
+            option if option.contains("milliseconds") || option.contains("timeout") => &shorter,
             _ => "3",
         };
         sentinel.command(&["SENTINEL", "SET", MASTER_NAME, option, value]);

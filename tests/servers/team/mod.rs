@@ -90,7 +90,7 @@ fn a_pull_request_has_one_comment_that_stays_up_to_date() {
         assert!(forge.review(&team, "sed -i s/4gb/2gb/ prod.toml", false, 1).starts_with("### Risks"));
         let report = forge.review(&team, &format!("sed -i s/2gb/5gb/ prod.toml; {render}"), false, 0);
         assert!(
-            report.contains("4gb → 5gb") && report.contains("`dev.toml` | no server changes"),
+            report.contains("4gb → 5gb") && report.contains("`dev.toml`, `staging.toml` | no server changes"),
             "{report}"
         );
         let of_fork = forge.review(&team, &format!("sed -i s/5gb/6gb/ prod.toml; {render}"), true, 0);

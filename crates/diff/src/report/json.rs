@@ -47,6 +47,7 @@ fn document<'a>(report: &'a DiffReport<'_>) -> DiffDocument<'a> {
                 deployment: changed.node.group_dir(),
                 node: changed.node.id().to_string(),
                 restart: changed.changes.iter().any(Change::needs_restart),
+                downtime: changed.has_downtime(),
                 changes: changed.changes.iter().map(difference).collect(),
             })
             .collect(),
@@ -131,6 +132,7 @@ struct DiffNodeJson<'a> {
     deployment: String,
     node: String,
     restart: bool,
+    downtime: bool,
     changes: Vec<DifferenceJson<'a>>,
 }
 

@@ -1,23 +1,34 @@
 //! Detects a limited user that can publish on the channel of the sentinels, and so send them to another primary.
 
+use std::collections::BTreeSet;
+
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::access::{HELLO_CHANNEL, Power, is_admin};
+use cachewright_model::peers::LinkKind;
 use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::catalog::Version;
+use cachewright_servers::names::ACL_PUBSUB_DEFAULT;
 use cachewright_servers::text::acl::AclRule;
 
 use crate::access::has_invalid_users;
 use crate::rule;
 
-rule!("forgeable-hello", group: Security, level: Warning, enabled: ByDefault, needs: Users & ChannelDefault & Roles);
+rule!("forgeable-hello", group: Security, level: Warning, enabled: ByDefault, needs: Links);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in
-        model.servers().filter(|deployment| deployment.is_monitored() && !has_invalid_users(deployment))
-    {
+    let mut seen = BTreeSet::new();
+    for link in model.links().into_iter().filter(|link| matches!(link.kind, LinkKind::Monitoring(_))) {
+        let deployment = link.server.config.deployment;
+        let has_known_users = !has_invalid_users(deployment) && !link.server.is_unknown(ACL_PUBSUB_DEFAULT);
+        if !has_known_users || !seen.insert(std::ptr::from_ref(deployment)) {
+            continue;
+        }
         let declared_users =
             deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid);
-        diagnostics.extend(declared_users.filter_map(|user| check_user(deployment, user)));
+        for mut diagnostic in declared_users.filter_map(|user| check_user(deployment, user)) {
+            diagnostic.owner = link.server.owner();
+            diagnostics.push(diagnostic);
+        }
     }
 }
 
@@ -41,7 +52,6 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
         Diagnostic::new(RULE, all_channels.map_or(user.name.span, |rule| rule.span), title)
             .label(format!("it may publish on `{HELLO_CHANNEL}`"))
             .help(help)
-            .note("with one message, all servers copy the data of a host that it names, and log in there")
-            .owned_by(&deployment.name),
+            .note("with one message, all servers copy the data of a host that it names, and log in there"),
     )
 }

@@ -102,6 +102,11 @@ impl Names {
         lines.filter(refers).collect()
     }
 
+    /// Whether the file belongs to a chart that has the servers as a dependency.
+    pub(super) fn has_chart_around(&self, file: &Path) -> bool {
+        file.ancestors().skip(1).any(|dir| self.sources.contains(&dir.join("Chart.yaml")))
+    }
+
     /// Whether `root` is the top of a block that is for a server's port, such as a rule of a firewall.
     pub(super) fn opens_port(outline: &Outline<'_>, root: usize) -> bool {
         let is_firewall = ["firewall", "security"].iter().any(|word| outline.lines[root].key.contains(word));
@@ -128,8 +133,11 @@ impl Names {
         let says =
             |line: usize, names: &BTreeSet<String>| outline.own_words(line).any(|word| names.contains(word));
         if line != root {
-            // A Secret may have the passwords of other programs too. One that was read shows in the server's settings.
-            let is_secret = kind.ends_with("Secret") && (kind != "Secret" || !self.sources.contains(file));
+            // A Secret may have the passwords of other programs too. One that was read shows in the server's settings,
+            // unless it is empty: its reader takes that for a value that is filled in later.
+            let is_read =
+                kind == "Secret" && self.sources.contains(file) && outline.lines[line].value != Some("");
+            let is_secret = kind.ends_with("Secret") && !is_read;
             let is_own_key = is_secret
                 && outline.lines[line].path.contains("ata.")
                 && !outline.lines[line].path.contains("metadata.");

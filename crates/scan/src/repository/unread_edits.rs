@@ -181,12 +181,14 @@ impl<'r> Coverage<'r> {
         let (listing, dir) =
             (self.reader.listing.as_deref().unwrap_or_default(), file.parent().unwrap_or(file));
         let is_terraform = |path: &Path| matches!(extension(path), "tf" | "tfvars" | "tofu");
+        let is_sibling = |path: &Path| path.parent() == Some(dir);
         let is_chart = |dir: &&Path| listing.binary_search(&dir.join("Chart.yaml")).is_ok();
         let is_role_dir = |dir: &&Path| ROLE_DIRS.iter().any(|name| dir.ends_with(name));
         let top =
             dir.ancestors().find(is_chart).or_else(|| dir.ancestors().take(2).find(is_role_dir)?.parent());
         let is_member = |path: &&PathBuf| match top {
-            _ if is_terraform(file) => is_terraform(path) && path.parent() == Some(dir),
+            _ if is_terraform(file) => is_terraform(path) && is_sibling(path),
+            _ if is_merged(file) => is_merged(path) && is_sibling(path),
             Some(top) => path.starts_with(top) && self.may_define_server(path),
             // Its variables override those of the roles.
             None if is_inventory(file) => {
@@ -202,6 +204,17 @@ impl<'r> Coverage<'r> {
         let lines = 0..outline.lines.len();
         let dir = file.parent().unwrap_or(file);
         match extension(file) {
+            // It applies to every service of the host.
+            "conf"
+                if dir.ends_with("service.d")
+                    && self.read.keys().any(|path| extension(path) == "service") =>
+            {
+                lines.collect()
+            }
+            // All charts of a release share their helpers, and the last definition wins.
+            "tpl" if self.names.iter().any(|names| names.has_chart_around(file)) => {
+                lines.filter(|line| outline.lines[*line].key.starts_with("common.")).collect()
+            }
             "yaml" | "yml" => {
                 self.names.iter().flat_map(|names| names.blocks(file, outline, self.reader)).collect()
             }
@@ -335,6 +348,12 @@ struct Entry {
     state: State,
 }
 
+impl Entry {
+    fn is_unread(&self) -> bool {
+        matches!(self.state, State::Unread | State::PartlyRead(_))
+    }
+}
+
 enum State {
     /// It is about a server, and no reader has followed it.
     Unread,
@@ -366,7 +385,7 @@ pub(super) fn find(changed: &[PathBuf], [old, new]: &[Coverage<'_>; 2]) -> BTree
         ));
         let [before, after] = [old, new].map(|side| side.entries(&unit));
         for path in unit.iter().filter(|path| changed.binary_search(path).is_ok()) {
-            let edits = only_in(path, &before, &after).edits(&only_in(path, &after, &before));
+            let edits = edits([only_in(path, &before, &after), only_in(path, &after, &before)]);
             if !edits.is_empty() {
                 all.insert(path.clone(), edits);
             }
@@ -376,24 +395,34 @@ pub(super) fn find(changed: &[PathBuf], [old, new]: &[Coverage<'_>; 2]) -> BTree
     all
 }
 
-/// The unread lines of a file that the other revision lacks.
-fn only_in(
+/// The keys that are unread in either revision. One may only have started to count, and still had a value before.
+fn edits(differing: [Vec<&Entry>; 2]) -> Vec<KeyEdit> {
+    let unread = differing.iter().flatten().filter(|entry| entry.is_unread());
+    let unread_keys: BTreeSet<&str> = unread.map(|entry| &*entry.key).filter(|key| !key.is_empty()).collect();
+    let [old, new] = differing.each_ref().map(|entries| {
+        let mut keys = Fingerprints::default();
+        for entry in entries.iter().filter(|entry| entry.is_unread() || unread_keys.contains(&*entry.key)) {
+            keys.add(&entry.key, &entry.text, Span::default());
+        }
+        keys
+    });
+    old.edits(&new)
+}
+
+/// The lines of a file that the other revision lacks.
+fn only_in<'e>(
     file: &Path,
-    own: &BTreeMap<PathBuf, Vec<Entry>>,
+    own: &'e BTreeMap<PathBuf, Vec<Entry>>,
     other: &BTreeMap<PathBuf, Vec<Entry>>,
-) -> Fingerprints {
-    // To Terraform, it does not matter which file of a module has a block.
-    let is_same_file = |path: &Path| path == file || [path, file].iter().all(|path| extension(path) == "tf");
+) -> Vec<&'e Entry> {
+    let is_same_file = |path: &Path| path == file || is_merged(path) && is_merged(file);
     let mut counts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     for entry in other.iter().filter(|(path, _)| is_same_file(path)).flat_map(|(_, entries)| entries) {
         *counts.entry((&entry.key, &entry.text)).or_default() += 1;
     }
-    let mut keys = Fingerprints::default();
-    let (unread, others): (Vec<&Entry>, Vec<&Entry>) = own
-        .get(file)
-        .into_iter()
-        .flatten()
-        .partition(|entry| !matches!(entry.state, State::Read | State::Other));
+    let mut differing = Vec::new();
+    let (unread, others): (Vec<&Entry>, Vec<&Entry>) =
+        own.get(file).into_iter().flatten().partition(|entry| entry.is_unread());
     // The other lines take their equals first, so that a line which moves into a server's block counts.
     for entry in others.into_iter().chain(unread) {
         if let Some(count @ 1..) = counts.get_mut(&(&*entry.key, &*entry.text)) {
@@ -406,11 +435,16 @@ fn only_in(
         match &entry.state {
             // That a whole server is new or removed is reported by its reader.
             State::PartlyRead(block) if !has_block(block) => {}
-            State::PartlyRead(_) | State::Unread => keys.add(&entry.key, &entry.text, Span::default()),
-            State::Read | State::Other => {}
+            _ => differing.push(entry),
         }
     }
-    keys
+    differing
+}
+
+/// Whether it does not matter which file of its directory has a line, as in a Terraform module or a cookbook's attributes.
+fn is_merged(file: &Path) -> bool {
+    extension(file) == "tf"
+        || extension(file) == "rb" && file.parent().is_some_and(|dir| dir.ends_with("attributes"))
 }
 
 /// Whether it has variables for the roles of Ansible.

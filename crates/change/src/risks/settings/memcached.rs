@@ -224,4 +224,6 @@ pub(super) const HARMLESS: &[&str] = &[
     // Logs, statistics, how it is started, and options without effect.
     "D daemon extended help inline_ascii_resp license no_inline_ascii_resp pidfile resp_obj_mem_limit \
      track_sizes verbose version watcher_logbuf_size worker_logbuf_size",
+    // Only commands change these.
+    "detail_enabled lru_segmented",
 ];

@@ -98,10 +98,11 @@ mod tests {
         let of_servers =
             engines.iter().flat_map(|engine| directives(*engine)).map(|directive| directive.name);
         let of_sentinels = engines.iter().flat_map(|engine| catalog::sentinel::directives(*engine));
+        let of_memcached = catalog::memcached::options().iter().map(|option| option.name);
         let catalogs: [(Table, BTreeSet<&str>); 3] = [
             (SERVER, of_servers.collect()),
             (SENTINEL, of_sentinels.map(|directive| directive.name).collect()),
-            (MEMCACHED, catalog::memcached::options().iter().map(|option| option.name).collect()),
+            (MEMCACHED, of_memcached.chain(["detail_enabled", "lru_segmented"]).collect()),
         ];
         for (table, names) in catalogs {
             let risky: BTreeSet<&str> =
