@@ -66,7 +66,7 @@ fn compare_repository(args: &DiffArgs, output: &mut Output) -> Result<Exit, Comp
     let reports: Vec<_> = environments.iter().map(EnvironmentDiff::report).collect();
     print(report::emit_all(&reports, args.changes.format, output.human_options()), &args.changes, output);
     let exits = reports.iter().map(|EnvironmentReport { obstacle, changes, .. }| match obstacle {
-        Some(Obstacle::Invalid) => Exit::Usage,
+        Some(Obstacle::Invalid(_)) => Exit::Usage,
         Some(Obstacle::WasInvalid | Obstacle::Unread | Obstacle::EditedOutput | Obstacle::LostOutput) => {
             Exit::Unchecked
         }

@@ -285,7 +285,7 @@ fn the_same_change_in_many_files_is_one_row() {
         0,
     );
     assert_eq!(
-        (comment.matches("1 value changed").count(), comment.matches("<details>").count()),
+        (comment.matches("1 value changed").count(), comment.matches("<details").count()),
         (1, 1),
         "{comment}"
     );

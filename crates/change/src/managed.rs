@@ -52,8 +52,8 @@ impl<'d> Cache<'d> {
     }
 }
 
-pub fn manual(text: &str) -> Action {
-    Action::Manual(text.to_owned())
+pub fn by_service(text: &str) -> Action {
+    Action::ByService(text.to_owned())
 }
 
 fn property_change(property: Property, old: Option<&PropertyValue>, new: &PropertyValue) -> Change {
@@ -70,7 +70,7 @@ pub fn outage(status: &str) -> Change {
     let (wanted, live) =
         (ComparedValue::Text("available".to_owned()), ComparedValue::Text(status.to_owned()));
     Change::new(Subject::State, ChangeClass::Changed, wanted, live)
-        .action(manual("see its events at the service"))
+        .action(by_service("see its events at the service"))
 }
 
 /// That a deployment starts anew, for this reason.
@@ -106,7 +106,7 @@ pub fn compare(mut old: Cache<'_>, mut new: Cache<'_>, old_side: OldSide) -> Vec
         let cost = backend(new.deployment.platform()).cost(property, old.deployment, new.deployment);
         let Cost::InPlace { how, note } = cost else {
             replaced_by = replaced_by.or(Some(property.name()));
-            changes.push(change.action(manual(IN_NEW_CACHE)));
+            changes.push(change.action(by_service(IN_NEW_CACHE)));
             continue;
         };
         let of_settings = of_config
@@ -119,7 +119,7 @@ pub fn compare(mut old: Cache<'_>, mut new: Cache<'_>, old_side: OldSide) -> Vec
             Some(hazard) => Some(hazard),
             None => property_hazard(difference, old.deployment, new.deployment),
         };
-        changes.push(Change { hazard, note: note.map(str::to_owned), ..change.action(manual(how)) });
+        changes.push(Change { hazard, note: note.map(str::to_owned), ..change.action(by_service(how)) });
     }
     for &property in new.deployment.platform().properties() {
         let differs = properties.iter().any(|difference| difference.property == property);
@@ -142,7 +142,7 @@ pub fn compare(mut old: Cache<'_>, mut new: Cache<'_>, old_side: OldSide) -> Vec
             Some(parameter) if parameter.change == ParameterChange::Reboot => Some("at the next reboot"),
             _ => Some("in place"),
         };
-        changes.push(Change { action: how.map(manual), ..change });
+        changes.push(Change { action: how.map(by_service), ..change });
     }
     if let (Some(name), OldSide::Declared) = (replaced_by, old_side) {
         changes.push(replacement(&format!("because of its {name}"), new.deployment.name.span));

@@ -87,7 +87,7 @@ pub fn warnings(change: &Change) -> impl Iterator<Item = String> {
 /// What a person has to do, if neither a command nor a restart makes the change.
 pub(crate) fn instructions(change: &Change) -> Option<String> {
     match change.action.as_ref()? {
-        Action::Manual(text) => Some(text.clone()),
+        Action::Manual(text) | Action::ByService(text) => Some(text.clone()),
         Action::Edit(help, syntax) => Some(help::render(help, *syntax)),
         Action::Commands(_) | Action::Restart => None,
     }

@@ -306,7 +306,9 @@ fn adapt(change: &mut Change, old: &Side<'_>, new: &Side<'_>) {
         (change.access, change.note) = (None, None);
     }
     // A new command line means a new container or process. The commands would also show hidden rules.
-    let needs_restart = is_hidden || old.is_flag(&change.subject) || new.is_flag(&change.subject);
+    // The charts that we know put a checksum of the configuration into their pods, so that an edit replaces them.
+    let is_chart = new.container().is_some_and(|runtime| runtime.values.is_some() && !runtime.is_managed);
+    let needs_restart = is_hidden || is_chart || old.is_flag(&change.subject) || new.is_flag(&change.subject);
     if needs_restart && matches!(change.action, Some(Action::Commands(_))) {
         change.action = Some(Action::Restart);
     }

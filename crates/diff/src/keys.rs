@@ -7,14 +7,16 @@ use cachewright_model::{Fingerprint, KeyEdit};
 
 /// It has no action, because only some callers know what the edit costs.
 pub(super) fn change(edit: &KeyEdit) -> Change {
-    let has_text = [&edit.old, &edit.new].into_iter().flatten().any(|value| value.text.is_some());
+    let [old_text, new_text] = [&edit.old, &edit.new].map(|value| value.as_ref()?.text.as_ref());
+    // Equal texts differ in what they leave out.
+    let has_text = old_text != new_text;
     let shown = |value: &Option<Fingerprint>| match value {
-        Some(Fingerprint { text: Some(text), .. }) => ComparedValue::Text(text.clone()),
+        Some(Fingerprint { text: Some(text), .. }) if has_text => ComparedValue::Text(text.clone()),
         Some(_) if has_text => ComparedValue::Text("(not shown)".to_owned()),
         Some(_) => ComparedValue::Unknown,
         None => ComparedValue::Absent,
     };
-    let name = if edit.path.is_empty() { "its lines" } else { &edit.path };
+    let name = if edit.path.is_empty() { "lines" } else { &edit.path };
     let change =
         Change::new(Subject::Key(name.to_owned()), ChangeClass::Changed, shown(&edit.new), shown(&edit.old));
     Change { hazard: key_hazard(&edit.path), ..change.with_span(edit.new.as_ref().map(|value| value.span)) }

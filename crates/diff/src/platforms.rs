@@ -110,7 +110,7 @@ pub(super) fn adjust_for_container(
     }
     let has_new_version = changes.iter().any(|change| change.subject == Subject::Version);
     let mut add = |change: Change, harm: Option<Harm>| {
-        changes.push(Change { hazard: harm.map(Harm::hazard), ..change })
+        changes.push(Change { hazard: harm.map(Harm::hazard), ..change });
     };
     // The default image follows the version.
     let [before, after] =

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use cachewright_change::Change;
-use cachewright_diagnostic::Tag;
+use cachewright_diagnostic::{Level, Tag};
 use cachewright_model::spec::Date;
 use cachewright_platforms::render_all;
 use cachewright_render::RenderOptions;
@@ -15,7 +15,7 @@ use cachewright_servers::catalog::Release;
 
 use super::keys;
 use super::report::{DiffReport, EnvironmentReport};
-use super::sides::{InvalidSide, SpecComparison, StackComparison};
+use super::sides::{CompareError, InvalidSide, SpecComparison, StackComparison};
 
 /// What has happened to the main file of an environment.
 #[derive(Debug, Clone, PartialEq, Eq, strum::IntoStaticStr)]
@@ -29,13 +29,14 @@ pub enum Status {
 }
 
 /// Why an environment is not compared. The others still are.
-#[derive(thiserror::Error, Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(thiserror::Error, Debug, Clone, PartialEq, Eq)]
 pub enum Obstacle {
-    #[error("it has errors; run `cachewright check`")]
-    Invalid,
+    /// With the title of the first error.
+    #[error("it has errors{}; run `cachewright check`", .0.as_ref().map_or(String::new(), |title| format!(" ({title})")))]
+    Invalid(Option<String>),
     #[error("it had errors in the base revision")]
     WasInvalid,
-    #[error("cachewright cannot tell what this edit does to a server")]
+    #[error("cachewright cannot tell all that this edit does to a server")]
     Unread,
     #[error("these files are not what a spec renders; run `cachewright render --check`")]
     EditedOutput,
@@ -47,7 +48,11 @@ impl From<InvalidSide> for Obstacle {
     fn from(side: InvalidSide) -> Self {
         match side {
             InvalidSide::Old(_) => Obstacle::WasInvalid,
-            InvalidSide::New(_) => Obstacle::Invalid,
+            InvalidSide::New(CompareError::InvalidSpec(compiled)) => {
+                let first = compiled.diagnostics.iter().find(|finding| finding.level == Level::Error);
+                Obstacle::Invalid(first.map(|finding| finding.title.clone()))
+            }
+            InvalidSide::New(_) => Obstacle::Invalid(None),
         }
     }
 }
@@ -154,7 +159,7 @@ fn compare_stacks(old: Stack, new: Stack, release: Option<Release>, today: Date)
             .collect::<BTreeSet<_>>()
     });
     if before != after {
-        return Err(if after.is_subset(&before) { Obstacle::WasInvalid } else { Obstacle::Invalid });
+        return Err(if after.is_subset(&before) { Obstacle::WasInvalid } else { Obstacle::Invalid(None) });
     }
     let mut comparison = StackComparison::new(old, new, release, today);
     comparison.drop_old_gaps();
@@ -176,6 +181,7 @@ impl EnvironmentDiff {
             name: self.path.to_string_lossy().into_owned(),
             status: self.status.clone(),
             changes: None,
+            is_spec: matches!(self.sides, Ok(Some(Sides::Specs(_)))),
             obstacle: None,
             edits: &self.edits,
         };
@@ -183,7 +189,7 @@ impl EnvironmentDiff {
             Ok(sides) => {
                 report.changes = sides.as_ref().map(Sides::report).filter(|changes| !changes.diff.is_empty());
             }
-            Err(obstacle) => report.obstacle = Some(*obstacle),
+            Err(obstacle) => report.obstacle = Some(obstacle.clone()),
         }
         // Without a spec, `apply` cannot run.
         if let (Status::Deleted, Some(changes)) = (&self.status, &mut report.changes) {

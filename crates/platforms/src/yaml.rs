@@ -1,6 +1,6 @@
 //! A YAML tree whose scalars know where they were written. Aliases and merge keys are resolved.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, MappedText, Span, builtin};
@@ -11,6 +11,8 @@ const MAX_NODES: usize = 1_000_000;
 const MAX_DEPTH: usize = 100;
 /// Each one parses the file again.
 const MAX_REPAIRS: usize = 32;
+/// The Go parsers follow YAML 1.1, where these end a line, and so a comment.
+pub const UNICODE_LINE_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
 
 /// Cheap to clone. Indexing with a missing key gives null.
 #[derive(Debug, Clone, Default)]
@@ -45,7 +47,8 @@ pub enum YamlError {
 impl Yaml {
     /// Parses every document of a stream.
     pub fn parse(text: &MappedText) -> Result<Vec<Yaml>, YamlError> {
-        let (mut text, mut repairs) = (text.clone(), 0);
+        let mut text = with_plain_line_breaks(text);
+        let mut repairs = 0;
         loop {
             match Self::parse_strictly(&text)? {
                 Ok(documents) => return Ok(documents),
@@ -66,7 +69,9 @@ impl Yaml {
         let mut options = Options::default();
         // As in the Go parser that Docker and Kubernetes use.
         options.block_scalar_eof_without_line_feed = true;
-        let mut builder = TreeBuilder::default();
+        let is_compose =
+            text.lines().any(|line| line.starts_with("services:") || line.starts_with("include:"));
+        let mut builder = TreeBuilder { merges_in_order: !is_compose, ..TreeBuilder::default() };
         for event in Parser::new_from_str_with_options(text, options) {
             let (event, position) = match event {
                 Ok(event) => event,
@@ -164,6 +169,21 @@ impl std::ops::Index<&str> for Yaml {
     }
 }
 
+fn with_plain_line_breaks(text: &MappedText) -> MappedText {
+    if !text.contains(UNICODE_LINE_BREAKS) {
+        return text.clone();
+    }
+    let mut plain = text.slice(0..0);
+    for piece in text.split_inclusive(UNICODE_LINE_BREAKS) {
+        let (line, line_break) = piece.split_at(piece.trim_end_matches(UNICODE_LINE_BREAKS).len());
+        plain.push(&text.slice_ref(line));
+        if !line_break.is_empty() {
+            plain.push(&text.slice_ref(line_break).with_text("\n"));
+        }
+    }
+    plain
+}
+
 /// Rewrites what is not YAML but is accepted by the Go parser: a comment without a space before it, and `[a, -]`.
 fn repair(text: &MappedText, offset: usize) -> Option<MappedText> {
     let replacement = match text.as_bytes().get(offset..)? {
@@ -185,6 +205,8 @@ struct Subtree {
 
 #[derive(Default)]
 struct TreeBuilder {
+    /// Whether `<<` replaces the keys before it, as in kubectl and Helm. In Compose, it only adds missing ones.
+    merges_in_order: bool,
     documents: Vec<Yaml>,
     anchors: BTreeMap<usize, Subtree>,
     /// Each unfinished collection, with its anchor and children.
@@ -212,7 +234,7 @@ impl TreeBuilder {
                 tree.root.span = children.first().map_or(tree.root.span, |first| first.span);
                 tree.root.value = match event {
                     Event::SequenceEnd { .. } => YamlValue::Sequence(children.into()),
-                    _ => mapping(&children),
+                    _ => mapping(&children, self.merges_in_order),
                 };
             }
             _ => return Ok(()),
@@ -236,19 +258,25 @@ impl TreeBuilder {
     }
 }
 
-/// Pairs alternating keys and values. The last of duplicate keys wins, and `<<` adds the keys that are still missing.
-fn mapping(children: &[Yaml]) -> YamlValue {
+/// Pairs alternating keys and values. The last of duplicate keys wins, and the first of the mappings of one `<<`.
+fn mapping(children: &[Yaml], merges_in_order: bool) -> YamlValue {
     let pairs = children.chunks_exact(2).filter_map(|pair| Some((pair[0].text()?, &pair[1])));
-    let (merges, mut entries): (Vec<_>, Vec<_>) = pairs.rev().partition(|(key, _)| key.as_str() == "<<");
-    let mut seen = std::collections::BTreeSet::new();
-    entries.retain(|(key, _)| seen.insert(key.as_str()));
-    entries.reverse();
-    let merged =
-        merges.iter().flat_map(|(_, value)| value.items().iter().chain([*value])).flat_map(Yaml::entries);
-    let merged = merged.filter(|(key, _)| seen.insert(key.as_str())).cloned();
-    YamlValue::Mapping(
-        entries.iter().map(|(key, value)| ((*key).clone(), (*value).clone())).chain(merged).collect(),
-    )
+    let mut by_priority: Vec<_> = pairs.rev().collect();
+    if !merges_in_order {
+        by_priority.sort_by_key(|(key, _)| key.as_str() == "<<");
+    }
+    let mut seen = BTreeSet::new();
+    let mut entries = Vec::new();
+    let mut merged = Vec::new();
+    for (key, value) in by_priority {
+        if key.as_str() == "<<" {
+            let all = value.items().iter().chain([value]).flat_map(Yaml::entries);
+            merged.extend(all.filter(|(key, _)| seen.insert(key.as_str())).cloned());
+        } else if seen.insert(key.as_str()) {
+            entries.push((key.clone(), value.clone()));
+        }
+    }
+    YamlValue::Mapping(entries.into_iter().rev().chain(merged).collect())
 }
 
 #[cfg(test)]
@@ -273,6 +301,18 @@ mod tests {
         let words =
             conf.split_whitespace().map(|word| sources.locate(conf.slice_ref(word).span()).to_string());
         assert_eq!(words.collect::<Vec<_>>(), ["a.yaml:4:5", "a.yaml:4:8", "a.yaml:6:7", "a.yaml:6:12"]);
+    }
+
+    #[test]
+    fn keys_are_those_that_the_go_parsers_see() {
+        for (text, expected) in [
+            ("a: 1\n# why\u{85}a: 2\n", "2"),
+            ("a: 1\n# why\u{2028}a: 2\n", "2"),
+            ("a: 1\n<<: {a: 2}\n", "2"),
+            ("a: 1\n<<: {a: 2}\nservices: {}\n", "1"),
+        ] {
+            assert_eq!(parse(text).0.unwrap()[0]["a"].as_str(), Some(expected), "{text}");
+        }
     }
 
     #[test]

@@ -33,12 +33,10 @@ const CODE: [&str; 21] = [
     "sidecars",
     "test",
 ];
-const HARMLESS: [&str; 44] = [
+const HARMLESS: [&str; 39] = [
     "affinity",
-    "annotations",
     "applyimmediately",
     "autominorversionupgrade",
-    "commonlabels",
     "containername",
     "hostname",
     "cpus",
@@ -48,7 +46,6 @@ const HARMLESS: [&str; 44] = [
     "healthcheck",
     "imagepullpolicy",
     "imagepullsecrets",
-    "labels",
     "livenessprobe",
     "logdeliveryconfiguration",
     "logging",
@@ -58,8 +55,6 @@ const HARMLESS: [&str; 44] = [
     "nodeselector",
     "notificationtopicarn",
     "pdb",
-    "podannotations",
-    "podlabels",
     "podmonitor",
     "ports",
     "priorityclassname",
@@ -79,6 +74,9 @@ const HARMLESS: [&str; 44] = [
     "tty",
     "tz",
 ];
+/// Other labels and annotations may inject a container, or take a pod out of a network policy.
+const HARMLESS_METADATA: [&str; 8] =
+    ["checksum", "datadog", "description", "helm.sh/chart", "prometheus", "reloader", "restarted", "version"];
 /// With these, a harmless word is not enough: they route traffic, or limit memory.
 const EXCEPTIONS: [&str; 7] =
     ["caddy", "hostport", "ingress", "limits.memory", "route", "service.", "traefik"];
@@ -88,7 +86,10 @@ pub fn key_hazard(path: &str) -> Option<Hazard> {
     let path = path.to_ascii_lowercase().replace('_', "");
     let (parts, last) = (path.split('.').collect::<Vec<_>>(), path.rsplit('.').next().unwrap_or_default());
     let has = |words: &[&str]| parts.iter().any(|part| words.contains(part));
-    let is_harmless = has(&HARMLESS) && !EXCEPTIONS.iter().any(|word| path.contains(word));
+    let is_metadata = path.contains("annotations") || path.contains("labels");
+    let is_harmless_metadata = is_metadata && HARMLESS_METADATA.iter().any(|word| path.contains(word));
+    let is_harmless =
+        (has(&HARMLESS) || is_harmless_metadata) && !EXCEPTIONS.iter().any(|word| path.contains(word));
     // The image of an exporter is code, but its resources and its pull policy are not.
     let is_tuning = parts.contains(&"resources") || HARMLESS.contains(&last);
     let harm = match last {
@@ -118,6 +119,8 @@ mod tests {
             ("securityContext.runAsUser", Some(Harm::OtherSystemUser)),
             ("labels.traefik.enable", Some(Harm::NotAssessed)),
             ("ports.redis.hostPort", Some(Harm::NotAssessed)),
+            ("podAnnotations.prometheus.io/scrape", None),
+            ("annotations.vault.hashicorp.com/agent-inject", Some(Harm::NotAssessed)),
             ("privileged", Some(Harm::NotAssessed)),
         ];
         for (path, harm) in cases {

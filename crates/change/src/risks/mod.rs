@@ -147,6 +147,7 @@ impl Harm {
         }
     }
 
+    #[expect(clippy::too_many_lines, reason = "it is a table")]
     fn warning(self) -> &'static str {
         match self {
             Self::NotAssessed => "not assessed: cachewright does not know what this can do",

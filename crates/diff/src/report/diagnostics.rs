@@ -22,7 +22,7 @@ pub(super) fn render_all(environments: &[EnvironmentReport<'_>], format: CiForma
     let mut suites = Vec::new();
     for EnvironmentReport { name: environment, changes, obstacle, .. } in environments {
         let Some(report) = changes else {
-            let error = obstacle.map(|obstacle| {
+            let error = obstacle.as_ref().map(|obstacle| {
                 let title = format!("{environment} is not compared: {obstacle}");
                 let location = Location::Named(environment.clone());
                 Diagnostic { level: Level::Error, ..Diagnostic::at(builtin::PARTLY_CHECKED, location, title) }

@@ -20,7 +20,7 @@ pub(super) fn render_all(environments: &[EnvironmentReport<'_>]) -> String {
     let environments = environments.iter().map(|one| EnvironmentJson {
         path: &one.name,
         status: (&one.status).into(),
-        error: one.obstacle.map(|obstacle| obstacle.to_string()),
+        error: one.obstacle.as_ref().map(ToString::to_string),
         keys: one.edits.iter().filter_map(|change| change.subject.name()).collect(),
         diff: one.changes.as_ref().map(document),
     });

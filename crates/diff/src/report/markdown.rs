@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use cachewright_change::report::human::node_names;
 use cachewright_change::risks::ONLY_SERVER_RESTARTS;
-use cachewright_change::{Action, Change, Risk, wording};
+use cachewright_change::{Action, Change, Risk, Subject, wording};
 use cachewright_diagnostic::Tag;
 use cachewright_diagnostic::escape::markdown::{code, html_text, text};
 use cachewright_plan::Operation;
@@ -16,6 +16,8 @@ use crate::FindingState;
 
 /// GitHub refuses a comment of more than 65,536 characters. This leaves room for a workflow's own lines.
 const MAX_BYTES: usize = 60_000;
+/// A comment that fits on a screen shows its details at once.
+const MAX_UNFOLDED_BYTES: usize = 1500;
 const TOO_LONG: &str = "\nThe rest is too long for a comment. Run `cachewright diff` to see it.\n";
 /// How many environments, settings or users a line names.
 const MAX_NAMES: usize = 8;
@@ -113,9 +115,10 @@ pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
         } else {
             String::new()
         };
+        let open = if out.len() + details.len() <= MAX_UNFOLDED_BYTES { " open" } else { "" };
         let _ = write!(
             out,
-            "\n<details><summary>Details of <code>{title}</code>{others}</summary>\n{details}\n</details>\n"
+            "\n<details{open}><summary>Details of <code>{title}</code>{others}</summary>\n{details}\n</details>\n"
         );
     }
     out
@@ -188,7 +191,7 @@ fn concern_list(environments: &[EnvironmentReport<'_>]) -> String {
 fn obstacle(environment: &EnvironmentReport<'_>) -> Option<Concern> {
     let edit = |change: &Change| code(&format!("{}: {}", change.subject, wording::values(change)));
     let edits: Vec<String> = environment.edits.iter().map(edit).collect();
-    let reason = text(&environment.obstacle?.to_string());
+    let reason = text(&environment.obstacle.as_ref()?.to_string());
     let reason = if edits.is_empty() { reason } else { format!("{reason}: {}", first_of(&edits, MAX_NAMES)) };
     Some(Concern { kind: ConcernKind::NotCompared, reason })
 }
@@ -199,12 +202,20 @@ fn concerns(report: &DiffReport<'_>) -> BTreeSet<(String, Concern)> {
     let mut subjects: BTreeMap<(String, ConcernKind, String), Vec<String>> = BTreeMap::new();
     let mut others = Vec::new();
     for (deployment, section) in sections(report) {
-        for change in section.groups.iter().flat_map(|group| &group.changes) {
+        let changes =
+            section.groups.iter().flat_map(|group| group.changes.iter().map(move |change| (group, change)));
+        for (group, change) in changes {
+            let names = match change.subject {
+                Subject::Server if !group.nodes.is_empty() => {
+                    group.nodes.iter().map(|node| format!("server {}", node.id())).collect()
+                }
+                _ => vec![change.subject.to_string()],
+            };
             let mut add = |kind, warning| {
                 subjects
                     .entry((deployment.clone(), kind, warning))
                     .or_default()
-                    .push(change.subject.to_string())
+                    .extend(names.iter().cloned());
             };
             let note = change.note.as_ref().map_or(String::new(), |note| format!("; {note}"));
             if let Some(hazard) = &change.hazard {
@@ -285,7 +296,9 @@ fn details(environment: &EnvironmentReport<'_>) -> String {
     };
     let mut out = String::new();
     for (name, section) in sections(report) {
-        let _ = write!(out, "\n#### {} of {}\n", code(&name), code(&environment.name));
+        let place =
+            if name == environment.name { String::new() } else { format!(" of {}", code(&environment.name)) };
+        let _ = write!(out, "\n#### {}{place}\n", code(&name));
         for finding in &section.messages {
             let (label, rule) = (finding.label(), finding.message.rule.name);
             let _ = write!(out, "\n> **{label}** `{rule}`: {}\n", text(&finding.text()));

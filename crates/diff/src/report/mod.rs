@@ -64,6 +64,8 @@ pub struct EnvironmentReport<'a> {
     /// The path of its main file.
     pub name: String,
     pub status: Status,
+    /// Whether two states of a spec were compared.
+    pub is_spec: bool,
     /// `None` if nothing changes, or if there is an obstacle.
     pub changes: Option<DiffReport<'a>>,
     pub obstacle: Option<Obstacle>,
@@ -82,7 +84,7 @@ impl EnvironmentReport<'_> {
     }
 
     fn summary(&self) -> String {
-        let work = match (self.obstacle, &self.changes) {
+        let work = match (&self.obstacle, &self.changes) {
             (Some(obstacle), _) => format!("not compared: {obstacle}"),
             (None, Some(report)) => summary(report.summary()),
             (None, None) => summary(DiffSummary::default()),
@@ -90,7 +92,8 @@ impl EnvironmentReport<'_> {
         match &self.status {
             Status::Kept => work,
             Status::New => format!("new; {work}"),
-            Status::Deleted => format!("deleted, which by itself stops no server; {work}"),
+            Status::Deleted if self.is_spec => format!("deleted, which by itself stops no server; {work}"),
+            Status::Deleted => format!("no longer declared; {work}"),
             Status::Moved(old) => format!("was {}; {work}", old.display()),
         }
     }
@@ -106,6 +109,7 @@ pub fn emit(report: DiffReport<'_>, format: DiffFormat, options: HumanOptions) -
             markdown::render(&[EnvironmentReport {
                 name,
                 status: Status::Kept,
+                is_spec: false,
                 changes,
                 obstacle: None,
                 edits: &[],
@@ -139,6 +143,10 @@ const MAX_UNAFFECTED_ROWS: usize = 10;
 fn overview<'a, 'r>(
     environments: &'a [EnvironmentReport<'r>],
 ) -> (Vec<&'a EnvironmentReport<'r>>, Option<[String; 2]>) {
+    // Such an edit may be about any of them.
+    if environments.iter().any(|one| one.obstacle == Some(Obstacle::Unread)) {
+        return (environments.iter().filter(|one| one.is_affected()).collect(), None);
+    }
     let unaffected = environments.iter().filter(|one| !one.is_affected()).count();
     let shows_all = unaffected <= MAX_UNAFFECTED_ROWS;
     let shown = environments.iter().filter(|one| shows_all || one.is_affected());
@@ -279,7 +287,14 @@ fn summary(summary: DiffSummary) -> String {
         (replaced, format!("{} replaced, which loses data", pluralize(replaced, "deployment"))),
         (changed_deployments, format!("{} changed", pluralize(changed_deployments, "deployment"))),
         (migrated, format!("the data of {} must be migrated", pluralize(migrated, "node"))),
-        (restarted, format!("rolling restart of {}", pluralize(restarted, "node"))),
+        (
+            restarted,
+            if restarted == 1 {
+                "restart of 1 node".to_owned()
+            } else {
+                format!("rolling restart of {restarted} nodes")
+            },
+        ),
         (live, format!("live changes on {}", pluralize(live, "node"))),
         (files, format!("only new files for {}", pluralize(files, "node"))),
         (added, pluralize(added, "new node")),

@@ -32,7 +32,9 @@ impl DriftFix {
         let check_first =
             |then: &str| ("by-hand", vec![FixStep::Text(format!("check the risk, then {then}"))]);
         let (kind, steps) = match (difference.action.as_ref()?, &difference.hazard) {
-            (Action::Manual(text), _) => ("by-hand", vec![FixStep::Text(text.clone())]),
+            (Action::Manual(text) | Action::ByService(text), _) => {
+                ("by-hand", vec![FixStep::Text(text.clone())])
+            }
             (Action::Edit(help, syntax), _) => ("by-hand", vec![FixStep::Text(help::render(help, *syntax))]),
             (Action::Restart, None) => ("restart", vec![FixStep::Text(restart_instructions(report, nodes))]),
             (Action::Restart, Some(_)) => check_first("restart the server"),

@@ -9,13 +9,15 @@
 //!
 //! A password in the place of one needs no stand-in, because it becomes a reference before any rule sees it.
 //!
-//! [`output_files`] takes the first two steps for the files that `render --check` compares.
+//! [`output_files`] takes the first two steps for the files that `render --check` compares. [`values`] is for the text that no
+//! reader follows.
 
 mod output_files;
 pub(crate) mod passwords;
 mod pieces;
 mod public_words;
 mod stand_ins;
+mod values;
 
 use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources};
 use cachewright_servers::names::USER;
@@ -24,6 +26,7 @@ pub use self::output_files::{read_edited, read_rendered};
 use self::pieces::{Context, pieces};
 pub(crate) use self::public_words::PublicWords;
 pub(crate) use self::stand_ins::has_stand_in;
+pub(crate) use self::values::shown_value;
 use crate::ExistingServer;
 #[cfg(doc)]
 use crate::Stack;

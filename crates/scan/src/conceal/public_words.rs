@@ -105,7 +105,7 @@ impl PublicWords {
         is_conventional || self.allows_text(bare)
     }
 
-    fn has(&self, word: &str) -> bool {
+    pub(super) fn has(&self, word: &str) -> bool {
         let word = word.to_lowercase();
         let is_long_number =
             word.len() > MAX_DIGITS_IN_TEXT && word.bytes().all(|byte| byte.is_ascii_digit());

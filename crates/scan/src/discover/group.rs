@@ -10,10 +10,10 @@ use cachewright_model::spec::FileReader;
 
 use super::{InputText, names_development, parent};
 use crate::confined::ServerConfigReader;
-use crate::format::{file_name, mentions_server};
+use crate::format::{extension, file_name, mentions_server};
 use crate::readers::unit_label;
 use crate::{
-    ExistingServer, InputFormat, Loader, Stack, compose_projects, is_compose_override,
+    ExistingServer, InputFormat, Loader, RepositoryFiles, Stack, compose_projects, is_compose_override,
     is_default_compose_file,
 };
 
@@ -288,10 +288,28 @@ fn without_included(mut stacks: Vec<(Group, Stack)>, reader: &ConfinedReader) ->
                     && !is_for_development
             })
         };
-        if stacks[index].0.real_paths().all(is_used) {
+        if stacks[index].0.real_paths().all(is_used)
+            && !is_installed_unchanged(&stacks[index].0, &stacks, reader)
+        {
             stacks.remove(index);
             referenced.remove(index);
         }
     }
     stacks
+}
+
+/// Whether a chart's own values have a file beside them, such as `values-staging.yaml`, that leaves its servers as they are.
+fn is_installed_unchanged(group: &Group, all: &[(Group, Stack)], reader: &ConfinedReader) -> bool {
+    if group.format() != InputFormat::HelmValues || !group.name().ends_with("values.yaml") {
+        return false;
+    }
+    let dir = parent(group.name());
+    let names = ServerConfigReader::new(reader).list_dir(dir).unwrap_or_default();
+    names.iter().map(|name| dir.join(name)).any(|path| {
+        let name = file_name(&path);
+        name.starts_with("values")
+            && matches!(extension(&path), "yaml" | "yml")
+            && !names_development(name.as_ref())
+            && all.iter().all(|(other, _)| other.name() != path)
+    })
 }

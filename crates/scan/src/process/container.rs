@@ -12,7 +12,8 @@ use cachewright_servers::names::LOADMODULE;
 use super::container_image::ContainerImage;
 use super::shell::Invocation;
 use super::{Environment, FileSystem, Process, image_script, inspect, shell};
-use crate::format::mentions_server;
+use crate::conceal::shown_value;
+use crate::format::{extension, mentions_server};
 use crate::readers::other_keys;
 use crate::server::{exits_immediately, server_binary};
 use crate::{ConfigKind, ExistingServer, FileKind, Loader};
@@ -364,7 +365,9 @@ impl Container {
         let span = self.own_args().next().unwrap_or(&self.name).span();
         let program = without_server_calls(&args);
         if !program.is_empty() {
-            runtime.other_keys.add_hidden(Runtime::PROGRAM, program, span);
+            let is_open = self.own_args().all(|arg| !arg.has(Provenance::Confidential));
+            let shown = is_open.then(|| shown_value(Runtime::PROGRAM, &args.join(" "))).flatten();
+            runtime.other_keys.add(Runtime::PROGRAM, program, shown, span);
         }
         runtime.other_keys.add_hidden(Runtime::COMMAND, args, span);
         for (name, variable) in &self.env.variables {
@@ -396,21 +399,37 @@ fn without_server_calls<'a>(args: &[&'a str]) -> Vec<&'a str> {
     const WRAPPERS: [&str; 8] =
         ["sh", "bash", "/bin/sh", "/bin/bash", "-c", "exec", "docker-entrypoint.sh", "\\"];
     // An image adds its server to a command that starts with an option or a file.
-    let mut is_in_call = args.first().is_some_and(|first| first.starts_with('-') || first.ends_with(".conf"));
+    let mut is_in_call =
+        args.first().is_some_and(|first| first.starts_with('-') || extension(first.as_ref()) == "conf");
+    let mut is_in_substitution = false;
     let mut others = Vec::new();
     for line in args.iter().flat_map(|arg| arg.split_inclusive('\n')) {
         for word in line.split_whitespace().take_while(|word| *word != "#") {
             is_in_call |= server_binary(word).is_some();
-            let starts_program =
-                word.contains([';', '|', '`']) || word.contains("&&") || word.contains("$(") || word == "&";
-            if starts_program || is_unusual_binary(word) || !is_in_call && !WRAPPERS.contains(&word) {
+            is_in_substitution |= word.contains("$(");
+            let starts_program = word.contains([';', '|', '`']) || word.contains("&&") || word == "&";
+            if starts_program
+                || is_in_substitution
+                || edits_variable(word)
+                || is_unusual_binary(word)
+                || !is_in_call && !WRAPPERS.contains(&word)
+            {
                 others.push(word);
             }
+            is_in_substitution &= !word.contains(')');
             is_in_call &= !word.ends_with([';', '|', '&']);
         }
         is_in_call &= !line.ends_with('\n') || line.trim_end().ends_with('\\');
     }
     others
+}
+
+/// Whether a word takes only a part of a variable, as `${PASSWORD%%*}` does.
+fn edits_variable(word: &str) -> bool {
+    word.split("${").skip(1).any(|expansion| {
+        let operator = expansion.trim_start_matches(|c: char| c.is_alphanumeric() || c == '_');
+        !["}", "-", ":-", "?", ":?"].iter().any(|plain| operator.starts_with(plain))
+    })
 }
 
 fn unused_variables(env: &Environment) -> Vec<Spanned<String>> {

@@ -4,6 +4,7 @@ use cachewright_diagnostic::{MappedText, Provenance, Span};
 use cachewright_model::Fingerprints;
 use cachewright_model::runtime::Values;
 
+use crate::conceal::shown_value;
 use crate::yaml::Yaml;
 
 /// Far more than any real container or release has. Aliases let a small file repeat a huge tree for each of many containers.
@@ -22,10 +23,8 @@ struct Leaf<'y> {
 
 impl Leaf<'_> {
     fn add_to(&self, keys: &mut Fingerprints) {
-        match (self.text, self.index) {
-            (Some(text), None) => add_text(keys, &self.path, text, self.span),
-            (text, index) => keys.add_hidden(&self.path, (index, text.map(MappedText::as_str)), self.span),
-        }
+        let shown = self.text.and_then(|text| shown_text(&self.path, text));
+        keys.add(&self.path, (self.index, self.text.map(MappedText::as_str)), shown, self.span);
     }
 }
 
@@ -53,11 +52,12 @@ pub(super) fn values(mapping: &Yaml, is_read: impl Fn(&str) -> bool) -> Values {
 }
 
 pub(crate) fn add_text(keys: &mut Fingerprints, path: &str, text: &MappedText, span: Span) {
-    if text.provenance() < Provenance::Confidential && !text.is_secret() {
-        keys.add(path, text, span);
-    } else {
-        keys.add_hidden(path, text.as_str(), span);
-    }
+    keys.add(path, text.as_str(), shown_text(path, text), span);
+}
+
+pub(crate) fn shown_text(path: &str, text: &MappedText) -> Option<String> {
+    let is_open = !text.has(Provenance::Confidential) && !text.is_secret();
+    is_open.then(|| shown_value(path, text)).flatten()
 }
 
 fn leaves<'y>(mapping: &'y Yaml, interpreted: &[&str]) -> Vec<Leaf<'y>> {
@@ -98,6 +98,8 @@ fn leaves<'y>(mapping: &'y Yaml, interpreted: &[&str]) -> Vec<Leaf<'y>> {
             leaves.push(Leaf { path, index, text: value.text(), span });
         }
     }
+    // In the order of the file.
+    leaves.reverse();
     leaves
 }
 

@@ -7,13 +7,15 @@ use std::path::{Path, PathBuf};
 use cachewright_files::ConfinedReader;
 use cachewright_model::runtime::DEFAULT_PORTS;
 
-use super::outline::Outline;
+use super::outline::{Line, Outline};
 use crate::format::{extension, file_name};
+use crate::unsupported::names_server;
 use crate::{Stack, normalize};
 
 /// Resources that lead to a workload, or decide who may reach it.
 const ROUTING_KINDS: [&str; 6] =
     ["CiliumNetworkPolicy", "IngressRouteTCP", "NetworkPolicy", "Service", "TCPRoute", "TLSRoute"];
+const SCALING_KINDS: [&str; 3] = ["HorizontalPodAutoscaler", "ScaledObject", "VerticalPodAutoscaler"];
 const WORKLOAD_KINDS: [&str; 4] = ["DaemonSet", "Deployment", "HelmRelease", "StatefulSet"];
 /// With these, another container shares the network, the name or the files of a service.
 const SHARING_KEYS: [&str; 4] = ["aliases", "network_mode", "pid", "volumes_from"];
@@ -34,6 +36,8 @@ pub(super) struct Names {
     volumes: BTreeSet<String>,
     /// Every word of their declarations, which includes the names of their networks, `ConfigMap`s and Secrets.
     words: BTreeSet<String>,
+    /// Whether a chart or an operator runs them. Its Secrets are then not read.
+    has_values: bool,
 }
 
 impl Names {
@@ -50,6 +54,10 @@ impl Names {
             let block = if outline.kind_of(line).is_some() { outline.root(line) } else { line };
             names.words.extend(outline.words(block).map(str::to_owned));
         }
+        names.has_values = stack
+            .servers
+            .iter()
+            .any(|server| server.runtime.as_ref().is_some_and(|runtime| runtime.values.is_some()));
         // A server beside an application has the names of that.
         for server in stack
             .servers
@@ -88,7 +96,6 @@ impl Names {
         // Overlays and shared resources are beside the directory of a server, or below it.
         let is_near =
             self.homes.iter().any(|home| file.starts_with(home.ancestors().nth(2).unwrap_or("".as_ref())));
-        let is_beside = self.homes.iter().any(|home| home.parent() == Some(dir));
         if file_name(file).starts_with("kustomization.") {
             let is_overlay = self.is_included_by(dir, outline, reader, MAX_OVERLAY_DEPTH);
             return lines
@@ -97,9 +104,17 @@ impl Names {
         }
         let refers = |line: &usize| match outline.kind_of(*line) {
             Some(kind) => self.is_attached_resource(kind, file, outline, *line, is_near),
-            None => is_beside && self.is_attached_in_project(outline, *line),
+            None => {
+                (self.has_home_beside(file) || self.sources.contains(file))
+                    && self.is_attached_in_project(outline, *line)
+            }
         };
         lines.filter(refers).collect()
+    }
+
+    /// Whether a server that is declared in this directory has the variable in its declaration.
+    pub(super) fn uses_variable(&self, dir: &Path, name: &str) -> bool {
+        self.homes.iter().any(|home| home.parent() == Some(dir)) && self.words.contains(name)
     }
 
     /// Whether the file belongs to a chart that has the servers as a dependency.
@@ -110,14 +125,7 @@ impl Names {
     /// Whether `root` is the top of a block that is for a server's port, such as a rule of a firewall.
     pub(super) fn opens_port(outline: &Outline<'_>, root: usize) -> bool {
         let is_firewall = ["firewall", "security"].iter().any(|word| outline.lines[root].key.contains(word));
-        let has_port = |line: usize| {
-            let is_outgoing = outline.lines[line].path.contains("egress");
-            !is_outgoing
-                && outline
-                    .words(line)
-                    .any(|word| word.parse().is_ok_and(|port| DEFAULT_PORTS.contains(&port)))
-        };
-        is_firewall && outline.block(root).any(|line| outline.block(line).len() == 1 && has_port(line))
+        is_firewall && has_server_port(outline, root)
     }
 
     fn is_attached_resource(
@@ -132,31 +140,60 @@ impl Names {
         let has_name = |names: &BTreeSet<String>| outline.name(root).is_some_and(|name| names.contains(name));
         let says =
             |line: usize, names: &BTreeSet<String>| outline.own_words(line).any(|word| names.contains(word));
+        let Line { path, text, key, .. } = &outline.lines[line];
         if line != root {
-            // A Secret may have the passwords of other programs too. One that was read shows in the server's settings,
-            // unless it is empty: its reader takes that for a value that is filled in later.
-            let is_read =
-                kind == "Secret" && self.sources.contains(file) && outline.lines[line].value != Some("");
-            let is_secret = kind.ends_with("Secret") && !is_read;
-            let is_own_key = is_secret
-                && outline.lines[line].path.contains("ata.")
-                && !outline.lines[line].path.contains("metadata.");
-            let shares_claim = outline.lines[line].text.contains("claimName") && says(line, &self.volumes);
+            let shares_claim = text.contains("claimName") && says(line, &self.volumes);
+            // As in the `tcp-services` of an ingress controller.
+            let forwards_port = kind == "ConfigMap" && key.parse::<u16>().is_ok()
+                || text.starts_with('"') && path.ends_with(".data");
             return is_near
-                && (shares_claim
-                    || is_own_key && self.words.contains(outline.lines[line].key) && has_name(&self.words));
+                && (shares_claim || has_name(&self.words) && self.is_own_secret(kind, file, outline, line))
+                || forwards_port && says(line, &self.servers);
         }
+        let is_for_all_pods = |line: usize| {
+            outline.lines[line].path.ends_with(".spec.podSelector") && outline.lines[line].value == Some("{}")
+        };
         match kind {
+            "NetworkPolicy" if self.has_home_beside(file) && outline.block(root).any(is_for_all_pods) => true,
+            // The labels of a chart's pods are not in its values.
+            "Service" if is_near && self.has_values && has_server_port(outline, root) => true,
             _ if ROUTING_KINDS.contains(&kind) => outline.block(root).any(|line| {
                 !outline.lines[line].path.contains("egress")
                     && !outline.lines[line].path.contains(".from")
                     && says(line, &self.servers)
             }),
+            _ if SCALING_KINDS.contains(&kind) => outline
+                .block(root)
+                .any(|line| outline.lines[line].path.contains("argetRef") && says(line, &self.servers)),
             _ if WORKLOAD_KINDS.contains(&kind) => self.words.contains(kind) && has_name(&self.servers),
             "PersistentVolumeClaim" => is_near && has_name(&self.volumes),
             "ConfigMap" => is_near && !self.sources.contains(file) && has_name(&self.words),
             _ => false,
         }
+    }
+
+    /// For a line of a resource that the servers name. A Secret may have the passwords of other programs too.
+    fn is_own_secret(&self, kind: &str, file: &Path, outline: &Outline<'_>, line: usize) -> bool {
+        let Line { path, key, value, .. } = &outline.lines[line];
+        // One that was read shows in the server's settings, unless it is empty: that is taken for a value that is filled
+        // in later.
+        let is_read =
+            kind == "Secret" && self.sources.contains(file) && !self.has_values && *value != Some("");
+        if !kind.ends_with("Secret") || is_read || path.contains("metadata") {
+            return false;
+        }
+        let is_own_key = |key: &str| self.words.contains(key) || self.has_values && names_server(key);
+        // An entry of an `ExternalSecret`, which says where the value comes from.
+        let is_entry = path.ends_with(".spec.data")
+            && (outline.lines[line].text.is_empty() || outline.block(line).len() == 1);
+        let target = outline.words(line).skip_while(|word| *word != "secretKey").nth(1);
+        let is_on_one_line = path.ends_with("ata") && value.is_some_and(|value| value.starts_with('{'));
+        let has_own_key = is_on_one_line && kind == "Secret" && outline.own_words(line).any(is_own_key);
+        has_own_key || path.contains("ata.") && is_own_key(key) || is_entry && target.is_some_and(is_own_key)
+    }
+
+    fn has_home_beside(&self, file: &Path) -> bool {
+        self.homes.iter().any(|home| home.parent() == file.parent())
     }
 
     /// For a Compose file or a chart in the directory of the servers.
@@ -174,8 +211,10 @@ impl Names {
             }
             // A proxy, rather than a client with its URL.
             ["services", _, "command" | "entrypoint"] => {
-                text.to_ascii_lowercase().contains("listen") && says(&self.servers)
+                ["listen", "tcp "].iter().any(|word| text.to_ascii_lowercase().contains(word))
+                    && says(&self.servers)
             }
+            ["helmDefaults", "args"] | ["include", "project_directory"] => true,
             ["services", ..] => {
                 SHARING_KEYS.iter().any(|key| path.ends_with(key) || text.contains(key))
                     && says(&self.servers)
@@ -254,4 +293,12 @@ impl Names {
             })
         })
     }
+}
+
+/// Whether a block has the usual port of a server, and not for outgoing connections.
+fn has_server_port(outline: &Outline<'_>, root: usize) -> bool {
+    let mut incoming = outline.block(root).filter(|line| !outline.lines[*line].path.contains("egress"));
+    incoming.any(|line| {
+        outline.own_words(line).any(|word| word.parse().is_ok_and(|port| DEFAULT_PORTS.contains(&port)))
+    })
 }

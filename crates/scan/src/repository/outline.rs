@@ -2,9 +2,11 @@
 //! given to them: this only finds out which lines are about a server, so that an edit of the others gets no comment.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
 use std::ops::Range;
 use std::sync::LazyLock;
 
+use cachewright_diagnostic::{MappedText, Span};
 use cachewright_model::spec::secrets::mentions_secret;
 use regex::Regex;
 
@@ -12,6 +14,7 @@ use crate::config_kind::is_directive;
 use crate::format::{first_word, indentation};
 use crate::server::server_binary;
 use crate::unsupported::names_server;
+use crate::yaml::{UNICODE_LINE_BREAKS, Yaml};
 
 /// Below these keys, a server's name belongs to one of its clients.
 const CLIENT_BLOCKS: [&str; 17] = [
@@ -85,13 +88,16 @@ const BYSTANDER_KINDS: [&str; 11] = [
     "ServiceMonitor",
     "VMServiceScrape",
 ];
+/// The blocks of Terraform that only their `name` tells apart.
+const REPEATED_BLOCKS: [&str; 5] = ["env", "parameter", "set", "set_sensitive", "set_string"];
 const BOOKKEEPING_KEYS: [&str; 4] = ["apiVersion", "description", "interval", "retryInterval"];
+pub(super) const SECURITY_GROUP: &str = "aws_security_group.";
 const MAX_KEY_BYTES: usize = 100;
 const MAX_DEPTH: usize = 20;
 
-/// A value or a helper of a chart, a variable of Terraform, of Jinja or of a shell, or a security group.
+/// A value or a helper of a chart, a variable of Terraform, of Jinja or of a shell, a security group, or a generated password.
 static REFERENCE: LazyLock<Regex> = LazyLock::new(|| {
-    let pattern = r#"\.Values\.([\w.]+)|\b(?:var|local)\.([\w-]+)|\{[{%]-? *(?:(?:el)?if +)?(?:not +)?([a-z][\w.]*)|\$[{(]?(\w+)|(?:include|template) "([\w.-]+)"|\b(aws_security_group\.[\w-]+)"#;
+    let pattern = r#"\.Values\.([\w.]+)|\b(?:var|local)\.([\w-]+)|\{[{%]-? *(?:(?:el)?if +)?(?:not +)?([a-z][\w.]*)|\$[{(]?(\w+)|(?:include|template) "([\w.-]+)"|\b((?:aws_security_group|random_id|random_password|random_string)\.[\w-]+)"#;
     Regex::new(pattern).expect("it is valid")
 });
 
@@ -122,7 +128,7 @@ impl<'t> Outline<'t> {
         // The blocks around the current line, each with its indentation.
         let mut open: Vec<(isize, usize)> = Vec::new();
         for raw in text.lines() {
-            let (start, line) = (raw.as_ptr().addr() - text.as_ptr().addr(), raw.trim());
+            let (start, line) = (raw.as_ptr().addr() - text.as_ptr().addr(), without_comment(raw.trim()));
             if raw.starts_with("---") {
                 open.clear();
             }
@@ -160,6 +166,7 @@ impl<'t> Outline<'t> {
             outline.open(&mut open, margin, split(line), line, bytes);
         }
         outline.name_documents();
+        outline.name_repeated_blocks();
         outline
     }
 
@@ -200,8 +207,32 @@ impl<'t> Outline<'t> {
             let name = self.name(index).filter(|name| is_key(name) && name.len() <= MAX_KEY_BYTES);
             let prefix = name.map_or_else(|| kind.to_owned(), |name| format!("{kind}/{name}"));
             for line in &mut self.lines[block] {
-                line.path = format!("{prefix}.{}", line.path).trim_end_matches('.').to_owned();
+                line.path =
+                    if line.path.is_empty() { prefix.clone() } else { format!("{prefix}.{}", line.path) };
             }
+        }
+    }
+
+    /// Gives the paths in a block such as `set { name = "a" … }` its name, as those of an item of a list have.
+    fn name_repeated_blocks(&mut self) {
+        for index in 0..self.lines.len() {
+            let Line { key: "name", value: Some(name), parent: Some(parent), .. } = self.lines[index] else {
+                continue;
+            };
+            let Line { key, text, ref path, .. } = self.lines[parent];
+            if !REPEATED_BLOCKS.contains(&key)
+                || !text.ends_with('{')
+                || !is_key(name)
+                || name.len() > MAX_KEY_BYTES
+            {
+                continue;
+            }
+            let (end, block) = (path.len(), self.block(parent));
+            for line in &mut self.lines[block] {
+                line.path.insert_str(end, &format!(".{name}"));
+            }
+            // It may have any number of such lines.
+            self.lines[parent].key = name;
         }
     }
 
@@ -341,8 +372,12 @@ impl<'t> Outline<'t> {
 
     /// The names that a line refers to.
     pub(super) fn references(&self, index: usize) -> impl Iterator<Item = &'t str> {
-        let found = REFERENCE.captures_iter(self.lines[index].text);
-        found.filter_map(|groups| Some(groups.iter().skip(1).flatten().next()?.as_str()))
+        let Line { text, path, .. } = &self.lines[index];
+        let found = REFERENCE.captures_iter(text);
+        let names = found.filter_map(|groups| Some(groups.iter().skip(1).flatten().next()?.as_str()));
+        // In other places, a security group is that of a client.
+        let lists_own_groups = path.ends_with("security_group_ids") || path.starts_with("locals.");
+        names.filter(move |name| lists_own_groups || !name.starts_with(SECURITY_GROUP))
     }
 
     /// The name that others refer to a line by.
@@ -350,6 +385,48 @@ impl<'t> Outline<'t> {
         let path = self.lines[index].path.as_str();
         ["variable.", "locals."].iter().find_map(|prefix| path.strip_prefix(prefix)).unwrap_or(path)
     }
+}
+
+/// The text of a file as its tools read it: they accept UTF-16, and more line breaks than Rust. Otherwise, each byte keeps
+/// its place.
+pub(super) fn decode(bytes: &[u8]) -> String {
+    let from_utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        String::from_utf16_lossy(
+            &rest.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect::<Vec<_>>(),
+        )
+    };
+    let mut text = match bytes {
+        [0xff, 0xfe, rest @ ..] => from_utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => from_utf16(rest, u16::from_be_bytes),
+        _ => String::from_utf8_lossy(bytes).into_owned(),
+    };
+    for line_break in UNICODE_LINE_BREAKS {
+        text = text.replace(line_break, &format!("{:>1$}", '\n', line_break.len_utf8()));
+    }
+    text
+}
+
+/// JSON or YAML with one key on each line, and without escapes. `None` if it is neither.
+pub(super) fn indented(text: &str) -> Option<String> {
+    fn add(out: &mut String, node: &Yaml, margin: usize) {
+        let entries = node.entries().iter().map(|(key, value)| (format!("{}:", key.as_str()), value));
+        for (start, value) in entries.chain(node.items().iter().map(|item| ("- item:".to_owned(), item))) {
+            let scalar = value.as_str().unwrap_or_default().replace('\n', " ");
+            // Writing to a String cannot fail.
+            let _ = writeln!(out, "{:margin$}{start} {scalar}", "");
+            add(out, value, margin + 4);
+        }
+    }
+    let mut out = String::new();
+    for document in Yaml::parse(&MappedText::derived(text, Span::default())).ok()? {
+        out += "---\n";
+        // A resource is recognized by its first line.
+        if !document["kind"].is_null() {
+            out += "apiVersion:\n";
+        }
+        add(&mut out, &document, 0);
+    }
+    Some(out)
 }
 
 fn is_key(text: &str) -> bool {
@@ -373,6 +450,26 @@ fn split(line: &str) -> (&str, Option<&str>) {
             .filter(|(word, _)| is_directive(word) || word.len() == 2 && word.starts_with('-')),
     };
     let Some((key, value)) = pair else { return ("", None) };
-    let value = value.split(" #").next().unwrap_or(value).trim().trim_end_matches(',');
-    (key, Some(value.trim_matches(['"', '\''])))
+    (key, Some(unquoted(value.trim().trim_end_matches(','))))
+}
+
+fn unquoted(value: &str) -> &str {
+    ['"', '\''].iter().find_map(|quote| value.strip_prefix(*quote)?.strip_suffix(*quote)).unwrap_or(value)
+}
+
+/// In an ACL rule, `#` starts the hash of a password.
+fn without_comment(line: &str) -> &str {
+    let mut quote = None;
+    for (index, c) in line.char_indices() {
+        let rest = &line[index..];
+        match quote {
+            Some(open) if c == open => quote = None,
+            None if matches!(c, '"' | '\'') => quote = Some(c),
+            None if rest.starts_with(" // ") || rest.starts_with(" #") && !line.starts_with("user ") => {
+                return line[..index].trim_end();
+            }
+            _ => {}
+        }
+    }
+    line
 }

@@ -138,6 +138,21 @@ impl Environment {
         self.sources().iter().any(|source| path == &source.name)
     }
 
+    /// A copy of the environment that this one adds an override to, under the path of this one.
+    fn base_among<'e>(&self, others: impl Iterator<Item = &'e Environment>) -> Option<Environment> {
+        let is_layered = matches!(self.format, Some(InputFormat::Compose | InputFormat::HelmValues));
+        let mut bases =
+            others.filter(|other| is_layered && other.format == self.format && self.has_file(&other.path));
+        let Content::Files(stack) = &bases.next()?.content else { return None };
+        let content = Content::Files(stack.clone());
+        Some(Environment {
+            path: self.path.clone(),
+            content,
+            format: self.format,
+            variable_files: Vec::new(),
+        })
+    }
+
     /// What stays the same when its file is renamed or moved.
     fn servers(&self) -> Vec<String> {
         match &self.content {
@@ -233,7 +248,26 @@ fn pair(old: Vec<Environment>, new: Vec<Environment>) -> Vec<EnvironmentPair> {
             }
         }
     }
-    pairs.extend(old.into_values().map(EnvironmentPair::Deleted));
-    pairs.extend(new.into_values().map(EnvironmentPair::New));
+    // An override that comes or goes changes the servers of the files below it.
+    let kept = || {
+        pairs.iter().filter_map(|pair| match pair {
+            EnvironmentPair::Kept { old, new } => Some((old, new)),
+            _ => None,
+        })
+    };
+    let mut others = Vec::new();
+    for new in new.into_values() {
+        others.push(match new.base_among(kept().map(|(old, _)| old)) {
+            Some(old) => EnvironmentPair::Kept { old, new },
+            None => EnvironmentPair::New(new),
+        });
+    }
+    for old in old.into_values() {
+        others.push(match old.base_among(kept().map(|(_, new)| new)) {
+            Some(new) => EnvironmentPair::Kept { old, new },
+            None => EnvironmentPair::Deleted(old),
+        });
+    }
+    pairs.extend(others);
     pairs
 }

@@ -11,12 +11,14 @@ use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Sources, Span};
 use cachewright_files::ConfinedReader;
+use cachewright_model::runtime::Runtime;
 use cachewright_model::{Fingerprints, KeyEdit};
 use cachewright_servers::names::{ACLFILE, INCLUDE, LOADMODULE, TLS_CA_CERT_FILE};
 
 use super::attachments::Names;
-use super::outline::{Line, Outline};
+use super::outline::{self, Line, Outline, SECURITY_GROUP};
 use super::revisions::{Content, Environment};
+use crate::conceal::shown_value;
 use crate::discover::UnreadFile;
 use crate::format::{extension, file_name};
 use crate::unsupported::names_server;
@@ -57,10 +59,16 @@ const IGNORED_DIRS: [&str; 7] =
 /// The directories of an Ansible role.
 const ROLE_DIRS: [&str; 6] = ["defaults", "files", "handlers", "tasks", "templates", "vars"];
 const COMPOSE_VARIABLES: &str = ".env";
+const HELM_IGNORE: &str = ".helmignore";
 /// The settings that name a file which decides what a server runs, or who gets in.
 const FILE_SETTINGS: [&str; 4] = [ACLFILE, INCLUDE, LOADMODULE, TLS_CA_CERT_FILE];
 const UNIT_HELPERS: [&str; 5] =
     ["EnvironmentFile", "ExecStartPost", "ExecStartPre", "ExecStop", "ExecStopPost"];
+/// The starts of the keys that keep a unit from starting, or run other units with it.
+const UNIT_DEPENDENCIES: [&str; 8] =
+    ["Assert", "BindsTo", "Condition", "Conflicts", "OnFailure", "PartOf", "Requires", "Wants"];
+/// With these, Argo CD, Flux, Kustomize or an operator deletes a resource, or leaves it out.
+const LIFECYCLE_ANNOTATIONS: [&str; 6] = ["force", "hook", "local-config", "prune", "recreate", "replace"];
 
 /// What the readers have made of the files of one revision.
 pub(super) struct Coverage<'r> {
@@ -167,20 +175,30 @@ impl<'r> Coverage<'r> {
             EXTENSIONS.contains(&extension(file)) || extension(file) == "rb" && has_dir(&CHEF_DIRS);
         let name = file_name(file);
         let is_bystander = has_dir(&IGNORED_DIRS) || name.starts_with('.') || name.contains("lock");
-        let is_named =
-            self.unread.contains(file) || self.read.contains_key(file) || name == COMPOSE_VARIABLES;
+        let is_beside_server = self.has_environment_in(file.parent().unwrap_or(file));
+        let is_named = self.unread.contains(file)
+            || self.read.contains_key(file)
+            || is_beside_server && (is_env_file(file) || extension(file) == "json" || name == HELM_IGNORE);
         is_named || (is_infrastructure || is_inventory(file)) && !is_bystander
     }
 
+    fn has_environment_in(&self, dir: &Path) -> bool {
+        self.read.keys().any(|path| path.parent() == Some(dir))
+    }
+
     fn text(&self, file: &Path) -> Option<String> {
-        Some(String::from_utf8_lossy(&self.reader.read_bytes(file).ok()?).into_owned())
+        let text = outline::decode(&self.reader.read_bytes(file).ok()?);
+        let has_places = self.read.get(file).is_some_and(|places| !places.offsets.is_empty());
+        let has_escapes =
+            matches!(extension(file), "yaml" | "yml") && (text.contains("\\x") || text.contains("\\u"));
+        let is_flow = extension(file) == "json" || has_escapes || text.starts_with('{');
+        Some(if is_flow && !has_places { outline::indented(&text).unwrap_or(text) } else { text })
     }
 
     /// The files that can refer to each other: those of a chart, a module or a role.
     fn unit(&self, file: &Path) -> Vec<PathBuf> {
         let (listing, dir) =
             (self.reader.listing.as_deref().unwrap_or_default(), file.parent().unwrap_or(file));
-        let is_terraform = |path: &Path| matches!(extension(path), "tf" | "tfvars" | "tofu");
         let is_sibling = |path: &Path| path.parent() == Some(dir);
         let is_chart = |dir: &&Path| listing.binary_search(&dir.join("Chart.yaml")).is_ok();
         let is_role_dir = |dir: &&Path| ROLE_DIRS.iter().any(|name| dir.ends_with(name));
@@ -215,7 +233,9 @@ impl<'r> Coverage<'r> {
             "tpl" if self.names.iter().any(|names| names.has_chart_around(file)) => {
                 lines.filter(|line| outline.lines[*line].key.starts_with("common.")).collect()
             }
-            "yaml" | "yml" => {
+            // The reader of a module does not merge it.
+            "json" if file_name(file).ends_with("override.tf.json") => lines.collect(),
+            "json" | "yaml" | "yml" => {
                 self.names.iter().flat_map(|names| names.blocks(file, outline, self.reader)).collect()
             }
             "tf" => {
@@ -223,21 +243,29 @@ impl<'r> Coverage<'r> {
                 let of_root = |root| {
                     if Names::opens_port(outline, root) {
                         vec![root]
+                    } else if outline.lines[root].path.starts_with("provider.")
+                        && self.has_environment_in(dir)
+                    {
+                        outline.block(root).filter(|line| outline.lines[*line].key == "region").collect()
                     } else {
                         self.module_arguments(dir, outline, root)
                     }
                 };
                 roots.flat_map(of_root).collect()
             }
-            // These choose the files and the volumes of a project.
-            _ if file_name(file) == COMPOSE_VARIABLES
-                && self.read.keys().any(|path| path.parent() == Some(dir)) =>
-            {
-                lines
-                    .filter(|line| {
-                        ["COMPOSE_FILE", "COMPOSE_PROJECT_NAME"].contains(&outline.lines[*line].key)
-                    })
-                    .collect()
+            _ if file.ends_with(HELM_IGNORE) => {
+                lines.filter(|line| outline.lines[*line].text.contains("values")).collect()
+            }
+            _ if is_env_file(file) && self.has_environment_in(dir) => {
+                let counts = |key: &str| {
+                    if file.ends_with(COMPOSE_VARIABLES) {
+                        // A reader takes the others. These choose the files and the volumes of a project.
+                        ["COMPOSE_FILE", "COMPOSE_PROJECT_NAME"].contains(&key)
+                    } else {
+                        self.names.iter().any(|names| names.uses_variable(dir, key))
+                    }
+                };
+                lines.filter(|line| counts(outline.lines[*line].key)).collect()
             }
             _ => Vec::new(),
         }
@@ -283,18 +311,31 @@ impl<'r> Coverage<'r> {
             let (places, is_used) = (self.read.get(*path), self.is_used(path));
             let is_taken =
                 places.is_some_and(|places| !places.offsets.is_empty()) && !has_blocks(path) && !is_used;
+            let overlooked_in = |lines: Range<usize>| {
+                lines.filter(|line| is_overlooked(&outline.lines[*line])).map(move |line| (file, line))
+            };
             // A fragment may look like a whole configuration.
             let is_fragment = self.installed.contains(&file_name(path));
             if self.complete.contains(*path) && !is_fragment || is_taken {
+                unread.extend(overlooked_in(0..outline.lines.len()));
                 continue;
             }
             // A manifest says itself which of its parts are servers.
             let is_manifest = places.is_some() && matches!(extension(path), "yaml" | "yml");
-            let mut blocks = match &*file_name(path) {
-                COMPOSE_VARIABLES if !is_used => BTreeSet::new(),
-                _ => outline.server_blocks(is_used || !is_manifest && is_named_after_server(path)),
+            // These are mostly for an application, whose settings name its cache.
+            let mut blocks = if !is_used && (is_env_file(path) || extension(path) == "json") {
+                BTreeSet::new()
+            } else {
+                outline.server_blocks(is_used || !is_manifest && is_named_after_server(path))
             };
             blocks.extend(self.attached_blocks(path, outline));
+            let resources = (0..outline.lines.len())
+                .filter(|line| outline.root(*line) == *line && outline.kind_of(*line).is_some());
+            for root in
+                resources.filter(|root| places.is_some_and(|places| places.has_one_in(outline.bytes(*root))))
+            {
+                unread.extend(overlooked_in(outline.block(root)));
+            }
             for block in blocks {
                 let lines = outline.block(block).map(|line| (file, line));
                 match places.filter(|places| !is_used && places.has_one_in(outline.bytes(block))) {
@@ -304,18 +345,17 @@ impl<'r> Coverage<'r> {
                 }
             }
         }
-        // A reader resolves the variables of its server, but does not look into its security groups.
-        let is_group = |(file, line): &(usize, usize)| {
-            outlines[*file].lines[*line].path.starts_with("aws_security_group.")
-        };
-        let (groups, read): (BTreeSet<_>, BTreeSet<_>) =
-            with_references(&outlines, read).into_iter().partition(is_group);
-        let read = &read - &with_references(&outlines, groups.iter().copied().collect());
+        let (overlooked, read): (BTreeSet<_>, BTreeSet<_>) = with_references(&outlines, read)
+            .into_iter()
+            .partition(|(file, line)| is_overlooked(&outlines[*file].lines[*line]));
+        let read = &read - &with_references(&outlines, overlooked.iter().copied().collect());
         let partly_read = BTreeSet::from_iter(partly_read);
-        unread.extend(groups);
+        unread.extend(overlooked);
         unread.retain(|line| !read.contains(line));
         unread.extend(&partly_read);
-        let unread = &with_references(&outlines, unread) - &read;
+        let unread = with_references(&outlines, unread);
+        let rules = group_rules(&outlines, &unread);
+        let unread = &(&unread | &with_references(&outlines, rules)) - &read;
 
         let mut all = BTreeMap::new();
         for (file, ((path, _), outline)) in texts.iter().zip(&outlines).enumerate() {
@@ -366,15 +406,22 @@ enum State {
 /// Each file with such edits, and the keys that differ. A key without a path stands for lines that have no key. `changed` must
 /// be sorted.
 pub(super) fn find(changed: &[PathBuf], [old, new]: &[Coverage<'_>; 2]) -> BTreeMap<PathBuf, Vec<KeyEdit>> {
-    let (mut all, mut seen) = (BTreeMap::new(), BTreeSet::new());
-    for file in changed {
+    let renamed = renamed_files(changed, [old, new]);
+    let changed: Vec<PathBuf> = changed.iter().filter(|file| !renamed.contains(file)).cloned().collect();
+    let mut all = BTreeMap::new();
+    let mut seen = BTreeSet::new();
+    for file in &changed {
         let counts = |side: &Coverage<'_>| side.may_define_server(file) || side.is_used(file);
         if !(counts(old) || counts(new)) {
             continue;
         }
         // What is too large to read may be anything.
         let is_unreadable = new.reader.read_bytes(file).is_err_and(|error| !error.is_not_found());
-        if is_unreadable && (new.is_used(file) || new.unread.contains(file)) {
+        let matters = new.is_used(file) || new.unread.contains(file) || old.read.contains_key(file);
+        // Git has found a difference, so it is in the permissions.
+        let has_other_mode =
+            new.is_used(file) && old.reader.read_bytes(file).ok() == new.reader.read_bytes(file).ok();
+        if is_unreadable && matters || has_other_mode {
             all.insert(file.clone(), Vec::new());
         }
         if seen.contains(file) {
@@ -385,7 +432,7 @@ pub(super) fn find(changed: &[PathBuf], [old, new]: &[Coverage<'_>; 2]) -> BTree
         ));
         let [before, after] = [old, new].map(|side| side.entries(&unit));
         for path in unit.iter().filter(|path| changed.binary_search(path).is_ok()) {
-            let edits = edits([only_in(path, &before, &after), only_in(path, &after, &before)]);
+            let edits = edits(&[only_in(path, &before, &after), only_in(path, &after, &before)]);
             if !edits.is_empty() {
                 all.insert(path.clone(), edits);
             }
@@ -395,14 +442,28 @@ pub(super) fn find(changed: &[PathBuf], [old, new]: &[Coverage<'_>; 2]) -> BTree
     all
 }
 
+/// Both names of each file that has only moved, if a reader follows it in both places. It then says what the move does.
+fn renamed_files<'c>(changed: &'c [PathBuf], [old, new]: [&Coverage<'_>; 2]) -> BTreeSet<&'c PathBuf> {
+    let only_read_by = |own: &Coverage<'_>, other: &Coverage<'_>| -> BTreeMap<Vec<u8>, &PathBuf> {
+        let files = changed
+            .iter()
+            .filter(|file| own.read.contains_key(*file) && other.reader.read_bytes(file).is_err());
+        files.filter_map(|file| Some((own.reader.read_bytes(file).ok()?, file))).collect()
+    };
+    let added = only_read_by(new, old);
+    let pairs =
+        only_read_by(old, new).into_iter().filter_map(|(bytes, file)| Some([file, *added.get(&bytes)?]));
+    pairs.flatten().collect()
+}
+
 /// The keys that are unread in either revision. One may only have started to count, and still had a value before.
-fn edits(differing: [Vec<&Entry>; 2]) -> Vec<KeyEdit> {
+fn edits(differing: &[Vec<&Entry>; 2]) -> Vec<KeyEdit> {
     let unread = differing.iter().flatten().filter(|entry| entry.is_unread());
     let unread_keys: BTreeSet<&str> = unread.map(|entry| &*entry.key).filter(|key| !key.is_empty()).collect();
     let [old, new] = differing.each_ref().map(|entries| {
         let mut keys = Fingerprints::default();
         for entry in entries.iter().filter(|entry| entry.is_unread() || unread_keys.contains(&*entry.key)) {
-            keys.add(&entry.key, &entry.text, Span::default());
+            keys.add(&entry.key, &entry.text, shown_value(&entry.key, &entry.text), Span::default());
         }
         keys
     });
@@ -441,6 +502,46 @@ fn only_in<'e>(
     differing
 }
 
+/// Whether a line can harm a server although its reader, which follows the lines around it, skips it.
+fn is_overlooked(line: &Line<'_>) -> bool {
+    let path = line.path.to_ascii_lowercase();
+    let is_own_annotation = path.contains(".metadata.annotations") && !path.contains(".spec.");
+    let is_sentinel_state = line.text.starts_with("sentinel known-")
+        || line.text.starts_with("sentinel ") && line.text.contains("-epoch ");
+    [SECURITY_GROUP, "random_"].iter().any(|start| path.starts_with(start))
+        || UNIT_DEPENDENCIES.iter().any(|start| line.key.starts_with(start) && line.text.contains('='))
+        || is_own_annotation
+            && LIFECYCLE_ANNOTATIONS.iter().any(|word| line.text.to_ascii_lowercase().contains(word))
+        || is_sentinel_state
+        || path.contains(".spec.kubeconfig")
+}
+
+/// The lines of the resources that add a rule to one of the security groups among `known`.
+fn group_rules(outlines: &[Outline<'_>], known: &BTreeSet<(usize, usize)>) -> Vec<(usize, usize)> {
+    let paths = known.iter().map(|(file, line)| &*outlines[*file].lines[*line].path);
+    let groups: BTreeSet<&str> = paths.filter(|path| path.starts_with(SECURITY_GROUP)).collect();
+    let mut rules = Vec::new();
+    for (file, outline) in outlines.iter().enumerate() {
+        for (index, line) in outline.lines.iter().enumerate() {
+            let is_rule = line.path.contains("_rule.") && line.key == "security_group_id";
+            if is_rule && line.value.is_some_and(|id| groups.contains(id.trim_end_matches(".id"))) {
+                rules.extend(outline.block(outline.root(index)).map(|line| (file, line)));
+            }
+        }
+    }
+    rules
+}
+
+fn is_terraform(file: &Path) -> bool {
+    let name = file_name(file);
+    matches!(extension(name.trim_end_matches(".json").as_ref()), "tf" | "tfvars" | "tofu")
+}
+
+/// As in `.env.production` and `example.env`.
+fn is_env_file(file: &Path) -> bool {
+    file_name(file).split(['.', '-']).any(|word| word == "env") && !EXTENSIONS.contains(&extension(file))
+}
+
 /// Whether it does not matter which file of its directory has a line, as in a Terraform module or a cookbook's attributes.
 fn is_merged(file: &Path) -> bool {
     extension(file) == "tf"
@@ -458,7 +559,10 @@ fn is_inventory(file: &Path) -> bool {
 /// The names of the files that the servers of a stack use on their host, and that were not found.
 fn installed_files(stack: &Stack, format: Option<InputFormat>) -> BTreeSet<String> {
     let mut paths: Vec<String> = Vec::new();
-    for (_, line) in stack.servers.iter().flat_map(ExistingServer::lines) {
+    // A container only has the files that are mounted.
+    let on_hosts =
+        stack.servers.iter().filter(|server| !server.runtime.as_ref().is_some_and(Runtime::is_container));
+    for (_, line) in on_hosts.flat_map(ExistingServer::lines) {
         let has_file =
             FILE_SETTINGS.iter().any(|name| line.has_name(name)) || line.setting_name().ends_with("-script");
         paths.extend(

@@ -151,3 +151,8 @@ pub(super) fn evicts_same_keys(old: &ConfigValue, new: &ConfigValue) -> bool {
 pub(super) fn keeps_all_events(old: &ConfigValue, new: &ConfigValue) -> bool {
     matches!((old.known(), new.known()), (Some(Value::Events(old)), Some(Value::Events(new))) if new.has(*old))
 }
+
+pub(super) fn names_no_server_file(_: &ConfigValue, new: &ConfigValue) -> bool {
+    let endings: [&[u8]; 5] = [b".acl", b".aof", b".conf", b".manifest", b".rdb"];
+    !matches!(new.known(), Some(Value::Text(path)) if endings.iter().any(|ending| path.ends_with(ending)))
+}

@@ -13,10 +13,10 @@ use cachewright_servers::names::{
     CLUSTER_REQUIRE_FULL_COVERAGE, DATABASES, DBFILENAME, DIR, ENABLE_DEBUG_ASSERT, ENABLE_DEBUG_COMMAND,
     ENABLE_MODULE_COMMAND, ENABLE_PROTECTED_CONFIGS, EXTENDED_REDIS_COMPATIBILITY, GOPHER_ENABLED,
     HIDE_USER_DATA_FROM_LOG, IMPORT_MODE, INCLUDE, JSON_AUTO_CREATE_DEEP_PATHS, JSON_MAX_DOCUMENT_SIZE,
-    JSON_MAX_PATH_LIMIT, KEY_LOAD_DELAY, LUA_ENABLE_DEPRECATED_API, LUA_ENABLE_INSECURE_API,
+    JSON_MAX_PATH_LIMIT, KEY_LOAD_DELAY, LOGFILE, LUA_ENABLE_DEPRECATED_API, LUA_ENABLE_INSECURE_API,
     LUA_REPLICATE_COMMANDS, MAXCLIENTS, MAXCLIENTS_RESERVED, MAXMEMORY, MAXMEMORY_CLIENTS, MAXMEMORY_POLICY,
-    MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE, NO_APPENDFSYNC_ON_REWRITE, NOTIFY_KEYSPACE_EVENTS, PORT,
-    PRELOAD_FILE, PRIORITY_SUBNETS, PROPAGATION_ERROR_BEHAVIOR, PROTECTED_MODE, PROTO_MAX_BULK_LEN,
+    MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE, NO_APPENDFSYNC_ON_REWRITE, NOTIFY_KEYSPACE_EVENTS, PIDFILE,
+    PORT, PRELOAD_FILE, PRIORITY_SUBNETS, PROPAGATION_ERROR_BEHAVIOR, PROTECTED_MODE, PROTO_MAX_BULK_LEN,
     RDB_DEL_SYNC_FILES, RDB_KEY_SAVE_DELAY, RDB_VERSION_CHECK, RDBCHECKSUM, RDMA_BIND, RDMA_PORT,
     RENAME_COMMAND, REPL_DISKLESS_LOAD, REPL_TIMEOUT, REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT,
     REPLICA_ANNOUNCED, REPLICA_FULL_SYNC_BUFFER_LIMIT, REPLICA_IGNORE_DISK_WRITE_ERRORS,
@@ -37,8 +37,8 @@ use cachewright_servers::value::Value;
 use super::conditions::{
     changes_to_empty, changes_to_no, changes_to_non_empty, changes_to_yes, evicts_same_keys,
     fits_min_file_limit, gains_no_bits, keeps_addresses, keeps_all_events, keyword, limit_not_lowered,
-    moves_up, never_safe, not_raised, number, reaches_no_further, saves_as_often, stays_open, was_closed,
-    was_empty,
+    moves_up, names_no_server_file, never_safe, not_raised, number, reaches_no_further, saves_as_often,
+    stays_open, was_closed, was_empty,
 };
 use super::{
     FEWER_LOCAL_USERS, MORE_ADDRESSES, MORE_LOCAL_USERS, NO_CERTIFICATE, OTHER_AUTHORITY, OTHER_CERTIFICATE,
@@ -374,8 +374,14 @@ pub(super) const RISKY: &[RiskyChange] = &[
         is_safe: never_safe,
         risks: &[],
         // The AOF contains commands under their old names (`loadSingleAppendOnlyFile`, aof.c).
-        warning: "a server does not start if its append-only file has a command that it no longer knows; with \
-                  `appendonly yes`, run BGREWRITEAOF right before the restart",
+        warning: "clients gain or lose the renamed commands. A server does not start if its append-only file has one \
+                  that it no longer knows; with `appendonly yes`, run BGREWRITEAOF right before the restart",
+    },
+    RiskyChange {
+        settings: &[LOGFILE, PIDFILE],
+        is_safe: names_no_server_file,
+        risks: &[Risk::DataLoss],
+        warning: "the server then writes into a file that is named like its data or its configuration; check the path",
     },
     RiskyChange {
         settings: &[NOTIFY_KEYSPACE_EVENTS],
@@ -615,7 +621,7 @@ pub(super) const HARMLESS: &[&str] = &[
      commandlog-large-reply-max-len commandlog-large-request-max-len commandlog-reply-larger-than \
      commandlog-request-larger-than crash-log-enabled crash-memcheck-enabled daemonize debug-context \
      ignore-warnings latency-monitor-threshold latency-tracking latency-tracking-info-percentiles \
-     locale-collate log-format log-timestamp-format logfile loglevel off-cpu-tracking pidfile \
+     locale-collate log-format log-timestamp-format loglevel off-cpu-tracking \
      proc-title-template set-proc-title slowlog-entry-max-argc slowlog-entry-max-string-len \
      slowlog-log-slower-than slowlog-max-len supervised syslog-enabled syslog-facility syslog-ident \
      use-exit-on-panic",

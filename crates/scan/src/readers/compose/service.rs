@@ -18,14 +18,13 @@ use crate::yaml::Yaml;
 use crate::{FileKind, Loader, ReadError};
 
 /// The keys of a service that become a part of its server or its runtime, or that do not change its container.
-const INTERPRETED: [&str; 22] = [
+const INTERPRETED: [&str; 21] = [
     "command",
     "configs",
     "depends_on",
     "deploy.replicas",
     "deploy.resources.limits.memory",
     "entrypoint",
-    "env_file",
     "environment",
     "extends",
     "image",

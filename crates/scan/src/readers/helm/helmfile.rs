@@ -47,7 +47,7 @@ fn add_values(release: &mut Release, entry: &Yaml, input: &InputFile, loader: &m
     for item in entry["values"].items() {
         match item.text() {
             Some(path) => {
-                release.add_file(&input.dir().join(with_name(path, release, loader)), item.span, loader)
+                release.add_file(&input.dir().join(with_name(path, release, loader)), item.span, loader);
             }
             None => release.add_values(item),
         }
