@@ -13,12 +13,14 @@ use cachewright_model::{
 };
 use cachewright_scan::Stack;
 
+use super::new_servers::{NewServers, RequiredLogin};
 use super::nodes;
 
 const NOT_READ: &str = "it may change, but it is not a valid literal in both files";
 
-/// Each change with the name of its cache. The spans point into the files of `new`.
-pub(super) fn changes(old: &Stack, new: &Stack) -> Vec<(String, Change)> {
+/// Each change with the name of its cache. The spans point into the files of `new`. New caches are also added to
+/// `new_servers`.
+pub(super) fn changes(old: &Stack, new: &Stack, new_servers: &mut Vec<NewServers>) -> Vec<(String, Change)> {
     let (mut removed, mut all) = (deployments(old), Vec::new());
     for (cache, deployment) in deployments(new) {
         let is_same = |(other, _): &(&ExistingCache, Deployment)| {
@@ -47,7 +49,20 @@ pub(super) fn changes(old: &Stack, new: &Stack) -> Vec<(String, Change)> {
                 }
                 with_unknowns(changes, (old_cache, &old.sources), (cache, &new.sources))
             }
-            None if cache.is_server => of_each_node(&deployment, |node| nodes::added(node).changes),
+            None if cache.is_server => {
+                let login = match deployment.nodes.first() {
+                    Some(node) if cache.unknowns.is_empty() => {
+                        RequiredLogin::of(&AnyNode::new(&deployment, node))
+                    }
+                    _ => RequiredLogin::Unknown,
+                };
+                new_servers.push(NewServers {
+                    deployment: cache.name.value.clone(),
+                    addresses: Vec::new(),
+                    login,
+                });
+                of_each_node(&deployment, |node| nodes::added(node).changes)
+            }
             // A user that belongs to no known cache.
             None => Vec::new(),
         };

@@ -75,7 +75,7 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
         }
     }
     diff.deployments.extend(of_deployments.into_iter().map(|((name, _), change)| (name, change)));
-    diff.deployments.extend(super::caches::changes(&old.stack, &new.stack));
+    diff.deployments.extend(super::caches::changes(&old.stack, &new.stack, &mut diff.new_servers));
     diff.deployments.sort_by(|a, b| a.0.cmp(&b.0));
     diff
 }
@@ -187,6 +187,14 @@ fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Opti
     if old.copies != new.copies && old.copies.max(new.copies) > Fleet::MAX_COPIES {
         let [before, after] = [old, new].map(|side| ComparedValue::Text(side.copies.to_string()));
         changes.push(Change::new(Subject::Runtime("replicas"), ChangeClass::Changed, after, before));
+    }
+    // The new container gets all changes at once.
+    if new.server.runtime.as_ref().is_some_and(Runtime::is_container)
+        && changes.iter().any(Change::needs_restart)
+    {
+        for change in changes.iter_mut().filter(|change| matches!(change.action, Some(Action::Commands(_)))) {
+            change.action = Some(Action::Restart);
+        }
     }
     servers.sort(&mut changes);
     let is_emptied = old.has_no_volume() && new.is_alone() && changes.iter().any(Change::needs_restart);
@@ -308,7 +316,9 @@ fn adapt(change: &mut Change, old: &Side<'_>, new: &Side<'_>) {
     // A new command line means a new container or process. The commands would also show hidden rules.
     // The charts that we know put a checksum of the configuration into their pods, so that an edit replaces them.
     let is_chart = new.container().is_some_and(|runtime| runtime.values.is_some() && !runtime.is_managed);
-    let needs_restart = is_hidden || is_chart || old.is_flag(&change.subject) || new.is_flag(&change.subject);
+    let is_in_image = new.runtime().is_some_and(|(runtime, _)| runtime.is_image_only);
+    let needs_restart =
+        is_hidden || is_chart || is_in_image || old.is_flag(&change.subject) || new.is_flag(&change.subject);
     if needs_restart && matches!(change.action, Some(Action::Commands(_))) {
         change.action = Some(Action::Restart);
     }

@@ -81,7 +81,7 @@ use cachewright_model::{
 use cachewright_plan::ChangesByNode;
 use cachewright_render::Artifact;
 use cachewright_servers::catalog::Target;
-use cachewright_servers::names::{DIR, MONITOR};
+use cachewright_servers::names::{BIND, DIR, MONITOR};
 
 pub(crate) use self::existing::diff_existing;
 pub use self::findings::{FindingState, Findings};
@@ -270,6 +270,9 @@ impl<'a, 'm> ServerPair<'a, 'm> {
         let mut changes = config::changes(old, new);
         // Only files can have parts that were not read, and the findings about them name those.
         changes.retain(|change| change.class.is_compared());
+        // Every version listens on all addresses by default. 7.0 only spells that differently, and takes the old spelling
+        // for no address at all.
+        changes.retain(|change| !matches!(&change.subject, Subject::Default(name) if name == BIND));
         let migrates = old.target.engine != new.target.engine && versions::can_migrate(self.nodes[1]);
         for change in &mut changes {
             change.class = ChangeClass::Changed;

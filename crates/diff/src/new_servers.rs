@@ -27,6 +27,7 @@ impl RequiredLogin {
     pub(super) fn of(node: &AnyNode<'_>) -> Self {
         let is_open = |user| cachewright_model::access::is_passwordless(node.deployment, user);
         match authentication(node.deployment, node.node) {
+            _ if node.platform().capabilities().always_has_password => RequiredLogin::Password,
             Authentication::Unknown => RequiredLogin::Unknown,
             Authentication::Required(_) if !node.deployment.users.iter().any(is_open) => {
                 RequiredLogin::Password
@@ -43,8 +44,7 @@ pub(super) fn of_spec(model: &Model, nodes: &[NodeDiff<'_>]) -> Vec<NewServers> 
             vec![format!("{} port {}", model.host(node.host()).address.value, node.node.port)];
         addresses
             .extend(node.deployment.published_port().map(|port| format!("port {} of its host", port.value)));
-        let is_generated = node.platform().capabilities().always_has_password;
-        (addresses, if is_generated { RequiredLogin::Password } else { RequiredLogin::of(node) })
+        (addresses, RequiredLogin::of(node))
     })
 }
 

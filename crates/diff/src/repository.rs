@@ -83,7 +83,14 @@ pub fn compare(revisions: Revisions, release: Option<Release>, today: Date) -> V
                 .map(|obstacle| not_compared(output.dir, obstacle, Vec::new())),
         );
     }
-    all.extend(environments.into_iter().map(|pair| compare_pair(pair, release, today)));
+    for pair in environments {
+        let is_overlay = matches!(&pair, EnvironmentPair::Kept { new, .. } if new.is_overlay());
+        let compared = compare_pair(pair, release, today);
+        // "No server changes" would be a claim about its base too.
+        if !is_overlay || compared.report().needs_review() {
+            all.push(compared);
+        }
+    }
     let broken: BTreeSet<PathBuf> =
         all.iter().filter(|one| one.sides.is_err()).map(|one| one.path.clone()).collect();
     for (path, edits) in unread.into_iter().filter(|(path, _)| !broken.contains(path)) {
@@ -119,15 +126,15 @@ fn output_obstacle(output: &EditedOutput, environments: &[EnvironmentPair]) -> O
 fn compare_pair(pair: EnvironmentPair, release: Option<Release>, today: Date) -> EnvironmentDiff {
     let has_same_files = matches!(&pair, EnvironmentPair::Kept { old, new } if old.has_same_files(new));
     let (path, status, old, new) = match pair {
-        EnvironmentPair::New(new) => (new.path, Status::New, None, Some(new.content)),
-        EnvironmentPair::Deleted(old) => (old.path, Status::Deleted, Some(old.content), None),
+        EnvironmentPair::New(new) => (new.name(), Status::New, None, Some(new.content)),
+        EnvironmentPair::Deleted(old) => (old.name(), Status::Deleted, Some(old.content), None),
         EnvironmentPair::Kept { old, new } => {
             let status = if old.path == new.path || new.has_file(&old.path) || old.has_file(&new.path) {
                 Status::Kept
             } else {
                 Status::Moved(old.path)
             };
-            (new.path, status, Some(old.content), Some(new.content))
+            (new.name(), status, Some(old.content), Some(new.content))
         }
     };
     let empty = |stack: &Stack| Stack { sources: stack.sources.clone(), ..Stack::default() };

@@ -28,6 +28,8 @@ pub(super) enum RuntimePart {
     Volumes,
     #[strum(serialize = "other mounts")]
     OtherMounts,
+    #[strum(serialize = "emptyDir volumes")]
+    EmptyDirs,
     Tmpfs,
     #[strum(serialize = "read-only root")]
     ReadOnlyRoot,
@@ -76,13 +78,14 @@ impl<'a> Entry<'a> {
 }
 
 impl RuntimePart {
-    pub(super) const ALL: [Self; 9] = [
+    pub(super) const ALL: [Self; 10] = [
         Self::MemoryLimit,
         Self::OpenFilesLimit,
         Self::Ports,
         Self::Network,
         Self::Volumes,
         Self::OtherMounts,
+        Self::EmptyDirs,
         Self::Tmpfs,
         Self::ReadOnlyRoot,
         Self::Secrets,
@@ -144,7 +147,7 @@ impl RuntimePart {
                 &[(Harm::OtherMount, true)]
             }
             Self::Volumes => &[(Harm::OtherVolume, true)],
-            Self::OtherMounts | Self::Tmpfs => &[(Harm::OtherMount, true)],
+            Self::OtherMounts | Self::EmptyDirs | Self::Tmpfs => &[(Harm::OtherMount, true)],
             Self::ReadOnlyRoot => &[(Harm::WritableRoot, new.read_only_root.is_none())],
             Self::Secrets => &[(Harm::OtherSecret, true)],
         };
@@ -179,6 +182,9 @@ impl RuntimePart {
             Self::OtherMounts => {
                 mounts(Storage::Persistent).filter(|mount| !is_for_data(mount)).map(Entry::mount).collect()
             }
+            // In Compose, these come with the image. A chart has its own, which change with its version.
+            Self::EmptyDirs if !runtime.platform.has_pods() || runtime.values.is_some() => Vec::new(),
+            Self::EmptyDirs => mounts(Storage::Ephemeral).map(Entry::mount).collect(),
             Self::Tmpfs => mounts(Storage::Memory).map(Entry::mount).collect(),
             Self::ReadOnlyRoot => {
                 runtime.read_only_root.iter().map(|span| Entry::new(Enabled, *span)).collect()
@@ -221,6 +227,7 @@ impl RuntimeValue<'_> {
             RuntimeValue::Port { scope, published, target, .. } => port_text(*scope, *published, *target),
             RuntimeValue::Network(NetworkMode::Host) => "host".to_owned(),
             RuntimeValue::Network(_) | RuntimeValue::Enabled => "set".to_owned(),
+            RuntimeValue::Mount { source, path } if source.is_empty() => path.display().to_string(),
             RuntimeValue::Mount { source, path } => {
                 let source: PathBuf = source.iter().collect();
                 format!("{} at {}", source.display(), path.display())

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_change::{Change, ComparedValue, Risk, Subject};
+use cachewright_change::{Action, Change, ComparedValue, Risk, Subject};
 use cachewright_diagnostic::Level;
 use cachewright_model::Model;
 use cachewright_plan::{Group, Operation, Step};
@@ -19,12 +19,16 @@ pub(super) struct DiffSummary {
     pub partly_compared: usize,
     /// Nodes that only need commands.
     pub changed_at_runtime: usize,
+    /// Nodes whose changes are neither commands nor a restart, such as a new Service or workload.
+    pub changed_otherwise: usize,
     /// Nodes that only get new files, and keep running as they are.
     pub files_only: usize,
     /// Nodes that need a restart.
     pub restarted: usize,
     /// Nodes whose new version cannot load their data.
     pub needs_migration: usize,
+    /// Whether a server restarts that no other stands in for.
+    pub has_downtime: bool,
     pub added: usize,
     pub removed: usize,
     /// Deployments that start anew, without their data.
@@ -48,6 +52,7 @@ pub(super) struct DiffSummary {
 enum Effect {
     Files,
     Commands,
+    Other,
     Restart,
     Migration,
     Added,
@@ -64,6 +69,7 @@ impl DiffSummary {
             let count = match effect {
                 Effect::Files => &mut summary.files_only,
                 Effect::Commands => &mut summary.changed_at_runtime,
+                Effect::Other => &mut summary.changed_otherwise,
                 Effect::Restart => &mut summary.restarted,
                 Effect::Migration => &mut summary.needs_migration,
                 Effect::Added => &mut summary.added,
@@ -104,7 +110,8 @@ impl DiffSummary {
         let of_nodes = diff.nodes.iter().flat_map(|node| &node.changes);
         let changes = of_nodes.chain(diff.deployments.iter().map(|(_, change)| change));
         let of_steps = steps.iter().flat_map(|step| &step.risks).map(|warning| warning.risk);
-        let downtime = diff.nodes.iter().any(NodeDiff::has_downtime).then_some(Risk::Downtime);
+        summary.has_downtime = diff.nodes.iter().any(NodeDiff::has_downtime);
+        let downtime = summary.has_downtime.then_some(Risk::Downtime);
         summary.worst_risk = Risk::worst(changes.filter_map(Change::risk).chain(of_steps).chain(downtime));
         summary
     }
@@ -158,6 +165,7 @@ fn effect_of_changes(changes: &[Change]) -> Effect {
         [Change { subject: Subject::Server, wanted: ComparedValue::Absent, .. }] => Effect::Removed,
         _ if changes.iter().any(cannot_load) => Effect::Migration,
         _ if changes.iter().any(Change::needs_restart) => Effect::Restart,
+        _ if changes.iter().any(|change| matches!(change.action, Some(Action::Manual(_)))) => Effect::Other,
         _ if changes.iter().any(|change| change.action.is_some()) => Effect::Commands,
         _ => Effect::Files,
     }

@@ -267,7 +267,9 @@ fn summary(summary: DiffSummary) -> String {
         manual_steps,
         partly_compared,
         changed_at_runtime: live,
+        changed_otherwise,
         files_only: files,
+        has_downtime,
         restarted,
         needs_migration: migrated,
         added,
@@ -280,6 +282,7 @@ fn summary(summary: DiffSummary) -> String {
         queues_to_drain,
         worst_risk,
     } = summary;
+    let restart = if restarted > 1 && !has_downtime { "rolling restart" } else { "restart" };
     let parts = [
         (errors, format!("{} to fix first", pluralize(errors, "error"))),
         (manual_steps, format!("{} first", pluralize(manual_steps, "manual step"))),
@@ -287,14 +290,8 @@ fn summary(summary: DiffSummary) -> String {
         (replaced, format!("{} replaced, which loses data", pluralize(replaced, "deployment"))),
         (changed_deployments, format!("{} changed", pluralize(changed_deployments, "deployment"))),
         (migrated, format!("the data of {} must be migrated", pluralize(migrated, "node"))),
-        (
-            restarted,
-            if restarted == 1 {
-                "restart of 1 node".to_owned()
-            } else {
-                format!("rolling restart of {restarted} nodes")
-            },
-        ),
+        (restarted, format!("{restart} of {}", pluralize(restarted, "node"))),
+        (changed_otherwise, format!("other changes for {}", pluralize(changed_otherwise, "node"))),
         (live, format!("live changes on {}", pluralize(live, "node"))),
         (files, format!("only new files for {}", pluralize(files, "node"))),
         (added, pluralize(added, "new node")),

@@ -20,6 +20,8 @@ const COMMAND_KEYS: &str = "arg cmd command conf content data dsn entrypoint env
 const NAME_KEYS: &str = "arch architecture chart class classname condition digest driver engine existingsecret family \
     group image kind level location mode name namespace platform policy preset region registry repository resources \
     restart revision roles sku source tag tier type user version";
+/// Below these, `key` and `value` are those of a label.
+const SCHEDULING_KEYS: [&str; 3] = ["affinity", "selector", "tolerations"];
 const SHELL_WORDS: &str = "sh bash bin c cat cd chmod chown cli cp do done echo elif else eof exec exit fi for if in mkdir \
     n ping rm rf sbin sed server sleep sysctl then while z";
 const SHELL_OPERATORS: [&str; 6] = ["&&", "==", ">", ">>", "|", "||"];
@@ -98,6 +100,8 @@ fn shown_for_key(path: &str) -> Shown {
     let is_in_environment = lower_path.split('.').any(|part| ["data", "env", "environment"].contains(&part));
     if ends_in(&key, "existingsecret secretname") {
         Shown::Names
+    } else if SCHEDULING_KEYS.iter().any(|part| lower_path.contains(part)) {
+        Shown::Language
     } else if mentions_secret(path)
         || ends_in(lower_path.trim_end_matches(".default").trim_end_matches(".value"), SECRET_KEYS)
     {
@@ -179,9 +183,9 @@ fn is_language(word: &str) -> bool {
     if word.contains(|c: char| !c.is_ascii_alphabetic()) {
         return word.len() <= MAX_CODE_BYTES && !word.contains(char::is_uppercase);
     }
-    let mut humps = word.split(char::is_uppercase).skip(1);
+    let capitals = word.matches(char::is_uppercase).count();
     let is_abbreviation = word.len() <= MAX_CODE_BYTES && !word.contains(char::is_lowercase);
-    word.len() <= MAX_WORD_BYTES && (is_abbreviation || humps.all(|hump| hump.len() >= 2))
+    word.len() <= MAX_WORD_BYTES && (is_abbreviation || word.len() >= capitals * 4)
 }
 
 #[cfg(test)]

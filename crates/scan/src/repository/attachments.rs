@@ -75,6 +75,8 @@ impl Names {
                 .volumes
                 .extend(for_data.filter_map(|mount| Some(mount.source.first()?.as_str().to_owned())));
         }
+        // Most selectors have these words.
+        names.servers.retain(|name| !["app", "name"].contains(&name.as_str()));
         names
     }
 
@@ -145,7 +147,7 @@ impl Names {
             let shares_claim = text.contains("claimName") && says(line, &self.volumes);
             // As in the `tcp-services` of an ingress controller.
             let forwards_port = kind == "ConfigMap" && key.parse::<u16>().is_ok()
-                || text.starts_with('"') && path.ends_with(".data");
+                || text.starts_with('"') && path.ends_with("data");
             return is_near
                 && (shares_claim || has_name(&self.words) && self.is_own_secret(kind, file, outline, line))
                 || forwards_port && says(line, &self.servers);

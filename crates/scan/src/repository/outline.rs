@@ -11,7 +11,7 @@ use cachewright_model::spec::secrets::mentions_secret;
 use regex::Regex;
 
 use crate::config_kind::is_directive;
-use crate::format::{first_word, indentation};
+use crate::format::indentation;
 use crate::server::server_binary;
 use crate::unsupported::names_server;
 use crate::yaml::{UNICODE_LINE_BREAKS, Yaml};
@@ -149,8 +149,12 @@ impl<'t> Outline<'t> {
                 continue;
             }
             if is_action {
-                // Templates do not indent their actions with the text.
+                // Templates may not indent their actions with the text, so one closes no block.
+                let around = open.iter().rfind(|(other, _)| *other < margin).map(|(_, block)| *block);
+                let path = around.map(|block| outline.lines[block].path.clone()).unwrap_or_default();
+                let index = outline.lines.len();
                 outline.open(&mut open, isize::MAX, ("", None), line, bytes);
+                outline.lines[index].path = path;
                 continue;
             }
             if open.is_empty() && (line.starts_with("apiVersion:") || line.starts_with("kind:")) {
@@ -238,11 +242,17 @@ impl<'t> Outline<'t> {
 
     /// Whether an edit of a line changes no server, or shows in the paths of other lines.
     pub(super) fn is_bookkeeping(&self, index: usize) -> bool {
-        let Line { key, value, end, parent, .. } = self.lines[index];
+        let Line { text, key, value, end, parent, .. } = self.lines[index];
         let is_kind = key == "kind" && parent.is_some_and(|parent| self.lines[parent].parent.is_none());
-        let opens_block = end > index + 1 && matches!(value, Some("" | "{" | "[" | "|" | "|-"));
-        let is_name =
-            key == "name" && value.is_some_and(|name| self.lines[index].path.contains(&format!("{name}.")));
+        let opens_block = end > index + 1
+            && matches!(value, Some("" | "{" | "[" | "|" | "|-"))
+            && !text.ends_with(['"', '\'']);
+        // The items of a list have their name in their path. Istio takes the protocol of a port from it.
+        let is_in_path =
+            |parent: usize| ["metadata", value.unwrap_or_default()].contains(&self.lines[parent].key);
+        let is_name = key == "name"
+            && parent.is_some_and(is_in_path)
+            && !self.lines[index].path.contains(".spec.ports.");
         is_kind || is_name || opens_block || BOOKKEEPING_KEYS.contains(&key)
     }
 
@@ -262,7 +272,9 @@ impl<'t> Outline<'t> {
 
     /// The name of a Kubernetes resource.
     pub(super) fn name(&self, root: usize) -> Option<&'t str> {
-        let metadata = self.block(root).find(|line| self.lines[*line].key == "metadata")?;
+        let metadata = self
+            .block(root)
+            .find(|line| self.lines[*line].key == "metadata" && self.lines[*line].parent == Some(root))?;
         let is_own = |line: &usize| *line == metadata || self.lines[*line].parent == Some(metadata);
         let mut words = self.block(metadata).filter(is_own).flat_map(|line| self.own_words(line));
         words.find(|word| *word == "name").and_then(|_| words.next())
@@ -280,8 +292,9 @@ impl<'t> Outline<'t> {
 
     /// The words of one line.
     pub(super) fn own_words(&self, index: usize) -> impl Iterator<Item = &'t str> + use<'t> {
-        let words = self.lines[index].text.split(|c: char| !c.is_alphanumeric() && !"-_.".contains(c));
-        words.filter(|word| !word.is_empty())
+        let words = self.lines[index].text.split(|c: char| !c.is_alphanumeric() && !"-_.&".contains(c));
+        // An anchor, as in `name: &app shop`, is no part of the value.
+        words.filter(|word| !word.is_empty() && !word.starts_with('&'))
     }
 
     /// The words of a block.
@@ -314,8 +327,8 @@ impl<'t> Outline<'t> {
                 Some("Kustomization") => !is_overlay(root),
                 Some(kind) => BYSTANDER_KINDS.contains(&kind),
                 None => {
-                    let kind = first_word(self.lines[root].key);
-                    ["data", "output", "provider", "terraform"].contains(&kind)
+                    let kind = self.lines[root].path.split('.').next().unwrap_or_default();
+                    ["data", "null_resource", "output", "provider", "terraform"].contains(&kind)
                         || ["_alarm", "_alert", "_dashboard", "_monitor"]
                             .iter()
                             .any(|word| kind.contains(word))
@@ -440,7 +453,7 @@ fn split(line: &str) -> (&str, Option<&str>) {
         Some((key, value))
             if is_key(key.trim_end()) && !value.starts_with(['/', '=']) && !line.ends_with('=') =>
         {
-            Some((key.trim_end().trim_matches(['"', '\'']), value))
+            Some((without_collection(key.trim_end().trim_matches(['"', '\''])), value))
         }
         _ if line.ends_with('{') && line.trim_end_matches('{').split_whitespace().all(is_key) => {
             Some((line.trim_start_matches("resource ").trim_end_matches(['{', ' ']), ""))
@@ -451,6 +464,14 @@ fn split(line: &str) -> (&str, Option<&str>) {
     };
     let Some((key, value)) = pair else { return ("", None) };
     (key, Some(unquoted(value.trim().trim_end_matches(','))))
+}
+
+/// `ansible.builtin.copy` is the same module as `copy`.
+fn without_collection(key: &str) -> &str {
+    ["ansible.builtin.", "ansible.posix.", "community.general."]
+        .iter()
+        .find_map(|prefix| key.strip_prefix(prefix))
+        .unwrap_or(key)
 }
 
 fn unquoted(value: &str) -> &str {

@@ -133,6 +133,29 @@ impl Environment {
         own.eq(others) && self.variable_files == other.variable_files
     }
 
+    /// What a report calls it: its main file, or the directory of manifests that have servers in several files.
+    pub fn name(&self) -> PathBuf {
+        let Content::Files(stack) = &self.content else { return self.path.clone() };
+        let files: BTreeSet<_> =
+            stack.servers.iter().map(|server| stack.sources.locate(server.declaration.span).file).collect();
+        match self.path.parent() {
+            Some(dir)
+                if self.format == Some(InputFormat::Kubernetes)
+                    && files.len() > 1
+                    && dir != Path::new("") =>
+            {
+                dir.to_owned()
+            }
+            _ => self.path.clone(),
+        }
+    }
+
+    /// Whether it is a kustomization of resources in other directories. Their edits change it too.
+    pub fn is_overlay(&self) -> bool {
+        let is_kustomization = |name: &str| file_name(name.as_ref()).starts_with("kustomization.");
+        self.sources().iter().any(|source| is_kustomization(&source.name) && source.text.contains("../"))
+    }
+
     /// Whether a path from the top of the repository is one of its files.
     pub fn has_file(&self, path: &Path) -> bool {
         self.sources().iter().any(|source| path == &source.name)

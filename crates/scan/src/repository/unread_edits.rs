@@ -334,7 +334,7 @@ impl<'r> Coverage<'r> {
             for root in
                 resources.filter(|root| places.is_some_and(|places| places.has_one_in(outline.bytes(*root))))
             {
-                unread.extend(overlooked_in(outline.block(root)));
+                partly_read.extend(overlooked_in(outline.block(root)));
             }
             for block in blocks {
                 let lines = outline.block(block).map(|line| (file, line));
@@ -349,7 +349,9 @@ impl<'r> Coverage<'r> {
             .into_iter()
             .partition(|(file, line)| is_overlooked(&outlines[*file].lines[*line]));
         let read = &read - &with_references(&outlines, overlooked.iter().copied().collect());
-        let partly_read = BTreeSet::from_iter(partly_read);
+        let is_in_resource = |(file, line): &&(usize, usize)| outlines[*file].kind_of(*line).is_some();
+        let partly_read: BTreeSet<_> =
+            partly_read.iter().chain(overlooked.iter().filter(is_in_resource)).copied().collect();
         unread.extend(overlooked);
         unread.retain(|line| !read.contains(line));
         unread.extend(&partly_read);
@@ -513,7 +515,18 @@ fn is_overlooked(line: &Line<'_>) -> bool {
         || is_own_annotation
             && LIFECYCLE_ANNOTATIONS.iter().any(|word| line.text.to_ascii_lowercase().contains(word))
         || is_sentinel_state
+        || path.starts_with("service/") && !is_read_in_service(line)
         || path.contains(".spec.kubeconfig")
+}
+
+fn is_read_in_service(line: &Line<'_>) -> bool {
+    let is_read_block = [".metadata.labels", ".spec.selector"].iter().any(|block| line.path.contains(block));
+    let is_on_one_line =
+        line.value.is_some_and(|value| value.starts_with(['{', '['])) || line.text.starts_with('{');
+    let keys = ["clusterIP", "namespace", "nodePort", "port", "protocol", "targetPort", "type"];
+    is_read_block
+        || keys.contains(&line.key)
+        || is_on_one_line && ["", "metadata", "ports"].contains(&line.key)
 }
 
 /// The lines of the resources that add a rule to one of the security groups among `known`.

@@ -13,6 +13,7 @@ use cachewright_platforms::compose;
 use cachewright_servers::text::code_lines;
 
 use self::stage::Builder;
+use super::other_keys;
 use crate::format::{first_word, mentions_server};
 use crate::loader::InputFile;
 use crate::process::Container;
@@ -117,7 +118,14 @@ fn add_instructions(keys: &mut Fingerprints, text: &MappedText) {
         is_continued = line.trim_end().ends_with('\\');
         if let Some(name) = current {
             let words: Vec<&str> = line.split_whitespace().collect();
-            keys.add_hidden(&format!("Dockerfile.{name}"), words, text.slice_ref(line).span());
+            let path = format!("Dockerfile.{name}");
+            // A continued line may be the argument of an option on the line before.
+            let shown = if word == name {
+                other_keys::shown_text(&path, &text.slice_ref(line.trim_start()[name.len()..].trim()))
+            } else {
+                None
+            };
+            keys.add(&path, words, shown, text.slice_ref(line).span());
         }
     }
 }
