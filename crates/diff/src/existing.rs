@@ -21,8 +21,8 @@ use cachewright_servers::names::{APPENDONLY, DIR, LOADMODULE, PORT, REPLICAOF, U
 use super::new_servers::{self, RequiredLogin};
 use super::nodes::{MatchKey, NodePairs};
 use super::runtime::{
-    RuntimePart, image_change, key_changes, names_change, port_text, project_change, repository_and_tag,
-    start_change,
+    RuntimePart, has_same_digest, image_change, key_changes, names_change, port_text, project_change,
+    repository_and_tag, start_change,
 };
 use super::{Diff, NodeDiff, ServerPair, groups, keys};
 
@@ -244,7 +244,10 @@ fn adapt_to_versions(
     let is_known = before.zip(after).is_some_and(|(before, after)| {
         let [old_major, major] = [before, after].map(|release| release.versions.first.major);
         let is_in_catalog = substitute(before).is_none() && substitute(after).is_none();
-        is_in_catalog && (floating == [None; 2] || before.engine == after.engine && old_major != major)
+        // Within Redis 7, the minor version decides whether Valkey can load the data.
+        let minor_is_irrelevant =
+            if before.engine == after.engine { old_major != major } else { old_major >= 8 };
+        is_in_catalog && (floating == [None; 2] || minor_is_irrelevant)
     });
     if is_known {
         for change in
@@ -263,7 +266,8 @@ fn adapt_to_versions(
         Subject::User(_) => !has_other_target || matches!(change.action, Some(Action::Commands(_))),
         _ => true,
     });
-    if live != wanted && !old.server.is_fork() && !new.server.is_fork() {
+    let is_same_image = old.image().zip(new.image()).is_some_and(|(old, new)| has_same_digest(old, new));
+    if live != wanted && !is_same_image && !old.server.is_fork() && !new.server.is_fork() {
         let change =
             Change::new(Subject::Version, ChangeClass::Changed, wanted, live).action(Action::Restart);
         changes.push(Change {
@@ -321,6 +325,11 @@ fn adapt(change: &mut Change, old: &Side<'_>, new: &Side<'_>) {
         is_hidden || is_chart || is_in_image || old.is_flag(&change.subject) || new.is_flag(&change.subject);
     if needs_restart && matches!(change.action, Some(Action::Commands(_))) {
         change.action = Some(Action::Restart);
+    }
+    if new.container().is_some_and(|runtime| runtime.is_managed)
+        && matches!(change.action, Some(Action::Commands(_)))
+    {
+        change.action = Some(Action::ByService("as its chart or operator decides".to_owned()));
     }
     hide_name(change, [old, new]);
 }

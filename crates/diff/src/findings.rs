@@ -18,6 +18,8 @@ pub struct Findings {
 pub enum FindingState {
     /// `check` reports it after the edit.
     Reported,
+    /// It names what could not be read before the edit.
+    Former,
     /// `upgrade --write` fixes it.
     Fixed,
     /// `[lints]` or a comment keeps it from `check`, and did not before the edit.

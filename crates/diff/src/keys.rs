@@ -1,9 +1,13 @@
 //! Edits of the keys that no reader interprets, such as `user` of a container or a value of a chart.
 
 use cachewright_change::risks::key_hazard;
-use cachewright_change::{Change, ChangeClass, ComparedValue, Subject};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use cachewright_model::runtime::Values;
 use cachewright_model::{Fingerprint, KeyEdit};
+
+/// Charts and operators put these into the pods, which are then replaced.
+const POD_VALUES: [&str; 6] =
+    ["affinity", "nodeSelector", "podAnnotations", "podLabels", "resources", "tolerations"];
 
 /// It has no action, because only some callers know what the edit costs.
 pub(super) fn change(edit: &KeyEdit) -> Change {
@@ -40,5 +44,9 @@ pub(super) fn value_changes(old: &Values, new: &Values, is_explained: bool) -> V
             None => edits.push(edit),
         }
     }
-    edits.iter().map(change).collect()
+    let with_cost = |edit: &KeyEdit| {
+        let is_in_pod = edit.path.split('.').any(|part| POD_VALUES.contains(&part));
+        Change { action: is_in_pod.then_some(Action::Restart), ..change(edit) }
+    };
+    edits.iter().map(with_cost).collect()
 }

@@ -5,12 +5,13 @@ use std::path::PathBuf;
 
 use cachewright_change::Change;
 use cachewright_diagnostic::{Level, Tag};
+use cachewright_model::UnknownScope;
 use cachewright_model::spec::Date;
 use cachewright_platforms::render_all;
 use cachewright_render::RenderOptions;
 use cachewright_render::output_dir::may_be_beside_output;
-use cachewright_scan::Stack;
 use cachewright_scan::repository::{Content, EditedOutput, EnvironmentPair, Revisions};
+use cachewright_scan::{ExistingServer, Stack};
 use cachewright_servers::catalog::Release;
 
 use super::keys;
@@ -167,6 +168,16 @@ fn compare_stacks(old: Stack, new: Stack, release: Option<Release>, today: Date)
     });
     if before != after {
         return Err(if after.is_subset(&before) { Obstacle::WasInvalid } else { Obstacle::Invalid(None) });
+    }
+    // So would a sentinel whose start can no longer be read, because it is then taken for a server.
+    let is_mistaken = |server: &ExistingServer, other: &ExistingServer| {
+        let is_unread = [server, other]
+            .iter()
+            .any(|one| one.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnySetting));
+        server.path() == other.path() && server.kind != other.kind && is_unread
+    };
+    if old.servers.iter().any(|server| new.servers.iter().any(|other| is_mistaken(server, other))) {
+        return Err(Obstacle::Unread);
     }
     let mut comparison = StackComparison::new(old, new, release, today);
     comparison.drop_old_gaps();

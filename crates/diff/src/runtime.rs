@@ -327,17 +327,30 @@ pub(super) fn image_change(old: Side<'_>, new: Side<'_>, has_new_version: bool) 
     if has_new_version && old_repository == repository {
         return None;
     }
-    let shown = |image: &MappedText, sources: &Sources| {
+    let shown = |image: &MappedText, (runtime, sources): Side<'_>| {
+        // That is our guess for a chart whose version is not stated.
+        let is_guess = image.ends_with(":latest") && !sources.slice(image.span()).contains("latest");
+        if runtime.values.is_some() && is_guess {
+            return ComparedValue::Text("(the default of its chart)".to_owned());
+        }
         let is_public = !image.has(Provenance::Confidential) && !image.is_secret();
         ComparedValue::Text(if is_public { image.as_str().to_owned() } else { sources.quote(image.span()) })
     };
-    let (live, wanted) = match (shown(before, old.1), shown(after, new.1)) {
+    let (live, wanted) = match (shown(before, old), shown(after, new)) {
         (live, wanted) if live == wanted => (ComparedValue::Unknown, ComparedValue::Unknown),
         different => different,
     };
     let change = Change::new(Subject::Runtime("image"), ChangeClass::Changed, wanted, live);
-    let hazard = ((old_repository, old_tag) != (repository, tag)).then(|| Harm::OtherCode.hazard());
+    let is_same = (old_repository, old_tag) == (repository, tag) || has_same_digest(before, after);
+    let hazard = (!is_same).then(|| Harm::OtherCode.hazard());
     Some(Change { hazard, ..change.action(Action::Restart).with_span(Some(after.span())) })
+}
+
+/// Whether two images are the same one, whatever their tags say.
+pub(super) fn has_same_digest(image: &str, other: &str) -> bool {
+    image
+        .split_once('@')
+        .is_some_and(|(_, digest)| other.split_once('@').is_some_and(|(_, own)| own == digest))
 }
 
 /// The second part has the tag and the digest.

@@ -165,7 +165,12 @@ fn effect_of_changes(changes: &[Change]) -> Effect {
         [Change { subject: Subject::Server, wanted: ComparedValue::Absent, .. }] => Effect::Removed,
         _ if changes.iter().any(cannot_load) => Effect::Migration,
         _ if changes.iter().any(Change::needs_restart) => Effect::Restart,
-        _ if changes.iter().any(|change| matches!(change.action, Some(Action::Manual(_)))) => Effect::Other,
+        _ if changes
+            .iter()
+            .any(|change| matches!(change.action, Some(Action::Manual(_) | Action::ByService(_)))) =>
+        {
+            Effect::Other
+        }
         _ if changes.iter().any(|change| change.action.is_some()) => Effect::Commands,
         _ => Effect::Files,
     }

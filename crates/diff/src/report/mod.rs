@@ -193,7 +193,7 @@ struct FindingMessage {
 impl FindingMessage {
     fn label(&self) -> &'static str {
         match self.state {
-            FindingState::Reported => self.message.level.name(),
+            FindingState::Reported | FindingState::Former => self.message.level.name(),
             FindingState::Fixed => "fixed",
             FindingState::Silenced => "silenced",
         }
@@ -247,12 +247,15 @@ fn finding_messages(diff: &Diff<'_>) -> Vec<(String, FindingMessage)> {
     let mut all = Vec::new();
     for Findings { diagnostics, sources, state } in &diff.diagnostics {
         let report = CheckReport { diagnostics, sources };
-        for (diagnostic, message) in diagnostics.iter().zip(messages::resolve(&report)) {
+        for (diagnostic, mut message) in diagnostics.iter().zip(messages::resolve(&report)) {
             let name = match &diagnostic.owner {
                 Some(Owner::Deployment(name)) => name.clone(),
                 Some(Owner::Sentinels(name)) => sentinels_dir(name),
                 None => message.fields.file.clone(),
             };
+            if *state == FindingState::Former {
+                message.fields.message.insert_str(0, "before the edit: ");
+            }
             all.push((name, FindingMessage { message, state: *state }));
         }
     }

@@ -100,10 +100,11 @@ impl StackComparison {
     }
 
     pub fn diff(&self) -> Diff<'_> {
-        let of_side = |checked: &Compiled| {
-            Findings::new(checked.diagnostics.clone(), &checked.sources, FindingState::Reported)
+        let of_side = |(checked, state): (&Compiled, FindingState)| {
+            Findings::new(checked.diagnostics.clone(), &checked.sources, state)
         };
-        let diagnostics = self.findings.iter().filter_map(of_side).chain(self.silenced.clone()).collect();
+        let sides = self.findings.iter().zip([FindingState::Former, FindingState::Reported]);
+        let diagnostics = sides.filter_map(of_side).chain(self.silenced.clone()).collect();
         Diff { diagnostics, ..diff_existing(&self.old, &self.new, self.release) }
     }
 

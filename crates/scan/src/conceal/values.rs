@@ -13,7 +13,7 @@ const HIDDEN: &str = "…";
 const SWITCHES: [&str; 8] = ["", "true", "false", "yes", "no", "on", "off", "null"];
 /// The ends of keys that take a secret without saying so.
 const SECRET_KEYS: &str = "credential credentials hash key keys pin pw salt seed token tokens";
-/// Parts of the keys that take a command line, a file or a variable, where a password can be any word.
+/// The starts of the words in keys that take a command line, a file or a variable, where a password can be any word.
 const COMMAND_KEYS: &str = "arg cmd command conf content data dsn entrypoint env exec flag line opt program run script \
     shell test uri url value";
 /// The ends of keys that take one word from a short list, or the name of another object.
@@ -108,14 +108,22 @@ fn shown_for_key(path: &str) -> Shown {
         Shown::Variables
     } else if ends_in(&key, NAME_KEYS) {
         Shown::Names
-    } else if is_variable
-        || is_in_environment
-        || COMMAND_KEYS.split_whitespace().any(|part| key.contains(part))
-    {
+    } else if is_variable || is_in_environment || is_command_key(path) {
         Shown::Keywords
     } else {
         Shown::Language
     }
+}
+
+fn is_command_key(path: &str) -> bool {
+    let key = path.trim_end_matches(".default").rsplit('.').next().unwrap_or_default();
+    let lower_key = key.to_ascii_lowercase();
+    let starts_word = |start: usize| {
+        !key[..start].ends_with(char::is_alphabetic) || key[start..].starts_with(char::is_uppercase)
+    };
+    COMMAND_KEYS
+        .split_whitespace()
+        .any(|word| lower_key.match_indices(word).any(|(start, _)| starts_word(start)))
 }
 
 fn takes_secret(token: &str) -> bool {
@@ -203,6 +211,7 @@ mod tests {
             ("ingress.cidr_blocks", "[\"10.0.0.0/8\", var.extra]"),
             ("memory_limit", "{{ '768M' if target_env == 'prod' else '384M' }}"),
             ("ports", "${EXPOSED_PORT}:${PORT}"),
+            ("security_group_ids", "[module.web.group_id]"),
             ("auth_token", "var.token"),
             ("", "echo \"masterauth $PASSWORD\" >> /data/redis.conf"),
         ] {

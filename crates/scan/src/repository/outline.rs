@@ -449,6 +449,12 @@ fn is_key(text: &str) -> bool {
 /// The key and the value of a line. The key is empty if it has none.
 fn split(line: &str) -> (&str, Option<&str>) {
     let line = line.strip_prefix("export ").unwrap_or(line);
+    // A hash of Ruby or Puppet.
+    if let Some((key, value)) = line.trim_start_matches(':').split_once("=>")
+        && is_key(key.trim_end())
+    {
+        return (unquoted(key.trim_end()), Some(unquoted(value.trim().trim_end_matches(','))));
+    }
     let pair = match line.split_once([':', '=']) {
         Some((key, value))
             if is_key(key.trim_end()) && !value.starts_with(['/', '=']) && !line.ends_with('=') =>

@@ -87,7 +87,15 @@ impl Revisions {
             Coverage::new(reader, &new, &new_unread, &new_outputs),
         ];
         let unread = unread_edits::find(&changed, &coverage);
-        let mut revisions = Revisions { environments: pair(old, new), unread, outputs };
+        let mut environments = pair(old, new);
+        // A configuration file counts by itself while nothing mounts it. That starts or stops no server.
+        environments.retain(|pair| match pair {
+            EnvironmentPair::New(one) | EnvironmentPair::Deleted(one) => {
+                one.format != Some(InputFormat::Conf) || changed.iter().any(|file| one.has_file(file))
+            }
+            EnvironmentPair::Kept { .. } => true,
+        });
+        let mut revisions = Revisions { environments, unread, outputs };
         if let Some(path) = only {
             revisions.select(path, reader)?;
         }

@@ -64,6 +64,9 @@ const HELM_IGNORE: &str = ".helmignore";
 const FILE_SETTINGS: [&str; 4] = [ACLFILE, INCLUDE, LOADMODULE, TLS_CA_CERT_FILE];
 const UNIT_HELPERS: [&str; 5] =
     ["EnvironmentFile", "ExecStartPost", "ExecStartPre", "ExecStop", "ExecStopPost"];
+/// These say most about a long edit, so they come first.
+const TELLING_KEYS: [&str; 8] =
+    [".cidr_blocks", ".enabled", ".engine", ".image", ".source", ".spec.type", ".tag", "version"];
 /// The starts of the keys that keep a unit from starting, or run other units with it.
 const UNIT_DEPENDENCIES: [&str; 8] =
     ["Assert", "BindsTo", "Condition", "Conflicts", "OnFailure", "PartOf", "Requires", "Wants"];
@@ -362,7 +365,7 @@ impl<'r> Coverage<'r> {
         let mut all = BTreeMap::new();
         for (file, ((path, _), outline)) in texts.iter().zip(&outlines).enumerate() {
             // It can be any file, even a list of passwords.
-            let is_opaque = self.is_used(path) && !self.config_files.contains(*path);
+            let is_opaque = self.is_used(path) && !self.config_files.contains(*path) && !has_blocks(path);
             let entry = |(index, line): (usize, &Line<'_>)| {
                 let state = match (file, index) {
                     id if partly_read.contains(&id) => {
@@ -469,7 +472,9 @@ fn edits(differing: &[Vec<&Entry>; 2]) -> Vec<KeyEdit> {
         }
         keys
     });
-    old.edits(&new)
+    let mut edits = old.edits(&new);
+    edits.sort_by_key(|edit| !TELLING_KEYS.iter().any(|key| edit.path.ends_with(key)));
+    edits
 }
 
 /// The lines of a file that the other revision lacks.

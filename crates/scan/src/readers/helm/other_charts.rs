@@ -196,7 +196,7 @@ fn read_charts(charts: &[Chart<'_>], release: &Release, loader: &mut Loader<'_>)
         let key = path.rsplit('.').next().unwrap_or(path);
         COMMON_BLOCKS.contains(&key)
             || ["configuration", "extraFlags"].contains(&key)
-            || path.ends_with("limits.memory")
+            || path == "resources.limits.memory"
     };
     let mut servers = Vec::new();
     for chart in charts.iter().take(MAX_CHARTS) {

@@ -188,6 +188,8 @@ impl Release {
             release.add_values(&self.values[key.as_str()]);
             if let Some(global) =
                 with_path(&Yaml::default(), &key.with_text("global"), &self.values["global"])
+                // Null would delete those of the dependency.
+                && !self.values["global"].is_null()
             {
                 release.add_values(&global);
             }
