@@ -244,6 +244,37 @@ fn an_edit_that_reaches_a_server_from_elsewhere_is_named() {
 }
 
 #[test]
+fn an_unread_edit_shows_its_values_but_no_password() {
+    assert_named(&[
+        (
+            "printf 'default(\\n  :memcached => {\\n    :memory => 64,\\n  }\\n)\\n' >roles/a.rb",
+            &["memcached.memory: (none) → 64"],
+        ),
+        ("echo 'redis-cli -a swordfish --hz 10' >>start.sh", &["redis-cli -a … --hz 10"]),
+        ("chmod +x start.sh", &["**not compared** in `start.sh`"]),
+    ]);
+}
+
+#[test]
+fn a_new_override_is_compared_with_its_base() {
+    assert_named(&[(
+        "printf 'services:\\n  redis:\\n    ports: [\"6379:6379\"]\\n' >compose.public.yaml",
+        &["**exposure** in `redis` of `compose.public.yaml`"],
+    )]);
+}
+
+#[test]
+fn new_nodes_are_compared_with_those_that_they_replace() {
+    let team = Team::new();
+    let spec = "format = 1\nname = \"one\"\nhosts.a.address = \"10.0.0.1\"\nhosts.b.address = \"10.0.0.2\"\n\
+                [redis.kv]\nversion = \"8.6\"\ntopology = \"standalone\"\n";
+    team.write("old.toml", &format!("{spec}hosts = [\"a\"]\nconfig.requirepass.env = \"A\"\n"));
+    team.write("new.toml", &format!("{spec}hosts = [\"b\"]\n"));
+    let report = team.run("cachewright diff old.toml new.toml", 1);
+    assert!(report.contains("exposure: requirepass"), "{report}");
+}
+
+#[test]
 fn nothing_is_claimed_from_an_assumed_or_generated_value() {
     let team = repository();
     for tag in ["latest", "7"] {
@@ -266,8 +297,10 @@ fn an_edit_of_another_program_gets_no_comment() {
     let team = repository();
     let edits = "sed -i 's/web:1/web:2/; s#//redis#//redis/1#' compose.yaml; sed -i s/3/5/ cloud/main.tf; \
                  sed -i s/web/shop/ apps/account.yaml; echo '# why' | tee -a start.sh roles/*/*/* helm/values/* >/dev/null; \
-                 echo 'replicas: 2' >helm/values/web.yaml.gotmpl";
+                 echo 'replicas: 2' >helm/values/web.yaml.gotmpl; sed -i 's/: fast/& # why/' apps/queue.yaml";
     assert_eq!(team.run(&format!("{edits}; cachewright diff --format markdown 2>/dev/null"), 0), "");
+    let rename = "git reset -q --hard; git mv compose.yaml docker-compose.yml";
+    assert_eq!(team.run(&format!("{rename}; cachewright diff --format markdown 2>/dev/null"), 0), "");
     let empty =
         "rm -rf .git ./*; git init -q; echo a >README.md; cachewright diff --format markdown 2>/dev/null";
     assert_eq!(team.run(empty, 0), "");

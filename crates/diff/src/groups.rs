@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 
-use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
-use cachewright_model::{Deployment, Model, SLOT_COUNT, Shard, Topology};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use cachewright_model::{
+    AnyNode, Deployment, Model, NoSecrets, Node, SLOT_COUNT, ServerConfig, Shard, Topology, ValueOrigin,
+};
 use cachewright_plan::moved_slots;
 
-use super::Diff;
+use super::{Diff, ServerPair};
 
 /// Adds the changes of all deployments except those in `settled`, which have no nodes to compare.
 pub(super) fn add_changes(old: &Model, new: &Model, settled: &[String], diff: &mut Diff<'_>) {
@@ -22,10 +24,37 @@ pub(super) fn add_changes(old: &Model, new: &Model, settled: &[String], diff: &m
         } else {
             membership_change(&before, &after)
         };
-        let found = topology_change(previous, deployment).into_iter().chain(layout);
+        let is_removed = |node: &Node| diff.nodes.iter().any(|entry| std::ptr::eq(entry.node.node, node));
+        // Only removed nodes are listed as those of the old spec.
+        let is_replaced = previous.nodes.iter().all(is_removed);
+        let of_access =
+            if is_replaced { access_changes((old, previous), (new, deployment)) } else { Vec::new() };
+        let found = topology_change(previous, deployment).into_iter().chain(layout).chain(of_access);
         diff.deployments
             .extend(found.map(|change| (name.clone(), change.with_span(Some(deployment.name.span)))));
     }
+}
+
+/// How the new nodes of a deployment differ for its clients, if there is no node that both specs have.
+fn access_changes(old: (&Model, &Deployment), new: (&Model, &Deployment)) -> Vec<Change> {
+    let (Some(old_node), Some(new_node)) = (old.1.nodes.first(), new.1.nodes.first()) else {
+        return Vec::new();
+    };
+    let nodes = [AnyNode::new(old.1, old_node), AnyNode::new(new.1, new_node)];
+    let configs = [(old.0, &nodes[0]), (new.0, &nodes[1])]
+        .map(|(model, node)| ServerConfig::from_node(model, node, *node.target(), &NoSecrets));
+    let servers = ServerPair::new(nodes.each_ref(), configs);
+    // Any new node has other addresses.
+    let is_written = |name: &str| {
+        servers.configs.iter().any(|config| matches!(config.setting(name).origin, ValueOrigin::Written(_)))
+    };
+    let mut changes = servers.changes();
+    changes.retain(|change| match &change.subject {
+        _ if !change.has_risk(Risk::Exposure) && !change.has_risk(Risk::Lockout) => false,
+        Subject::Setting(name) => is_written(name),
+        subject => matches!(subject, Subject::User(_)),
+    });
+    changes.into_iter().map(|change| Change { action: None, ..change }).collect()
 }
 
 pub(super) fn topology_change(previous: &Deployment, deployment: &Deployment) -> Option<Change> {

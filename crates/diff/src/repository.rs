@@ -11,7 +11,7 @@ use cachewright_platforms::render_all;
 use cachewright_render::RenderOptions;
 use cachewright_render::output_dir::may_be_beside_output;
 use cachewright_scan::repository::{Content, EditedOutput, EnvironmentPair, Revisions};
-use cachewright_scan::{ExistingServer, Stack};
+use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 use cachewright_servers::catalog::Release;
 
 use super::keys;
@@ -169,12 +169,14 @@ fn compare_stacks(old: Stack, new: Stack, release: Option<Release>, today: Date)
     if before != after {
         return Err(if after.is_subset(&before) { Obstacle::WasInvalid } else { Obstacle::Invalid(None) });
     }
-    // So would a sentinel whose start can no longer be read, because it is then taken for a server.
+    // So would a sentinel whose start can be read on only one side: it then belongs to no set, or is taken for a server.
+    let is_unread = |server: &ExistingServer| {
+        server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnySetting)
+    };
     let is_mistaken = |server: &ExistingServer, other: &ExistingServer| {
-        let is_unread = [server, other]
-            .iter()
-            .any(|one| one.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnySetting));
-        server.path() == other.path() && server.kind != other.kind && is_unread
+        let has_other_role = server.kind != other.kind
+            || server.kind == ConfigKind::Sentinel && is_unread(server) != is_unread(other);
+        server.path() == other.path() && has_other_role && (is_unread(server) || is_unread(other))
     };
     if old.servers.iter().any(|server| new.servers.iter().any(|other| is_mistaken(server, other))) {
         return Err(Obstacle::Unread);

@@ -51,6 +51,13 @@ impl Plan {
         risks.filter_map(|risk| risk["risk"].as_str()).map(str::to_owned).collect()
     }
 
+    /// Without those of the admin that `--local` adds if a spec has none. `diff` is about the real servers.
+    pub(super) fn risks_on_real_hosts(&self) -> BTreeSet<String> {
+        let risks = self.0.iter().flat_map(|step| step["risks"].as_array().unwrap());
+        let real = risks.filter(|risk| !risk.to_string().contains("user local-admin:"));
+        real.filter_map(|risk| risk["risk"].as_str()).map(str::to_owned).collect()
+    }
+
     /// Those that excuse harm. The `data-loss` of a live setting, such as `appendonly no`, is about a later crash.
     pub(super) fn risks_of_this_run(&self) -> BTreeSet<String> {
         let others = self.0.iter().filter(|step| step["operation"] != "configure");

@@ -149,7 +149,11 @@ pub(super) fn judge(fleet: &mut Fleet, new: &Draft, warnings: &BTreeSet<String>,
         verdict.violations.extend(
             unannounced.into_iter().map(|(risk, example)| Violation::NotInDiff(risk.to_owned(), example)),
         );
-        verdict.violations.extend(compare_risks(&risks_in(&report), &verdict.risks, [&old, new]));
+        verdict.violations.extend(compare_risks(
+            &risks_in(&report),
+            &plan.risks_on_real_hosts(),
+            [&old, new],
+        ));
     }
 
     verdict.ending = Ending::Applied;
