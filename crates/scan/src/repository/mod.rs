@@ -2,8 +2,6 @@
 //!
 //! An *environment* is a spec that is not only a layer, or a group of other files such as a Compose project.
 
-mod attachments;
-mod outline;
 mod outputs;
 mod revisions;
 mod unread_edits;

@@ -265,6 +265,11 @@ impl<'t> Outline<'t> {
         kind.chars().all(|c| c.is_ascii_alphanumeric()).then_some(kind)
     }
 
+    /// The lines that stand for the Kubernetes resources.
+    pub(super) fn resources(&self) -> impl Iterator<Item = usize> {
+        self.kinds.keys().copied()
+    }
+
     /// The kind of the Kubernetes resource that a line is in.
     pub(super) fn kind_of(&self, index: usize) -> Option<&'t str> {
         self.kinds.get(&self.root(index)).copied()

@@ -1,8 +1,4 @@
-//! Finds the edits that are about a server, but that no reader has understood. So a review never says that nothing has
-//! changed because we could not read the change, and it stays silent about the other programs in the same files.
-//!
-//! The lines that count are the blocks that name an engine (`outline.rs`) or one of the servers (`attachments.rs`), and
-//! whatever these refer to in their chart, module or role. A file that a server runs or mounts counts as a whole.
+//! Which files of a revision can be about a server, and which of their lines the readers have followed.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,15 +8,15 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::{Sources, Span};
 use cachewright_files::ConfinedReader;
 use cachewright_model::runtime::Runtime;
-use cachewright_model::{Fingerprints, KeyEdit};
 use cachewright_servers::names::{ACLFILE, INCLUDE, LOADMODULE, TLS_CA_CERT_FILE};
 
+use super::Entry;
 use super::attachments::Names;
-use super::outline::{self, Line, Outline, SECURITY_GROUP};
-use super::revisions::{Content, Environment};
-use crate::conceal::shown_value;
+use super::outline::{self, Outline};
+use super::states::{LineStates, State, is_overlooked};
 use crate::discover::UnreadFile;
 use crate::format::{extension, file_name};
+use crate::repository::revisions::{Content, Environment};
 use crate::unsupported::names_server;
 use crate::{ExistingServer, InputFormat, Stack, normalize};
 
@@ -64,18 +60,10 @@ const HELM_IGNORE: &str = ".helmignore";
 const FILE_SETTINGS: [&str; 4] = [ACLFILE, INCLUDE, LOADMODULE, TLS_CA_CERT_FILE];
 const UNIT_HELPERS: [&str; 5] =
     ["EnvironmentFile", "ExecStartPost", "ExecStartPre", "ExecStop", "ExecStopPost"];
-/// These say most about a long edit, so they come first.
-const TELLING_KEYS: [&str; 8] =
-    [".cidr_blocks", ".enabled", ".engine", ".image", ".source", ".spec.type", ".tag", "version"];
-/// The starts of the keys that keep a unit from starting, or run other units with it.
-const UNIT_DEPENDENCIES: [&str; 8] =
-    ["Assert", "BindsTo", "Condition", "Conflicts", "OnFailure", "PartOf", "Requires", "Wants"];
-/// With these, Argo CD, Flux, Kustomize or an operator deletes a resource, or leaves it out.
-const LIFECYCLE_ANNOTATIONS: [&str; 6] = ["force", "hook", "local-config", "prune", "recreate", "replace"];
 
 /// What the readers have made of the files of one revision.
-pub(super) struct Coverage<'r> {
-    reader: &'r ConfinedReader,
+pub(in crate::repository) struct Coverage<'r> {
+    pub(super) reader: &'r ConfinedReader,
     /// The files that are compared as a whole.
     complete: BTreeSet<PathBuf>,
     /// Those that are in the syntax of a server, whether one reads them or not.
@@ -83,7 +71,7 @@ pub(super) struct Coverage<'r> {
     /// The other files of environments, each with the places that a server was read from.
     read: BTreeMap<PathBuf, Places>,
     /// The files that a search has reported as unread.
-    unread: BTreeSet<PathBuf>,
+    pub(super) unread: BTreeSet<PathBuf>,
     /// See [`Stack::used_paths`].
     used: BTreeSet<PathBuf>,
     /// The names of files that servers use by a path on their host. Any file with such a name may be the one.
@@ -107,7 +95,7 @@ impl Places {
 }
 
 impl<'r> Coverage<'r> {
-    pub(super) fn new(
+    pub(in crate::repository) fn new(
         reader: &'r ConfinedReader,
         environments: &[Environment],
         unread: &[UnreadFile],
@@ -163,7 +151,7 @@ impl<'r> Coverage<'r> {
         self.complete.extend(stack.config_files.iter().filter(is_read).cloned());
     }
 
-    fn is_used(&self, file: &Path) -> bool {
+    pub(super) fn is_used(&self, file: &Path) -> bool {
         let matches = |used: &PathBuf| {
             glob::Pattern::new(&used.to_string_lossy()).is_ok_and(|glob| glob.matches_path(file))
         };
@@ -172,7 +160,7 @@ impl<'r> Coverage<'r> {
             && extension(file) != "md"
     }
 
-    fn may_define_server(&self, file: &Path) -> bool {
+    pub(super) fn may_define_server(&self, file: &Path) -> bool {
         let has_dir = |names: &[&str]| file.iter().any(|part| names.iter().any(|name| part == *name));
         let is_infrastructure =
             EXTENSIONS.contains(&extension(file)) || extension(file) == "rb" && has_dir(&CHEF_DIRS);
@@ -183,6 +171,11 @@ impl<'r> Coverage<'r> {
             || self.read.contains_key(file)
             || is_beside_server && (is_env_file(file) || extension(file) == "json" || name == HELM_IGNORE);
         is_named || (is_infrastructure || is_inventory(file)) && !is_bystander
+    }
+
+    /// Whether it is a file of an environment, and not compared as a whole.
+    pub(super) fn is_read(&self, file: &Path) -> bool {
+        self.read.contains_key(file)
     }
 
     fn has_environment_in(&self, dir: &Path) -> bool {
@@ -199,7 +192,7 @@ impl<'r> Coverage<'r> {
     }
 
     /// The files that can refer to each other: those of a chart, a module or a role.
-    fn unit(&self, file: &Path) -> Vec<PathBuf> {
+    pub(super) fn unit(&self, file: &Path) -> Vec<PathBuf> {
         let (listing, dir) =
             (self.reader.listing.as_deref().unwrap_or_default(), file.parent().unwrap_or(file));
         let is_sibling = |path: &Path| path.parent() == Some(dir);
@@ -305,249 +298,72 @@ impl<'r> Coverage<'r> {
     }
 
     /// The lines of each file of a unit.
-    fn entries(&self, unit: &[PathBuf]) -> BTreeMap<PathBuf, Vec<Entry>> {
-        let texts: Vec<(&PathBuf, String)> =
-            unit.iter().filter_map(|path| Some((path, self.text(path)?))).collect();
-        let outlines: Vec<Outline<'_>> = texts.iter().map(|(_, text)| Outline::new(text)).collect();
-        let (mut read, mut partly_read, mut unread) = (Vec::new(), Vec::new(), Vec::new());
-        for (file, ((path, _), outline)) in texts.iter().zip(&outlines).enumerate() {
-            let (places, is_used) = (self.read.get(*path), self.is_used(path));
-            let is_taken =
-                places.is_some_and(|places| !places.offsets.is_empty()) && !has_blocks(path) && !is_used;
-            let overlooked_in = |lines: Range<usize>| {
-                lines.filter(|line| is_overlooked(&outline.lines[*line])).map(move |line| (file, line))
-            };
-            // A fragment may look like a whole configuration.
-            let is_fragment = self.installed.contains(&file_name(path));
-            if self.complete.contains(*path) && !is_fragment || is_taken {
-                unread.extend(overlooked_in(0..outline.lines.len()));
-                continue;
-            }
-            // A manifest says itself which of its parts are servers.
-            let is_manifest = places.is_some() && matches!(extension(path), "yaml" | "yml");
-            // These are mostly for an application, whose settings name its cache.
-            let mut blocks = if !is_used && (is_env_file(path) || extension(path) == "json") {
-                BTreeSet::new()
-            } else {
-                outline.server_blocks(is_used || !is_manifest && is_named_after_server(path))
-            };
-            blocks.extend(self.attached_blocks(path, outline));
-            let resources = (0..outline.lines.len())
-                .filter(|line| outline.root(*line) == *line && outline.kind_of(*line).is_some());
-            for root in
-                resources.filter(|root| places.is_some_and(|places| places.has_one_in(outline.bytes(*root))))
-            {
-                partly_read.extend(overlooked_in(outline.block(root)));
-            }
-            for block in blocks {
-                let lines = outline.block(block).map(|line| (file, line));
-                match places.filter(|places| !is_used && places.has_one_in(outline.bytes(block))) {
-                    Some(places) if places.has_unknowns => partly_read.extend(lines),
-                    Some(_) => read.extend(lines),
-                    None => unread.extend(lines),
-                }
-            }
+    pub(super) fn entries(&self, unit: &[PathBuf]) -> BTreeMap<PathBuf, Vec<Entry>> {
+        let (paths, texts): (Vec<&PathBuf>, Vec<String>) =
+            unit.iter().filter_map(|path| Some((path, self.text(path)?))).unzip();
+        let outlines: Vec<Outline<'_>> = texts.iter().map(|text| Outline::new(text)).collect();
+        let mut states = LineStates::default();
+        for (file, path) in paths.iter().enumerate() {
+            self.add_blocks(path, file, &outlines[file], &mut states);
         }
-        let (overlooked, read): (BTreeSet<_>, BTreeSet<_>) = with_references(&outlines, read)
-            .into_iter()
-            .partition(|(file, line)| is_overlooked(&outlines[*file].lines[*line]));
-        let read = &read - &with_references(&outlines, overlooked.iter().copied().collect());
-        let is_in_resource = |(file, line): &&(usize, usize)| outlines[*file].kind_of(*line).is_some();
-        let partly_read: BTreeSet<_> =
-            partly_read.iter().chain(overlooked.iter().filter(is_in_resource)).copied().collect();
-        unread.extend(overlooked);
-        unread.retain(|line| !read.contains(line));
-        unread.extend(&partly_read);
-        let unread = with_references(&outlines, unread);
-        let rules = group_rules(&outlines, &unread);
-        let unread = &(&unread | &with_references(&outlines, rules)) - &read;
+        let states = states.with_references(&outlines);
 
         let mut all = BTreeMap::new();
-        for (file, ((path, _), outline)) in texts.iter().zip(&outlines).enumerate() {
+        for (file, (path, outline)) in paths.into_iter().zip(&outlines).enumerate() {
             // It can be any file, even a list of passwords.
-            let is_opaque = self.is_used(path) && !self.config_files.contains(*path) && !has_blocks(path);
-            let entry = |(index, line): (usize, &Line<'_>)| {
-                let state = match (file, index) {
-                    id if partly_read.contains(&id) => {
-                        State::PartlyRead(outline.lines[outline.root(index)].path.clone())
-                    }
-                    id if unread.contains(&id) => State::Unread,
-                    id if read.contains(&id) => State::Read,
-                    _ => State::Other,
-                };
-                let (key, text) =
-                    if is_opaque { ("", line.text) } else { (&*line.path, line.value.unwrap_or(line.text)) };
-                let counts = !line.text.is_empty() && (is_opaque || !outline.is_bookkeeping(index));
-                counts.then(|| Entry { key: key.to_owned(), text: text.to_owned(), state })
-            };
-            all.insert((*path).clone(), outline.lines.iter().enumerate().filter_map(entry).collect());
+            let is_opaque = self.is_used(path) && !self.config_files.contains(path) && !has_blocks(path);
+            let mut entries = Vec::new();
+            for (index, line) in outline.lines.iter().enumerate() {
+                if line.text.is_empty() || !is_opaque && outline.is_bookkeeping(index) {
+                    continue;
+                }
+                let key = if is_opaque { "" } else { &line.path };
+                let text = if is_opaque { line.text } else { line.value.unwrap_or(line.text) };
+                let state = states.of((file, index), outline);
+                entries.push(Entry { key: key.to_owned(), text: text.to_owned(), state });
+            }
+            all.insert(path.clone(), entries);
         }
         all
     }
-}
 
-/// A line, as far as an edit of it matters.
-struct Entry {
-    key: String,
-    text: String,
-    state: State,
-}
-
-impl Entry {
-    fn is_unread(&self) -> bool {
-        matches!(self.state, State::Unread | State::PartlyRead(_))
-    }
-}
-
-enum State {
-    /// It is about a server, and no reader has followed it.
-    Unread,
-    /// A reader knows that its block, which has this path, is a server. It could not resolve all of its values.
-    PartlyRead(String),
-    Read,
-    Other,
-}
-
-/// Each file with such edits, and the keys that differ. A key without a path stands for lines that have no key. `changed` must
-/// be sorted.
-pub(super) fn find(changed: &[PathBuf], [old, new]: &[Coverage<'_>; 2]) -> BTreeMap<PathBuf, Vec<KeyEdit>> {
-    let renamed = renamed_files(changed, [old, new]);
-    let changed: Vec<PathBuf> = changed.iter().filter(|file| !renamed.contains(file)).cloned().collect();
-    let mut all = BTreeMap::new();
-    let mut seen = BTreeSet::new();
-    for file in &changed {
-        let counts = |side: &Coverage<'_>| side.may_define_server(file) || side.is_used(file);
-        if !(counts(old) || counts(new)) {
-            continue;
-        }
-        // What is too large to read may be anything.
-        let is_unreadable = new.reader.read_bytes(file).is_err_and(|error| !error.is_not_found());
-        let matters = new.is_used(file) || new.unread.contains(file) || old.read.contains_key(file);
-        // Git has found a difference, so it is in the permissions.
-        let has_other_mode =
-            new.is_used(file) && old.reader.read_bytes(file).ok() == new.reader.read_bytes(file).ok();
-        if is_unreadable && matters || has_other_mode {
-            all.insert(file.clone(), Vec::new());
-        }
-        if seen.contains(file) {
-            continue;
-        }
-        let unit = Vec::from_iter(BTreeSet::from_iter(
-            [old.unit(file), new.unit(file), vec![file.clone()]].concat(),
-        ));
-        let [before, after] = [old, new].map(|side| side.entries(&unit));
-        for path in unit.iter().filter(|path| changed.binary_search(path).is_ok()) {
-            let edits = edits(&[only_in(path, &before, &after), only_in(path, &after, &before)]);
-            if !edits.is_empty() {
-                all.insert(path.clone(), edits);
-            }
-        }
-        seen.extend(unit);
-    }
-    all
-}
-
-/// Both names of each file that has only moved, if a reader follows it in both places. It then says what the move does.
-fn renamed_files<'c>(changed: &'c [PathBuf], [old, new]: [&Coverage<'_>; 2]) -> BTreeSet<&'c PathBuf> {
-    let only_read_by = |own: &Coverage<'_>, other: &Coverage<'_>| -> BTreeMap<Vec<u8>, &PathBuf> {
-        let files = changed
-            .iter()
-            .filter(|file| own.read.contains_key(*file) && other.reader.read_bytes(file).is_err());
-        files.filter_map(|file| Some((own.reader.read_bytes(file).ok()?, file))).collect()
-    };
-    let added = only_read_by(new, old);
-    let pairs =
-        only_read_by(old, new).into_iter().filter_map(|(bytes, file)| Some([file, *added.get(&bytes)?]));
-    pairs.flatten().collect()
-}
-
-/// The keys that are unread in either revision. One may only have started to count, and still had a value before.
-fn edits(differing: &[Vec<&Entry>; 2]) -> Vec<KeyEdit> {
-    let unread = differing.iter().flatten().filter(|entry| entry.is_unread());
-    let unread_keys: BTreeSet<&str> = unread.map(|entry| &*entry.key).filter(|key| !key.is_empty()).collect();
-    let [old, new] = differing.each_ref().map(|entries| {
-        let mut keys = Fingerprints::default();
-        for entry in entries.iter().filter(|entry| entry.is_unread() || unread_keys.contains(&*entry.key)) {
-            keys.add(&entry.key, &entry.text, shown_value(&entry.key, &entry.text), Span::default());
-        }
-        keys
-    });
-    let mut edits = old.edits(&new);
-    edits.sort_by_key(|edit| !TELLING_KEYS.iter().any(|key| edit.path.ends_with(key)));
-    edits
-}
-
-/// The lines of a file that the other revision lacks.
-fn only_in<'e>(
-    file: &Path,
-    own: &'e BTreeMap<PathBuf, Vec<Entry>>,
-    other: &BTreeMap<PathBuf, Vec<Entry>>,
-) -> Vec<&'e Entry> {
-    let is_same_file = |path: &Path| path == file || is_merged(path) && is_merged(file);
-    let mut counts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
-    for entry in other.iter().filter(|(path, _)| is_same_file(path)).flat_map(|(_, entries)| entries) {
-        *counts.entry((&entry.key, &entry.text)).or_default() += 1;
-    }
-    let mut differing = Vec::new();
-    let (unread, others): (Vec<&Entry>, Vec<&Entry>) =
-        own.get(file).into_iter().flatten().partition(|entry| entry.is_unread());
-    // The other lines take their equals first, so that a line which moves into a server's block counts.
-    for entry in others.into_iter().chain(unread) {
-        if let Some(count @ 1..) = counts.get_mut(&(&*entry.key, &*entry.text)) {
-            *count -= 1;
-            continue;
-        }
-        let has_block = |block: &str| {
-            counts.range((block, "")..).next().is_some_and(|((key, _), _)| key.starts_with(block))
+    /// Adds the blocks of one file that are about a server. `file` is its index in its unit.
+    fn add_blocks(&self, path: &Path, file: usize, outline: &Outline<'_>, states: &mut LineStates) {
+        let places = self.read.get(path);
+        let is_used = self.is_used(path);
+        let is_taken =
+            places.is_some_and(|places| !places.offsets.is_empty()) && !has_blocks(path) && !is_used;
+        // A fragment may look like a whole configuration.
+        let is_fragment = self.installed.contains(&file_name(path));
+        let overlooked_in = |lines: Range<usize>| {
+            lines.filter(|line| is_overlooked(&outline.lines[*line])).map(move |line| (file, line))
         };
-        match &entry.state {
-            // That a whole server is new or removed is reported by its reader.
-            State::PartlyRead(block) if !has_block(block) => {}
-            _ => differing.push(entry),
+        if is_taken || self.complete.contains(path) && !is_fragment {
+            states.unread.extend(overlooked_in(0..outline.lines.len()));
+            return;
+        }
+        let places_in = |block: usize| places.filter(|places| places.has_one_in(outline.bytes(block)));
+        for resource in outline.resources().filter(|resource| places_in(*resource).is_some()) {
+            states.partly_read.extend(overlooked_in(outline.block(resource)));
+        }
+
+        let mut blocks = BTreeSet::from_iter(self.attached_blocks(path, outline));
+        // These are mostly for an application, whose settings name its cache.
+        let is_for_application = is_env_file(path) || extension(path) == "json";
+        if is_used || !is_for_application {
+            // A manifest says itself which of its parts are servers.
+            let is_manifest = places.is_some() && matches!(extension(path), "yaml" | "yml");
+            blocks.extend(outline.server_blocks(is_used || !is_manifest && is_named_after_server(path)));
+        }
+        for block in blocks {
+            let lines = match places_in(block) {
+                Some(places) if !is_used && places.has_unknowns => &mut states.partly_read,
+                Some(_) if !is_used => &mut states.read,
+                _ => &mut states.unread,
+            };
+            lines.extend(outline.block(block).map(|line| (file, line)));
         }
     }
-    differing
-}
-
-/// Whether a line can harm a server although its reader, which follows the lines around it, skips it.
-fn is_overlooked(line: &Line<'_>) -> bool {
-    let path = line.path.to_ascii_lowercase();
-    let is_own_annotation = path.contains(".metadata.annotations") && !path.contains(".spec.");
-    let is_sentinel_state = line.text.starts_with("sentinel known-")
-        || line.text.starts_with("sentinel ") && line.text.contains("-epoch ");
-    [SECURITY_GROUP, "random_"].iter().any(|start| path.starts_with(start))
-        || UNIT_DEPENDENCIES.iter().any(|start| line.key.starts_with(start) && line.text.contains('='))
-        || is_own_annotation
-            && LIFECYCLE_ANNOTATIONS.iter().any(|word| line.text.to_ascii_lowercase().contains(word))
-        || is_sentinel_state
-        || path.starts_with("service/") && !is_read_in_service(line)
-        || path.contains(".spec.kubeconfig")
-}
-
-fn is_read_in_service(line: &Line<'_>) -> bool {
-    let is_read_block = [".metadata.labels", ".spec.selector"].iter().any(|block| line.path.contains(block));
-    let is_on_one_line =
-        line.value.is_some_and(|value| value.starts_with(['{', '['])) || line.text.starts_with('{');
-    let keys = ["clusterIP", "namespace", "nodePort", "port", "protocol", "targetPort", "type"];
-    is_read_block
-        || keys.contains(&line.key)
-        || is_on_one_line && ["", "metadata", "ports"].contains(&line.key)
-}
-
-/// The lines of the resources that add a rule to one of the security groups among `known`.
-fn group_rules(outlines: &[Outline<'_>], known: &BTreeSet<(usize, usize)>) -> Vec<(usize, usize)> {
-    let paths = known.iter().map(|(file, line)| &*outlines[*file].lines[*line].path);
-    let groups: BTreeSet<&str> = paths.filter(|path| path.starts_with(SECURITY_GROUP)).collect();
-    let mut rules = Vec::new();
-    for (file, outline) in outlines.iter().enumerate() {
-        for (index, line) in outline.lines.iter().enumerate() {
-            let is_rule = line.path.contains("_rule.") && line.key == "security_group_id";
-            if is_rule && line.value.is_some_and(|id| groups.contains(id.trim_end_matches(".id"))) {
-                rules.extend(outline.block(outline.root(index)).map(|line| (file, line)));
-            }
-        }
-    }
-    rules
 }
 
 fn is_terraform(file: &Path) -> bool {
@@ -561,7 +377,7 @@ fn is_env_file(file: &Path) -> bool {
 }
 
 /// Whether it does not matter which file of its directory has a line, as in a Terraform module or a cookbook's attributes.
-fn is_merged(file: &Path) -> bool {
+pub(super) fn is_merged(file: &Path) -> bool {
     extension(file) == "tf"
         || extension(file) == "rb" && file.parent().is_some_and(|dir| dir.ends_with("attributes"))
 }
@@ -624,28 +440,6 @@ fn is_named_after_server(file: &Path) -> bool {
         .iter()
         .any(|name| file.ends_with(name));
     !is_about_others && parts.iter().take(if is_in_role { 3 } else { 2 }).any(|part| names_server(part))
-}
-
-/// Adds the blocks that the lines refer to, and so on. A line is the index of its file, and its own.
-fn with_references(outlines: &[Outline<'_>], mut pending: Vec<(usize, usize)>) -> BTreeSet<(usize, usize)> {
-    let mut definitions: BTreeMap<&str, Vec<(usize, usize)>> = BTreeMap::new();
-    for (file, outline) in outlines.iter().enumerate() {
-        for line in 0..outline.lines.len() {
-            definitions.entry(outline.defined_name(line)).or_default().push((file, line));
-        }
-    }
-    let mut all = BTreeSet::new();
-    while let Some((file, line)) = pending.pop() {
-        if !all.insert((file, line)) {
-            continue;
-        }
-        for (file, block) in
-            outlines[file].references(line).filter_map(|name| definitions.remove(name)).flatten()
-        {
-            pending.extend(outlines[file].block(block).map(|line| (file, line)));
-        }
-    }
-    all
 }
 
 /// The places that a server was read from.

@@ -1,0 +1,126 @@
+//! Sorts the lines that are about a server by whether a reader has followed them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::outline::{Line, Outline, SECURITY_GROUP};
+
+/// The starts of the keys that keep a unit from starting, or run other units with it.
+const UNIT_DEPENDENCIES: [&str; 8] =
+    ["Assert", "BindsTo", "Condition", "Conflicts", "OnFailure", "PartOf", "Requires", "Wants"];
+/// With these, Argo CD, Flux, Kustomize or an operator deletes a resource, or leaves it out.
+const LIFECYCLE_ANNOTATIONS: [&str; 6] = ["force", "hook", "local-config", "prune", "recreate", "replace"];
+
+/// The index of a file in its unit, and that of a line in its outline.
+type LineId = (usize, usize);
+
+pub(super) enum State {
+    /// It is about a server, and no reader has followed it.
+    Unread,
+    /// A reader knows that its block, which has this path, is a server. It could not resolve all of its values.
+    PartlyRead(String),
+    Read,
+    Other,
+}
+
+/// The lines of a unit that are about a server.
+#[derive(Default)]
+pub(super) struct LineStates {
+    pub(super) read: BTreeSet<LineId>,
+    pub(super) partly_read: BTreeSet<LineId>,
+    pub(super) unread: BTreeSet<LineId>,
+}
+
+impl LineStates {
+    /// Adds what the lines refer to. A reader resolves the variables of the lines that it reads, so those are read too.
+    pub(super) fn with_references(self, outlines: &[Outline<'_>]) -> Self {
+        let LineStates { read, mut partly_read, mut unread } = self;
+        let (overlooked, read): (BTreeSet<_>, BTreeSet<_>) = with_references(outlines, &read)
+            .into_iter()
+            .partition(|(file, line)| is_overlooked(&outlines[*file].lines[*line]));
+        let read = &read - &with_references(outlines, &overlooked);
+        partly_read.extend(overlooked.iter().filter(|(file, line)| outlines[*file].kind_of(*line).is_some()));
+
+        unread.extend(overlooked);
+        unread.retain(|line| !read.contains(line));
+        unread.extend(&partly_read);
+        let mut unread = with_references(outlines, &unread);
+        unread.extend(with_references(outlines, &group_rules(outlines, &unread)));
+        LineStates { unread: &unread - &read, read, partly_read }
+    }
+
+    pub(super) fn of(&self, line: LineId, outline: &Outline<'_>) -> State {
+        if self.partly_read.contains(&line) {
+            State::PartlyRead(outline.lines[outline.root(line.1)].path.clone())
+        } else if self.unread.contains(&line) {
+            State::Unread
+        } else if self.read.contains(&line) {
+            State::Read
+        } else {
+            State::Other
+        }
+    }
+}
+
+/// Whether a line can harm a server although its reader, which follows the lines around it, skips it.
+pub(super) fn is_overlooked(line: &Line<'_>) -> bool {
+    let path = line.path.to_ascii_lowercase();
+    let is_own_annotation = path.contains(".metadata.annotations") && !path.contains(".spec.");
+    let is_sentinel_state = line.text.starts_with("sentinel known-")
+        || line.text.starts_with("sentinel ") && line.text.contains("-epoch ");
+    [SECURITY_GROUP, "random_"].iter().any(|start| path.starts_with(start))
+        || UNIT_DEPENDENCIES.iter().any(|start| line.key.starts_with(start) && line.text.contains('='))
+        || is_own_annotation
+            && LIFECYCLE_ANNOTATIONS.iter().any(|word| line.text.to_ascii_lowercase().contains(word))
+        || is_sentinel_state
+        || path.starts_with("service/") && !is_read_in_service(line)
+        || path.contains(".spec.kubeconfig")
+}
+
+fn is_read_in_service(line: &Line<'_>) -> bool {
+    let is_read_block = [".metadata.labels", ".spec.selector"].iter().any(|block| line.path.contains(block));
+    let is_on_one_line =
+        line.value.is_some_and(|value| value.starts_with(['{', '['])) || line.text.starts_with('{');
+    let keys = ["clusterIP", "namespace", "nodePort", "port", "protocol", "targetPort", "type"];
+    is_read_block
+        || keys.contains(&line.key)
+        || is_on_one_line && ["", "metadata", "ports"].contains(&line.key)
+}
+
+/// The lines of the resources that add a rule to one of the security groups among `known`.
+fn group_rules(outlines: &[Outline<'_>], known: &BTreeSet<LineId>) -> BTreeSet<LineId> {
+    let paths = known.iter().map(|(file, line)| &*outlines[*file].lines[*line].path);
+    let groups: BTreeSet<&str> = paths.filter(|path| path.starts_with(SECURITY_GROUP)).collect();
+    let mut rules = BTreeSet::new();
+    for (file, outline) in outlines.iter().enumerate() {
+        for (index, line) in outline.lines.iter().enumerate() {
+            let is_rule = line.path.contains("_rule.") && line.key == "security_group_id";
+            if is_rule && line.value.is_some_and(|id| groups.contains(id.trim_end_matches(".id"))) {
+                rules.extend(outline.block(outline.root(index)).map(|line| (file, line)));
+            }
+        }
+    }
+    rules
+}
+
+/// Adds the blocks that the lines refer to, and so on.
+fn with_references(outlines: &[Outline<'_>], start: &BTreeSet<LineId>) -> BTreeSet<LineId> {
+    let mut definitions: BTreeMap<&str, Vec<LineId>> = BTreeMap::new();
+    for (file, outline) in outlines.iter().enumerate() {
+        for line in 0..outline.lines.len() {
+            definitions.entry(outline.defined_name(line)).or_default().push((file, line));
+        }
+    }
+    let mut all = BTreeSet::new();
+    let mut pending: Vec<LineId> = start.iter().copied().collect();
+    while let Some((file, line)) = pending.pop() {
+        if !all.insert((file, line)) {
+            continue;
+        }
+        for (file, block) in
+            outlines[file].references(line).filter_map(|name| definitions.remove(name)).flatten()
+        {
+            pending.extend(outlines[file].block(block).map(|line| (file, line)));
+        }
+    }
+    all
+}
