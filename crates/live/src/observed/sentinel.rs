@@ -92,6 +92,14 @@ impl Monitored {
         self.peers.iter().flat_map(|peers| peers.sentinels.iter().flatten())
     }
 
+    /// Whether it reaches enough sentinels for a failover. `SENTINEL CKQUORUM` still counts one that has just stopped, until
+    /// `down-after-milliseconds` have passed (`sentinelIsQuorumReachable` in sentinel.c).
+    pub fn has_quorum(&self) -> bool {
+        let voters = 1 + self.sentinels().count();
+        let reachable = 1 + self.sentinels().filter(|sentinel| sentinel.is_reachable()).count();
+        self.peers.as_ref().is_some_and(|peers| peers.quorum_check.is_ok()) && reachable > voters / 2
+    }
+
     /// Why `SENTINEL CKQUORUM` failed, if it did.
     pub fn quorum_error(&self) -> Option<&RequestError> {
         self.peers.as_ref()?.quorum_check.as_ref().err()

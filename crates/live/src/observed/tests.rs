@@ -101,6 +101,29 @@ fn a_replica_of_a_replica_is_noticed_at_unknown_addresses() {
 }
 
 #[test]
+fn sentinels_that_have_just_stopped_do_not_count_for_the_quorum() {
+    let with_stopped = |stopped: usize| {
+        let sentinel = |index| Instance { is_disconnected: index < stopped, ..Instance::default() };
+        let peers = MonitoredPeers {
+            replicas: Ok(Vec::new()),
+            sentinels: Ok((0..5).map(sentinel).collect()),
+            quorum_check: Ok(String::new()),
+        };
+        Monitored {
+            replica_count: None,
+            primary: Instance::default(),
+            quorum: None,
+            other_sentinels: None,
+            epoch: None,
+            down_after_milliseconds: None,
+            peers: Some(peers),
+        }
+    };
+    assert!(with_stopped(2).has_quorum());
+    assert!(!with_stopped(3).has_quorum());
+}
+
+#[test]
 fn sentinels_that_name_different_primaries_can_monitor_one_set() {
     let instance = |host: &str| Instance { host: host.to_owned(), port: 1, ..Instance::default() };
     let sentinel = |primary: &str, replicas: &[&str]| {

@@ -358,7 +358,7 @@ impl<'a, 'm> Servers<'a, 'm> {
                     .collect(),
                 epoch: monitored.epoch,
                 peers: monitored.sentinels().filter(|instance| instance.is_reachable()).count(),
-                has_quorum: monitored.peers.as_ref().is_some_and(|peers| peers.quorum_check.is_ok()),
+                has_quorum: monitored.has_quorum(),
                 has_stale: monitored.replicas().any(|instance| self.is_stale(sentinel, instance))
                     || monitored.sentinels().any(|instance| sentinels.is_stale(sentinel, instance)),
             }
