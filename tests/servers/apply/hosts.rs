@@ -128,7 +128,7 @@ fn hosts_are_checked_first_and_existing_servers_are_taken_over_as_root() {
     assert_refused(&run, "old.service is stopped and disabled");
     assert_refused(&run, "the group can no longer read /var/lib/cache");
 
-    site.apply("takeover,downtime,lockout,eviction,data-loss");
+    site.apply("takeover,downtime,lockout,eviction,exposure,data-loss");
     assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], 1));
     assert_eq!(host(&site, 1).run("systemctl is-enabled old || true"), "disabled");
 }
