@@ -175,7 +175,7 @@ fn rollout_risk(old: &Keyspace, new: &Keyspace) -> Option<Harm> {
         return match (has_moved, changes_format) {
             (true, _) => Some(Harm::MovedKeys),
             (false, true) => Some(Harm::OtherFormat),
-            (false, false) => None,
+            (false, false) => expires_sooner(old, new).then_some(Harm::ShorterTtl),
         };
     }
     if has_moved {
@@ -187,6 +187,11 @@ fn rollout_risk(old: &Keyspace, new: &Keyspace) -> Option<Harm> {
     } else {
         None
     }
+}
+
+fn expires_sooner(old: &Keyspace, new: &Keyspace) -> bool {
+    let seconds = |keyspace: &Keyspace| keyspace.spec.ttl.map_or(u64::MAX, |ttl| ttl.0);
+    seconds(new) < seconds(old)
 }
 
 fn restarts_empty(old: &Keyspace, new: &Keyspace) -> bool {
@@ -236,6 +241,7 @@ scores = { deployment = "main", key = "scores", type = "zset" }
             ("scores =", "b = { deployment = 'main', key = 'b:{path}', tags = ['site:{path}'] }\nscores ="),
             ("entries = 10", "entries = 99"),
             ("zset", "set"),
+            ("\"zset\"", "\"zset\", ttl = \"1d\""),
             ("\"scores\"", "\"ranks\""),
             ("scores = ", "# "),
         ] {

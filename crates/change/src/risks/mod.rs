@@ -88,6 +88,7 @@ pub enum Harm {
     OtherTags,
     SharedTags,
     NewQueue,
+    ShorterTtl,
 }
 
 impl Harm {
@@ -143,7 +144,8 @@ impl Harm {
             | Self::MovedCache
             | Self::OtherTags
             | Self::SharedTags
-            | Self::NewQueue => None,
+            | Self::NewQueue
+            | Self::ShorterTtl => None,
         }
     }
 
@@ -257,6 +259,9 @@ impl Harm {
             }
             Self::SharedTags => {
                 "old processes change its tags without regard to it: replace all of them before you use it"
+            }
+            Self::ShorterTtl => {
+                "the keys of this keyspace expire sooner, and nothing loads them again; make sure that they may"
             }
             Self::NewQueue => {
                 "old processes do not see queued writes: replace all of them before the first `put`"

@@ -197,7 +197,9 @@ impl ChangedUser<'_> {
     fn permission_changes(&self, mut shown: AccessDifference) -> Vec<Change> {
         let commands = commands::update(self.name, self.old, self.new, self.access);
         let opens = self.access.opens;
-        let gains_access = opens || !self.old.can_log_in() || !self.access.gained.is_empty();
+        // A payload of RESTORE that is not checked can crash the server.
+        let gains_rules = !self.access.gained.is_empty() || self.access.skips_sanitizing == Some(true);
+        let gains_access = opens || !self.old.can_log_in() || gains_rules;
         let gain = if gains_access { self.gains.hazard(Some(self.old), self.new) } else { None };
         let loss = self.locks_out().then(|| Harm::LostPermissions.hazard().for_user(self.name));
         let hazard = loss.into_iter().chain(gain).reduce(Hazard::and);
