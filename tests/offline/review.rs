@@ -69,6 +69,22 @@ stringData:
   password: example-only-password
 ";
 
+/// The volume of the workload's first pod, and that of another program.
+const VOLUMES: &str = "apiVersion: v1
+kind: PersistentVolume
+metadata: {name: disk-1}
+spec:
+  claimRef: {name: data-store-0}
+  persistentVolumeReclaimPolicy: Retain
+---
+apiVersion: v1
+kind: PersistentVolume
+metadata: {name: disk-2}
+spec:
+  claimRef: {name: data-postgres-0}
+  capacity: {storage: 5Gi}
+";
+
 const TERRAFORM: &str = r#"variable "size" {
   default = 4
 }
@@ -77,6 +93,9 @@ variable "workers" {
 }
 resource "google_redis_instance" "main" {
   memory_size_gb = var.size
+}
+resource "aws_elasticache_replication_group" "main" {
+  auth_token = var.token
 }
 resource "google_compute_instance" "web" {
   count = var.workers
@@ -104,7 +123,9 @@ fn repository() -> Team {
         ("helm/helmfile.yaml.gotmpl", HELMFILE),
         ("helm/values/queue.yaml.gotmpl", "master:\n  extraFlags: [--maxmemory 100mb]\n"),
         ("k8s/base/kustomization.yaml", "resources:\n  - store.yaml\n"),
+        ("k8s/base/namespace.yaml", "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: shop\n"),
         ("k8s/base/store.yaml", WORKLOAD),
+        ("k8s/base/volumes.yaml", VOLUMES),
         ("k8s/prod/kustomization.yaml", "resources:\n  - ../base\n"),
         ("roles/redis/defaults/main.yml", "memory: 1gb\n"),
     ] {
@@ -124,6 +145,7 @@ fn assert_named(edits: &[(&str, &[&str])]) {
             top.starts_with("### Risks") && expected.iter().all(|text| top.contains(text)),
             "{edit}\n{comment}"
         );
+        assert!(!comment.contains("swordfish"), "{edit}\n{comment}");
     }
 }
 
@@ -244,6 +266,18 @@ fn an_edit_that_reaches_a_server_from_elsewhere_is_named() {
 }
 
 #[test]
+fn an_edit_of_what_a_server_depends_on_is_named() {
+    let output = |value: &str| format!("printf 'output \"a\" {{\n  value = {value}\n}}\n' >cloud/outputs.tf");
+    assert_named(&[
+        ("sed -i s#apps/v1#example.com/v1# k8s/base/store.yaml", &["apiVersion: apps → example.com"]),
+        ("rm k8s/base/namespace.yaml", &["Namespace/shop"]),
+        ("sed -i s/Retain/Delete/ k8s/base/volumes.yaml", &["Retain → Delete"]),
+        (&output("nonsensitive(var.token)"), &["output.a.value"]),
+        (&output("aws_elasticache_replication_group.main.auth_token"), &["output.a.value"]),
+    ]);
+}
+
+#[test]
 fn an_unread_edit_shows_its_values_but_no_password() {
     assert_named(&[
         (
@@ -251,6 +285,9 @@ fn an_unread_edit_shows_its_values_but_no_password() {
             &["memcached.memory: (none) → 64"],
         ),
         ("echo 'redis-cli -a swordfish --hz 10' >>start.sh", &["redis-cli -a … --hz 10"]),
+        ("sed -i 's#redis:7.2.4#me:swordfish@example.com/&#' compose.yaml", &["image: other code"]),
+        ("printf 'port 6379\\nrequirepass\\nswordfish\\n' >redis.conf", &["**error** in `redis.conf`"]),
+        ("printf 'a: |\\n  requirepass\\n  swordfish\\n' >>roles/redis/*/main.yml", &["requirepass"]),
         ("chmod +x start.sh", &["**not compared** in `start.sh`"]),
     ]);
 }
@@ -297,7 +334,9 @@ fn an_edit_of_another_program_gets_no_comment() {
     let team = repository();
     let edits = "sed -i 's/web:1/web:2/; s#//redis#//redis/1#' compose.yaml; sed -i s/3/5/ cloud/main.tf; \
                  sed -i s/web/shop/ apps/account.yaml; echo '# why' | tee -a start.sh roles/*/*/* helm/values/* >/dev/null; \
-                 echo 'replicas: 2' >helm/values/web.yaml.gotmpl; sed -i 's/: fast/& # why/' apps/queue.yaml";
+                 echo 'replicas: 2' >helm/values/web.yaml.gotmpl; sed -i 's/: fast/& # why/; s/v1alpha1/v1/' apps/queue.yaml; \
+                 sed -i s/5Gi/9Gi/ k8s/base/volumes.yaml; echo '  labels: {a: b}' >>k8s/base/namespace.yaml; \
+                 sed s/shop/other/ k8s/base/namespace.yaml >k8s/base/other.yaml";
     assert_eq!(team.run(&format!("{edits}; cachewright diff --format markdown 2>/dev/null"), 0), "");
     let rename = "git reset -q --hard; git mv compose.yaml docker-compose.yml";
     assert_eq!(team.run(&format!("{rename}; cachewright diff --format markdown 2>/dev/null"), 0), "");

@@ -334,7 +334,8 @@ pub(super) fn image_change(old: Side<'_>, new: Side<'_>, has_new_version: bool) 
             return ComparedValue::Text("(the default of its chart)".to_owned());
         }
         let is_public = !image.has(Provenance::Confidential) && !image.is_secret();
-        ComparedValue::Text(if is_public { image.as_str().to_owned() } else { sources.quote(image.span()) })
+        let text = if is_public { image.as_str().to_owned() } else { sources.quote(image.span()) };
+        ComparedValue::Text(without_login(text))
     };
     let (live, wanted) = match (shown(before, old), shown(after, new)) {
         (live, wanted) if live == wanted => (ComparedValue::Unknown, ComparedValue::Unknown),
@@ -344,6 +345,16 @@ pub(super) fn image_change(old: Side<'_>, new: Side<'_>, has_new_version: bool) 
     let is_same = (old_repository, old_tag) == (repository, tag) || has_same_digest(before, after);
     let hazard = (!is_same).then(|| Harm::OtherCode.hazard());
     Some(Change { hazard, ..change.action(Action::Restart).with_span(Some(after.span())) })
+}
+
+/// No registry takes `user:password@host/name`, but people try it. A digest has no slash.
+fn without_login(image: String) -> String {
+    let at_signs = image.rmatch_indices('@');
+    let mut rests = at_signs.map(|(start, _)| &image[start..]);
+    match rests.find(|rest| rest.contains('/')) {
+        Some(rest) => format!("…{rest}"),
+        None => image,
+    }
 }
 
 /// Whether two images are the same one, whatever their tags say.

@@ -26,7 +26,7 @@ pub use self::output_files::{read_edited, read_rendered};
 use self::pieces::{Context, pieces};
 pub(crate) use self::public_words::PublicWords;
 pub(crate) use self::stand_ins::has_stand_in;
-pub(crate) use self::values::shown_value;
+pub(crate) use self::values::{is_secret_path, shown_value};
 use crate::ExistingServer;
 #[cfg(doc)]
 use crate::Stack;

@@ -22,6 +22,7 @@ use cachewright_servers::text::{ByteRange, code_lines};
 
 use super::pieces::range_in;
 use crate::ExistingServer;
+use crate::config_kind::is_directive;
 
 const QUOTES: [char; 2] = ['"', '\''];
 const SECRET_NAME_PARTS: [&str; 7] = ["pass", "pwd", "secret", "token", "credential", "_key", "apikey"];
@@ -50,7 +51,15 @@ pub(super) fn in_any_file(text: &str) -> Vec<Range<usize>> {
 
 /// The arguments that may be a password in the format of redis.conf.
 pub(super) fn in_directives(doc: &ConfDoc) -> impl Iterator<Item = Range<usize>> {
-    doc.directives().flat_map(|(_, line)| possible_passwords(line))
+    let lines = || doc.directives().map(|(_, line)| line);
+    let wrapped = lines().zip(lines().skip(1)).filter(|(line, next)| is_wrapped_password(line, next));
+    lines().flat_map(possible_passwords).chain(wrapped.map(|(_, next)| next.name.span.range()))
+}
+
+/// Whether `next` is a word alone after a line that takes a password, as when an editor has wrapped that.
+fn is_wrapped_password(line: &ConfDirective, next: &ConfDirective) -> bool {
+    let takes_password = may_hold_secret(line.setting_name().trim_start_matches("sentinel "));
+    takes_password && next.args.is_empty() && !is_directive(&next.setting_name())
 }
 
 /// The value of a variable. If the name says that it is a password, it stays one wherever it ends up, and even if it

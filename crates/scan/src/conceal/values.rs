@@ -94,25 +94,30 @@ fn last_key(path: &str) -> String {
 
 fn shown_for_key(path: &str) -> Shown {
     let key = last_key(path);
-    let ends_in = |text: &str, ends: &str| ends.split_whitespace().any(|end| text.ends_with(end));
+    let ends_in = |ends: &str| ends.split_whitespace().any(|end| key.ends_with(end));
     let lower_path = path.to_ascii_lowercase();
     let is_variable = !path.rsplit('.').next().unwrap_or_default().contains(char::is_lowercase);
     let is_in_environment = lower_path.split('.').any(|part| ["data", "env", "environment"].contains(&part));
-    if ends_in(&key, "existingsecret secretname") {
+    if ends_in("existingsecret secretname") {
         Shown::Names
     } else if SCHEDULING_KEYS.iter().any(|part| lower_path.contains(part)) {
         Shown::Language
-    } else if mentions_secret(path)
-        || ends_in(lower_path.trim_end_matches(".default").trim_end_matches(".value"), SECRET_KEYS)
-    {
+    } else if is_secret_path(path) {
         Shown::Variables
-    } else if ends_in(&key, NAME_KEYS) {
+    } else if ends_in(NAME_KEYS) {
         Shown::Names
     } else if is_variable || is_in_environment || is_command_key(path) {
         Shown::Keywords
     } else {
         Shown::Language
     }
+}
+
+/// Whether the key at this dotted path takes a password.
+pub(crate) fn is_secret_path(path: &str) -> bool {
+    let lower_path = path.to_ascii_lowercase();
+    let name = lower_path.trim_end_matches(".default").trim_end_matches(".value");
+    mentions_secret(path) || SECRET_KEYS.split_whitespace().any(|end| name.ends_with(end))
 }
 
 fn is_command_key(path: &str) -> bool {

@@ -21,6 +21,7 @@ const WORKLOAD_KINDS: [&str; 4] = ["DaemonSet", "Deployment", "HelmRelease", "St
 const SHARING_KEYS: [&str; 4] = ["aliases", "network_mode", "pid", "volumes_from"];
 /// The keys of a kustomization that affect all of its resources.
 const OVERLAY_KEYS: [&str; 4] = ["components", "namePrefix", "nameSuffix", "namespace"];
+const VOLUME_NAME: &str = "volumeName";
 const MAX_OVERLAY_DEPTH: usize = 4;
 
 /// The names by which other files can refer to the servers of one environment.
@@ -77,6 +78,7 @@ impl Names {
         }
         // Most selectors have these words.
         names.servers.retain(|name| !["app", "name"].contains(&name.as_str()));
+        names.add_bound_volumes(stack);
         names
     }
 
@@ -148,9 +150,13 @@ impl Names {
             // As in the `tcp-services` of an ingress controller.
             let forwards_port = kind == "ConfigMap" && key.parse::<u16>().is_ok()
                 || text.starts_with('"') && path.ends_with("data");
-            return is_near
-                && (shares_claim || has_name(&self.words) && self.is_own_secret(kind, file, outline, line))
-                || forwards_port && says(line, &self.servers);
+            // Only its existence counts, because the servers and their volumes are deleted with it.
+            let is_own_namespace = kind == "Namespace"
+                && outline.api_group(line).is_some()
+                && (has_name(&self.words) || self.has_home_beside(file));
+            let is_own_data =
+                shares_claim || has_name(&self.words) && self.is_own_secret(kind, file, outline, line);
+            return is_own_namespace || is_near && is_own_data || forwards_port && says(line, &self.servers);
         }
         let is_for_all_pods = |line: usize| {
             outline.lines[line].path.ends_with(".spec.podSelector") && outline.lines[line].value == Some("{}")
@@ -169,8 +175,36 @@ impl Names {
                 .any(|line| outline.lines[line].path.contains("argetRef") && says(line, &self.servers)),
             _ if WORKLOAD_KINDS.contains(&kind) => self.words.contains(kind) && has_name(&self.servers),
             "PersistentVolumeClaim" => is_near && has_name(&self.volumes),
+            "PersistentVolume" => {
+                let names_claim = |line: usize| {
+                    outline.lines[line].path.contains(".claimRef")
+                        && outline.own_words(line).any(|word| self.is_own_claim(word))
+                };
+                has_name(&self.volumes) || outline.block(root).any(names_claim)
+            }
             "ConfigMap" => is_near && !self.sources.contains(file) && has_name(&self.words),
             _ => false,
+        }
+    }
+
+    /// The claims of a `StatefulSet` are called `TEMPLATE-WORKLOAD-ORDINAL`.
+    fn is_own_claim(&self, name: &str) -> bool {
+        let without_ordinal = name.trim_end_matches(|c: char| c.is_ascii_digit());
+        self.volumes.contains(name)
+            || self.servers.iter().any(|server| without_ordinal.ends_with(&format!("-{server}-")))
+    }
+
+    /// Adds the `PersistentVolume`s that the claims of the servers ask for by name.
+    fn add_bound_volumes(&mut self, stack: &Stack) {
+        for source in stack.sources.iter().filter(|source| source.text.contains(VOLUME_NAME)) {
+            let outline = Outline::new(&source.text);
+            for resource in outline.resources() {
+                let is_own = |name: &str| self.is_own_claim(name) || self.servers.contains(name);
+                if outline.name(resource).is_some_and(is_own) {
+                    let mut words = outline.words(resource).skip_while(|word| *word != VOLUME_NAME);
+                    self.volumes.extend(words.nth(1).map(str::to_owned));
+                }
+            }
         }
     }
 

@@ -317,8 +317,9 @@ impl<'r> Coverage<'r> {
                 if line.text.is_empty() || !is_opaque && outline.is_bookkeeping(index) {
                     continue;
                 }
-                let key = if is_opaque { "" } else { &line.path };
-                let text = if is_opaque { line.text } else { line.value.unwrap_or(line.text) };
+                let key = if is_opaque || outline.is_wrapped_secret(index) { "" } else { &line.path };
+                let value = outline.api_group(index).or(line.value);
+                let text = if is_opaque { line.text } else { value.unwrap_or(line.text) };
                 let state = states.of((file, index), outline);
                 entries.push(Entry { key: key.to_owned(), text: text.to_owned(), state });
             }

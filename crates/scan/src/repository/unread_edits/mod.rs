@@ -17,6 +17,7 @@ use cachewright_model::{Fingerprints, KeyEdit};
 
 pub(super) use self::coverage::Coverage;
 use self::coverage::is_merged;
+use self::outline::API_VERSION;
 use self::states::State;
 use crate::conceal::shown_value;
 
@@ -66,7 +67,13 @@ pub(super) fn find(changed: &[PathBuf], [old, new]: &[Coverage<'_>; 2]) -> BTree
         ));
         let [before, after] = [old, new].map(|side| side.entries(&unit));
         for path in unit.iter().filter(|path| changed.binary_search(path).is_ok()) {
-            let edits = edits(&[only_in(path, &before, &after), only_in(path, &after, &before)]);
+            let removed = only_in(path, &before, &after);
+            let mut added = only_in(path, &after, &before);
+            // The other lines of a new resource say what it does. A new Namespace has none, and changes no server.
+            added.retain(|entry| {
+                !entry.key.ends_with(API_VERSION) || removed.iter().any(|old| old.key == entry.key)
+            });
+            let edits = edits(&[removed, added]);
             if !edits.is_empty() {
                 all.insert(path.clone(), edits);
             }

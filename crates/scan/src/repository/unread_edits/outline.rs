@@ -90,7 +90,8 @@ const BYSTANDER_KINDS: [&str; 11] = [
 ];
 /// The blocks of Terraform that only their `name` tells apart.
 const REPEATED_BLOCKS: [&str; 5] = ["env", "parameter", "set", "set_sensitive", "set_string"];
-const BOOKKEEPING_KEYS: [&str; 4] = ["apiVersion", "description", "interval", "retryInterval"];
+const BOOKKEEPING_KEYS: [&str; 3] = ["description", "interval", "retryInterval"];
+pub(super) const API_VERSION: &str = "apiVersion";
 pub(super) const SECURITY_GROUP: &str = "aws_security_group.";
 const MAX_KEY_BYTES: usize = 100;
 const MAX_DEPTH: usize = 20;
@@ -253,7 +254,25 @@ impl<'t> Outline<'t> {
         let is_name = key == "name"
             && parent.is_some_and(is_in_path)
             && !self.lines[index].path.contains(".spec.ports.");
-        is_kind || is_name || opens_block || BOOKKEEPING_KEYS.contains(&key)
+        let is_reference_version = key == API_VERSION && self.api_group(index).is_none();
+        is_kind || is_name || is_reference_version || opens_block || BOOKKEEPING_KEYS.contains(&key)
+    }
+
+    /// Set for the `apiVersion` of a Kubernetes resource. In another group it is another resource, and the old one may be
+    /// pruned. In another version of its group it is the same one.
+    pub(super) fn api_group(&self, index: usize) -> Option<&'t str> {
+        let Line { key, value, parent, .. } = self.lines[index];
+        let is_own = key == API_VERSION && parent.is_some_and(|parent| self.kinds.contains_key(&parent));
+        let api_version = value.filter(|value| is_own && !value.is_empty())?;
+        Some(api_version.split_once('/').map_or("core", |(group, _)| group))
+    }
+
+    /// Whether a line can be a password that an editor has wrapped.
+    pub(super) fn is_wrapped_secret(&self, index: usize) -> bool {
+        let Line { text, key, .. } = self.lines[index];
+        let follows_secret =
+            index.checked_sub(1).is_some_and(|above| mentions_secret(self.lines[above].text));
+        key.is_empty() && !text.contains(' ') && follows_secret
     }
 
     /// Set if the line stands for a whole Kubernetes resource.

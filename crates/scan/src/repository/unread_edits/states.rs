@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::outline::{Line, Outline, SECURITY_GROUP};
+use super::outline::{API_VERSION, Line, Outline, SECURITY_GROUP};
+use crate::conceal::is_secret_path;
+use crate::unsupported::names_server;
 
 /// The starts of the keys that keep a unit from starting, or run other units with it.
 const UNIT_DEPENDENCIES: [&str; 8] =
@@ -45,6 +47,7 @@ impl LineStates {
         unread.extend(&partly_read);
         let mut unread = with_references(outlines, &unread);
         unread.extend(with_references(outlines, &group_rules(outlines, &unread)));
+        unread.extend(password_outputs(outlines, &(&read | &unread)));
         LineStates { unread: &unread - &read, read, partly_read }
     }
 
@@ -72,6 +75,7 @@ pub(super) fn is_overlooked(line: &Line<'_>) -> bool {
         || is_own_annotation
             && LIFECYCLE_ANNOTATIONS.iter().any(|word| line.text.to_ascii_lowercase().contains(word))
         || is_sentinel_state
+        || line.key == API_VERSION
         || path.starts_with("service/") && !is_read_in_service(line)
         || path.contains(".spec.kubeconfig")
 }
@@ -100,6 +104,29 @@ fn group_rules(outlines: &[Outline<'_>], known: &BTreeSet<LineId>) -> BTreeSet<L
         }
     }
     rules
+}
+
+/// The lines of the Terraform outputs that hand out the password of one of the servers among `known`.
+fn password_outputs(outlines: &[Outline<'_>], known: &BTreeSet<LineId>) -> BTreeSet<LineId> {
+    let known_passwords =
+        known.iter().filter(|(file, line)| is_secret_path(outlines[*file].lines[*line].key));
+    let variables: BTreeSet<&str> =
+        known_passwords.flat_map(|(file, line)| outlines[*file].references(*line)).collect();
+    let is_attribute = |word: &str| {
+        word.rsplit_once('.').is_some_and(|(resource, key)| names_server(resource) && is_secret_path(key))
+    };
+    let mut outputs = BTreeSet::new();
+    for (file, outline) in outlines.iter().enumerate() {
+        for index in (0..outline.lines.len()).filter(|line| outline.lines[*line].path.starts_with("output."))
+        {
+            if outline.references(index).any(|name| variables.contains(name))
+                || outline.own_words(index).any(is_attribute)
+            {
+                outputs.extend(outline.block(outline.root(index)).map(|line| (file, line)));
+            }
+        }
+    }
+    outputs
 }
 
 /// Adds the blocks that the lines refer to, and so on.
