@@ -39,7 +39,7 @@ fn heavy_a_big_list_undeclared_keys_and_missing_ttls_are_reported() {
             let (_dir, spec) = spec_for(&node, KEYSPACES);
             run_script(&node, 60_000, "'SET', 'session:' .. i, string.rep('x', 100), 'EX', 3600");
             let healthy = analyze(&[&spec]).1;
-            assert_eq!(findings(&healthy).count(), 0, "{healthy:#}");
+            assert!(findings(&healthy).all(|finding| finding["rule"] == "exposed-version"), "{healthy:#}");
             let row = pattern(&healthy, "session:*");
             assert!(
                 (0.75..1.3)

@@ -40,7 +40,7 @@ fn heavy_the_data_of_a_module_survives_restarts_and_a_failover() {
         assert!(site.run(&["drift"]).out.contains("notes.limit"));
 
         site.spec.modules.push(modules::search());
-        assert!(site.apply("downtime").contains("for module search"));
+        assert!(site.apply("downtime,unchecked").contains("for module search"));
         let replica =
             site.addresses("cache").into_keys().find(|node| !site.primaries().contains(node)).unwrap();
         site.succeed(&["failover", "cache", "--yes", &format!("--to={replica}")]);
@@ -49,7 +49,7 @@ fn heavy_the_data_of_a_module_survives_restarts_and_a_failover() {
         site.spec.modules.remove(0);
         site.spec.config.remove("\"notes.limit\"");
         site.spec.extra.clear();
-        let refused = site.run(&["apply", "--yes", "--accept=data-loss,lockout,downtime"]);
+        let refused = site.run(&["apply", "--yes", "--accept=data-loss,lockout,downtime,unchecked"]);
         assert!(refused.code == Some(1) && refused.err.contains("notes-num (1 key, `first`)"), "{refused:?}");
     });
 }

@@ -106,7 +106,10 @@ fn heavy_an_open_slot_moves_back_from_a_full_target() {
         // Keys that are only on the target, and the outdated copy of one that is still on the source.
         let mut importer = site.connect(target);
         for name in ["moved", "1"] {
-            redis::pipe().cmd("ASKING").set(format!("{tag}{name}"), "copy").exec(&mut importer).unwrap();
+            // The target may have lost its replica while it was filled, and refuses writes without one.
+            until("the target takes writes", || {
+                redis::pipe().cmd("ASKING").set(format!("{tag}{name}"), "copy").exec(&mut importer).is_ok()
+            });
         }
         if has_databases {
             let mut pipeline = redis::pipe();
