@@ -167,8 +167,8 @@ impl Work {
             work.add(model, heir, change, known);
             // A server without a password refuses a client that sends one.
             let toggles_password = opens_server(change) || sets_first_password(change);
-            // A user that passes from the sentinels to the replicas, or back, gains and loses in one update.
-            let is_needed = |update: &Update| !update.is_revocation() || makes_user_fit_for_peers(change);
+            // A user that is turned on for its peers may lose something in the same update.
+            let is_needed = |update: &Update| !update.is_revocation() || enables_user(change);
             work.updates.retain(|update| toggles_password || update.is_internal_login && is_needed(update));
             self.updates.extend(work.updates);
         }
@@ -295,6 +295,11 @@ impl Work {
         // one.
         if setting == REQUIREPASS && change.live.is_secret() && !known.accepts_requirepass {
             self.updates.extend(update.as_additional_password());
+        }
+        // A user that passes from the sentinels to the replicas, or back, serves both for a while. A replica that starts
+        // before it may sync retries without a pause, and can then get in without having announced its port.
+        if is_internal_user && update.is_revocation() && gains_peer_commands(change) {
+            self.updates.extend(update.as_additional_permissions(change));
         }
         self.updates.push(update);
     }
@@ -462,10 +467,17 @@ fn precedes_restart(
 /// Whether an existing user is turned on, or gains what a replica or a sentinel needs. Other gains may only come from how
 /// the next version reads its rules, and no update would end that difference.
 fn makes_user_fit_for_peers(change: &Change) -> bool {
-    let Some(access) = &change.access else { return false };
+    enables_user(change) || gains_peer_commands(change)
+}
+
+fn enables_user(change: &Change) -> bool {
+    change.access.as_ref().is_some_and(|access| access.enabled == Some(true))
+}
+
+fn gains_peer_commands(change: &Change) -> bool {
     let is_for_peers =
         |rule: &AclRule| matches!(rule, AclRule::Command { name, .. } if name == "psync" || name == SLAVEOF);
-    access.enabled == Some(true) || access.gained.iter().any(is_for_peers)
+    change.access.as_ref().is_some_and(|access| access.gained.iter().any(is_for_peers))
 }
 
 fn is_default_login(subject: &Subject) -> bool {
@@ -528,6 +540,18 @@ impl Update {
             phase: Phase::Grant,
             risks: Vec::new(),
             precedes_restart: true,
+            ..self.clone()
+        })
+    }
+
+    /// Turns the update of a user into one that keeps the old permissions.
+    fn as_additional_permissions(&self, change: &Change) -> Option<Update> {
+        let mut risks = self.risks.clone();
+        risks.retain(|warning| warning.risk == Risk::Exposure);
+        Some(Update {
+            commands: vec![users::grant(change.subject.name()?, change.access.as_ref()?)],
+            phase: Phase::Grant,
+            risks,
             ..self.clone()
         })
     }

@@ -38,6 +38,13 @@ pub(super) fn update(
     std::iter::once(command).chain(add_passwords(name, &access.added_passwords)).collect()
 }
 
+/// Gives a user what it gains, and takes nothing away.
+pub fn grant(name: &str, access: &AccessDifference) -> ServerCommand {
+    let mut command = ServerCommand::new(["ACL", "SETUSER", name]);
+    command.args.extend(access.gained.iter().filter_map(rule_text));
+    command
+}
+
 /// Leaves the user with the passwords of `new` only.
 pub(super) fn replace_passwords(name: &str, new: &Account) -> Vec<ServerCommand> {
     with_all_passwords(ServerCommand::new(["ACL", "SETUSER", name, "resetpass"]), name, new)

@@ -15,6 +15,7 @@ use cachewright_model::{AnyNode, NoSecrets, SettingValue};
 use cachewright_servers::catalog::Release;
 use cachewright_servers::names::ACL_PUBSUB_DEFAULT;
 
+pub use self::commands::grant;
 pub(crate) use self::wording::describe_edit;
 use self::wording::{describe_live, display_rules, prevention};
 use super::secrets::missing_secret_reason;
