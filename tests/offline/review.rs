@@ -278,6 +278,20 @@ fn an_edit_of_what_a_server_depends_on_is_named() {
 }
 
 #[test]
+fn only_the_namespace_of_a_server_counts() {
+    let team = Team::new();
+    team.run("mkdir cache cluster", 0);
+    team.write("cache/store.yaml", &WORKLOAD.replace("{name: store}", "{name: store, namespace: shop}"));
+    // The workload has both words.
+    for name in ["shop", "login"] {
+        let namespace = format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}\n");
+        team.write(&format!("cluster/{name}.yaml"), &namespace);
+    }
+    let comment = team.run(&format!("git add -A; git commit -qm all; rm cluster/*; {COMMENT} || :"), 0);
+    assert!(comment.contains("Namespace/shop") && !comment.contains("Namespace/login"), "{comment}");
+}
+
+#[test]
 fn an_unread_edit_shows_its_values_but_no_password() {
     assert_named(&[
         (

@@ -261,7 +261,7 @@ impl Harm {
                 "old processes change its tags without regard to it: replace all of them before you use it"
             }
             Self::ShorterTtl => {
-                "the keys of this keyspace expire sooner, and nothing loads them again; make sure that they may"
+                "its keys expire sooner, and nothing reloads them; check that the application no longer needs them by then"
             }
             Self::NewQueue => {
                 "old processes do not see queued writes: replace all of them before the first `put`"

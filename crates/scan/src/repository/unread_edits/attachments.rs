@@ -33,6 +33,8 @@ pub(super) struct Names {
     sources: BTreeSet<PathBuf>,
     /// Those of the services and workloads, and of the Services that lead to them.
     servers: BTreeSet<String>,
+    /// The namespaces that their resources state.
+    namespaces: BTreeSet<String>,
     /// The volumes and claims with their data.
     volumes: BTreeSet<String>,
     /// Every word of their declarations, which includes the names of their networks, `ConfigMap`s and Secrets.
@@ -54,6 +56,7 @@ impl Names {
             let Some(line) = outline.line_at(span.range().start) else { continue };
             let block = if outline.kind_of(line).is_some() { outline.root(line) } else { line };
             names.words.extend(outline.words(block).map(str::to_owned));
+            names.namespaces.extend(outline.metadata(block, "namespace").map(str::to_owned));
         }
         names.has_values = stack
             .servers
@@ -153,7 +156,7 @@ impl Names {
             // Only its existence counts, because the servers and their volumes are deleted with it.
             let is_own_namespace = kind == "Namespace"
                 && outline.api_group(line).is_some()
-                && (has_name(&self.words) || self.has_home_beside(file));
+                && (has_name(&self.namespaces) || self.has_home_beside(file));
             let is_own_data =
                 shares_claim || has_name(&self.words) && self.is_own_secret(kind, file, outline, line);
             return is_own_namespace || is_near && is_own_data || forwards_port && says(line, &self.servers);

@@ -296,12 +296,17 @@ impl<'t> Outline<'t> {
 
     /// The name of a Kubernetes resource.
     pub(super) fn name(&self, root: usize) -> Option<&'t str> {
+        self.metadata(root, "name")
+    }
+
+    /// A value in the `metadata` of a Kubernetes resource.
+    pub(super) fn metadata(&self, root: usize, key: &str) -> Option<&'t str> {
         let metadata = self
             .block(root)
             .find(|line| self.lines[*line].key == "metadata" && self.lines[*line].parent == Some(root))?;
         let is_own = |line: &usize| *line == metadata || self.lines[*line].parent == Some(metadata);
         let mut words = self.block(metadata).filter(is_own).flat_map(|line| self.own_words(line));
-        words.find(|word| *word == "name").and_then(|_| words.next())
+        words.find(|word| *word == key).and_then(|_| words.next())
     }
 
     /// The outermost block around a line.
