@@ -156,7 +156,8 @@ impl Names {
             // Only its existence counts, because the servers and their volumes are deleted with it.
             let is_own_namespace = kind == "Namespace"
                 && outline.api_group(line).is_some()
-                && (has_name(&self.namespaces) || self.has_home_beside(file));
+                && (has_name(&self.namespaces) && (is_near || self.has_home_below(file))
+                    || self.has_home_beside(file));
             let is_own_data =
                 shares_claim || has_name(&self.words) && self.is_own_secret(kind, file, outline, line);
             return is_own_namespace || is_near && is_own_data || forwards_port && says(line, &self.servers);
@@ -229,6 +230,11 @@ impl Names {
         let is_on_one_line = path.ends_with("ata") && value.is_some_and(|value| value.starts_with('{'));
         let has_own_key = is_on_one_line && kind == "Secret" && outline.own_words(line).any(is_own_key);
         has_own_key || path.contains("ata.") && is_own_key(key) || is_entry && target.is_some_and(is_own_key)
+    }
+
+    /// Another cluster in the same repository has other directories, but often the same namespaces.
+    fn has_home_below(&self, file: &Path) -> bool {
+        file.parent().is_some_and(|dir| self.homes.iter().any(|home| home.starts_with(dir)))
     }
 
     fn has_home_beside(&self, file: &Path) -> bool {
