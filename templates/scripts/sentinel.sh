@@ -25,6 +25,8 @@ merge() {
             if (word == "current-epoch") epoch = $0
             if (word == "monitor") address[$3] = $4 " " port($4, $5)
             if (word ~ /^known-(replica|slave)$/ && port($4, $5) != $5) $5 = port($4, $5)
+            # It may know a replica on both ports, and refuses to start with the same one twice.
+            if (seen[$0]++) next
             if (word ~ /^(config-epoch|leader-epoch|known-replica|known-slave|known-sentinel)$/)
                 learned[$3] = $3 in learned ? learned[$3] "\n" $0 : $0
             next

@@ -78,6 +78,7 @@ install() {
     # Without the stamp, old users do not come back if the spec has users again.
     [ -n "$users" ] || rm -f "$work/users.acl.stamp"
     with_part roles remove_predecessor
+    with_part host record_certificates
     rm -f "$work/.next-start" "$work/.accept-data-loss"
 }
 

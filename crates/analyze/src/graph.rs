@@ -181,7 +181,7 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
 
 /// The node with this index, as the spec has it.
 fn node_from_spec(index: usize, node: &AnyNode<'_>) -> GraphNode {
-    let base = GraphNode { deployment: node.group_dir(), port: node.node.port, ..GraphNode::default() };
+    let base = GraphNode { deployment: node.group_dir(), port: node.first_port(), ..GraphNode::default() };
     let deployment = node.deployment;
     match deployment.kind {
         NodeKind::Server => {}

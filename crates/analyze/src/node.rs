@@ -6,12 +6,12 @@ use cachewright_diagnostic::{Diagnostic, Location, Rule, Syntax};
 use cachewright_lint::failover::Doubt;
 use cachewright_live::{
     Address, ClusterNode, ConnectionDetails, Error, KeySample, ListedReplica, Monitored, NodeState, Observed,
-    PasswordSource, PeerAccess, Reading, RequestError, SampledKey, ServerState,
+    PasswordSource, PeerAccess, Reading, RequestError, SampledKey, ServerState, Usage,
 };
 use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Deployment, Keyspace, ReadConfig, ServerConfig, Slots};
 use cachewright_render::client_binary;
-use cachewright_servers::names::MAXCLIENTS;
+use cachewright_servers::names::{MAXCLIENTS, TLS_AUTH_CLIENTS, TLS_CLIENT_CERT_FILE, TLS_REPLICATION};
 use cachewright_servers::text::shell::quote;
 use time::OffsetDateTime;
 
@@ -115,6 +115,16 @@ impl MeasuredNode<'_> {
     /// Why it could not be checked.
     pub fn error(&self) -> Option<&Error> {
         if let NodeState::Unknown(error) = &self.last_reading.state { Some(error) } else { None }
+    }
+
+    /// Whether it shows `peer` a certificate that is only for servers, and `peer` checks that.
+    pub(crate) fn has_certificate_refused_by(&self, peer: &MeasuredNode<'_>) -> bool {
+        let (Some(own), Some(theirs)) = (self.server(), peer.config()) else { return false };
+        let shows_served =
+            own.config.bool_equals(TLS_REPLICATION, true) && own.config.text(TLS_CLIENT_CERT_FILE).is_none();
+        shows_served
+            && !theirs.has_flag(TLS_AUTH_CLIENTS, "no")
+            && own.certificate.as_ref().is_some_and(|served| served.check_usage(Usage::Client).is_err())
     }
 
     /// Whether it did not answer at all.

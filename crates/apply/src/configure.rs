@@ -1,16 +1,18 @@
 //! Changes the settings and users of running servers, one server after the other.
 
+use std::collections::BTreeSet;
 use std::sync::PoisonError;
 
 use cachewright_change::{Action, Change, Subject};
 use cachewright_live::ClientError;
 use cachewright_live::memcached::MemcachedClient;
 use cachewright_live::redis::RedisClient;
+use cachewright_model::Listeners;
 use cachewright_plan::{Group, ObservedNode, Update};
-use cachewright_servers::names::DBFILENAME;
+use cachewright_servers::names::{DBFILENAME, PORT, TLS_PORT};
 
 use crate::Console;
-use crate::execute::{StepError, Words, with_password};
+use crate::execute::{StepError, Words, with_password, words};
 use crate::fleet::Fleet;
 use crate::node::DeclaredNode;
 
@@ -26,6 +28,7 @@ impl Fleet<'_> {
         updates: &[Update],
         console: &mut dyn Console,
     ) -> Result<(), StepError> {
+        let reloads_certificates = updates.iter().any(|update| update.subject == Subject::Certificate);
         for (index, name) in names.iter().enumerate() {
             // A server that leaves only gets logins, with the secrets of a node that replaces it.
             if let Some(heir) = self.heir_of(&group.name, name) {
@@ -40,12 +43,23 @@ impl Fleet<'_> {
                 for command in updates.iter().flat_map(|update| &update.commands) {
                     client.command(&command.args.join(" "))?;
                 }
+                if reloads_certificates {
+                    // As on other servers, the next one only gets its turn if this one accepts a new connection.
+                    let before = self.options(&group.name, name)?.clone();
+                    MemcachedClient::open(&self.options_after_change(node, before, Listeners::default())?)?;
+                    node.record_certificates(host)?;
+                }
                 continue;
             }
             // `CONFIG REWRITE` changes the working file. The next start must build it from the rendered files again.
             node.renew_at_next_start(host)?;
             let restarts = group.member(name).is_some_and(|member| !member.work.restart.is_empty());
             let refused = self.configure_server(node, name, updates, &names[..index])?;
+            let opens_tls_port =
+                |update: &Update| matches!(&update.subject, Subject::Setting(name) if name == TLS_PORT);
+            if refused.is_empty() && (reloads_certificates || updates.iter().any(opens_tls_port)) {
+                node.record_certificates(host)?;
+            }
             let renames_snapshot =
                 |update: &Update| matches!(&update.subject, Subject::Setting(name) if name == DBFILENAME);
             if updates.iter().any(renames_snapshot)
@@ -90,7 +104,7 @@ impl Fleet<'_> {
         if !risky.is_empty() {
             let guard = self.guard(node, name, &mut client, &risky)?;
             refused = self.send_updates(node, name, &mut client, &risky)?;
-            self.prove_or_undo(node, name, &mut client, guard, changed)?;
+            self.prove_or_undo(node, name, &mut client, &guard, changed)?;
         }
         refused.extend(self.send_updates(node, name, &mut client, &others)?);
         Ok(refused)
@@ -107,13 +121,7 @@ impl Fleet<'_> {
         // A missing secret must show before the first command.
         let mut batches: Vec<Vec<Words>> = Vec::new();
         for update in updates {
-            batches.push(
-                update
-                    .commands
-                    .iter()
-                    .map(|command| with_password(node, command))
-                    .collect::<Result<_, _>>()?,
-            );
+            batches.push(self.commands_of(node, name, client, update)?);
         }
         let mut refused = Vec::new();
         for (update, commands) in updates.iter().zip(batches) {
@@ -123,6 +131,34 @@ impl Fleet<'_> {
             }
         }
         Ok(refused)
+    }
+
+    /// The commands of an update. If it changes a port, they also close the connections to the old one, which would otherwise
+    /// go on without TLS, or with it.
+    pub(super) fn commands_of(
+        &self,
+        node: &DeclaredNode<'_>,
+        name: &str,
+        client: &mut RedisClient,
+        update: &Update,
+    ) -> Result<Vec<Words>, StepError> {
+        let mut commands: Vec<Words> =
+            update.commands.iter().map(|command| with_password(node, command)).collect::<Result<_, _>>()?;
+        let listeners = self.observed(&node.node.group_dir(), name).and_then(ObservedNode::listeners);
+        let old_port = match (&update.subject, listeners) {
+            (Subject::Setting(setting), Some(old)) if setting == PORT => old.plain_port,
+            (Subject::Setting(setting), Some(old)) if setting == TLS_PORT => old.tls_port,
+            _ => None,
+        };
+        if let Some(port) = old_port {
+            let clients = client.query_strings(&["CLIENT", "LIST"])?.concat();
+            let addresses: BTreeSet<&str> =
+                clients.split(' ').filter_map(|field| field.strip_prefix("laddr=")).collect();
+            for address in addresses.into_iter().filter(|address| address.ends_with(&format!(":{port}"))) {
+                commands.push(words(&["CLIENT", "KILL", "LADDR", address]));
+            }
+        }
+        Ok(commands)
     }
 }
 

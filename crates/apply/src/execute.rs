@@ -11,7 +11,7 @@ use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use cachewright_model::peers::Address;
 use cachewright_model::users::password_hash;
-use cachewright_model::{AnyNode, Deployment, NodeKind, ReadConfig, Topology};
+use cachewright_model::{AnyNode, Deployment, Listeners, NodeKind, ReadConfig, Topology};
 use cachewright_plan::{
     Group, GroupKind, Member, ObservedNode, Operation, Problem, RestartReason, Status, Step, UnitState,
 };
@@ -135,6 +135,8 @@ impl<'a> Fleet<'a> {
             Operation::CancelSlotMigration => self.cancel_slot_migrations(group, &step.nodes),
             Operation::Install => self.install(&group.name, &step.nodes),
             Operation::Configure(updates) => self.configure(group, &step.nodes, updates, console),
+            Operation::StopSentinels => self.stop_sentinels(group, &step.nodes),
+            Operation::SwitchTls(_) => self.switch_tls(group, &step.nodes),
             Operation::Monitor { primary } => {
                 self.confirm(group, [primary.as_str()])?;
                 self.monitor(group, &step.nodes, primary)?;
@@ -191,6 +193,8 @@ impl<'a> Fleet<'a> {
             | Operation::Wait
             | Operation::Install
             | Operation::Configure(_)
+            | Operation::StopSentinels
+            | Operation::SwitchTls(_)
             | Operation::Monitor { .. }
             | Operation::CancelSlotMigration
             | Operation::Verify { .. } => Ok(()),
@@ -321,7 +325,11 @@ impl<'a> Fleet<'a> {
         let address = self.observed(&group.name, name).zip(self.deployment(&group.name)).and_then(
             |(server, deployment)| {
                 let port = match server.node {
-                    Some(node) => deployment.replication_port(node.node),
+                    // Until a move to TLS has switched it, its peers use its old port.
+                    Some(node) => match server.listeners().and_then(Listeners::replication_port) {
+                        Some(port) if server.on_host.is_some() => port,
+                        _ => deployment.replication_port(node.node),
+                    },
                     None => server.port_for(deployment.tls.is_some_and(|tls| tls.replication))?,
                 };
                 Some((server.host.clone(), port.to_string()))
@@ -511,7 +519,12 @@ impl<'a> Fleet<'a> {
         }
         self.allow_shutdown(group, name)?;
         let unit = &node.layout.unit;
-        Ok(self.watch_stop(group, name, console, || host.start(unit, replaces, Some(deadline)))?)
+        self.watch_stop(group, name, console, || host.start(unit, replaces, Some(deadline)))?;
+        // Other servers have `start.sh` for this.
+        if node.node.deployment.is_memcached() {
+            node.record_certificates(host)?;
+        }
+        Ok(())
     }
 
     /// All sentinels forget the old address first. Otherwise one with a higher epoch would spread it again.
@@ -561,9 +574,11 @@ impl<'a> Fleet<'a> {
             .chain(&server.endpoint.announced_hosts)
             .find(|host| host.parse::<IpAddr>().is_ok())
             .unwrap_or(&server.host);
-        let ports = declared
+        let mut ports = declared
             .as_ref()
             .map_or([server.port_for(true), None], |declared| [Some(declared.port), declared.bus_port]);
+        // After a move to TLS, the bus stays on its old port until the node restarts.
+        ports[1] = server.cluster_nodes().and_then(|nodes| nodes.myself().bus_port).or(ports[1]);
         Ok([ip.clone()].into_iter().chain(ports.iter().flatten().map(u16::to_string)).collect())
     }
 

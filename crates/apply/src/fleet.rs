@@ -141,6 +141,7 @@ impl<'a> Fleet<'a> {
         }
         fleet.inherit_logins()?;
         fleet.logins = fleet.nodes.iter().map(|node| fleet.logins_for(node)).collect();
+        fleet.judge_certificates();
         fleet.observe(&Scope::Everything)?;
         fleet.find_obstacles()?;
         Ok(fleet)

@@ -19,6 +19,7 @@
 //! | a switchover; a slot move | `switchover.rs` and `election.rs`; `slots/` |
 //! | how sentinels learn of a new primary | `hello.rs` |
 //! | why a late command is harmless | `fence.rs`, `hello.rs` |
+//! | which certificate files are read, and judged before they are loaded; the switch to TLS | `certificates.rs`; `tls_switch.rs` |
 //! | the move to another engine | `migration.rs`, `verify.rs` |
 //! | what runs over ssh | `host/ssh.rs`, `host/ssh.sh` |
 //! | what stays on a host: previous files, snapshots, journal lines, known warnings | `rollback.rs`, `snapshot.rs`, `records.rs`, `warnings.rs` |
@@ -27,6 +28,7 @@
 //! | why a run has stopped, and the way out | `report.rs` |
 
 mod backend;
+mod certificates;
 mod configure;
 mod data_dir;
 mod election;
@@ -52,6 +54,7 @@ mod secrets;
 mod slots;
 mod snapshot;
 mod switchover;
+mod tls_switch;
 mod verify;
 mod warnings;
 

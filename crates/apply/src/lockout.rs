@@ -7,12 +7,12 @@
 use ::redis::Value;
 use cachewright_change::ServerCommand;
 use cachewright_live::redis::RedisClient;
-use cachewright_live::{ClientError, ConnectOptions, Credentials};
+use cachewright_live::{ClientError, ConnectOptions, Credentials, TrustExceptions, Tunnel};
 use cachewright_model::peers::{LinkKind, PeerCredentials};
 use cachewright_model::users::{Account, DEFAULT_USER};
-use cachewright_model::{SecretSource, ServerConfig};
+use cachewright_model::{Listeners, SecretSource, ServerConfig};
 use cachewright_plan::Update;
-use cachewright_servers::names::{MASTERAUTH, PORT, PRIMARYAUTH, REQUIREPASS};
+use cachewright_servers::names::{MASTERAUTH, PORT, PRIMARYAUTH, REQUIREPASS, TLS_PORT};
 
 use crate::HostProblem;
 use crate::execute::{StepError, Words, words};
@@ -35,14 +35,16 @@ pub struct Lockout {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("the login of {client}: {}", describe(error))]
-pub(crate) struct Refusal {
-    client: Client,
-    error: ClientError,
+pub(crate) enum Refusal {
+    #[error("the login of {client}: {}", describe(error))]
+    Login { client: Client, error: ClientError },
+    /// A part of a change that only works as a whole. Holds the reply.
+    #[error("it has refused a part of the change: {0}")]
+    Command(String),
 }
 
 #[derive(Debug, Clone, Copy, thiserror::Error)]
-enum Client {
+pub(crate) enum Client {
     #[error("`apply`")]
     Apply,
     #[error("the replicas")]
@@ -54,9 +56,11 @@ enum Client {
 /// What a server was like before a change.
 pub(super) struct Guard {
     /// The commands that make it so again, in this order.
-    undo: Vec<Words>,
+    pub(super) undo: Vec<Words>,
     /// The logins of its peers that must keep working.
     peers: Vec<(Client, Credentials)>,
+    /// Whether the change is to its ports or certificates.
+    changes_listeners: bool,
 }
 
 impl Fleet<'_> {
@@ -81,7 +85,8 @@ impl Fleet<'_> {
             peers = self.peer_logins(node);
             peers.retain(|(_, login)| self.log_in(options, Some(login)).is_ok());
         }
-        Ok(Guard { undo, peers })
+        let changes_listeners = updates.iter().any(|update| update.changes_listeners());
+        Ok(Guard { undo, peers, changes_listeners })
     }
 
     /// `client` is the connection that has made the change, and `changed` are the nodes that have passed before this one.
@@ -93,50 +98,106 @@ impl Fleet<'_> {
         node: &DeclaredNode<'_>,
         name: &str,
         client: &mut RedisClient,
-        Guard { undo, peers }: Guard,
+        guard: &Guard,
         changed: &[String],
     ) -> Result<(), StepError> {
-        let group = node.node.group_dir();
-        let options = self.options(&group, name)?;
-        let Err(refusal) = self.prove(node, options, &peers) else { return Ok(()) };
-
-        // Only the proof counts: the undo may have a command that the server refuses, as it has refused the change.
-        let sent = self.send_and_save_on(client, &group, name, undo);
-        let undo_error = match (self.prove(node, options, &peers), sent) {
-            (Ok(()), _) => None,
-            (Err(_), Err(error)) => Some(error.to_string()),
-            (Err(refusal), Ok(())) => Some(format!("it was sent, but has not helped {}", refusal.client)),
-        };
-        let (restored, problems) = self.restore_unproved(&group, changed);
-        let lockout = Lockout {
-            node: name.to_owned(),
-            refusal,
-            undo_error,
-            changed: changed.to_vec(),
-            restored,
-            problems,
-        };
-        Err(StepError::LockedOut(Box::new(lockout)))
+        let Some(refusal) = self.find_refusal(node, name, client, guard)? else { return Ok(()) };
+        let undo_error = self.undo(node, name, client, guard);
+        Err(self.lockout(&node.node.group_dir(), name, refusal, undo_error, changed))
     }
 
-    /// Opens new connections on the way that has worked so far. A plain port must not hide that TLS is broken.
+    /// Opens new connections to a server that `client` has changed. `None` if they all get in.
+    pub(super) fn find_refusal(
+        &self,
+        node: &DeclaredNode<'_>,
+        name: &str,
+        client: &mut RedisClient,
+        guard: &Guard,
+    ) -> Result<Option<Refusal>, StepError> {
+        let mut options = self.options(&node.node.group_dir(), name)?.clone();
+        if guard.changes_listeners {
+            options = self.options_after_change(node, options, read_ports(client)?)?;
+        }
+        Ok(self.prove(node, &options, &guard.peers).err())
+    }
+
+    /// The first of a node's ways that leads to one of these ports. It accepts no outdated certificate any more.
+    pub(super) fn options_after_change(
+        &self,
+        node: &DeclaredNode<'_>,
+        before: ConnectOptions,
+        ports: Listeners,
+    ) -> Result<ConnectOptions, StepError> {
+        let Some(way) = self.ways(node).iter().find(|way| way.fits(ports)) else {
+            // With `--via`, the ports of the server say nothing about ours.
+            let tls = before.tls.as_ref().map(|client| client.with_exceptions(TrustExceptions::default()));
+            return Ok(ConnectOptions { tls, ..before });
+        };
+        let tunnel = match (&before.tunnel, &node.host) {
+            (Some(Tunnel::Socket(_)), Some(host)) => host.tunnel(&way.address)?.map(Tunnel::Socket),
+            (other, _) => other.clone(),
+        };
+        Ok(ConnectOptions { tunnel, login: before.login, ..way.clone() })
+    }
+
+    /// Returns why the server may still refuse connections.
+    pub(super) fn undo(
+        &self,
+        node: &DeclaredNode<'_>,
+        name: &str,
+        client: &mut RedisClient,
+        guard: &Guard,
+    ) -> Option<String> {
+        let group = node.node.group_dir();
+        // Only the proof counts: the undo may have a command that the server refuses, as it has refused the change.
+        let sent = self.send_and_save_on(client, &group, name, guard.undo.clone());
+        let refusal = self.prove(node, self.options(&group, name).ok()?, &guard.peers).err()?;
+        Some(match (sent, refusal) {
+            (Err(error), _) => error.to_string(),
+            (Ok(()), Refusal::Login { client, .. }) => format!("it was sent, but has not helped {client}"),
+            (Ok(()), refusal) => refusal.to_string(),
+        })
+    }
+
+    /// Gives the nodes that wait for such a change their previous files back, and describes what has happened.
+    pub(super) fn lockout(
+        &self,
+        group: &str,
+        name: &str,
+        refusal: Refusal,
+        undo_error: Option<String>,
+        changed: &[String],
+    ) -> StepError {
+        let (restored, problems) = self.restore_unproved(group, changed);
+        let node = name.to_owned();
+        let lockout = Lockout { node, refusal, undo_error, changed: changed.to_vec(), restored, problems };
+        StepError::LockedOut(Box::new(lockout))
+    }
+
+    /// The ways to connect to a node, that of the spec first.
+    fn ways(&self, node: &DeclaredNode<'_>) -> &[ConnectOptions] {
+        let own = self.nodes.iter().zip(&self.logins).find(|(other, _)| std::ptr::eq(*other, node));
+        own.and_then(|(_, ways)| ways.as_deref().ok()).unwrap_or_default()
+    }
+
+    /// Opens new connections in one way only. A plain port must not hide that TLS is broken.
     fn prove(
         &self,
         node: &DeclaredNode<'_>,
         options: &ConnectOptions,
         peers: &[(Client, Credentials)],
     ) -> Result<(), Refusal> {
-        self.prove_own_login(node, options).map_err(|error| Refusal { client: Client::Apply, error })?;
+        self.prove_own_login(node, options)
+            .map_err(|error| Refusal::Login { client: Client::Apply, error })?;
         for (client, login) in peers {
-            self.log_in(options, Some(login)).map_err(|error| Refusal { client: *client, error })?;
+            self.log_in(options, Some(login)).map_err(|error| Refusal::Login { client: *client, error })?;
         }
         Ok(())
     }
 
     /// The change may have replaced our password, so this tries the same logins as the next observation.
     fn prove_own_login(&self, node: &DeclaredNode<'_>, options: &ConnectOptions) -> Result<(), ClientError> {
-        let own = self.nodes.iter().zip(&self.logins).find(|(other, _)| std::ptr::eq(*other, node));
-        let ways = own.and_then(|(_, ways)| ways.as_deref().ok()).unwrap_or_default();
+        let ways = self.ways(node);
         let mut outcome = Ok(());
         // A server that leaves may have been read with the login of another node.
         for way in ways.iter().filter(|way| way.tls.is_some() == options.tls.is_some()).chain([options]) {
@@ -203,6 +264,15 @@ impl Fleet<'_> {
     }
 }
 
+/// The ports that a server has now.
+fn read_ports(client: &mut RedisClient) -> Result<Listeners, ClientError> {
+    let mut read = |name| {
+        let port = client.config_get(name)?.get(name).and_then(|port| port.parse::<u16>().ok());
+        Ok::<_, ClientError>(port.filter(|port| *port != 0))
+    };
+    Ok(Listeners { plain_port: read(PORT)?, tls_port: read(TLS_PORT)?, ..Listeners::default() })
+}
+
 /// The commands that undo one, before it is sent. `users` is the server's `ACL LIST`.
 fn opposite(
     command: &ServerCommand,
@@ -216,15 +286,17 @@ fn opposite(
     if !command.is(&["CONFIG", "SET"]) {
         return Ok(Vec::new());
     }
-    // A password need not be UTF-8.
-    let reply = client.command(&["CONFIG", "GET", name.as_str()])?;
-    let value = match reply.as_sequence() {
-        Some([_, Value::BulkString(value)]) => value.clone(),
-        Some([_, Value::Nil]) => Vec::new(),
-        _ => return Err(ClientError::Malformed("CONFIG GET")),
-    };
-    let mut set = words(&["CONFIG", "SET", name]);
-    set.push(value);
+    let mut set = words(&["CONFIG", "SET"]);
+    for setting in command.args[2..].iter().step_by(2) {
+        // A password need not be UTF-8.
+        let reply = client.command(&["CONFIG", "GET", setting.as_str()])?;
+        let value = match reply.as_sequence() {
+            Some([_, Value::BulkString(value)]) => value.clone(),
+            Some([_, Value::Nil]) => Vec::new(),
+            _ => return Err(ClientError::Malformed("CONFIG GET")),
+        };
+        set.extend([setting.clone().into_bytes(), value]);
+    }
     // It replaces all passwords of the default user.
     Ok(if name == REQUIREPASS { vec![set, restore_user(DEFAULT_USER, users)] } else { vec![set] })
 }

@@ -5,10 +5,15 @@
 
 use std::path::Path;
 
-use cachewright_live::{Address, ConnectOptions, Credentials, Error, FleetAccess, connect_options};
+use cachewright_live::{
+    Address, ConnectOptions, Credentials, Error, FleetAccess, ServerTls, connect_options, declared_address,
+};
+use cachewright_model::Secret;
+use cachewright_servers::names::{AUTH_FILE, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE, UNIX_SOCKET};
+use cachewright_servers::text::conf::ConfDoc;
 
 use super::fleet::Fleet;
-use super::node::DeclaredNode;
+use super::node::{DeclaredNode, listeners_in, value_in};
 
 /// The rules of a user, from the lines of `ACL LIST` or of an ACL file. `None` if there is no such user.
 pub(super) fn listed_rules<'l>(lines: impl IntoIterator<Item = &'l str>, user: &str) -> Option<&'l str> {
@@ -16,18 +21,32 @@ pub(super) fn listed_rules<'l>(lines: impl IntoIterator<Item = &'l str>, user: &
     lines.into_iter().find_map(|line| line.strip_prefix(&start))
 }
 
+/// The file is on the host of the memcached, which so learns nothing new. Each line is `USER:PASSWORD`.
+fn first_login_in_auth_file(node: &DeclaredNode<'_>) -> Option<Credentials> {
+    let text = String::from_utf8(node.read(node.node.option(AUTH_FILE)?)?).ok()?;
+    let (user, password) = text.lines().next()?.split_once(':')?;
+    Some(Credentials { user: Some(user.to_owned()), password: Secret(password.into()) })
+}
+
 impl Fleet<'_> {
     /// The ways to connect to a node, the most likely first.
     pub(super) fn logins_for(&self, node: &DeclaredNode<'_>) -> Result<Vec<ConnectOptions>, Error> {
         let read_file = |path: &Path| node.read(path.to_str()?).or_else(|| (self.access.read_file)(path));
+        let mut address_overrides = self.access.address_overrides.clone();
+        if let (Some(path), Some(_)) = (node.node.option(UNIX_SOCKET), &node.host) {
+            // The host forwards it, like a port.
+            let declared = declared_address(self.model, &node.node).to_string();
+            address_overrides.entry(declared).or_insert_with(|| Address::memcached_socket(path));
+        }
         let access = |login| FleetAccess {
             login,
             as_admin: true,
             tls: self.access.tls.clone(),
             tls_cli_args: Vec::new(),
-            address_overrides: self.access.address_overrides.clone(),
+            address_overrides: address_overrides.clone(),
             kubectl: self.access.kubectl.clone(),
-            secrets: &node.secrets,
+            // No file of a memcached has the password of its observer, so its host does not get that.
+            secrets: if node.node.deployment.is_memcached() { self.access.secrets } else { &node.secrets },
             read_file: &read_file,
             ..*self.access
         };
@@ -37,6 +56,7 @@ impl Fleet<'_> {
 
         let mut candidates: Vec<Credentials> = from_cli.into_iter().chain(base.login.clone()).collect();
         candidates.extend(self.logins_without_user(node));
+        candidates.extend(first_login_in_auth_file(node));
         candidates.extend(node.secrets.previous_logins.iter().cloned());
         // A server that we take over may have no users yet, only a `requirepass` that becomes the admin's password.
         // It learns nothing from this: it has just been sent the same password.
@@ -58,17 +78,71 @@ impl Fleet<'_> {
             }
         }
 
-        let plain = Address { port: node.node.node.port, ..base.address.clone() };
-        // The TLS port may be new.
-        let plain = (plain.port != node.node.client_port()).then(|| ConnectOptions {
-            address: plain,
-            tls: None,
-            ..base.clone()
-        });
+        let others = self.other_listeners(node, &base, &access(None));
         let with_logins = |way: ConnectOptions| {
             logins.iter().map(move |login| ConnectOptions { login: login.clone(), ..way.clone() })
         };
-        Ok([base].into_iter().chain(plain).flat_map(with_logins).collect())
+        Ok([base].into_iter().chain(others).flat_map(with_logins).collect())
+    }
+
+    /// Where a node may listen instead of at `declared`, because the spec turns TLS on or off or gives it another port.
+    fn other_listeners(
+        &self,
+        node: &DeclaredNode<'_>,
+        declared: &ConnectOptions,
+        access: &FleetAccess<'_>,
+    ) -> Vec<ConnectOptions> {
+        if node.node.deployment.is_memcached() {
+            // It may have had neither TLS nor a socket.
+            let mut address = declared.address.clone();
+            if address.socket_path().is_some() {
+                address = declared_address(self.model, &node.node);
+            }
+            let is_other = declared.tls.is_some() || address != declared.address;
+            return Vec::from_iter(is_other.then(|| ConnectOptions {
+                address,
+                tls: None,
+                ..declared.clone()
+            }));
+        }
+        let working =
+            ConfDoc::parse(node.layout.working_file().and_then(|path| node.read(&path)).unwrap_or_default());
+        let current = listeners_in(&working);
+        let at = |port, tls| ConnectOptions {
+            address: Address { port, ..declared.address.clone() },
+            tls,
+            ..declared.clone()
+        };
+        let declared_port = node.node.client_port();
+        let mut ways = Vec::new();
+
+        let own_port = node.node.node.port;
+        let may_be_plain = match current {
+            Some(current) if current.plain_port.is_some() => true,
+            _ => node.node.ports().len() > 1 || node.may_be_foreign && node.host.is_some(),
+        };
+        if declared.tls.is_some() && may_be_plain {
+            ways.push(at(own_port, None));
+        }
+
+        let Some(port) = current.and_then(|current| current.tls_port) else { return ways };
+        if declared.tls.is_none() {
+            let [ca_cert_file, certificate, key] =
+                [TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE].map(|name| value_in(&working, name));
+            let files = ServerTls {
+                server_name: None,
+                ca_cert_file: ca_cert_file.as_deref(),
+                certificate: certificate.as_deref(),
+                key: key.as_deref(),
+            };
+            let host = &self.model.host(node.node.host()).address;
+            ways.extend(
+                files.client(access).ok().map(|client| at(port, Some(client.with_default_name(host)))),
+            );
+        } else if port != declared_port {
+            ways.push(at(port, declared.tls.clone()));
+        }
+        ways
     }
 
     /// Once a plan is approved, new hosts may see the passwords that the others have.

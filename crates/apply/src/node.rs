@@ -8,15 +8,17 @@ use std::sync::{Arc, Mutex};
 use cachewright_change::Subject;
 use cachewright_change::compatibility::Obstacle;
 use cachewright_change::running::DriftContext;
+use cachewright_change::running::certificate::HostCertificates;
 use cachewright_model::peers::Address;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Model, Service};
+use cachewright_model::{AnyNode, Listeners, Model, Service};
 use cachewright_plan::{DataFiles, OnHost, UnitState};
 use cachewright_render::{Artifact, NodeLayout, scripts, start_stamp};
 use cachewright_servers::catalog::{Engine, Release, Version, VersionRange};
-use cachewright_servers::names::{REPLICAOF, SLAVEOF};
+use cachewright_servers::names::{PORT, REPLICAOF, SLAVEOF, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION};
 use cachewright_servers::text::conf::ConfDoc;
 
+use super::certificates::NodeCertificates;
 use super::data_dir::is_working_file;
 use super::host::{Host, HostError, HostFile, RESTART_REQUESTED};
 use super::secrets::{NodeSecrets, SECRETS_FILE};
@@ -67,7 +69,7 @@ pub(super) struct DeclaredNode<'m> {
     pub(super) binary: Option<Result<Release, String>>,
     /// The file that its program leads to. Empty if that is unknown.
     program_file: String,
-    pub(super) certificate: Option<Vec<u8>>,
+    pub(super) certificates: NodeCertificates,
     /// Whether its unit was not running when the run began, so that a server on its port is not ours.
     pub(super) may_be_foreign: bool,
     /// Whether its files have passed the check for a restart that was then put off. On a slow host, another check would
@@ -100,7 +102,7 @@ impl<'m> DeclaredNode<'m> {
             secrets: NodeSecrets::default(),
             binary: None,
             program_file: String::new(),
-            certificate: None,
+            certificates: NodeCertificates::default(),
             may_be_foreign: false,
             is_restart_postponed: AtomicBool::new(false),
             stamp: start_stamp(model, &node),
@@ -111,10 +113,13 @@ impl<'m> DeclaredNode<'m> {
         self.node.service()
     }
 
-    pub(super) fn drift_context(&self) -> DriftContext<'_> {
+    pub(super) fn drift_context<'a>(&'a self, on_host: Option<&'a OnHost>) -> DriftContext<'a> {
         DriftContext {
             secrets: &self.secrets,
-            certificate_file: self.certificate.as_deref(),
+            certificates: on_host.map(|host| HostCertificates {
+                on_disk: &self.certificates.on_disk,
+                loaded: host.loaded_certificates.as_ref(),
+            }),
             now: time::OffsetDateTime::now_utc(),
         }
     }
@@ -134,8 +139,8 @@ impl<'m> DeclaredNode<'m> {
 
     /// Reads what no step changes.
     pub(super) fn read_constants(&mut self, host: &dyn Host) {
-        self.certificate = self.node.tls().and_then(|tls| self.read(tls.cert_file.as_ref()?));
         self.may_be_foreign = host.unit(&self.layout.unit).is_ok_and(|unit| unit.state != UnitState::Active);
+        self.read_certificates(host);
         let binary = &self.service().binary;
         // The spec chooses both the program and the user, and nobody has approved a plan yet.
         let nobody = Service { user: "nobody".to_owned(), group: None, ..self.service().clone() };
@@ -237,10 +242,6 @@ impl<'m> DeclaredNode<'m> {
             unit.state == UnitState::Stopped && self.node.deployment.is_server() && (has_moved || has_data);
 
         let working = ConfDoc::parse(working_file.unwrap_or_default());
-        let role = working
-            .directives()
-            .filter(|(_, line)| line.has_name(REPLICAOF) || line.has_name(SLAVEOF))
-            .last();
         let has_value = |reference: &SecretRef| {
             let value = self.secrets.wanted.get(reference);
             value.is_none_or(|value| {
@@ -254,13 +255,22 @@ impl<'m> DeclaredNode<'m> {
                 .get(self.layout.conf_file)
                 .is_some_and(|conf| !conf.secrets.iter().all(|slot| has_value(&slot.reference)));
 
+        let has_tls = !self.layout.certificate_paths.is_empty();
+
         Ok(OnHost {
+            listeners: listeners_in(&working),
+            loaded_certificates: if has_tls { self.read_loaded_certificates(host)? } else { None },
             unit: unit.state,
             needs_install: files.iter().zip(&found).any(|(file, found)| found.as_ref() != Some(&file.bytes))
                 || self.secrets.updated_file(secrets_file.as_deref()).is_some()
                 || unit.needs_reload
                 || (unit.state == UnitState::Active && !unit.is_enabled),
-            is_new: is_new && data_dir_error.is_none(),
+            // memcached has no data that shows whether it has run. Its unit is enabled with the first start.
+            is_new: if self.node.deployment.is_memcached() {
+                !unit.is_enabled
+            } else {
+                is_new && data_dir_error.is_none()
+            },
             has_abandoned_files: has_abandoned_files && data_dir_error.is_none(),
             has_saved_data: has_saved_data || data_dir_error.is_some(),
             data_dir_error,
@@ -271,12 +281,7 @@ impl<'m> DeclaredNode<'m> {
             has_empty_snapshot,
             dir_that_group_loses: if has_data && !has_role { self.dir_that_group_loses(host) } else { None },
             enabled_predecessors: unit.enabled_predecessors,
-            saved_primary: role.and_then(|(_, line)| match &line.args[..] {
-                [host, port] => {
-                    Some(Address::new(&host.to_string_lossy(), port.to_string_lossy().parse().ok()?))
-                }
-                _ => None,
-            }),
+            saved_primary: primary_in(&working),
             has_old_stamp: unit.stamp.as_ref() != Some(&self.stamp),
             has_old_program: unit.program.is_some_and(|running| is_replaced(&running, &self.program_file)),
             is_restart_requested: self.has_unsaved_restart_request
@@ -415,6 +420,32 @@ impl<'m> DeclaredNode<'m> {
         let file = self.data_file(name).map(|path| HostFile { path, mode: PRIVATE_MODE, bytes });
         host.write_private(self.service(), file.as_slice())
     }
+}
+
+/// The first argument of a setting in a working file. The last line counts.
+pub(super) fn value_in(working: &ConfDoc, name: &str) -> Option<String> {
+    let (_, line) = working.directives().filter(|(_, line)| line.has_name(name)).last()?;
+    Some(line.args.first()?.to_string_lossy().into_owned())
+}
+
+/// The `replicaof` of a working file.
+fn primary_in(working: &ConfDoc) -> Option<Address> {
+    let roles = working.directives().filter(|(_, line)| line.has_name(REPLICAOF) || line.has_name(SLAVEOF));
+    let (_, line) = roles.last()?;
+    let [host, port] = &line.args[..] else { return None };
+    Some(Address::new(&host.to_string_lossy(), port.to_string_lossy().parse().ok()?))
+}
+
+/// `None` unless the file has a port. Every rendered one does.
+pub(super) fn listeners_in(working: &ConfDoc) -> Option<Listeners> {
+    let port = |name| value_in(working, name)?.parse::<u16>().ok();
+    let is_on = |name| value_in(working, name).is_some_and(|value| value == "yes");
+    Some(Listeners {
+        plain_port: Some(port(PORT)?).filter(|port| *port != 0),
+        tls_port: port(TLS_PORT).filter(|port| *port != 0),
+        tls_replication: is_on(TLS_REPLICATION),
+        tls_cluster: is_on(TLS_CLUSTER),
+    })
 }
 
 /// Whether a process, for which `/proc/PID/exe` shows `running`, would get other code from `program_file`.

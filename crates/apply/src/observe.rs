@@ -10,8 +10,9 @@ use ::redis::Value;
 use cachewright_change::running::compare_alone;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{
-    ClientError, ClusterNode, ClusterNodes, ConnectOptions, Credentials, ErrorKind, HELLO_CHANNEL, NodeState,
-    Observed, Timeouts, Tunnel, Upstream, declared_address, observe_node, run_concurrently,
+    Certificate, ClientError, ClusterNode, ClusterNodes, ConnectOptions, Credentials, ErrorKind,
+    HELLO_CHANNEL, NodeState, Observed, Timeouts, TrustExceptions, Tunnel, Upstream, declared_address,
+    observe_node, run_concurrently,
 };
 use cachewright_model::peers::{self, Endpoint};
 use cachewright_model::users::DEFAULT_USER;
@@ -19,7 +20,7 @@ use cachewright_model::{AnyNode, Model, SecretSource, is_loopback, sentinels_dir
 use cachewright_plan::{ObservedNode, OnHost, UnitState};
 use cachewright_render::NodeLayout;
 use cachewright_servers::catalog::Engine;
-use cachewright_servers::names::{NAPI_IDS, REQUIREPASS};
+use cachewright_servers::names::{ENABLE_SSL, NAPI_IDS, REQUIREPASS};
 
 use super::Error;
 use super::fleet::{Fleet, KeptConnection, in_parallel, related_groups};
@@ -62,6 +63,8 @@ struct Probe<'a> {
     model: &'a Model,
     timeouts: Timeouts,
     without_napi_ids: bool,
+    /// A certificate that the server is known to have, and that the run is going to replace.
+    outdated_certificate: Option<&'a Certificate>,
 }
 
 impl Probe<'_> {
@@ -73,7 +76,7 @@ impl Probe<'_> {
         host: Option<&dyn Host>,
     ) -> Result<Reading, HostError> {
         let mut first_error = None;
-        let mut closed_ports = Vec::new();
+        let mut closed = Vec::new();
         let mut partial_reading = None;
         for way in ways {
             let tunnel = || match host {
@@ -81,20 +84,24 @@ impl Probe<'_> {
                 None => Ok::<_, HostError>(way.tunnel.clone()),
             };
             let mut options = ConnectOptions { tunnel: tunnel()?, ..way.clone() };
-            // Without TLS, only a tunnel keeps the password off the network.
-            let is_exposed = way.tls.is_none()
-                && ways[0].tls.is_some()
-                && options.tunnel.is_none()
-                && !is_loopback(&way.address.host);
-            if is_exposed || closed_ports.contains(&way.address.port) {
+            let listener = (way.address.port, way.tls.is_some());
+            if closed.contains(&listener) || !self.secure(node, &mut options) {
                 continue;
             }
             let mut state = self.query(node, &options);
             // That a host forbids forwarding only shows after the first attempt.
             if state.is_err() && options.tunnel.is_some() && tunnel()?.is_none() {
                 options.tunnel = None;
+                if !self.secure(node, &mut options) {
+                    continue;
+                }
                 state = self.query(node, &options);
             }
+            // A plain port may wait for the end of what it takes for a command.
+            let may_be_plain = |other: &ConnectOptions| other.tls.is_none() && other.address == way.address;
+            let is_unanswered = way.tls.is_some()
+                && matches!(state, Err(cachewright_live::Error::Timeout))
+                && ways.iter().any(may_be_plain);
             match state {
                 // The user may have lost its permissions, and another one may still have them.
                 Ok(NodeState::Server(server)) if server.settings_error.is_some() => {
@@ -107,8 +114,8 @@ impl Probe<'_> {
                         .filter(|first: &cachewright_live::Error| first.kind() != ErrorKind::Unreachable)
                         .or(Some(error));
                 }
-                Err(error) if error.kind() == ErrorKind::Unreachable => {
-                    closed_ports.push(way.address.port);
+                Err(error) if error.kind() == ErrorKind::Unreachable || is_unanswered => {
+                    closed.push(listener);
                     first_error = first_error.or(Some(error));
                 }
                 // The login has worked, and `INFO` shows how far the server has got.
@@ -120,6 +127,28 @@ impl Probe<'_> {
         }
         let error = first_error.unwrap_or(cachewright_live::Error::NoAuth);
         Ok(partial_reading.unwrap_or((NodeState::Unknown(error), None)))
+    }
+
+    /// Sets which certificates a connection accepts. Returns whether a password may be sent over it.
+    fn secure(self, node: &AnyNode<'_>, options: &mut ConnectOptions) -> bool {
+        // Without a tunnel, the path of a socket is one on this machine.
+        let host = match options.address.socket_path() {
+            Some(_) => &self.model.host(node.host()).address.value,
+            None => &options.address.host,
+        };
+        // ssh has verified the host, and keeps the connection off the network.
+        let is_private = matches!(options.tunnel, Some(Tunnel::Socket(_))) || is_loopback(host);
+        if options.address.socket_path().is_some() && !is_private {
+            return false;
+        }
+        let Some(client) = &mut options.tls else {
+            let wants_tls =
+                node.tls().is_some() || node.setting(ENABLE_SSL).is_some() && options.login.is_some();
+            return is_private || options.tunnel.is_some() || !wants_tls;
+        };
+        let known = self.outdated_certificate.cloned();
+        *client = client.with_exceptions(TrustExceptions { known, expired: is_private });
+        true
     }
 
     fn query(
@@ -164,10 +193,21 @@ impl Probe<'_> {
                 on_host.is_some_and(|host| host.unit == UnitState::Active && !host.has_old_stamp);
             let without_napi_ids =
                 self.without_napi_ids || runs_as_declared && node.node.node.overrides.get(NAPI_IDS).is_none();
-            match ways {
-                Ok(ways) => Probe { without_napi_ids, ..self }.read(&node.node, ways, tunnel_host),
-                Err(error) => Ok((NodeState::Unknown(error.clone()), None)),
+            let mut ways = match ways {
+                Ok(ways) => ways.clone(),
+                Err(error) => return Ok((NodeState::Unknown(error.clone()), None)),
+            };
+            if let Some(listeners) = on_host.and_then(|host| host.listeners) {
+                ways.sort_by_key(|way| !way.fits(listeners));
             }
+            let outdated_certificate = node.certificates.outdated();
+            let probe = Probe { without_napi_ids, outdated_certificate, ..self };
+            let reading = probe.read(&node.node, &ways, tunnel_host)?;
+            // Unread settings would hide the risks of a restart.
+            if !without_napi_ids && lacks_napi_ids(node, &reading.0) {
+                return Probe { without_napi_ids: true, ..probe }.read(&node.node, &ways, tunnel_host);
+            }
+            Ok(reading)
         };
         // Inspecting a host takes dozens of processes. Nothing changes there while the same process has the same role.
         if let Some((previous, on_host)) =
@@ -191,11 +231,11 @@ impl Probe<'_> {
                 Some(pid) => host.unit_of(&pid.to_string())?,
                 // A server that only listens on loopback does not answer us, but would keep ours from starting.
                 None if Endpoint::from_node(self.model, &node.node).accepts_on_loopback("127.0.0.1") => {
-                    host.unit_on_loopback(node.node.node.port)?
+                    host.unit_on_loopback(node.node.first_port())?
                 }
                 None => None,
             };
-            on_host.stopped_rival = host.stopped_unit_on_port(node.node.node.port)?;
+            on_host.stopped_rival = host.stopped_unit_on_port(node.node.first_port())?;
             // The process may be our own, if the unit has started since the inspection.
             let has_process = pid.is_some() || on_host.foreign_unit.is_some();
             if has_process && host.unit(&node.layout.unit)?.state != UnitState::Stopped {
@@ -204,6 +244,21 @@ impl Probe<'_> {
         }
         Ok((reading, on_host))
     }
+}
+
+/// Whether it is a memcached whose command line is known to have no `-N`.
+fn lacks_napi_ids(node: &DeclaredNode<'_>, state: &NodeState) -> bool {
+    let NodeState::Memcached(state) = state else { return false };
+    let command_line = state.observed.process_id.and_then(|pid| node.read(&format!("/proc/{pid}/cmdline")));
+    let Some(command_line) = command_line else { return false };
+    let words = String::from_utf8_lossy(&command_line);
+    // Short options can be joined, and long ones abbreviated.
+    let may_set_it = |word: &str| match word.strip_prefix("--") {
+        Some(long) => long.starts_with('n'),
+        None => word.starts_with('-') && word.contains('N'),
+    };
+    // In a container, the server has another process ID than on its host.
+    words.contains(Engine::Memcached.name()) && !words.split('\0').any(may_set_it)
 }
 
 /// Opens the connection if there is none, and drops it after an error, since a reply may still arrive on it.
@@ -236,7 +291,12 @@ impl<'a> Fleet<'a> {
     fn probe(&self) -> Probe<'a> {
         // A closed port is a normal state here, and `Run` observes again anyway.
         let timeouts = Timeouts { retries: 0, ..self.access.timeouts };
-        Probe { model: self.model, timeouts, without_napi_ids: self.access.without_napi_ids }
+        Probe {
+            model: self.model,
+            timeouts,
+            without_napi_ids: self.access.without_napi_ids,
+            outdated_certificate: None,
+        }
     }
 
     /// Makes the next observation inspect these nodes' hosts again.
@@ -342,10 +402,11 @@ impl<'a> Fleet<'a> {
         for ((node, key), (result, kept)) in due.into_iter().zip(results) {
             self.kept.extend(kept.map(|kept| (key.clone(), kept)));
             let ((state, options), on_host) = result.map_err(|error| self.host_error(node, &error))?;
-            let mut server = match compare_alone(model, &node.node, &state, &node.drift_context()) {
-                Ok(changes) => ObservedNode::new(model, node.node, state, changes),
-                Err(error) => ObservedNode::new(model, node.node, NodeState::Unknown(error), Vec::new()),
-            };
+            let mut server =
+                match compare_alone(model, &node.node, &state, &node.drift_context(on_host.as_ref())) {
+                    Ok(changes) => ObservedNode::new(model, node.node, state, changes),
+                    Err(error) => ObservedNode::new(model, node.node, NodeState::Unknown(error), Vec::new()),
+                };
             server.accepts_requirepass = accepts_requirepass(&server.state, node);
             server.is_verified = node.is_verified.load(Ordering::Relaxed);
             if node.node.deployment.is_standalone()
@@ -356,6 +417,7 @@ impl<'a> Fleet<'a> {
             }
             node.leave_refused_to_restart(&mut server.changes);
             server.obstacles.clone_from(&node.obstacles);
+            server.certificate_fault.clone_from(&node.certificates.fault);
             let resolved = self.addresses.get(&server.host);
             server.endpoint.addresses.extend(resolved.into_iter().flatten().cloned());
             self.connections.extend(options.map(|options| (key, options)));
@@ -621,7 +683,7 @@ impl<'a> Fleet<'a> {
         let (state, options) = self.probe().read(&peer.node, &ways, host)?;
         for (heir, _) in peers {
             // With an error, the server is unknown, and its status says so.
-            let changes = compare_alone(self.model, &heir.node, &state, &heir.drift_context());
+            let changes = compare_alone(self.model, &heir.node, &state, &heir.drift_context(None));
             server.heirs.push((heir.node, changes.unwrap_or_default()));
         }
         server.accepts_requirepass = accepts_requirepass(&state, peer);

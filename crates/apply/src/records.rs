@@ -40,15 +40,20 @@ impl Fleet<'_> {
         match &step.operation {
             Operation::Start | Operation::Restart(_) => self.drop_backups(step),
             Operation::Configure(updates) if updates.iter().any(|update| update.affects_access) => {
-                let mut proved = step.clone();
-                proved.nodes.retain(|name| {
-                    let member = self.group(&step.group).and_then(|group| group.member(name));
-                    member.is_some_and(|member| !needs_backup(member) && !member.is_migrating)
-                });
-                self.drop_backups(&proved)
+                self.drop_proved_backups(step)
             }
+            Operation::SwitchTls(_) => self.drop_proved_backups(step),
             _ => Ok(()),
         }
+    }
+
+    fn drop_proved_backups(&self, step: &Step) -> Result<(), Error> {
+        let mut proved = step.clone();
+        proved.nodes.retain(|name| {
+            let member = self.group(&step.group).and_then(|group| group.member(name));
+            member.is_some_and(|member| !needs_backup(member) && !member.is_migrating)
+        });
+        self.drop_backups(&proved)
     }
 
     /// A unit forgets the request when it starts, so any later run restarts exactly those servers that are left.
@@ -79,7 +84,10 @@ impl Fleet<'_> {
     /// Writes one line on each host that the step changes. It comes first, so that an interrupted step has one too.
     fn write_journal(&self, step: &Step) {
         let group = match (&step.operation, Group::monitor(self.model, &step.group)) {
-            (Operation::Monitor { .. } | Operation::ResetSentinel, Some((sentinels, _))) => sentinels,
+            (
+                Operation::Monitor { .. } | Operation::ResetSentinel | Operation::StopSentinels,
+                Some((sentinels, _)),
+            ) => sentinels,
             _ => step.group.clone(),
         };
         let source = match &step.operation {

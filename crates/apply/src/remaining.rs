@@ -3,10 +3,9 @@
 use std::time::{Duration, Instant};
 
 use cachewright_change::running::{DriftContext, NodeReport, compare};
-use cachewright_live::{Error, NodeState};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Secret, SecretSource};
-use cachewright_plan::{Goal, ObservedNode, Remaining};
+use cachewright_plan::{Goal, Remaining};
 
 use crate::Options;
 use crate::fleet::{Fleet, related_groups};
@@ -43,7 +42,7 @@ impl<'a> Fleet<'a> {
             }
             if !server.is_selected {
                 remaining.add_unselected(&report);
-            } else if !is_checked_by_stamp(server) {
+            } else if !server.is_checked_by_stamp() {
                 remaining.add_selected(report);
             }
         }
@@ -77,14 +76,9 @@ impl<'a> Fleet<'a> {
         let secrets = GroupSecrets(self.nodes.iter().filter(|node| node.node.group_dir() == group).collect());
         // A certificate that differs from its file has a step.
         let context =
-            DriftContext { secrets: &secrets, certificate_file: None, now: time::OffsetDateTime::now_utc() };
+            DriftContext { secrets: &secrets, certificates: None, now: time::OffsetDateTime::now_utc() };
         let mut reports = compare(self.model, &states, &context);
         reports.retain(|report| report.node.group_dir() == group);
         reports
     }
-}
-
-/// A memcached that only speaks the binary protocol cannot be read, but its unit shows the options that it started with.
-fn is_checked_by_stamp(server: &ObservedNode<'_>) -> bool {
-    matches!(server.state, NodeState::Unknown(Error::Unsupported(_))) && server.on_host.is_some()
 }

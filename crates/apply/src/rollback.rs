@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use cachewright_change::{Risk, Subject};
 use cachewright_live::Masked;
 use cachewright_model::ReadConfig;
-use cachewright_plan::{Member, Operation, RestartReason, Step};
+use cachewright_plan::{Group, Member, Operation, RestartReason, Step};
 use cachewright_servers::names::{DIR, LOGFILE};
 
 use super::HostProblem;
@@ -175,6 +175,20 @@ impl Fleet<'_> {
             }
         }
         (restored, problems)
+    }
+
+    /// Starts the stopped sentinels of a deployment with their previous files. Returns where that has failed.
+    pub(super) fn restore_sentinels(&self, group: &Group) -> Vec<HostProblem> {
+        let set = group.sentinel_group.clone().unwrap_or_default();
+        let mut problems = Vec::new();
+        for watcher in &group.watchers {
+            let Ok((node, host)) = self.on_host(&set, &watcher.name) else { continue };
+            let restored = self.restore(node, host, true, &BTreeSet::new());
+            if let Err(error) = restored.and_then(|_| host.start(&node.layout.unit, None, None)) {
+                problems.push(self.problem(node, error.to_string()));
+            }
+        }
+        problems
     }
 
     /// The runs whose files some server has yet to start with.

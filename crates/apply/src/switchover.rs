@@ -55,7 +55,7 @@ pub(super) fn offset(client: &mut RedisClient) -> Result<u64, StepError> {
 }
 
 /// Delays Ctrl-C until `work` is done. On Redis 6.0, and if the handover fails, clients depend on what comes next.
-fn uninterrupted<T>(work: impl FnOnce() -> T) -> T {
+pub(super) fn uninterrupted<T>(work: impl FnOnce() -> T) -> T {
     static FLAGS: LazyLock<[Arc<AtomicBool>; 2]> = LazyLock::new(|| {
         let [may_exit, is_pending] = [true, false].map(|value| Arc::new(AtomicBool::new(value)));
         for signal in [SIGINT, SIGTERM] {

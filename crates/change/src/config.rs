@@ -1,12 +1,13 @@
 //! Turns the differences between two configurations into changes. Every command gets its changes of settings, modules
 //! and users from here, so they have the same risks wherever the two configurations come from.
 
-use cachewright_model::{Differences, ModuleDifference, ServerConfig, compare};
+use cachewright_model::{Differences, Listeners, ModuleDifference, ServerConfig, compare};
+use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{
     REQUIREPASS, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE,
 };
 
-use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 use super::wording::HIDDEN_NAME;
 use super::{settings, users};
 use crate::risks::Harm;
@@ -14,6 +15,8 @@ use crate::risks::Harm;
 /// A running server checks each of the two files against the other one that it already has.
 const CERTIFICATES_AND_KEYS: [[&str; 2]; 2] =
     [[TLS_CERT_FILE, TLS_KEY_FILE], [TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE]];
+/// Since this version, one `CONFIG SET` can change several settings.
+const ATOMIC_CONFIG_SET_SINCE: Version = Version::new(7, 0, 0);
 
 /// What it takes to get from the old configuration to the new one, on a server of our own.
 pub fn changes(old: &ServerConfig, new: &ServerConfig) -> Vec<Change> {
@@ -26,12 +29,11 @@ pub fn from_differences(differences: Differences<'_>, old: &ServerConfig, new: &
     for difference in &differences.settings {
         changes.extend(settings::changes(difference, old, new));
     }
-    for [certificate, key] in CERTIFICATES_AND_KEYS {
-        if changes.iter().any(|change| change.is_setting(key)) {
-            let is_affected = |change: &&mut Change| {
-                change.action.is_some() && (change.is_setting(certificate) || change.is_setting(key))
-            };
-            changes.iter_mut().filter(is_affected).for_each(|change| change.action = Some(Action::Restart));
+    // A server only reads these files while it uses TLS.
+    let is_plain = |config| Listeners::from_config(config).is_some_and(|listeners| !listeners.uses_tls());
+    if !is_plain(old) && !is_plain(new) {
+        for pair in CERTIFICATES_AND_KEYS {
+            change_together(&mut changes, pair, old.target.versions.first);
         }
     }
     changes.extend(differences.modules.iter().map(module_change));
@@ -47,6 +49,30 @@ pub fn from_differences(differences: Differences<'_>, old: &ServerConfig, new: &
     }
     changes.extend(users::changes(differences.users, &old.users, &new.users, requirepass_differs));
     changes
+}
+
+/// If both settings change, gives them one command, or a restart.
+fn change_together(changes: &mut [Change], settings: [&str; 2], version: Version) {
+    let is_affected =
+        |change: &&mut Change| change.action.is_some() && settings.iter().any(|name| change.is_setting(name));
+    let pair: Vec<&mut Change> = changes.iter_mut().filter(is_affected).collect();
+    if pair.len() < settings.len() {
+        return;
+    }
+    let mut command = ServerCommand::new(["CONFIG", "SET"]);
+    let mut is_live = version >= ATOMIC_CONFIG_SET_SINCE;
+    for change in &pair {
+        match &change.action {
+            Some(Action::Commands(own)) => {
+                command.args.extend(own.iter().flat_map(|own| own.args[2..].to_vec()))
+            }
+            _ => is_live = false,
+        }
+    }
+    let action = if is_live { Action::Commands(vec![command]) } else { Action::Restart };
+    for change in pair {
+        change.action = Some(action.clone());
+    }
 }
 
 fn module_change(ModuleDifference { name, old, new }: &ModuleDifference) -> Change {

@@ -8,16 +8,18 @@ use cachewright_model::{
 use cachewright_servers::catalog::{Target, directive, memcached, sentinel};
 use cachewright_servers::names::{
     CLUSTER_SLOT_STATS_ENABLED, DENY_SCRIPTS_RECONFIG, DIR, HOT_LRU_PCT, HOT_MAX_FACTOR,
-    KEY_MEMORY_HISTOGRAMS, LOGLEVEL, PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION, WARM_LRU_PCT,
-    WARM_MAX_FACTOR,
+    KEY_MEMORY_HISTOGRAMS, LOGLEVEL, MEMORY_FILE, MEMORY_LIMIT, PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION,
+    WARM_LRU_PCT, WARM_MAX_FACTOR,
 };
 use cachewright_servers::text::acl::read_rules;
 use cachewright_servers::value::{Value, validate_directive};
 
 use super::types::{Action, Change, ComparedValue, ServerCommand};
+use crate::memcached::takes_commands;
 
-/// Settings that `CONFIG SET` accepts, but that `apply` only changes with a restart. A server at another port is another
+/// Settings that `CONFIG SET` accepts, but that cannot change on one server alone. A server at another port is another
 /// server to its peers, one with another directory must find its data there, and links use TLS on both ends or on none.
+/// A [`TlsMove`](crate::tls_move::TlsMove) changes some of them live.
 const ONLY_WITH_RESTART: [&str; 5] = [DIR, PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION];
 
 /// Whether a value turns on the tracking of memory by key, which "cannot be enabled at runtime" (Redis 8.8.0 and 8.10.2).
@@ -126,6 +128,10 @@ fn with_argument(
 fn memcached_command(key: &SettingKey, wanted: &ConfigEntry, new: &ServerConfig) -> Option<String> {
     let value = wanted.value.known()?;
     let is_on = value.as_bool() == Some(true);
+    // A `memory-file` has a fixed size.
+    if !takes_commands(new) || key.name() == MEMORY_LIMIT && new.text(MEMORY_FILE).is_some() {
+        return None;
+    }
     // No option sets these rows of `stats settings`.
     match key.name() {
         "lru_segmented" => return Some(format!("lru mode {}", if is_on { "segmented" } else { "flat" })),

@@ -16,6 +16,8 @@
 //! | a kind of change | [`Subject`], and where it is found: `settings.rs`, `users/` or `running/` |
 //! | which changes are risky | `risks/` |
 //! | which changes need a restart, and their order on one server | `cost.rs`, `order.rs` |
+//! | how a server moves to TLS or back; whether its certificates work | `tls_move.rs`; `running/certificate.rs` |
+//! | what a restart or another size does to the items of memcached | `memcached.rs` |
 //! | whether a server can load the data of another | `compatibility.rs` |
 //! | the words for a change; its layout and its JSON | `wording.rs`; `report/` |
 
@@ -23,6 +25,7 @@ pub mod compatibility;
 pub mod config;
 mod cost;
 pub mod managed;
+pub mod memcached;
 pub mod order;
 pub mod report;
 pub mod risks;
@@ -30,6 +33,7 @@ pub mod running;
 pub(crate) mod secrets;
 mod settings;
 mod state;
+pub mod tls_move;
 mod types;
 pub mod users;
 pub mod wording;

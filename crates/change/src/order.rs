@@ -8,11 +8,14 @@ use cachewright_servers::names::{
 use cachewright_servers::value::Value;
 
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+use crate::memcached::Items;
 use crate::risks::{ENABLE_AOF_FIRST, Harm};
+use crate::tls_move;
 
 /// Puts the changes of a server into an order in which each can be made. Takes the old and the new node, and their
 /// configurations.
 pub fn sort(changes: &mut Vec<Change>, [old_node, node]: [&AnyNode<'_>; 2], [old, new]: [&ServerConfig; 2]) {
+    tls_move::adjust(changes, old, node);
     for change in &mut *changes {
         // A server refuses more clients than its open file limit allows. The unit raises that limit.
         if change.is_setting(MAXCLIENTS) && client_files(node) > client_files(old_node) {
@@ -30,8 +33,13 @@ pub fn sort(changes: &mut Vec<Change>, [old_node, node]: [&AnyNode<'_>; 2], [old
             change.note = Some(ENABLE_AOF_FIRST.to_owned());
         }
     }
-    if restarts && let Some(harm) = restart_data_loss(node, old) {
-        changes.push(lost_data(harm));
+    let items = Items::after_restart(node, changes);
+    if restarts
+        && items != Items::Kept
+        && let Some(harm) = restart_data_loss(node, old)
+    {
+        let loss = lost_data(harm);
+        changes.push(Change { hazard: items.hazard().or(loss.hazard.clone()), ..loss });
     }
     changes.sort_by_key(|change| {
         (change.subject == Subject::Files, change.needs_restart(), apply_rank(change), change.subject.clone())

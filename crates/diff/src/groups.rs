@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 
+use cachewright_change::memcached::PoolChange;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use cachewright_diagnostic::pluralize;
 use cachewright_model::{
     AnyNode, Deployment, Model, NoSecrets, Node, SLOT_COUNT, ServerConfig, Shard, Topology, ValueOrigin,
 };
@@ -33,6 +35,26 @@ pub(super) fn add_changes(old: &Model, new: &Model, settled: &[String], diff: &m
         diff.deployments
             .extend(found.map(|change| (name.clone(), change.with_span(Some(deployment.name.span)))));
     }
+    for pool in new.memcached() {
+        let previous = old.memcached().find(|other| other.name.value == pool.name.value);
+        let change =
+            previous.and_then(|previous| pool_change(&addresses(old, previous), &addresses(new, pool)));
+        diff.deployments
+            .extend(change.map(|change| (pool.name.value.clone(), change.with_span(Some(pool.name.span)))));
+    }
+}
+
+fn addresses<'m>(model: &'m Model, pool: &Deployment) -> Addresses<'m> {
+    pool.nodes.iter().map(|node| (model.host(node.host).address.value.as_str(), node.port)).collect()
+}
+
+fn pool_change(before: &Addresses<'_>, after: &Addresses<'_>) -> Option<Change> {
+    let kept = before.intersection(after).count();
+    let hazard = PoolChange { kept, added: after.len() - kept, removed: before.len() - kept }.hazard()?;
+    let live = ComparedValue::Text(pluralize(before.len(), "server"));
+    let others = if before.len() == after.len() { ", at other addresses" } else { "" };
+    let wanted = ComparedValue::Text(pluralize(after.len(), "server") + others);
+    Some(Change::new(Subject::Topology, ChangeClass::Changed, wanted, live).risky(hazard))
 }
 
 /// How the new nodes of a deployment differ for its clients, if there is no node that both specs have.
@@ -81,17 +103,16 @@ fn slots_change(previous: &Deployment, [before, after]: [usize; 2], moved: usize
 }
 
 /// Reports replicas that change their shard, and copy all of its data.
-fn membership_change<'m>(before: &[ShardAddresses<'m>], after: &[ShardAddresses<'m>]) -> Option<Change> {
-    let is_mixed =
-        |shard: &ShardAddresses<'m>| before.iter().filter(|old| !old.is_disjoint(shard)).count() > 1;
+fn membership_change<'m>(before: &[Addresses<'m>], after: &[Addresses<'m>]) -> Option<Change> {
+    let is_mixed = |shard: &Addresses<'m>| before.iter().filter(|old| !old.is_disjoint(shard)).count() > 1;
     let [live, wanted] = ["as they are", "in other shards"].map(|text| ComparedValue::Text(text.to_owned()));
     after.iter().any(is_mixed).then(|| Change::new(Subject::Cluster, ChangeClass::Changed, wanted, live))
 }
 
-/// The addresses of a shard's servers.
-type ShardAddresses<'m> = BTreeSet<(&'m str, u16)>;
+/// The addresses of the servers of a shard or a pool.
+type Addresses<'m> = BTreeSet<(&'m str, u16)>;
 
-fn shards<'m>(model: &'m Model, deployment: &Deployment) -> Vec<ShardAddresses<'m>> {
+fn shards<'m>(model: &'m Model, deployment: &Deployment) -> Vec<Addresses<'m>> {
     let Topology::Cluster { shards } = &deployment.topology else { return Vec::new() };
     let addresses = |shard: &Shard| {
         let nodes = shard.nodes().map(|index| &deployment.nodes[index]);

@@ -41,7 +41,7 @@ impl RequiredLogin {
 pub(super) fn of_spec(model: &Model, nodes: &[NodeDiff<'_>]) -> Vec<NewServers> {
     collect(nodes, |node| {
         let mut addresses =
-            vec![format!("{} port {}", model.host(node.host()).address.value, node.node.port)];
+            vec![format!("{} port {}", model.host(node.host()).address.value, node.first_port())];
         addresses
             .extend(node.deployment.published_port().map(|port| format!("port {} of its host", port.value)));
         (addresses, RequiredLogin::of(node))

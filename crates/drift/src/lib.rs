@@ -70,11 +70,8 @@ pub fn detect<'m>(
     let service = |node: &AnyNode<'_>| services.iter().find(|report| report.platform == node.platform());
     let (reported, queried): (Vec<_>, Vec<_>) = selected.iter().partition(|node| service(node).is_some());
     let states = observe(model, &queried, access, on_done);
-    let context = DriftContext {
-        secrets: access.secrets,
-        certificate_file: None,
-        now: time::OffsetDateTime::now_utc(),
-    };
+    let context =
+        DriftContext { secrets: access.secrets, certificates: None, now: time::OffsetDateTime::now_utc() };
     let mut nodes = cachewright_change::running::compare(model, &states, &context);
     // Before the managed caches are added, because it pairs each report with one of `states`.
     let steps = cachewright_plan::for_drift(model, &states, &nodes);

@@ -10,8 +10,8 @@ use crate::LookupError;
 
 const GUIDES: &[(&str, &str)] = pages! { "":
     "analyze" "apply" "check" "cluster" "commands" "diff" "drift" "drift-reference" "editor" "guide" "hit-rate" "hosts" "import" "install"
-    "integrations" "json" "keyspaces" "language" "leaving-bitnami" "libraries" "memory" "modules" "performance" "platforms" "rollout" "secrets"
-    "templates" "tutorial" "upgrade" "versions"
+    "integrations" "json" "keyspaces" "language" "leaving-bitnami" "libraries" "memcached" "memory" "modules" "performance" "platforms" "rollout" "secrets"
+    "templates" "tls" "tutorial" "upgrade" "versions"
 };
 
 /// Tables of all pages. `width` is that of the terminal.

@@ -3,7 +3,7 @@
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
 
-use crate::{AddressOrigin, ConnectionDetails, Error, LoginSource, PasswordSource, TlsConfigError};
+use crate::{AddressOrigin, ConnectionDetails, Error, LoginSource, PasswordSource, Protocol, TlsConfigError};
 
 /// For TLS errors whose message already names an option.
 const DEFAULT_TLS_FILES: &str =
@@ -42,6 +42,9 @@ fn without_spec(error: &Error, origin: AddressOrigin) -> Option<&'static str> {
 
 fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
     let help = match error {
+        Error::NoAuth if connection.address.protocol == Protocol::Memcached && connection.login.is_none() => {
+            "declare the `observer` of this memcached, with a user and a password that its `auth-file` or SASL knows"
+        }
         Error::NoAuth | Error::WrongPass(_) | Error::NoPerm(_) => {
             return login_advice(error, connection.login.as_ref());
         }
@@ -56,8 +59,16 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
         | Error::TlsConfig(TlsConfigError::NameCheckRequired | TlsConfigError::NoAuthorities) => {
             DEFAULT_TLS_FILES
         }
+        Error::CertificateExpired(_) => return renewal_advice(connection),
+        Error::ClientCertificateRefused(_) => {
+            "connect with another certificate: `--cert` and `--key` name its files"
+        }
         Error::Tls(_) | Error::TlsConfig(_) => {
             "check that it uses TLS on this port. `--cacert`, `--cert` and `--key` set the files to connect with"
+        }
+        Error::NameMismatch { .. } if connection.address.protocol == Protocol::Memcached => {
+            "if this is the right server, issue a certificate for the `address` of its host, or pass the name in this one \
+             with `--sni NAME`. `--no-verify-name` accepts any name from your own authority"
         }
         Error::NameMismatch { .. } => {
             "no password was sent. If this is the right server, issue a certificate for the `address` of its host, or set \
@@ -77,6 +88,18 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
         Error::UnknownServer(_) => "check that this address leads to the server in the spec",
     };
     help.to_owned()
+}
+
+/// How to replace the certificate of a server. No server notices by itself that its files have changed.
+pub fn renewal_advice(connection: &ConnectionDetails) -> String {
+    let reload = match (connection.origin, connection.address.protocol) {
+        (AddressOrigin::Spec, _) => "`apply` does that on hosts, and a container needs a restart",
+        (_, Protocol::Memcached) => "the command `refresh_certs` does that, and so does SIGHUP",
+        (_, Protocol::Redis) => {
+            "`CONFIG SET tls-cert-file PATH` with the same path does that, and a sentinel needs a restart"
+        }
+    };
+    format!("renew the certificate files, and make the server load them: {reload}")
 }
 
 /// Which user and password were tried, and what to try instead.

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::connection::{Connection, Timeouts};
 use super::query::ConnectOptions;
-use super::{ClientError, Error, TIMEOUT};
+use super::{ClientError, Error};
 
 /// Connections mostly wait for I/O, so one thread is enough.
 pub(super) fn runtime() -> io::Result<Runtime> {
@@ -22,10 +22,6 @@ pub(super) struct BlockingConnection {
 }
 
 impl BlockingConnection {
-    pub(super) fn open(server: &ConnectOptions) -> Result<Self, ClientError> {
-        Self::with_timeouts(server, Timeouts { connect: TIMEOUT, reply: TIMEOUT, retries: 0 })
-    }
-
     pub(super) fn with_timeouts(server: &ConnectOptions, timeouts: Timeouts) -> Result<Self, ClientError> {
         let runtime = runtime().map_err(|error| ClientError::ConnectionLost(io_error_message(&error)))?;
         let connection = runtime.block_on(Connection::open(server, timeouts))?;

@@ -16,9 +16,10 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
+use super::certificate::Certificate;
 use super::command_log::CommandLog;
 use super::error::ErrorReply;
-use super::tls::{self, PeerCertificate, TlsClient};
+use super::tls::{self, TlsClient};
 use super::{Address, ConnectOptions, Error, KnownSecrets, Tunnel};
 
 /// Far more than `CONFIG GET *`, thousands of users and a cluster of a thousand nodes need.
@@ -57,7 +58,7 @@ pub(super) struct Connection {
     pub(super) reply_timeout: Duration,
     /// The server may echo them.
     pub(super) known_secrets: KnownSecrets,
-    pub(super) certificate: Option<PeerCertificate>,
+    pub(super) certificate: Option<Certificate>,
     pub(super) log: CommandLog,
 }
 
@@ -91,8 +92,7 @@ impl Connection {
             Some(client) => {
                 let handshake = handshake(client, &server.address, tcp);
                 let stream = timeout_at(deadline, handshake).await.unwrap_or(Err(Error::Timeout))?;
-                let certificate =
-                    stream.get_ref().1.peer_certificates().and_then(PeerCertificate::from_chain);
+                let certificate = stream.get_ref().1.peer_certificates().and_then(Certificate::from_chain);
                 (Box::new(stream), certificate)
             }
         };
@@ -185,6 +185,12 @@ impl Connection {
         self.send((commands.join("\r\n") + "\r\n").as_bytes()).await;
     }
 
+    /// Sends a request that may have a secret. The log only gets its name.
+    pub(super) async fn send_as(&mut self, name: &str, request: &[u8]) {
+        self.log.sent([name.to_owned()]);
+        self.send(request).await;
+    }
+
     /// Ignores write errors: a server that rejects a client closes the connection at once, and the next read returns
     /// its reason.
     async fn send(&mut self, bytes: &[u8]) {
@@ -200,6 +206,12 @@ impl Connection {
         self.reader.read_until(b'\n', &mut line).await?;
         let line = line.strip_suffix(b"\n").ok_or_else(|| self.eof_error())?;
         Ok(String::from_utf8_lossy(line).trim_end_matches('\r').to_owned())
+    }
+
+    pub(super) async fn read_bytes(&mut self, count: u64) -> Result<Vec<u8>, Error> {
+        let mut bytes = Vec::new();
+        (&mut self.reader).take(count).read_to_end(&mut bytes).await?;
+        if bytes.len() as u64 == count { Ok(bytes) } else { Err(self.eof_error()) }
     }
 
     /// End of input means that either the size limit was reached or the server closed the connection.
@@ -219,9 +231,6 @@ impl Connection {
 
 /// Extends `deadline` by the time that `kubectl` takes to start, which has its own limit.
 async fn open_stream(server: &ConnectOptions, deadline: &mut Instant) -> io::Result<Stream> {
-    if let Some(path) = server.address.socket_path() {
-        return Ok(Box::new(UnixStream::connect(path).await?));
-    }
     let stream = match server.tunnel.clone() {
         Some(Tunnel::Socket(socket)) => return Ok(Box::new(UnixStream::connect(socket).await?)),
         Some(Tunnel::Pod(kubectl, pod)) => {
@@ -230,7 +239,10 @@ async fn open_stream(server: &ConnectOptions, deadline: &mut Instant) -> io::Res
             *deadline += start.elapsed();
             TcpStream::connect(local).await?
         }
-        None => connect(&server.address, *deadline).await?,
+        None => match server.address.socket_path() {
+            Some(path) => return Ok(Box::new(UnixStream::connect(path).await?)),
+            None => connect(&server.address, *deadline).await?,
+        },
     };
     // Requests are written in one piece, so Nagle's algorithm would only add delay.
     let _ = stream.set_nodelay(true);

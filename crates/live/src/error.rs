@@ -23,6 +23,10 @@ pub enum Error {
     UntrustedAuthority,
     #[error("TLS failed: it requires a client certificate: name one with --cert and --key")]
     ClientCertificateRequired,
+    #[error("TLS failed: it refuses our client certificate: {0}")]
+    ClientCertificateRefused(&'static str),
+    #[error("its certificate expired on {0}")]
+    CertificateExpired(time::Date),
     #[error("its certificate is not valid for {expected}{}", describe_names(.names))]
     NameMismatch { expected: String, names: Vec<String> },
     #[error("it requires a login, and none is known")]
@@ -106,6 +110,8 @@ impl Error {
             | Error::TlsConfig(_)
             | Error::UntrustedAuthority
             | Error::ClientCertificateRequired
+            | Error::ClientCertificateRefused(_)
+            | Error::CertificateExpired(_)
             | Error::NameMismatch { .. } => ErrorKind::Unreachable,
             Error::Timeout => ErrorKind::Timeout,
             Error::NoAuth | Error::WrongPass(_) => ErrorKind::WrongPassword,
@@ -123,6 +129,7 @@ impl Error {
         match self {
             Error::NoAuth => Some("NOAUTH"),
             Error::ConnectionRejected(_) => Some("max-clients"),
+            Error::CertificateExpired(_) => Some("certificate-expired"),
             Error::WrongPass(message)
             | Error::Loading(message)
             | Error::Busy(message)

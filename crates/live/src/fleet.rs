@@ -5,10 +5,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use cachewright_diagnostic::Spanned;
-use cachewright_model::spec::TlsSpec;
-use cachewright_model::{AnyNode, Model, Node, NodeKind, SecretSource, ServerConfig, Setting, SettingValue};
+use cachewright_model::{
+    AnyNode, Model, NodeKind, ReadConfig, SecretSource, ServerConfig, Setting, SettingValue,
+};
 use cachewright_servers::names::{
-    ENABLE_SASL, ENABLE_SSL, PROTOCOL, RENAME_COMMAND, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY,
+    ENABLE_SSL, RENAME_COMMAND, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, TLS_CLIENT_CERT_FILE,
+    TLS_CLIENT_KEY_FILE, UNIX_SOCKET,
 };
 use cachewright_servers::secret::Secret;
 use cachewright_servers::value::Value;
@@ -16,6 +18,7 @@ use futures_util::future::join_all;
 use tokio::sync::Semaphore;
 
 use super::blocking::runtime;
+use super::certificate::{Certificate, Usage};
 use super::connection::Timeouts;
 use super::memcached::{MemcachedState, observe_memcached};
 use super::observed::Observed;
@@ -23,7 +26,7 @@ use super::query::ConnectOptions;
 use super::route::ConnectionDetails;
 use super::sentinel::{SentinelState, observe_sentinel};
 use super::server_state::{ServerState, observe_server};
-use super::tls::{PeerCertificate, TlsClient, TlsSettings};
+use super::tls::{TlsClient, TlsSettings};
 use super::{Address, Error, Identity, KnownSecrets, Kubectl, Protocol, Tunnel};
 
 /// The observed state of a node.
@@ -65,7 +68,7 @@ impl NodeState {
         }
     }
 
-    pub fn certificate(&self) -> Option<&PeerCertificate> {
+    pub fn certificate(&self) -> Option<&Certificate> {
         match self {
             NodeState::Server(state) => state.certificate.as_ref(),
             NodeState::Sentinel(state) => state.certificate.as_ref(),
@@ -120,7 +123,8 @@ pub struct LoginOverride {
 
 impl LoginOverride {
     pub fn password_for(&self, node: &AnyNode<'_>) -> Option<&Secret> {
-        if node.deployment.is_sentinel() && !self.for_sentinels {
+        // A memcached only gets the password of its `observer`.
+        if node.deployment.is_memcached() || node.deployment.is_sentinel() && !self.for_sentinels {
             return None;
         }
         self.password.as_ref()
@@ -161,13 +165,15 @@ pub fn connect_options(
 ) -> Vec<Result<ConnectOptions, Error>> {
     let clients = TlsClients::new(nodes, access);
     let server = |node: &AnyNode<'_>| {
-        if node.deployment.is_memcached() {
-            require_ascii_protocol(node.node)?;
-        }
         if !model.host(node.host()).has_address() {
             return Err(Error::NoEndpoint(node.platform()));
         }
         let route = ConnectionDetails::new(model, node, access);
+        if let (Some(path), None) = (node.option(UNIX_SOCKET), &route.address_override) {
+            return Err(Error::Unsupported(format!(
+                "it only listens on the socket {path}, so run this on its host"
+            )));
+        }
         let kubectl = if route.address_override.is_none() { access.kubectl_for(node) } else { None };
         Ok(ConnectOptions {
             address: route.connect_address(),
@@ -230,16 +236,6 @@ pub async fn observe_node(
     }
 }
 
-fn require_ascii_protocol(node: &Node) -> Result<(), Error> {
-    if node.overrides.get(ENABLE_SASL).is_some() {
-        return Err(Error::Unsupported("it only accepts SASL logins, in the binary protocol".to_owned()));
-    }
-    match node.overrides.get(PROTOCOL).and_then(|option| option.first_arg()) {
-        Some("binary") => Err(Error::Unsupported("it only speaks the binary protocol".to_owned())),
-        _ => Ok(()),
-    }
-}
-
 /// A node's address according to the spec, with its TLS port if it has one.
 pub fn declared_address(model: &Model, node: &AnyNode<'_>) -> Address {
     let host = model.host(node.host()).address.value.clone();
@@ -290,8 +286,7 @@ impl TlsClients {
         let mut clients = BTreeMap::new();
         for node in nodes {
             let Some(spec) = declared_tls(node) else { continue };
-            let make = || TlsClient::new(&merged_tls_settings(spec, access)).map_err(Error::TlsConfig);
-            clients.entry(node.group_dir()).or_insert_with(make);
+            clients.entry(node.group_dir()).or_insert_with(|| spec.client(access));
         }
         TlsClients(clients)
     }
@@ -301,58 +296,61 @@ impl TlsClients {
     }
 }
 
-/// The TLS settings of servers in the spec; files are paths on their host.
-#[derive(Clone, Copy)]
-struct DeclaredTls<'m> {
-    server_name: Option<&'m str>,
-    ca_cert_file: Option<&'m str>,
-    certificate: Option<&'m str>,
-    key: Option<&'m str>,
-}
-
-impl<'m> DeclaredTls<'m> {
-    fn from_spec(spec: &'m TlsSpec) -> Self {
-        fn text(value: Option<&Spanned<String>>) -> Option<&str> {
-            value.map(|value| value.value.as_str())
-        }
-        DeclaredTls {
-            server_name: text(spec.server_name.as_ref()),
-            ca_cert_file: text(spec.ca_cert_file.as_ref()),
-            certificate: text(spec.cert_file.as_ref()),
-            key: text(spec.key_file.as_ref()),
-        }
-    }
-
-    fn from_memcached(node: &'m Node) -> Option<Self> {
-        let value = |name| node.overrides.get(name).and_then(|option| option.first_arg());
-        node.overrides.get(ENABLE_SSL).map(|_| DeclaredTls {
-            server_name: None,
-            ca_cert_file: value(SSL_CA_CERT),
-            certificate: value(SSL_CHAIN_CERT),
-            key: value(SSL_KEY),
-        })
-    }
+/// The TLS settings of a server, as a client needs them. Files are paths on its host.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ServerTls<'m> {
+    pub server_name: Option<&'m str>,
+    pub ca_cert_file: Option<&'m str>,
+    /// What the server itself shows when it connects to others.
+    pub certificate: Option<&'m str>,
+    pub key: Option<&'m str>,
 }
 
 /// `None` if the node does not use TLS.
-fn declared_tls<'m>(node: &AnyNode<'m>) -> Option<DeclaredTls<'m>> {
-    if node.deployment.is_memcached() {
-        DeclaredTls::from_memcached(node.node)
-    } else {
-        node.tls().map(|tls| DeclaredTls::from_spec(tls))
-    }
+fn declared_tls<'m>(node: &AnyNode<'m>) -> Option<ServerTls<'m>> {
+    let Some(config) = node.config() else {
+        node.setting(ENABLE_SSL)?;
+        return Some(ServerTls {
+            server_name: None,
+            ca_cert_file: node.option(SSL_CA_CERT),
+            certificate: node.option(SSL_CHAIN_CERT),
+            key: node.option(SSL_KEY),
+        });
+    };
+    let spec = &node.tls()?.value;
+    let text = |value: &'m Option<Spanned<String>>| value.as_ref().map(|value| value.as_str());
+    let (certificate, key) = match (config.text(TLS_CLIENT_CERT_FILE), config.text(TLS_CLIENT_KEY_FILE)) {
+        (Some(certificate), Some(key)) => (Some(certificate), Some(key)),
+        _ => (text(&spec.cert_file), text(&spec.key_file)),
+    };
+    Some(ServerTls {
+        server_name: text(&spec.server_name),
+        ca_cert_file: text(&spec.ca_cert_file),
+        certificate,
+        key,
+    })
 }
 
-/// Command-line settings take precedence; the rest come from the spec's files, if they exist locally.
-fn merged_tls_settings(spec: DeclaredTls<'_>, access: &FleetAccess<'_>) -> TlsSettings {
-    let from_cli = &access.tls;
-    let read = |path: Option<&str>| path.and_then(|path| (access.read_file)(Path::new(path)));
-    let use_server_certificate = from_cli.certificate.is_none();
-    TlsSettings {
-        ca_certs: from_cli.ca_certs.clone().or_else(|| read(spec.ca_cert_file)),
-        certificate: from_cli.certificate.clone().or_else(|| read(spec.certificate)),
-        key: if use_server_certificate { read(spec.key) } else { from_cli.key.clone() },
-        server_name: from_cli.server_name.clone().or_else(|| spec.server_name.map(str::to_owned)),
-        ..from_cli.clone()
+impl ServerTls<'_> {
+    /// A client for it. Settings from the command line come first, and then the server's files, if they can be read.
+    pub fn client(self, access: &FleetAccess<'_>) -> Result<TlsClient, Error> {
+        let read = |path: Option<&str>| (access.read_file)(Path::new(path?));
+        let mut settings = access.tls.clone();
+        if settings.ca_certs.is_none() {
+            settings.ca_certs = read(self.ca_cert_file);
+        }
+        if settings.server_name.is_none() {
+            settings.server_name = self.server_name.map(str::to_owned);
+        }
+        // A server that does not require a certificate may still refuse a wrong one.
+        let is_for_clients = |pem: &Vec<u8>| {
+            Certificate::from_pem(pem)
+                .is_none_or(|certificate| certificate.check_usage(Usage::Client).is_ok())
+        };
+        if settings.certificate.is_none() {
+            settings.certificate = read(self.certificate).filter(is_for_clients);
+            settings.key = read(self.key);
+        }
+        TlsClient::new(&settings).map_err(Error::TlsConfig)
     }
 }

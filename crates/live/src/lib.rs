@@ -22,6 +22,7 @@
 //!
 //! - [`select`], `fleet`, `login`, `route`: which nodes to query, at which address, and as which user. `kubectl` reaches pods.
 //! - `connection`, `tls`, `query`: one connection, and a pipeline of requests on it. `command_log` logs them for `-v`.
+//! - `certificate`: whether a peer accepts a certificate.
 //! - `masking`: removes [`KnownSecrets`] from what a server or a host prints.
 //! - `server_state`, `sentinel`, [`memcached`]: what each kind of server is asked.
 //! - `config`: turns their replies into a [`ServerConfig`](cachewright_model::ServerConfig).
@@ -48,6 +49,7 @@
 pub mod advice;
 pub mod api;
 mod blocking;
+mod certificate;
 mod command_log;
 mod config;
 mod connection;
@@ -85,6 +87,7 @@ use std::time::Duration;
 use cachewright_model::peers;
 use cachewright_servers::text::shell;
 
+pub use self::certificate::{Authorities, Certificate, CertificateProblem, EXPIRY_WARNING_DAYS, Usage};
 pub use self::connection::Timeouts;
 pub use self::discover::{
     DiscoverOptions, Discovery, FoundServer, FoundSet, PeerSearch, Seed, discover, missing_commands,
@@ -92,8 +95,8 @@ pub use self::discover::{
 };
 pub use self::error::{Error, ErrorKind, ServiceError};
 pub use self::fleet::{
-    FleetAccess, LoginOverride, NodeState, connect_options, declared_address, observe, observe_node,
-    renamed_commands, run_concurrently,
+    FleetAccess, LoginOverride, NodeState, ServerTls, connect_options, declared_address, observe,
+    observe_node, renamed_commands, run_concurrently,
 };
 pub use self::identity::Identity;
 pub use self::keys::{KeySample, KeyType, SampledKey, hot_keys, sample, scan_all, start_hot_key_tracking};
@@ -105,7 +108,7 @@ pub(crate) use self::memcached::observe_memcached;
 pub use self::observed::{
     ClusterHealth, ClusterNode, ClusterNodes, ClusterView, CommandStats, Contender, Count, Counters,
     DataJobs, Instance, Link, ListedReplica, Monitored, MonitoredPeers, Observed, ObservedSet, OpenSlot,
-    Replication, Role, SetMember, Upstream, choose_primary, choose_seed,
+    Replication, Role, SetMember, SlabClass, Upstream, choose_primary, choose_seed,
 };
 pub use self::peer_access::{PeerAccess, is_listening, read_peer_access};
 pub use self::query::{ConnectOptions, Credentials, RequestError, Tunnel};
@@ -116,10 +119,7 @@ pub use self::route::{AddressOrigin, ConnectionDetails};
 pub use self::sentinel::SentinelState;
 pub(crate) use self::sentinel::observe_sentinel;
 pub use self::server_state::{ServerState, observe_server};
-pub use self::tls::{
-    EXPIRY_WARNING_DAYS, PeerCertificate, TlsClient, TlsConfigError, TlsSettings, crypto_provider,
-    valid_until,
-};
+pub use self::tls::{TlsClient, TlsConfigError, TlsSettings, TrustExceptions, crypto_provider};
 pub use self::trust::TrustedServers;
 
 /// The connect and reply timeout of the synchronous clients.
@@ -138,11 +138,16 @@ pub struct Address {
 pub enum Protocol {
     /// RESP: Redis, Valkey and Sentinel.
     Redis,
-    /// The ASCII protocol.
+    /// Its text protocol, or the binary one.
     Memcached,
 }
 
 impl Address {
+    /// That of a memcached on a Unix socket.
+    pub fn memcached_socket(path: &str) -> Self {
+        Address { protocol: Protocol::Memcached, host: path.to_owned(), port: 0 }
+    }
+
     /// `None` for a network address.
     pub fn socket_path(&self) -> Option<&Path> {
         (self.port == 0 && self.host.starts_with('/')).then(|| Path::new(&self.host))

@@ -65,7 +65,9 @@ pub(super) fn login(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Option<Logi
     let login = match deployment.kind {
         NodeKind::Server => server_login(deployment, node.node, access),
         NodeKind::Sentinel => sentinel_login(deployment, node.node, access)?,
-        NodeKind::Memcached => return None,
+        NodeKind::Memcached => {
+            return Some(LoginSource::from_observer(deployment.observer.as_ref()?, access));
+        }
     };
     let lacks_password = match login.password {
         PasswordSource::Missing(_) => true,

@@ -5,14 +5,16 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use ::redis::{Cmd, FromRedisValue, Pipeline, Value, from_redis_value};
+use cachewright_model::Listeners;
 use cachewright_servers::secret::Secret;
 
+use super::certificate::Certificate;
 use super::connection::{Connection, Reply, Timeouts};
 use super::error::ReplyKind;
 use super::kubectl::Kubectl;
 use super::observed::{ClusterView, Rows};
 use super::request::Request;
-use super::tls::{PeerCertificate, TlsClient};
+use super::tls::TlsClient;
 use super::{Address, Error, KnownSecrets, Masked};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,14 +75,11 @@ impl RequestError {
 /// A server's replies, in request order.
 pub(super) struct Replies {
     replies: std::vec::IntoIter<Result<Value, RequestError>>,
-    pub(super) certificate: Option<PeerCertificate>,
+    pub(super) certificate: Option<Certificate>,
 }
 
 impl Replies {
-    pub(super) fn new(
-        replies: Vec<Result<Value, RequestError>>,
-        certificate: Option<PeerCertificate>,
-    ) -> Self {
+    pub(super) fn new(replies: Vec<Result<Value, RequestError>>, certificate: Option<Certificate>) -> Self {
         Replies { replies: replies.into_iter(), certificate }
     }
 
@@ -184,6 +183,11 @@ impl ConnectOptions {
             tls,
             ..self.clone()
         }
+    }
+
+    /// Whether a server with these ports accepts its kind of connection on its port.
+    pub fn fits(&self, listeners: Listeners) -> bool {
+        listeners.port(self.tls.is_some()) == Some(self.address.port)
     }
 
     /// Starts a command, honoring `rename-command`. `None` if it is disabled.

@@ -1,6 +1,9 @@
 //! The address, login and TLS options that are used to connect to a node.
 
+use std::net::UdpSocket;
+
 use cachewright_model::{AnyNode, Model};
+use cachewright_servers::names::UNIX_SOCKET;
 
 use super::Address;
 use super::fleet::{FleetAccess, declared_address, tls_options};
@@ -11,7 +14,7 @@ use super::login::{LoginSource, PasswordSource, login};
 pub struct ConnectionDetails {
     pub address: Address,
     pub origin: AddressOrigin,
-    /// The `--via` override.
+    /// The `--via` override, or the socket of a memcached on this machine.
     pub address_override: Option<Address>,
     pub login: Option<LoginSource>,
     /// The options that make redis-cli and valkey-cli use TLS as we do.
@@ -33,11 +36,11 @@ impl ConnectionDetails {
         let address = declared_address(model, node);
         let via = access.address_overrides.get(&address.to_string()).cloned();
         ConnectionDetails {
-            address,
             origin: AddressOrigin::Spec,
-            address_override: via,
+            address_override: via.or_else(|| local_socket(node, &address)),
             login: login(node, access),
             tls_cli_args: tls_options(node, access),
+            address,
         }
     }
 
@@ -61,4 +64,11 @@ impl ConnectionDetails {
         words.extend(user.into_iter().flat_map(|user| ["--user", user]));
         words.into_iter().map(str::to_owned).chain(self.tls_cli_args.iter().cloned()).collect()
     }
+}
+
+/// The socket of a memcached, if its host is this machine. On any other, the path would lead to another server.
+fn local_socket(node: &AnyNode<'_>, declared: &Address) -> Option<Address> {
+    let path = node.option(UNIX_SOCKET)?;
+    UdpSocket::bind((declared.host.as_str(), 0)).ok()?;
+    Some(Address::memcached_socket(path))
 }

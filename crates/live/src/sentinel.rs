@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use cachewright_model::ServerConfig;
 
+use super::certificate::Certificate;
 use super::config::sentinel_config;
 use super::connection::Timeouts;
 use super::observed::{Instance, Monitored, MonitoredPeers, Observed};
 use super::query::{ConnectOptions, query};
 use super::request::Request;
 use super::server_state::identify;
-use super::tls::PeerCertificate;
 use super::{Error, Identity};
 
 /// What a Sentinel reports about itself and the primaries it monitors.
@@ -20,7 +20,7 @@ pub struct SentinelState {
     pub observed: Observed,
     /// Only 6.2 and later show their own settings and their users.
     pub config: ServerConfig,
-    pub certificate: Option<PeerCertificate>,
+    pub certificate: Option<Certificate>,
 }
 
 /// Reads the state that `drift` compares. `names` are the primaries that it should monitor.

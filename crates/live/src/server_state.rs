@@ -6,12 +6,12 @@ use ::redis::{Value, from_redis_value};
 use cachewright_model::{ServerConfig, hidden_directives};
 use cachewright_servers::catalog::{Target, module};
 
+use super::certificate::Certificate;
 use super::config::{SettingRows, server_config};
 use super::connection::Timeouts;
 use super::observed::{Observed, Rows};
 use super::query::{ConnectOptions, Replies, RequestError, query};
 use super::request::Request;
-use super::tls::PeerCertificate;
 use super::{Error, Identity};
 
 /// What a Redis or Valkey server reports.
@@ -22,7 +22,7 @@ pub struct ServerState {
     pub config: ServerConfig,
     /// Why `CONFIG GET` failed, if it did.
     pub settings_error: Option<RequestError>,
-    pub certificate: Option<PeerCertificate>,
+    pub certificate: Option<Certificate>,
 }
 
 impl ServerState {

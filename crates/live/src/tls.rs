@@ -1,18 +1,25 @@
-//! TLS client configuration and certificate verification.
+//! How we connect with TLS, and which servers we accept.
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
-use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls::{
+    AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
+};
 use time::OffsetDateTime;
-use x509_parser::prelude::{FromDer, X509Certificate};
 
-use super::Error;
+use super::certificate::unix_time;
+use super::{Certificate, Error};
+
+/// `openssl req -x509` makes such a certificate by default.
+const MARKED_AS_AUTHORITY: &str =
+    "its certificate is that of an authority (`CA:TRUE`), and a server needs one of its own";
 
 /// Certificates and keys are PEM. `Debug` omits them.
 #[derive(Clone, Default)]
@@ -69,6 +76,9 @@ pub enum TlsConfigError {
 #[derive(Debug, Clone)]
 pub struct TlsClient {
     pub(super) config: Arc<ClientConfig>,
+    verifier: Verifier,
+    /// The one that we show.
+    certificate: Option<Certificate>,
     name: Option<String>,
 }
 
@@ -94,13 +104,14 @@ impl TlsClient {
             provider: Arc::clone(&provider),
             webpki: authorities,
             skip_name_check: settings.skip_name_check,
+            exceptions: TrustExceptions::default(),
         };
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(|error| TlsConfigError::ProtocolVersions(error.to_string()))?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier));
-        let config = match (&settings.certificate, &settings.key) {
+            .with_custom_certificate_verifier(Arc::new(verifier.clone()));
+        let mut config = match (&settings.certificate, &settings.key) {
             (Some(certificate), Some(key)) => {
                 let chain = certificates(certificate, "the client's certificate")?;
                 let key = PrivateKeyDer::from_pem_slice(key)
@@ -111,11 +122,41 @@ impl TlsClient {
             }
             _ => builder.with_no_client_auth(),
         };
-        Ok(TlsClient { config: Arc::new(config), name: settings.server_name.clone() })
+        // A resumed session would report the certificate from before a reload.
+        config.resumption = Resumption::disabled();
+        Ok(TlsClient {
+            config: Arc::new(config),
+            verifier,
+            certificate: settings.certificate.as_deref().and_then(Certificate::from_pem),
+            name: settings.server_name.clone(),
+        })
+    }
+
+    /// The certificate that we show to servers.
+    pub fn certificate(&self) -> Option<&Certificate> {
+        self.certificate.as_ref()
+    }
+
+    /// The same client, with these exceptions in place of the ones that it had.
+    #[must_use]
+    pub fn with_exceptions(&self, exceptions: TrustExceptions) -> Self {
+        let verifier = Verifier { exceptions, ..self.verifier.clone() };
+        let mut config = ClientConfig::clone(&self.config);
+        config.dangerous().set_certificate_verifier(Arc::new(verifier.clone()));
+        TlsClient { config: Arc::new(config), verifier, ..self.clone() }
+    }
+
+    /// Whether we would connect to `host` if it had this certificate.
+    pub fn verify(&self, certificate: &Certificate, host: &str, now: OffsetDateTime) -> Result<(), Error> {
+        let name = self.server_name(host)?;
+        let (leaf, intermediates) = (certificate.leaf(), certificate.intermediates());
+        let verified = self.verifier.verify_server_cert(leaf, intermediates, &name, &[], unix_time(now));
+        verified.map(drop).map_err(|cause| error(&cause))
     }
 
     /// Verifies certificates against `host`, unless a name is already set.
-    pub(super) fn with_default_name(self, host: &str) -> Self {
+    #[must_use]
+    pub fn with_default_name(self, host: &str) -> Self {
         TlsClient { name: self.name.or_else(|| Some(host.to_owned())), ..self }
     }
 
@@ -178,30 +219,6 @@ fn describe(error: &pem::Error) -> &'static str {
     }
 }
 
-/// The leaf certificate that a server presented.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PeerCertificate {
-    pub der: Vec<u8>,
-}
-
-impl PeerCertificate {
-    pub(super) fn from_chain(chain: &[CertificateDer<'_>]) -> Option<Self> {
-        chain.first().map(|leaf| PeerCertificate { der: leaf.as_ref().to_vec() })
-    }
-
-    /// The name of the authority that has signed it. `None` if it cannot be parsed.
-    pub fn issuer(&self) -> Option<String> {
-        X509Certificate::from_der(&self.der).ok().map(|(_, certificate)| certificate.issuer().to_string())
-    }
-
-    /// Whether its extended key usage rules out logging in with it.
-    pub fn is_only_for_servers(&self) -> bool {
-        X509Certificate::from_der(&self.der).is_ok_and(|(_, certificate)| {
-            matches!(certificate.extended_key_usage(), Ok(Some(usage)) if !usage.value.client_auth)
-        })
-    }
-}
-
 pub(super) fn error(error: &rustls::Error) -> Error {
     use rustls::Error::InvalidCertificate;
     match error {
@@ -213,16 +230,32 @@ pub(super) fn error(error: &rustls::Error) -> Error {
         InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
             Error::UntrustedAuthority
         }
-        InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. }) => {
-            Error::Tls("its certificate has expired".to_owned())
+        InvalidCertificate(CertificateError::ExpiredContext { not_after, .. }) => {
+            let end = OffsetDateTime::UNIX_EPOCH + Duration::from_secs(not_after.as_secs());
+            Error::CertificateExpired(end.date())
         }
         InvalidCertificate(CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. }) => {
             Error::Tls("its certificate is not valid yet".to_owned())
         }
-        rustls::Error::AlertReceived(rustls::AlertDescription::CertificateRequired) => {
+        rustls::Error::AlertReceived(AlertDescription::CertificateRequired) => {
             Error::ClientCertificateRequired
         }
+        rustls::Error::AlertReceived(alert) if let Some(reason) = describe_refusal(*alert) => {
+            Error::ClientCertificateRefused(reason)
+        }
+        rustls::Error::General(reason) => Error::Tls(reason.clone()),
         other => Error::Tls(other.to_string()),
+    }
+}
+
+/// `None` unless the alert is about our certificate. `ssl_x509err2alert` in OpenSSL chooses it.
+fn describe_refusal(alert: AlertDescription) -> Option<&'static str> {
+    match alert {
+        AlertDescription::UnknownCA => Some("it does not trust the authority"),
+        AlertDescription::CertificateExpired => Some("the certificate has expired"),
+        AlertDescription::UnsupportedCertificate => Some("the certificate is not valid for a client"),
+        AlertDescription::BadCertificate => Some("the certificate is not valid yet, or damaged"),
+        _ => None,
     }
 }
 
@@ -232,13 +265,23 @@ fn strip_name_type(name: &str) -> &str {
     inner.unwrap_or(name).trim_matches('"')
 }
 
+/// The certificates that `apply` also accepts, in order to replace them. It needs another proof of who the server is.
+#[derive(Debug, Clone, Default)]
+pub struct TrustExceptions {
+    /// Exactly this one, whatever is wrong with it. The handshake shows that the server has its key.
+    pub known: Option<Certificate>,
+    /// Any that has expired, if its chain and its name were valid on its last day.
+    pub expired: bool,
+}
+
 /// The standard verifier, with support for `--insecure` and `--no-verify-name`.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Verifier {
     provider: Arc<CryptoProvider>,
     /// `None` with `--insecure`. Handshake signatures are verified even then.
     webpki: Option<Arc<WebPkiServerVerifier>>,
     skip_name_check: bool,
+    exceptions: TrustExceptions,
 }
 
 impl ServerCertVerifier for Verifier {
@@ -251,7 +294,27 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         let Some(authorities) = &self.webpki else { return Ok(ServerCertVerified::assertion()) };
+        if self.exceptions.known.as_ref().is_some_and(|known| known.leaf() == certificate) {
+            return Ok(ServerCertVerified::assertion());
+        }
+        let leaf = || Certificate::from_chain(&[certificate.clone().into_owned()]);
         match authorities.verify_server_cert(certificate, intermediates, name, ocsp, now) {
+            Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext {
+                not_after, ..
+            })) if self.exceptions.expired && not_after < now => {
+                self.verify_server_cert(certificate, intermediates, name, ocsp, not_after)
+            }
+            // rustls gives no date if the certificate ends before it begins.
+            Err(rustls::Error::InvalidCertificate(CertificateError::Expired))
+                if let Some(end) = leaf().and_then(|leaf| leaf.valid_until()) =>
+            {
+                Err(CertificateError::ExpiredContext { time: now, not_after: unix_time(end) }.into())
+            }
+            Err(rustls::Error::InvalidCertificate(CertificateError::Other(_)))
+                if leaf().is_some_and(|leaf| leaf.is_authority()) =>
+            {
+                Err(rustls::Error::General(MARKED_AS_AUTHORITY.to_owned()))
+            }
             // rustls checks the name last, so all other checks have passed.
             Err(rustls::Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
@@ -283,15 +346,6 @@ impl ServerCertVerifier for Verifier {
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.provider.signature_verification_algorithms.supported_schemes()
     }
-}
-
-/// Report a certificate if it is valid for fewer days than this, so that it can be renewed in time.
-pub const EXPIRY_WARNING_DAYS: i64 = 14;
-
-/// The end of a certificate's validity.
-pub fn valid_until(der: &[u8]) -> Option<OffsetDateTime> {
-    let (_, certificate) = X509Certificate::from_der(der).ok()?;
-    OffsetDateTime::from_unix_timestamp(certificate.validity().not_after.timestamp()).ok()
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Owner, Spanned, closest_match};
 use cachewright_servers::catalog::Target;
-use cachewright_servers::names::TLS_PORT;
+use cachewright_servers::names::{AUTH_FILE, ENABLE_SASL, TLS_PORT};
 
 use super::effective_config::EffectiveConfig;
 use super::service::Service;
@@ -110,10 +110,27 @@ impl<'m> AnyNode<'m> {
         self.config().is_some_and(|config| config.saves_data())
     }
 
-    /// The ports that it accepts clients on, starting with [`Node::port`].
+    /// The value of an option of memcached. `None` if it is not set, or has no value.
+    pub fn option(&self, name: &str) -> Option<&'m str> {
+        self.node.overrides.get(name)?.first_arg()
+    }
+
+    /// Whether it is a memcached that asks its clients to log in.
+    pub fn has_memcached_login(&self) -> bool {
+        self.deployment.is_memcached()
+            && [AUTH_FILE, ENABLE_SASL].iter().any(|name| self.setting(name).is_some())
+    }
+
+    /// See [`Deployment::first_port`].
+    pub fn first_port(&self) -> u16 {
+        self.deployment.first_port(self.node)
+    }
+
+    /// The ports that it accepts clients on, starting with the plain one.
     pub fn ports(&self) -> Vec<u16> {
-        let tls = Some(self.client_port()).filter(|port| *port != self.node.port);
-        std::iter::once(self.node.port).chain(tls).collect()
+        let mut ports = vec![self.first_port(), self.client_port()];
+        ports.dedup();
+        ports
     }
 
     /// The output directory of the node's group: the deployment's name, or `sentinels-NAME`.

@@ -99,6 +99,7 @@ mod fingerprint;
 mod keyspace;
 mod knowledge;
 mod library;
+mod listeners;
 mod lower;
 mod managed;
 mod origin;
@@ -130,6 +131,7 @@ pub use self::fingerprint::{Fingerprint, Fingerprints, KeyEdit};
 pub use self::keyspace::{Application, Grant, Keyspace, Tag, identifier, url_variable};
 pub use self::knowledge::Knowledge;
 pub use self::library::{Library, LibraryData};
+pub use self::listeners::Listeners;
 pub use self::lower::{
     DecidingLines, FoundPassword, LineKey, LoweredServer, ReadLines, ReferencePassword, Refusal,
     ReportedServer, ServerInput, SkipReason, SkippedLine, WrittenOption, lower, lower_cache, lower_layers,

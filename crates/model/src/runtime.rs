@@ -53,6 +53,8 @@ pub struct Runtime {
     pub project_hosts: Option<Arc<BTreeSet<String>>>,
     /// The Services with an address of their own that lead to it.
     pub services: Vec<ServiceAddress>,
+    /// Whether all of its Services have an address of their own, so that clients cannot choose a pod.
+    pub has_only_shared_addresses: bool,
     /// The Kubernetes namespace.
     pub namespace: Option<String>,
     /// In bytes.

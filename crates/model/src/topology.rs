@@ -424,10 +424,18 @@ impl Deployment {
         known.is_some_and(|behaviour| behaviour.channels_open)
     }
 
+    /// The plain port of a node if that is open, and otherwise its TLS port.
+    pub fn first_port(&self, node: &Node) -> u16 {
+        if self.tls.is_some_and(|tls| !tls.has_plain_port) { self.tls_port(node) } else { node.port }
+    }
+
     /// The port that replicas and sentinels connect to: the TLS port if replication uses TLS.
     pub fn replication_port(&self, node: &Node) -> u16 {
-        let tls = self.tls.filter(|tls| tls.replication);
-        tls.and_then(|_| self.setting(node, TLS_PORT)?.port()).unwrap_or(node.port)
+        if self.tls.is_some_and(|tls| tls.replication) { self.tls_port(node) } else { self.first_port(node) }
+    }
+
+    fn tls_port(&self, node: &Node) -> u16 {
+        self.setting(node, TLS_PORT).and_then(Setting::port).unwrap_or(node.port)
     }
 
     /// The nodes of a cluster by shard, each primary before its replicas. Empty for other topologies.
@@ -681,7 +689,7 @@ pub struct Node {
     pub host: HostId,
     /// The host reference or pin that declares the node.
     pub span: Span,
-    /// The port for clients: the TLS port if no plain one is open.
+    /// The `port` of the spec, which identifies it on its host. It may be closed: see [`Deployment::first_port`].
     pub port: u16,
     /// The settings that differ from the shared ones; for a memcached, all of them.
     pub overrides: Settings,

@@ -6,7 +6,9 @@ use cachewright_live::{Link, Role};
 use cachewright_model::Slots;
 
 use super::ResyncCause;
-use super::group::{Activity, Group, GroupKind, Member, OpenSlot, PeerView, SentinelView, Status};
+use super::group::{
+    Activity, Group, GroupKind, Member, OpenSlot, PeerView, PrimaryLink, SentinelView, Status,
+};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
@@ -192,7 +194,7 @@ impl Group {
         let primary = self.primary().map(|primary| &primary.name);
         self.for_each_view(|name, view| {
             ensure(primary.is_some() && view.primary.as_ref() == primary, name, Problem::WrongPrimary)?;
-            ensure(view.reaches_primary, name, Problem::Unreachable("the primary".to_owned()))?;
+            ensure(view.link == PrimaryLink::Up, name, Problem::Unreachable("the primary".to_owned()))?;
             for replica in self.declared().filter(|member| !member.is_primary() && !member.is_unlisted) {
                 ensure(
                     view.replicas.contains_key(&replica.name),

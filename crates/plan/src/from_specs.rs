@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_change::Change;
+use cachewright_change::tls_move::TlsMove;
 use cachewright_live::{Link, Role};
 use cachewright_model::{AnyNode, Model, Slots};
 use cachewright_render::{NodeLayout, client_files, start_stamp};
@@ -168,6 +169,7 @@ impl<'m> Specs<'m> {
             accepts_requirepass: false,
             loads_data: old.deployment.has_replicas() || old.saves_data() || node.saves_data(),
             is_migrating: false,
+            tls_move: old.config().and_then(|config| TlsMove::new(&config, old.target(), node)),
         };
         let entry = edits.get(&node.name());
         let mut changes = entry.map(|changes| changes.to_vec()).unwrap_or_default();

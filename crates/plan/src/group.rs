@@ -234,7 +234,7 @@ pub struct Watcher {
 pub struct SentinelView {
     /// `None` if that is not a member.
     pub primary: Option<String>,
-    pub reaches_primary: bool,
+    pub link: PrimaryLink,
     /// The replicas that it reaches, with the addresses by which it knows them.
     pub replicas: BTreeMap<String, Address>,
     /// The epoch of its configuration. `None` if it is unknown.
@@ -244,6 +244,16 @@ pub struct SentinelView {
     pub has_quorum: bool,
     /// Whether it remembers a server or sentinel that is not in the spec, and is stopped or about to be.
     pub has_stale: bool,
+}
+
+/// Whether a sentinel reaches the primary.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum PrimaryLink {
+    Up,
+    #[default]
+    Down,
+    /// Down, because it still tries the port that replication used before a move to or from TLS.
+    OnOldPort,
 }
 
 impl Member {

@@ -12,7 +12,7 @@
 //! | to change | edit |
 //! |---|---|
 //! | a kind of step, and the order of steps across deployments | [`Operation`] and `Phase` in `step.rs` |
-//! | when a step is due | the file for its job, such as `restart.rs`, `switchover.rs`, `cluster.rs`, `slot_moves.rs`, `replication.rs` or `migration.rs` |
+//! | when a step is due | the file for its job, such as `restart.rs`, `switchover.rs`, `cluster.rs`, `slot_moves.rs`, `replication.rs`, `tls.rs` or `migration.rs` |
 //! | when a stopped primary may start | `crashes.rs`, and templates/scripts/crashes.sh with it |
 //! | what a server that returns to the spec starts with | `returning.rs` |
 //! | which changes are live, in which order, and which need a proof | `work.rs` |
@@ -33,6 +33,7 @@ mod group;
 mod losses;
 mod migration;
 mod nodes;
+mod pool;
 mod remaining;
 mod replication;
 pub mod report;
@@ -45,6 +46,7 @@ mod switchover;
 mod takeover;
 #[cfg(test)]
 mod tests;
+mod tls;
 mod trust;
 mod vacate;
 mod work;
@@ -115,6 +117,9 @@ pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
             planner.add(Phase::Blocked, absent, Operation::Manual(Blocker::AbsentDuringLoginChange));
         }
         if *goal == Goal::Everything {
+            planner.check_tls_switch(groups);
+            // Sentinels come after the deployments that they monitor.
+            planner.expect_stop(&mut steps, groups);
             for member in &group.members {
                 let Some(blocker) = &member.work.copy_blocker else { continue };
                 // Keys that move with their slots must fit their target too, but need no login for replicas.
@@ -152,6 +157,7 @@ impl Planner<'_> {
             self.steps.retain(|step| !step.nodes.is_empty());
             return;
         }
+        let pool = self.group.pool_change();
         let is_target = matches!(self.goal, Goal::Failover { group, .. } if *group == self.group.name);
         if is_target || self.group.members.iter().any(|member| member.is_selected) {
             // `Unpredictable` only ends the plan early. The steps up to there are valid.
@@ -162,6 +168,7 @@ impl Planner<'_> {
             self.reset_sentinels();
         }
         self.steps.retain(|step| !step.nodes.is_empty());
+        self.name_moved_keys(pool);
         self.check_health_first();
     }
 
@@ -186,6 +193,7 @@ impl Planner<'_> {
             self.refuse_stopped_nodes_in_migration()?;
             self.update_nodes();
             self.start_nodes()?;
+            self.switch_tls();
         }
         self.join_cluster()?;
         self.monitor();

@@ -107,6 +107,7 @@ impl Planner<'_> {
         self.retire_rivals();
         self.configure(Phase::Configure);
         self.configure(Phase::Revoke);
+        self.configure(Phase::ClosePorts);
     }
 
     /// Adds one step for all nodes that need the same updates.
@@ -129,7 +130,9 @@ impl Planner<'_> {
         }
         for (updates, nodes) in batches {
             let risks: Vec<Warning> = updates.iter().flat_map(|update| update.risks.clone()).collect();
-            self.add(phase, nodes, Operation::Configure(updates)).risks(risks);
+            let note = updates.iter().find_map(|update| update.note);
+            let requires = if phase == Phase::ClosePorts { self.group.health() } else { &[] };
+            self.add(phase, nodes, Operation::Configure(updates)).requires(requires).risks(risks).note = note;
         }
     }
 

@@ -4,7 +4,7 @@ use cachewright_change::Risk;
 use cachewright_live::{Link, Role};
 use cachewright_model::peers::Address;
 
-use super::group::{Group, GroupKind, Member, SentinelView, Status, Watcher};
+use super::group::{Group, GroupKind, Member, PrimaryLink, SentinelView, Status, Watcher};
 use super::step::{Blocker, Operation, Phase, Step, Warning};
 use super::{Condition, Goal, Planner, Unpredictable};
 
@@ -262,7 +262,8 @@ impl Planner<'_> {
     pub(super) fn monitor(&mut self) {
         let Some(primary) = self.group.primary().map(|primary| primary.name.clone()) else { return };
         let unaware = self.watchers(|watcher| {
-            watcher.is_selected && watcher.status == Status::Running && watcher.view.is_none()
+            let is_lost = watcher.view.as_ref().is_none_or(|view| view.link == PrimaryLink::OnOldPort);
+            watcher.is_selected && watcher.status == Status::Running && is_lost
         });
         self.add(Phase::Monitor, unaware, Operation::Monitor { primary });
     }
@@ -297,7 +298,7 @@ impl Planner<'_> {
         }
     }
 
-    fn watchers(&self, filter: impl Fn(&Watcher) -> bool) -> Vec<String> {
+    pub(super) fn watchers(&self, filter: impl Fn(&Watcher) -> bool) -> Vec<String> {
         self.group
             .watchers
             .iter()

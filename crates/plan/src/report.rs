@@ -6,6 +6,7 @@ use anstyle::Style;
 use cachewright_change::report::grouping::{node_indexes_by_deployment, shared_changes};
 use cachewright_change::report::human::{Block, Row, node_names, write_blocks, write_warning};
 use cachewright_change::report::json::{DifferenceJson, RiskJson};
+use cachewright_change::tls_move::Direction;
 use cachewright_change::{Risk, Subject};
 use cachewright_diagnostic::escape::{escape_controls_inline, markdown};
 use cachewright_diagnostic::output::HumanOptions;
@@ -32,6 +33,10 @@ pub fn describe(step: &Step) -> String {
             format!("unmark {nodes} as a temporary primary (replica-priority {priority})")
         }
         Operation::SetPriority { priority, .. } => format!("set replica-priority to {priority} on {nodes}"),
+        Operation::StopSentinels => format!("stop the sentinels on {nodes}"),
+        Operation::SwitchTls(Direction::ToTls) => format!("switch {nodes} to TLS"),
+        Operation::SwitchTls(Direction::ToPlain) => format!("switch {nodes} from TLS to plain connections"),
+        Operation::SwitchTls(Direction::ToOtherTlsPort) => format!("switch {nodes} to their new TLS port"),
         Operation::Start => format!("start {nodes}"),
         Operation::Snapshot => format!("keep a snapshot of {nodes}, as the way back"),
         Operation::Restart(reasons) => format!("restart {nodes} for {}", list(reasons.iter())),
@@ -103,7 +108,7 @@ fn describe_update(update: &Update) -> String {
         (Subject::Setting(name), Some(value)) => format!("set {name} to {value}"),
         // With "set", the value of the next update in the list would seem to be this password's too.
         (Subject::Setting(name), None) => format!("change {name}"),
-        (Subject::Certificate, _) => "reload the certificate".to_owned(),
+        (Subject::Certificate, Some(files)) => format!("load {files}"),
         (Subject::Password(name), _) => format!("add a password for {name}"),
         (subject, _) if update.is_revocation() => format!("revoke old access of {subject}"),
         (subject, _) => format!("grant new access to {subject}"),

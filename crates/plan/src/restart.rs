@@ -1,6 +1,7 @@
 //! Rolling restarts.
 
 use cachewright_change::Risk;
+use cachewright_change::memcached::Items;
 use cachewright_change::risks::ONLY_SERVER_RESTARTS;
 use cachewright_live::Link;
 
@@ -13,6 +14,8 @@ const WAY_BACK: &str = "`cachewright explain upgrade#go-back` shows how to resto
 
 const COLD_CACHE: &str = "every memcached server comes back empty, and the next restart does not wait until it has filled again. \
                           To spread the misses, apply to one node at a time";
+const WARM_CACHE: &str = "with `memory-file`, memcached keeps its items, unless a new version or `slab_sizes` cannot use the \
+                          file. It misses what clients overwrite or delete during the restart, and then serves the old values";
 
 impl Group {
     /// Whether a replica is about to be upgraded, and has followed a primary that already is: after a switchover, the old
@@ -154,7 +157,7 @@ impl Planner<'_> {
         step.transfer = transfer;
         step.requires(requires).until(&[Condition::Responds]).risks(risks);
         if is_memcached {
-            step.note = Some(COLD_CACHE);
+            step.note = Some(if member.work.items == Items::Kept { WARM_CACHE } else { COLD_CACHE });
         }
         self.simulate(name, |member| {
             member.work.restart.clear();

@@ -1,6 +1,8 @@
 //! The steps of a plan.
 
 use cachewright_change::compatibility::Obstacle;
+use cachewright_change::running::certificate::CertificateFault;
+use cachewright_change::tls_move::Direction;
 use cachewright_change::{Risk, Subject};
 use cachewright_live::Address;
 use cachewright_model::Slots;
@@ -14,7 +16,8 @@ use super::work::{RestartReason, Update};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
     pub group: String,
-    /// The members that it acts on. For [`Operation::Monitor`] and [`Operation::ResetSentinel`], the watchers.
+    /// The members that it acts on. For [`Operation::Monitor`], [`Operation::ResetSentinel`] and
+    /// [`Operation::StopSentinels`], the watchers.
     pub nodes: Vec<String>,
     pub operation: Operation,
     /// What must hold before it starts.
@@ -66,6 +69,10 @@ pub enum Operation {
     Retire(String),
     /// Changes running servers, in a way that survives a restart.
     Configure(Vec<Update>),
+    /// Stops all watchers. A step of their own group starts them again.
+    StopSentinels,
+    /// Makes the updates of [`Work::tls_switch`](crate::work::Work::tls_switch) on all nodes at once.
+    SwitchTls(Direction),
     /// Sets `replica-priority` to the spec's value.
     SetPriority {
         priority: u32,
@@ -185,8 +192,28 @@ pub enum Blocker {
     DatabaseInUse(u32),
     #[error("cluster mode cannot be turned on or off: set up a new deployment, and copy the keys")]
     ClusterMode,
-    #[error("all servers must change `{0}` together: follow `cachewright explain rollout#moving-to-tls`")]
-    InterNodeTls(String),
+    #[error("{0}")]
+    Certificate(CertificateFault),
+    #[error(
+        "the spec turns TLS on or off between the servers, and also removes or upgrades servers or sentinels, or changes their \
+         `port`: apply the two edits one after the other"
+    )]
+    TlsWithOtherChange,
+    #[error(
+        "it cannot open a port while it runs, but its peers need that port for the move: first apply a spec with both ports, \
+         and with the current `tls.replication` and `tls.cluster-bus`. See `cachewright explain tls#turn-tls-on`"
+    )]
+    TlsPortFirst,
+    #[error(
+        "`apply` needs `cluster-announce-bus-port` to turn TLS on or off in a running cluster, but the spec sets it: remove it \
+         until the move is done, or set up a new cluster"
+    )]
+    AnnouncedBusPort,
+    #[error(
+        "all servers and sentinels of a deployment must turn TLS on or off together: apply the spec without a selector, and \
+         without `--without`"
+    )]
+    PartialTlsSwitch,
     #[error(
         "the spec changes how the servers and sentinels log in to each other: apply it to all of them, without a selector"
     )]
@@ -332,6 +359,9 @@ pub(super) enum Phase {
     Grant,
     Install,
     Configure,
+    StopSentinels,
+    /// Before `Start`, because a server that starts has the new settings.
+    SwitchTls,
     Start,
     Join,
     StartSentinels,
@@ -352,6 +382,8 @@ pub(super) enum Phase {
     Reshape,
     Remove,
     Forget,
+    /// Once no peer uses them any more.
+    ClosePorts,
     Finish,
     /// Manual steps that nothing else has to wait for.
     LeftOver,
@@ -398,12 +430,21 @@ impl Step {
         self.risks.iter().any(|warning| warning.risk == risk)
     }
 
-    /// Whether it restarts or stops a server, changes a primary or moves data.
+    /// Whether it restarts or stops a server, changes a primary or its links, or moves data.
     pub fn is_disruptive(&self) -> bool {
-        use Operation::{Detach, MoveSlots, Remove, Restart, ReturnSlots, SwitchOver};
+        use Operation::{
+            Detach, MoveSlots, Remove, Restart, ReturnSlots, StopSentinels, SwitchOver, SwitchTls,
+        };
         matches!(
             self.operation,
-            Restart(_) | Remove | SwitchOver { .. } | MoveSlots { .. } | ReturnSlots { .. } | Detach
+            Restart(_)
+                | Remove
+                | SwitchOver { .. }
+                | MoveSlots { .. }
+                | ReturnSlots { .. }
+                | Detach
+                | StopSentinels
+                | SwitchTls(_)
         )
     }
 }

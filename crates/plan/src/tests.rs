@@ -16,7 +16,9 @@ use cachewright_change::Risk;
 use cachewright_model::peers::Address;
 use cachewright_model::{SLOT_COUNT, Slots};
 
-use super::group::{ClusterState, Data, DeclaredShard, OpenSlot, PeerView, SentinelView, Watcher};
+use super::group::{
+    ClusterState, Data, DeclaredShard, OpenSlot, PeerView, PrimaryLink, SentinelView, Watcher,
+};
 use super::work::Work;
 use super::*;
 
@@ -65,7 +67,7 @@ fn watched(mut group: Group) -> Group {
         .collect();
     let view = SentinelView {
         primary: Some("a".to_owned()),
-        reaches_primary: true,
+        link: PrimaryLink::Up,
         replicas,
         epoch: Some(7),
         peers: 2,

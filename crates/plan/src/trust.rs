@@ -2,7 +2,7 @@
 
 use cachewright_live::Link;
 
-use super::group::{Group, Member, Status};
+use super::group::{Group, Member, PrimaryLink, Status};
 use super::step::Blocker;
 use super::{Goal, Planner, Unpredictable};
 
@@ -45,7 +45,7 @@ impl Group {
     fn may_be_primary(&self, name: &str) -> bool {
         let mut views = self.watchers.iter().filter_map(|watcher| watcher.view.as_ref());
         let is_alive = self.replicas_of(name).any(|replica| !replica.has_link(Link::Down))
-            || views.any(|view| view.reaches_primary && view.primary.as_deref() == Some(name));
+            || views.any(|view| view.link == PrimaryLink::Up && view.primary.as_deref() == Some(name));
         if !is_alive {
             return false;
         }

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use cachewright_change::compatibility::{DataFormat, can_share_cluster};
+use cachewright_change::memcached::Items;
 use cachewright_change::order::protected_mode;
 use cachewright_change::risks::{no_way_back, refills_new_data_dir};
+use cachewright_change::tls_move::{Direction, Stage, TlsMove};
 use cachewright_change::{
     Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Risk, ServerCommand, Subject, apply_rank,
     is_accepted_live, users,
@@ -13,9 +15,9 @@ use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, NodeKind, Topology};
 use cachewright_servers::catalog::{Release, Target, VersionRange};
 use cachewright_servers::names::{
-    APPENDDIRNAME, APPENDFILENAME, APPENDONLY, BIND, BIND_SOURCE_ADDR, CLUSTER_ENABLED, DBFILENAME, DIR,
-    MAXCLIENTS, PROTECTED_MODE, REPLICA_PRIORITY, REPLICAOF, REQUIREPASS, SAVE, SLAVEOF, TLS_CLUSTER,
-    TLS_REPLICATION,
+    APPENDDIRNAME, APPENDFILENAME, APPENDONLY, BIND, BIND_SOURCE_ADDR, CLUSTER_ANNOUNCE_BUS_PORT,
+    CLUSTER_ENABLED, DBFILENAME, DIR, MAXCLIENTS, PORT, PROTECTED_MODE, REPLICA_PRIORITY, REPLICAOF,
+    REQUIREPASS, SAVE, SLAVEOF, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION,
 };
 use cachewright_servers::text::acl::AclRule;
 
@@ -29,6 +31,10 @@ const ACCESS_SETTINGS: [&str; 5] = [BIND, BIND_SOURCE_ADDR, MAXCLIENTS, PROTECTE
 /// Besides ports and announced addresses, the settings that differ between the servers of one deployment.
 const OWN_SETTINGS: [&str; 7] =
     [APPENDDIRNAME, APPENDFILENAME, BIND, BIND_SOURCE_ADDR, DBFILENAME, DIR, REPLICAOF];
+
+/// The files are on the host already, and the next restart would load them too. So this needs no `--accept`.
+const NEW_CERTIFICATES: &str = "open connections stay. A new one only works if the client trusts the server's certificate, and \
+                                the server trusts the client's";
 
 /// What a node needs in order to match the spec.
 #[derive(Debug, Clone, Default)]
@@ -46,17 +52,23 @@ pub struct Work {
     pub rivals: Vec<Rival>,
     /// Whether its restart changes its engine while it has replicas or is one; see [`super::migration`].
     pub migrates: bool,
+    /// What its restart does to the items of a memcached.
+    pub items: Items,
+    /// Set if some of its updates must be made on all servers at once; see [`super::tls`].
+    pub tls_switch: Option<Direction>,
 }
 
 /// A change to a running server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Update {
     pub subject: Subject,
-    /// The new value of a setting.
+    /// The new value of a setting, or what the server loads from its certificate files.
     pub value: Option<String>,
     pub commands: Vec<ServerCommand>,
     pub(super) phase: Phase,
     pub(super) risks: Vec<Warning>,
+    /// See [`Step::note`](crate::Step::note).
+    pub(super) note: Option<&'static str>,
     /// Whether it affects how servers and sentinels log in to each other.
     pub is_internal_login: bool,
     /// Whether it changes how `apply`, replicas or sentinels reach the server. Replicas get such an update first, and
@@ -81,6 +93,9 @@ pub enum RestartReason {
     /// `apply --restart`, in this run or in an interrupted one.
     #[error("`--restart`")]
     Requested,
+    /// Only a restart moves the cluster bus to its new port, and replaces the links that were open before a switch.
+    #[error("new links to the other nodes")]
+    Links,
     #[error("new secrets")]
     Secrets,
     /// Holds the unit that runs it now.
@@ -101,15 +116,22 @@ pub(super) struct Circumstances {
     pub(super) loads_data: bool,
     /// Whether it runs with the settings of a migration.
     pub(super) is_migrating: bool,
+    pub(super) tls_move: Option<TlsMove>,
 }
 
 impl Work {
     pub(super) fn new(model: &Model, node: &AnyNode<'_>, changes: &[Change], known: Circumstances) -> Self {
         let mut work = Work::default();
+        // Another unit does not stop memcached in a way that saves its items.
+        let is_taken_over = known.restart.iter().any(|reason| matches!(reason, RestartReason::Takeover(_)));
+        let items = if is_taken_over { Items::Lost } else { Items::after_restart(node, changes) };
         let mut changes: Vec<&Change> = changes.iter().collect();
         changes.sort_by_key(|change| apply_rank(change));
         for change in &changes {
             work.add(model, node, change, &known);
+        }
+        if let Some(tls_move) = &known.tls_move {
+            work.order_tls_move(node, tls_move, &known.restart);
         }
         for reason in known.restart {
             // A running server shows its users as the old version reads them, so `changes` lacks this.
@@ -126,6 +148,9 @@ impl Work {
         }
         if !work.restart.is_empty() {
             work.defer_to_restart();
+            work.items = items;
+            let discards = items.hazard().map(|hazard| Warning::new(Risk::Eviction, hazard.warning));
+            work.restart_risks.extend(discards);
         }
         work
     }
@@ -248,10 +273,14 @@ impl Work {
             }
             (NodeKind::Server, CLUSTER_ENABLED) => return self.blockers.push(Blocker::ClusterMode),
             (NodeKind::Server, TLS_CLUSTER | TLS_REPLICATION)
-                if node.deployment.nodes.len() > 1
+                if known.tls_move.is_none()
+                    && node.deployment.nodes.len() > 1
                     && is_used_between_nodes(&node.deployment.topology, setting) =>
             {
-                return self.blockers.push(Blocker::InterNodeTls(setting.to_owned()));
+                return self.blockers.push(Blocker::TlsWithOtherChange);
+            }
+            (NodeKind::Server, CLUSTER_ANNOUNCE_BUS_PORT) if commands.is_empty() => {
+                return self.restart.push(RestartReason::Links);
             }
             // A sentinel reports only some of its settings, and has no clients to lose.
             (NodeKind::Sentinel, _) => true,
@@ -267,6 +296,7 @@ impl Work {
 
         let value = match &change.wanted {
             ComparedValue::Setting { .. } if !setting.is_empty() => Some(change.wanted.to_string()),
+            _ if *subject == Subject::Certificate => change.note.clone(),
             _ => None,
         };
         let is_internal_login =
@@ -287,6 +317,7 @@ impl Work {
             commands,
             phase,
             risks,
+            note: (*subject == Subject::Certificate).then_some(NEW_CERTIFICATES),
             is_internal_login,
             affects_access,
             precedes_restart: precedes_restart(node, change, is_internal_login, &known.restart),
@@ -302,6 +333,78 @@ impl Work {
             self.updates.extend(update.as_additional_permissions(change));
         }
         self.updates.push(update);
+    }
+
+    /// Gives the updates of a move their phases. `reasons` are those for a restart that no setting shows.
+    fn order_tls_move(&mut self, node: &AnyNode<'_>, tls_move: &TlsMove, reasons: &[RestartReason]) {
+        let stage = |subject: &Subject| match subject {
+            Subject::Setting(name) => tls_move.stage(name),
+            _ => None,
+        };
+        let has_switch = self.updates.iter().any(|update| stage(&update.subject) == Some(Stage::Switch));
+        let is_replaced = |reason: &RestartReason| {
+            matches!(reason, RestartReason::Version { .. } | RestartReason::Takeover(_))
+        };
+        let lacks_port = self.restart.iter().any(|reason| match reason {
+            RestartReason::Changed(subject) => is_port(subject) && stage(subject) != Some(Stage::Close),
+            _ => false,
+        });
+        if tls_move.has_peers() && has_switch && reasons.iter().any(is_replaced) {
+            self.blockers.push(Blocker::TlsWithOtherChange);
+        } else if tls_move.has_peers() && tls_move.moves_links() && lacks_port {
+            self.blockers.push(Blocker::TlsPortFirst);
+        }
+
+        let restarts = !self.restart.is_empty() || !reasons.is_empty();
+        // Without peers, a restart that is due anyway makes the whole move.
+        let is_live = tls_move.has_peers() && has_switch || !restarts;
+        for update in &mut self.updates {
+            match stage(&update.subject) {
+                Some(Stage::Open) => update.precedes_restart |= is_live,
+                Some(Stage::Switch) => (update.phase, update.precedes_restart) = (Phase::SwitchTls, is_live),
+                Some(Stage::Close) => (update.phase, update.precedes_restart) = (Phase::ClosePorts, false),
+                Some(Stage::Restart) | None => {}
+            }
+        }
+        // A port must be closed before it can open as the other kind, and before its certificate goes.
+        let closes_port = |update: &Update| {
+            is_port(&update.subject) && update.subject.name().is_some_and(|name| tls_move.frees_port(name))
+        };
+        self.updates.sort_by_key(|update| !closes_port(update));
+        if has_switch && is_live {
+            self.tls_switch = Some(tls_move.direction());
+            if let Some(port) = tls_move.bus_port() {
+                self.keep_bus_port(node, port);
+            }
+        }
+    }
+
+    /// With the switch, a cluster node would announce a new bus port, but go on listening on the old one.
+    fn keep_bus_port(&mut self, node: &AnyNode<'_>, port: u16) {
+        if node.setting(CLUSTER_ANNOUNCE_BUS_PORT).is_some() {
+            return self.blockers.push(Blocker::AnnouncedBusPort);
+        }
+        let port = port.to_string();
+        let update = Update {
+            subject: Subject::Setting(CLUSTER_ANNOUNCE_BUS_PORT.to_owned()),
+            commands: vec![ServerCommand::new(["CONFIG", "SET", CLUSTER_ANNOUNCE_BUS_PORT, &port])],
+            value: Some(port),
+            phase: Phase::SwitchTls,
+            risks: Vec::new(),
+            note: None,
+            is_internal_login: false,
+            affects_access: true,
+            precedes_restart: true,
+        };
+        self.updates.insert(0, update);
+        if !self.restart.contains(&RestartReason::Links) {
+            self.restart.insert(0, RestartReason::Links);
+        }
+    }
+
+    /// The updates that [`Operation::SwitchTls`](crate::Operation::SwitchTls) makes, in their order.
+    pub fn switch_updates(&self) -> impl Iterator<Item = &Update> {
+        self.updates.iter().filter(|update| update.phase == Phase::SwitchTls)
     }
 
     fn add_restart(&mut self, node: &AnyNode<'_>, reason: RestartReason, loads_data: bool) {
@@ -353,8 +456,9 @@ impl Work {
 
         for update in std::mem::take(&mut self.updates) {
             // A port, its certificates and the port that the server announces only work together.
-            let lacks_listener =
-                is_about_listeners(&update.subject) && waiting.iter().any(is_about_listeners);
+            let lacks_listener = self.tls_switch.is_none()
+                && is_about_listeners(&update.subject)
+                && waiting.iter().any(is_about_listeners);
             let lacks_password = update.is_protection() && waiting.iter().any(is_default_login);
             if update.precedes_restart && !lacks_listener && !lacks_password {
                 self.updates.push(update);
@@ -518,6 +622,10 @@ fn is_about_listeners(subject: &Subject) -> bool {
     }
 }
 
+fn is_port(subject: &Subject) -> bool {
+    matches!(subject, Subject::Setting(name) if name == PORT || name == TLS_PORT)
+}
+
 /// The risks of a change that need `--accept`.
 fn warnings(change: &Change) -> Vec<Warning> {
     let Some(hazard) = &change.hazard else { return Vec::new() };
@@ -563,6 +671,11 @@ impl Update {
     /// Whether it turns protected mode on.
     fn is_protection(&self) -> bool {
         self.is_revocation() && matches!(&self.subject, Subject::Setting(name) if name == PROTECTED_MODE)
+    }
+
+    /// Whether it changes a port, a certificate or any setting of TLS.
+    pub fn changes_listeners(&self) -> bool {
+        is_about_listeners(&self.subject)
     }
 
     /// Whether it only lets more clients in.

@@ -69,7 +69,9 @@ pub use self::endpoint::{client_binary, meet_address, port_setting, text_setting
 pub use self::error::{RenderError, RenderErrorKind};
 pub use self::manifest::render_manifest;
 pub use self::node_dirs::{node_dirs, secrets};
-pub use self::node_layout::{NodeLayout, client_files, number_setting, service_type, start_stamp};
+pub use self::node_layout::{
+    CertificateRole, NodeLayout, client_files, number_setting, service_type, start_stamp,
+};
 pub use self::renderer::{FileLocation, Renderer};
 pub use self::server_conf::conf_file_name;
 pub use self::templates::{FILTERS, Template, environment};

@@ -7,8 +7,8 @@ use cachewright_model::{AnyNode, EffectiveConfig, Model, NodeKind, ReadConfig, S
 use cachewright_servers::catalog::memcached;
 use cachewright_servers::names::{
     AUTH_FILE, DAEMONIZE, DIR, ENABLE_SASL, INCLUDE, LOADMODULE, LOGFILE, MAXCLIENTS, NAPI_IDS, PROTOCOL,
-    SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, SUPERVISED, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE,
-    TLS_CLIENT_KEY_FILE, TLS_DH_PARAMS_FILE, TLS_KEY_FILE,
+    SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, SUPERVISED, TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE,
+    TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_DH_PARAMS_FILE, TLS_KEY_FILE, UNIX_SOCKET,
 };
 use cachewright_servers::text::Unrepresentable;
 
@@ -32,6 +32,14 @@ const FILE_SETTINGS: [&str; 11] = [
     TLS_DH_PARAMS_FILE,
     TLS_KEY_FILE,
 ];
+const CERTIFICATE_SETTINGS: [(&str, CertificateRole); 6] = [
+    (SSL_CHAIN_CERT, CertificateRole::Server),
+    (SSL_CA_CERT, CertificateRole::Authority),
+    (TLS_CERT_FILE, CertificateRole::Server),
+    (TLS_CLIENT_CERT_FILE, CertificateRole::Client),
+    (TLS_CA_CERT_FILE, CertificateRole::Authority),
+    (TLS_CA_CERT_DIR, CertificateRole::Authority),
+];
 const STAMP_DIGITS: usize = 16;
 
 /// All paths are absolute.
@@ -50,6 +58,29 @@ pub struct NodeLayout {
     /// An error if a unit cannot hold one of the paths.
     pub dirs: Result<UnitDirs, Unrepresentable>,
     pub required_files: BTreeSet<String>,
+    /// The files and directories with its certificates. Empty without TLS.
+    pub certificate_paths: Vec<(CertificateRole, String)>,
+}
+
+/// What a server uses the certificates in a file for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CertificateRole {
+    Server,
+    Client,
+    Authority,
+}
+
+impl CertificateRole {
+    pub const ALL: [Self; 3] = [Self::Server, Self::Client, Self::Authority];
+
+    /// The name of the file with a copy of the certificates that the running server has loaded.
+    pub fn record_name(self) -> &'static str {
+        match self {
+            Self::Server => ".loaded-cert",
+            Self::Client => ".loaded-client-cert",
+            Self::Authority => ".loaded-ca",
+        }
+    }
 }
 
 impl NodeLayout {
@@ -76,7 +107,13 @@ impl NodeLayout {
         let files = FILE_SETTINGS.into_iter().filter_map(path).chain(modules.iter().map(String::as_str));
         // systemd starts services in `/`.
         let data_dir = config.map(|config| normalize("/", config.text(DIR).unwrap_or("/")));
+        let mut certificate_paths = Vec::new();
+        for (name, role) in CERTIFICATE_SETTINGS {
+            let absolute = |path| normalize(data_dir.as_deref().unwrap_or("/"), path);
+            certificate_paths.extend(path(name).map(|path| (role, absolute(path))));
+        }
         NodeLayout {
+            certificate_paths,
             unit: unit_name(&kind, node.group_name(), node.node.port),
             install_dir: format!("{}/{}", node.service().install_dir, node.id()),
             work_dir: data_dir.as_ref().map(|dir| node.deployment.spec.work_dir(dir, node.node.port)),
@@ -126,8 +163,8 @@ pub fn start_stamp(model: &Model, node: &AnyNode<'_>) -> String {
             }
         }
         NodeKind::Memcached => {
-            // With these, `stats settings` may be unavailable.
-            let has_stats = [AUTH_FILE, ENABLE_SASL, NAPI_IDS, PROTOCOL]
+            // With these, `apply` may be unable to read its settings, or to change them.
+            let has_stats = [ENABLE_SASL, NAPI_IDS, PROTOCOL, UNIX_SOCKET]
                 .iter()
                 .all(|name| node.overrides.get(name).is_none());
             let is_live = |setting: &&Setting| {

@@ -84,6 +84,15 @@ fn vars_file(
         common.extend([
             ("required_dirs", list(layout.required_dirs().to_vec())),
             ("required_files", list(layout.required_files)),
+            (
+                "certificates",
+                list(
+                    layout
+                        .certificate_paths
+                        .iter()
+                        .map(|(role, path)| format!("{} {path}", role.record_name())),
+                ),
+            ),
             ("notifies", flag(config.is_some_and(|config| service_type(&config) == "notify"))),
             ("logs_to_device", flag(config.is_some_and(|config| logs_to_standard_stream(&config)))),
         ]);

@@ -12,7 +12,7 @@ macro_rules! pages {
 pub const PAGES: &[(&str, &str)] = pages! { "errors/":
     "ASK" "BUSY" "CLUSTERDOWN" "CROSSSLOT" "DENIED" "EXECABORT" "LOADING" "MASTERDOWN" "MISCONF" "MOVED"
     "NOAUTH" "NOGROUP" "NOPERM" "NOREPLICAS" "NOSCRIPT" "OOM" "READONLY" "TRYAGAIN" "WRONGPASS" "WRONGTYPE"
-    "address-in-use" "allocation-failed" "auth-without-password" "bad-command-line-format" "cannot-open-file"
+    "address-in-use" "allocation-failed" "auth-without-password" "bad-command-line-format" "cannot-open-file" "certificate-expired"
     "config-not-writable" "connection-refused" "crash-report" "damaged-aof" "damaged-rdb" "database-out-of-range" "delayed-fsync"
     "failover-abort-no-good-slave" "failover-abort-not-elected" "failover-abort-slave-timeout"
     "fatal-config-file-error" "kernel-warnings" "manual-failover-timed-out" "max-clients" "missing-module"

@@ -42,7 +42,8 @@ pub fn compile(
     fleet.rewrite(&mut layers.root, model, binaries)?;
     let compiled = compile_layers(layers, diagnostics, Some(reader), today, |_| ());
     if let Some(local) = &compiled.model {
-        check_confined(local)?;
+        check_confined(local, fleet)?;
+        fleet.create_memcached_logins(local)?;
     }
     // Without its modules, a spec that uses their settings, commands or types has errors that it lacks in production.
     let missing: BTreeSet<String> = model.deployments.iter().flat_map(modules::missing).collect();

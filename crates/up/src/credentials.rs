@@ -26,7 +26,7 @@ pub(super) fn create_dir(dir: &Path) -> Result<(), LocalError> {
         .map_err(|error| LocalError::CreateDir { path: dir.to_owned(), error })
 }
 
-fn write(path: &Path, text: &str) -> Result<(), LocalError> {
+pub(super) fn write(path: &Path, text: &str) -> Result<(), LocalError> {
     create_dir(path.parent().unwrap_or(path))?;
     Ok(write_atomic(path, text.as_bytes(), 0o600)?)
 }

@@ -8,7 +8,9 @@ use cachewright_diagnostic::{Diagnostics, Level, pluralize};
 use cachewright_model::spec::Platform;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model, Origin, Setting, Settings, Topology};
+use cachewright_servers::names::{ENABLE_SASL, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY};
 
+use super::memcached::{FILE_OPTIONS, SASL_PASSWD};
 use super::modules::{self, MODULES_VARIABLE};
 
 /// What `drift` must be allowed to run.
@@ -34,8 +36,14 @@ pub enum Deviation {
     /// With `--local`, these commands log in as an admin.
     #[error("`drift` and `analyze` have no login for {deployment}: declare an `observer`, or pass `--user`")]
     NoObserver { deployment: String },
-    #[error("{deployment} has other values for these settings, or none: {}", .names.join(", "))]
-    Settings { deployment: String, names: Vec<String> },
+    #[error("{deployment} runs without these settings of the spec: {}", .names.join(", "))]
+    DroppedSettings { deployment: String, names: Vec<String> },
+    #[error("{deployment} has other values than the spec for these settings: {}", .names.join(", "))]
+    ChangedSettings { deployment: String, names: Vec<String> },
+    #[error(
+        "{deployment} runs without SASL, so clients need no login. To try SASL, install `{SASL_PASSWD}` (Debian: sasl2-bin)"
+    )]
+    NoSasl { deployment: String },
     #[error("{deployment} runs without these modules: {}. To load them, list their files in {MODULES_VARIABLE}", .names.join(", "))]
     Modules { deployment: String, names: Vec<String> },
     #[error("{deployment} loads these modules without their arguments, which may name files: {}", .names.join(", "))]
@@ -78,9 +86,18 @@ fn add_deviations(declared: &Deployment, local: &Deployment, found: &mut Vec<Dev
             found.push(Deviation::NoObserver { deployment: deployment() });
         }
     }
-    let names = changed_settings(declared, local);
-    if !names.is_empty() {
-        found.push(Deviation::Settings { deployment: deployment(), names: names.into_iter().collect() });
+    let local_settings = all_settings(local);
+    let is_set_here = |name: &String| local_settings.iter().any(|setting| setting.name == *name);
+    let (changed, mut dropped): (Vec<_>, Vec<_>) =
+        changed_settings(declared, local).into_iter().partition(is_set_here);
+    if dropped.extract_if(.., |name| name == ENABLE_SASL).count() > 0 {
+        found.push(Deviation::NoSasl { deployment: deployment() });
+    }
+    if !dropped.is_empty() {
+        found.push(Deviation::DroppedSettings { deployment: deployment(), names: dropped });
+    }
+    if !changed.is_empty() {
+        found.push(Deviation::ChangedSettings { deployment: deployment(), names: changed });
     }
     let names = modules::missing(declared);
     if !names.is_empty() {
@@ -105,9 +122,13 @@ fn default_user_can_observe(deployment: &Deployment) -> bool {
 fn changed_settings(declared: &Deployment, local: &Deployment) -> BTreeSet<String> {
     let local = all_settings(local);
     let is_kept = |setting: &Setting| {
-        local
+        let is_path = FILE_OPTIONS
             .iter()
-            .any(|own| own.name == setting.name && (own.value == setting.value || own.secret().is_some()))
+            .chain(&[SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY])
+            .any(|name| setting.name == *name);
+        local.iter().any(|own| {
+            own.name == setting.name && (is_path || own.value == setting.value || own.secret().is_some())
+        })
     };
     let written =
         all_settings(declared).into_iter().filter(|setting| !matches!(setting.origin, Origin::Derived(..)));

@@ -32,6 +32,8 @@ pub enum LocalError {
     MissingModules(Vec<String>),
     #[error("cannot create {path}: {error}")]
     CreateDir { path: PathBuf, error: io::Error },
+    #[error("cannot create the login of memcached: {0}")]
+    Login(String),
     #[error("cannot get random bytes")]
     NoRandomBytes,
     #[error("cannot create certificates: {0}")]

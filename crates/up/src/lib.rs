@@ -8,6 +8,7 @@ pub mod compile;
 mod credentials;
 mod deviation;
 mod error;
+mod memcached;
 mod modules;
 pub mod report;
 mod rewrite;
@@ -20,7 +21,7 @@ use cachewright_apply::Error;
 use cachewright_apply::host::process::ProcessHost;
 use cachewright_apply::host::{Host, HostError, UnitLabel};
 use cachewright_files::write_atomic;
-use cachewright_live::{Address, KnownSecrets};
+use cachewright_live::{Address, KnownSecrets, TlsSettings};
 use cachewright_model::{peers, spec};
 use cachewright_render::{Artifact, PYTHON_DIR, sha256_hex};
 
@@ -111,7 +112,19 @@ impl LocalFleet {
     }
 
     pub fn host(&self, address: &str, known_secrets: &KnownSecrets) -> Box<dyn Host> {
-        Box::new(ProcessHost { dir: self.path("units").join(address), known_secrets: known_secrets.clone() })
+        Box::new(self.process_host(self.path("units").join(address), known_secrets.clone()))
+    }
+
+    fn process_host(&self, dir: PathBuf, known_secrets: KnownSecrets) -> ProcessHost {
+        ProcessHost { dir, known_secrets, sasl_dir: self.secrets_dir() }
+    }
+
+    /// Makes a client trust the certificate of these servers, unless the command line says otherwise. A spec has no keys
+    /// for that if it uses memcached.
+    pub fn trust(&self, settings: &mut TlsSettings) {
+        settings.ca_certs =
+            settings.ca_certs.take().or_else(|| fs::read(self.path(credentials::CA_FILE)).ok());
+        settings.server_name.get_or_insert_with(|| credentials::SERVER_NAME.to_owned());
     }
 
     /// Where its servers listen, also those whose host has left the spec.
@@ -134,7 +147,7 @@ impl LocalFleet {
             .into_iter()
             .flatten()
             .flatten()
-            .map(|entry| ProcessHost { dir: entry.path(), known_secrets: KnownSecrets::default() });
+            .map(|entry| self.process_host(entry.path(), KnownSecrets::default()));
         let count = hosts.map(|host| host.kill_all()).sum::<Result<usize, _>>()?;
         for name in ["clients", "units", "files", "data", "secrets", "tls"] {
             fs::remove_dir_all(self.path(name))

@@ -8,11 +8,12 @@ use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::terminal::TerminalText;
 use cachewright_live::declared_address;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Model, User, identifier};
+use cachewright_model::{AnyNode, Login, Model, User, identifier};
 use cachewright_platforms::command_line;
 use cachewright_render::{URLS_FILE, client_binary};
-use cachewright_servers::names::REQUIREPASS;
+use cachewright_servers::names::{ENABLE_SSL, REQUIREPASS, UNIX_SOCKET};
 
+use crate::credentials::{CA_FILE, SERVER_NAME};
 use crate::{Deviation, LocalFleet};
 
 /// What a rehearsal on this machine cannot show.
@@ -34,8 +35,13 @@ pub fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: &Path) -> String 
     let mut text = String::new();
     // Writing to a String cannot fail.
     for group in nodes.chunk_by(|a, b| a.group_dir() == b.group_dir()) {
-        let addresses: Vec<String> =
-            group.iter().map(|node| declared_address(model, node).to_string()).collect();
+        let addresses: Vec<String> = group
+            .iter()
+            .map(|node| {
+                node.option(UNIX_SOCKET)
+                    .map_or_else(|| declared_address(model, node).to_string(), str::to_owned)
+            })
+            .collect();
         let _ = write!(text, "\n{}: {}\n", group[0].group_dir(), addresses.join(" "));
         text.extend(client_command(model, &group[0], fleet).map(|command| format!("  {command}\n")));
     }
@@ -68,9 +74,31 @@ fn python_command(model: &Model, nodes: &[AnyNode<'_>], fleet: &LocalFleet) -> O
     ))
 }
 
+/// memcached has no client of its own, so this says what any client needs. `None` if that is only its address.
+fn memcached_hints(node: &AnyNode<'_>, fleet: &LocalFleet) -> Option<String> {
+    let mut hints = Vec::new();
+    if node.setting(ENABLE_SSL).is_some() {
+        hints.push(format!(
+            "TLS: the server name is {SERVER_NAME}, and the CA file is {}",
+            fleet.path(CA_FILE).display()
+        ));
+    }
+    if let Some(Login { user: Some(user), password }) = &node.deployment.observer
+        && node.has_memcached_login()
+    {
+        let (SecretRef::File(name) | SecretRef::Env(name)) = &password.value;
+        hints.push(format!(
+            "login: the user is {}, and the password is in {}",
+            user.value,
+            fleet.secrets_dir().join(name).display()
+        ));
+    }
+    (!hints.is_empty()).then(|| hints.join("\n  "))
+}
+
 fn client_command(model: &Model, node: &AnyNode<'_>, fleet: &LocalFleet) -> Option<String> {
     if node.deployment.is_memcached() {
-        return None;
+        return memcached_hints(node, fleet);
     }
     let (admin, is_cluster) = (node.deployment.admin(), node.deployment.in_cluster());
     let mut words = Vec::new();

@@ -24,6 +24,7 @@ use rustix::process::{Resource, getrlimit};
 use super::binaries::Binaries;
 use super::credentials::{CA_FILE, CERT_FILE, KEY_FILE, SERVER_NAME, create_dir};
 use super::deviation::all_settings;
+use super::memcached::FILE_OPTIONS;
 use super::{LocalError, LocalFleet, modules};
 
 /// Settings that name an address, a file, a program or a processor of the real host, or that need root.
@@ -60,7 +61,7 @@ const HOST_SETTINGS: [&str; 29] = [
 ];
 /// Parts of the names of more such settings.
 const HOST_SETTING_PARTS: [&str; 8] =
-    ["announce-", "cpulist", "-script", "syslog-", "ext-", "rdma-", "proxy-", "-file-pass"];
+    ["announce-", "cpulist", "-script", "syslog-", "ext-path", "rdma-", "proxy-", "-file-pass"];
 const MEGABYTE: u64 = 1 << 20;
 /// Memory limits up to this are kept.
 const SMALL_LIMIT: u64 = 32 * MEGABYTE;
@@ -100,22 +101,31 @@ fn written_settings(model: &Model) -> Vec<(Span, String)> {
 
 /// Fails if the rewritten spec still sets something of the real host. With the installed version of a server, a key can
 /// stand for another setting than with the declared one.
-pub(super) fn check_confined(local: &Model) -> Result<(), LocalError> {
-    match written_settings(local).into_iter().find(|(_, name)| is_host_setting(name)) {
+pub(super) fn check_confined(local: &Model, fleet: &LocalFleet) -> Result<(), LocalError> {
+    let mut options =
+        local.memcached().flat_map(|pool| &pool.nodes).flat_map(|node| node.overrides.arguments());
+    let escapes = |(name, value): &(&str, Option<&str>)| {
+        FILE_OPTIONS.contains(name) && !value.is_some_and(|path| fleet.contains(path))
+    };
+    if let Some((name, _)) = options.find(escapes) {
+        return Err(LocalError::HostSetting(name.to_owned()));
+    }
+    let is_restored = |name: &str| name == ENABLE_SASL || FILE_OPTIONS.contains(&name);
+    match written_settings(local).into_iter().find(|(_, name)| is_host_setting(name) && !is_restored(name)) {
         Some((_, name)) => Err(LocalError::HostSetting(name)),
         None => Ok(()),
     }
 }
 
 /// Creates it if necessary.
-fn subtable<'t>(parent: &'t mut RawTable, key: &str, span: Span) -> Option<&'t mut RawTable> {
+pub(super) fn subtable<'t>(parent: &'t mut RawTable, key: &str, span: Span) -> Option<&'t mut RawTable> {
     if parent.get(key).is_none() {
         parent.set(key, table([], span), span);
     }
     parent.table_mut(key)
 }
 
-fn table<const N: usize>(entries: [(&str, RawValue); N], span: Span) -> RawValue {
+pub(super) fn table<const N: usize>(entries: [(&str, RawValue); N], span: Span) -> RawValue {
     let mut table = RawTable::default();
     for (key, value) in entries {
         table.set(key, value, span);
@@ -123,7 +133,7 @@ fn table<const N: usize>(entries: [(&str, RawValue); N], span: Span) -> RawValue
     RawValue::Table(table)
 }
 
-fn text(value: impl std::fmt::Display) -> RawValue {
+pub(super) fn text(value: impl std::fmt::Display) -> RawValue {
     RawValue::Text(value.to_string())
 }
 
@@ -216,6 +226,15 @@ impl LocalFleet {
             }
         }
         rewriter.visit(root, false);
+        for node in AnyNode::all(model).filter(|node| node.deployment.is_memcached()) {
+            if let Some(group) = group_table(root, &node) {
+                self.restore_memcached_options(
+                    group,
+                    &node,
+                    &self.address(&model.host(node.host()).address),
+                )?;
+            }
+        }
         rewriter.secrets.iter().try_for_each(|path| LocalFleet::create_secret(path))?;
         if rewriter.has_tls { self.create_certificates() } else { Ok(()) }
     }

@@ -44,9 +44,13 @@ pub(in crate::cli) fn access<'s>(
         // If servers are selected too, the password is meant for them and is not sent to sentinels.
         for_sentinels: nodes.iter().all(|node| node.deployment.is_sentinel()),
     });
+    let mut tls = read_tls_settings(&args.tls)?;
+    if let Some(fleet) = &spec.local {
+        fleet.trust(&mut tls);
+    }
     Ok(FleetAccess {
         login,
-        tls: read_tls_settings(&args.tls)?,
+        tls,
         tls_cli_args: redis_cli_tls_args(&args.tls),
         address_overrides: via::address_overrides(&args.via, &spec.model)?,
         kubectl: spec.model.namespace.as_ref().and_then(|namespace| Kubectl::find(namespace)),

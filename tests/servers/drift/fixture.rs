@@ -47,8 +47,6 @@ pub(crate) struct DriftOptions {
     pub(crate) tls: TlsSettings,
     pub(crate) now: Option<OffsetDateTime>,
     pub(crate) timeouts: Timeouts,
-    /// What `apply` would read from the host.
-    pub(crate) certificate_file: Option<Vec<u8>>,
 }
 
 /// The drift of every checked node, by node name.
@@ -79,7 +77,7 @@ pub(crate) fn drift(
     let observed = cachewright_live::observe(&fleet.model, &nodes, &access, || ());
     let context = DriftContext {
         secrets: &secrets,
-        certificate_file: options.certificate_file.as_deref(),
+        certificates: None,
         now: options.now.unwrap_or_else(OffsetDateTime::now_utc),
     };
     let reports = cachewright_change::running::compare(&fleet.model, &observed, &context);

@@ -50,15 +50,6 @@ fn certificates_are_checked() {
             "{reported:?}"
         );
 
-        // The file has another certificate than the server uses.
-        let renewed = DriftOptions {
-            certificate_file: Some(std::fs::read(other_certificates.cert()).unwrap()),
-            now: month_ago.now,
-            ..DriftOptions::default()
-        };
-        let reported = differences(&fleet, &renewed);
-        assert!(reported.len() == 1 && reported[0].contains("it has not reloaded the file"), "{reported:?}");
-
         // Tests an untrusted CA, disabled verification and a wrong server name. `tls_errors_suggest_options` covers a
         // missing client certificate.
         let read = |path: String| Some(std::fs::read(path).unwrap());

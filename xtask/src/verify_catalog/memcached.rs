@@ -12,9 +12,9 @@ const NON_NUMERIC_COMMANDS: [&str; 5] =
 
 pub(super) fn verify(process: &TempServer) -> Result<CatalogComparison, ClientError> {
     let mut server = MemcachedClient::connect(&process.address)?;
-    let mut report = CatalogComparison::new(server.identity()?);
+    let mut report = CatalogComparison::new(server.identity());
     let version = report.identity.version;
-    let rows = server.settings(false)?.unwrap_or_default();
+    let rows = server.settings()?;
     for option in options() {
         let Some((facts, stat)) = option.at(version).and_then(|facts| Some((facts, facts.stat?))) else {
             continue;

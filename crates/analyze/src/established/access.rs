@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::output::messages::list_nodes;
 use cachewright_diagnostic::quoted_list;
+use cachewright_live::NodeState;
 use cachewright_model::access::is_harmless;
 use cachewright_model::users::{Account, DEFAULT_USER, UsersOrigin};
 use cachewright_model::{ReadConfig, ServerConfig, is_loopback};
@@ -61,8 +62,10 @@ fn of_node(node: &MeasuredNode<'_>) -> (Entry, String) {
     let Ok(config) = node.last_reading.state.config() else {
         return (Entry::Unknown, "the server could not be checked".to_owned());
     };
-    // We only speak the text protocol, and never log in to a memcached.
-    if node.is_memcached() {
+    if let NodeState::Memcached(state) = &node.last_reading.state {
+        if state.requires_login {
+            return (Entry::Users, String::new());
+        }
         return (Entry::Anyone, "whoever can connect needs no password".to_owned());
     }
     let is_open = |account: &Account| {

@@ -16,7 +16,7 @@ use cachewright_model::{NodeKind, ReadConfig, SettingKey, Topology, sentinels_di
 use cachewright_servers::catalog;
 use cachewright_servers::names::{
     CLUSTER_SLOT_STATS_ENABLED, RDB_VERSION_CHECK, REPLICA_ANNOUNCED, REPLICA_PRIORITY, RESOLVE_HOSTNAMES,
-    TLS_AUTH_CLIENTS, TLS_CLIENT_CERT_FILE, TLS_REPLICATION,
+    TLS_REPLICATION,
 };
 
 use super::addresses::open_slots_survive;
@@ -234,8 +234,10 @@ impl<'a> MeasuredShard<'_, 'a> {
         let certificate = |index| self.node(index).server()?.certificate.as_ref();
         let (Some(own), Some(theirs)) = (certificate(replica), certificate(source)) else { return Ok(()) };
         let node = self.node(replica);
-        let is_checked = !self.node(source).settings()?.has_flag(TLS_AUTH_CLIENTS, "no");
-        if is_checked && node.settings()?.text(TLS_CLIENT_CERT_FILE).is_none() && own.is_only_for_servers() {
+        let source = self.node(source);
+        // Without their settings, it is unknown whether the certificate matters.
+        node.settings().and(source.settings())?;
+        if node.has_certificate_refused_by(source) {
             let help = "give it a certificate that also has `clientAuth`, or a `tls-client-cert-file`";
             return Err(self.set.obstacle(node, "its certificate is not valid for a client", help).certain());
         }

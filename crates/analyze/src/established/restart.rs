@@ -48,7 +48,10 @@ fn of_primary(primary: &MeasuredNode<'_>) -> Durability {
     };
     if primary.is_memcached() {
         return match config.text(MEMORY_FILE) {
-            Some(_) => durability(Kept::Unknown, "`memory-file` only helps after a stop with SIGUSR1"),
+            Some(_) => durability(
+                Kept::Unknown,
+                "`memory-file` keeps the items after a stop with SIGUSR1, as in the rendered unit",
+            ),
             None => durability(Kept::Nothing, "memcached does not save its items"),
         };
     }

@@ -1,8 +1,10 @@
-//! Detects a TLS certificate that expires soon, with the same threshold as `drift`.
+//! Detects a TLS certificate that has expired or expires soon, with the same threshold as `drift`.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_live::{EXPIRY_WARNING_DAYS, valid_until};
+use cachewright_live::advice::renewal_advice;
+use cachewright_live::{EXPIRY_WARNING_DAYS, Error};
 use cachewright_servers::names::TLS_CERT_FILE;
+use time::Date;
 
 use super::rule;
 use crate::MeasuredNode;
@@ -10,10 +12,26 @@ use crate::MeasuredNode;
 rule!("certificate-expiring", group: Health, level: Warning, category: "security");
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let until = valid_until(&node.last_reading.state.certificate()?.der)?;
-    ((until - node.now).whole_days() < EXPIRY_WARNING_DAYS).then(|| {
-        let title =
-            format!("its certificate is valid until {}: after that, clients cannot connect", until.date());
-        node.diagnostic_at_setting(RULE, TLS_CERT_FILE, title).help("renew it, and make the server reload it")
-    })
+    if let Some(Error::CertificateExpired(date)) = node.error() {
+        return Some(expired(node, *date));
+    }
+    let until = node.last_reading.state.certificate()?.valid_until()?;
+    // `--insecure` has let us connect.
+    if until < node.now {
+        return Some(expired(node, until.date()));
+    }
+    if (until - node.now).whole_days() >= EXPIRY_WARNING_DAYS {
+        return None;
+    }
+    let title =
+        format!("its certificate is valid until {}: after that, clients cannot connect", until.date());
+    Some(finding(node, title))
+}
+
+fn expired(node: &MeasuredNode<'_>, date: Date) -> Diagnostic {
+    finding(node, format!("its certificate expired on {date}, so clients cannot connect"))
+}
+
+fn finding(node: &MeasuredNode<'_>, title: String) -> Diagnostic {
+    node.diagnostic_at_setting(RULE, TLS_CERT_FILE, title).help(renewal_advice(&node.connection))
 }

@@ -1,7 +1,7 @@
 //! Detects a replica that is disconnected from its primary or in a full sync.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_live::{Address, Error, Instance, Link};
+use cachewright_live::{Address, CertificateProblem, Error, Instance, Link};
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
@@ -26,9 +26,19 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
         return Some(node.diagnostic(RULE, title).help(help));
     }
     let is_down = link == Some(Link::Down) || node.error().and_then(Error::code) == Some("MASTERDOWN");
-    is_down.then(|| {
-        let title = "it has no link to its primary, so its data is getting old";
-        let help = "its log has the reason; see `cachewright explain MASTERDOWN`";
-        node.diagnostic(RULE, title).help(help)
-    })
+    if !is_down {
+        return None;
+    }
+    if set.upstream_of(node).is_some_and(|primary| node.has_certificate_refused_by(primary)) {
+        let title = format!(
+            "it has no link to its primary, which asks for a certificate. Its own {}",
+            CertificateProblem::NotForClients
+        );
+        let help =
+            "issue a certificate for both uses, or set `tls-client-cert-file` and `tls-client-key-file`";
+        return Some(node.diagnostic(RULE, title).help(help));
+    }
+    let title = "it has no link to its primary, so its data is getting old";
+    let help = "its log has the reason; see `cachewright explain MASTERDOWN`";
+    Some(node.diagnostic(RULE, title).help(help))
 }

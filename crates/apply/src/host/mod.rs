@@ -46,11 +46,13 @@ pub trait Host: Send + Sync {
     fn reload(&self, unit: &str, enable: bool) -> Result<(), HostError>;
     /// Stops and disables a unit, and keeps it from starting while its successor is installed.
     fn retire(&self, unit: &str, successor: &str) -> Result<(), HostError>;
-    /// The moment `term` from now, on the host's clock. After it, [`Self::start`] and [`Self::remove`] do nothing but fail
+    /// The moment `term` from now, on the host's clock. After it, [`Self::start`], [`Self::stop`] and [`Self::remove`] do nothing but fail
     /// with [`HostError::TooLate`].
     fn deadline(&self, term: Duration) -> Result<Deadline, HostError>;
     /// Enables and starts or restarts a unit, after retiring `replaces`. Does not wait for the start.
     fn start(&self, unit: &str, replaces: Option<&str>, deadline: Option<Deadline>) -> Result<(), HostError>;
+    /// Stops a unit, and waits for that. It still starts at the next boot.
+    fn stop(&self, unit: &str, deadline: Deadline) -> Result<(), HostError>;
     /// Stops, disables and deletes a unit.
     fn remove(&self, unit: &str, deadline: Deadline) -> Result<(), HostError>;
     /// Replaces the stamp of a running unit until its next start, so that every run finds its restart due.

@@ -35,6 +35,8 @@ const LOG_LINES: usize = 12;
 pub struct ProcessHost {
     pub dir: PathBuf,
     pub known_secrets: KnownSecrets,
+    /// Where memcached finds its configuration for SASL, instead of /etc/sasl2.
+    pub sasl_dir: PathBuf,
 }
 
 impl From<io::Error> for HostError {
@@ -48,7 +50,10 @@ fn clean_command(program: &str) -> Command {
     let mut command = Command::new(program);
     command
         .env_clear()
-        .envs(std::env::vars_os().filter(|(name, _)| name == "PATH" || name == "LD_LIBRARY_PATH"))
+        .envs(
+            std::env::vars_os()
+                .filter(|(name, _)| ["PATH", "LD_LIBRARY_PATH", "SASL_PATH"].iter().any(|kept| name == kept)),
+        )
         .current_dir("/");
     command
 }
@@ -108,8 +113,20 @@ impl ProcessHost {
         Ok(())
     }
 
-    fn stop(&self, unit: &str) -> Result<(), HostError> {
-        self.stop_with(unit, |pid| kill_process(pid, Signal::TERM))
+    fn terminate(&self, unit: &str) -> Result<(), HostError> {
+        let text = fs::read_to_string(self.dir.join(unit)).unwrap_or_default();
+        let signal =
+            if command_line(&text, "KillSignal") == ["SIGUSR1"] { Signal::USR1 } else { Signal::TERM };
+        let was_running = self.is_running(unit);
+        self.stop_with(unit, |pid| kill_process(pid, signal))?;
+        // For other servers, the launcher has done what the unit does after a stop.
+        if was_running
+            && signal == Signal::USR1
+            && let [program, args @ ..] = &command_line(&text, "ExecStopPost")[..]
+        {
+            clean_command(program).args(args).status()?;
+        }
+        Ok(())
     }
 
     /// Kills all servers without letting them save, and returns how many were running.
@@ -204,7 +221,9 @@ impl Host for ProcessHost {
             .process(unit)
             .and_then(|(pid, _)| fs::read_link(format!("/proc/{}/exe", pid.as_raw_nonzero())).ok());
         let program = link.map(|path| path.to_string_lossy().into_owned());
-        Ok(Unit { state, stamp, program, is_enabled: true, ..Unit::default() })
+        // As with systemd, the first start enables it.
+        let is_enabled = self.file(unit, "pid").exists();
+        Ok(Unit { state, is_enabled, stamp, program, ..Unit::default() })
     }
 
     fn reload(&self, _: &str, _: bool) -> Result<(), HostError> {
@@ -212,7 +231,7 @@ impl Host for ProcessHost {
     }
 
     fn retire(&self, unit: &str, _: &str) -> Result<(), HostError> {
-        self.stop(unit)
+        self.terminate(unit)
     }
 
     fn switches_user(&self) -> bool {
@@ -225,7 +244,7 @@ impl Host for ProcessHost {
 
     fn start(&self, unit: &str, replaces: Option<&str>, deadline: Option<Deadline>) -> Result<(), HostError> {
         deadline.map_or(Ok(()), check)?;
-        replaces.into_iter().chain([unit]).try_for_each(|unit| self.stop(unit))?;
+        replaces.into_iter().chain([unit]).try_for_each(|unit| self.terminate(unit))?;
         let text = fs::read_to_string(self.dir.join(unit))?;
         // `ExecStartPost=-+/bin/ln -sfn STAMP PATH`
         let stamp = command_line(&text, "ExecStartPost").into_iter().nth(2).unwrap_or_default();
@@ -239,6 +258,7 @@ impl Host for ProcessHost {
             .arg(self.file(unit, "pid"))
             .args([stamp, prepare])
             .args(command_line(&text, "ExecStart"))
+            .env("SASL_CONF_PATH", &self.sasl_dir)
             .stdin(lock)
             .stdout(log.try_clone()?)
             .stderr(log)
@@ -250,9 +270,15 @@ impl Host for ProcessHost {
         Ok(())
     }
 
-    fn remove(&self, unit: &str, deadline: Deadline) -> Result<(), HostError> {
+    fn stop(&self, unit: &str, deadline: Deadline) -> Result<(), HostError> {
         check(deadline)?;
-        self.stop(unit)?;
+        self.terminate(unit)
+    }
+
+    fn remove(&self, unit: &str, deadline: Deadline) -> Result<(), HostError> {
+        self.stop(unit, deadline)?;
+        // It is missing if the unit has never started.
+        let _ = fs::remove_file(self.file(unit, "pid"));
         Ok(fs::remove_file(self.dir.join(unit))?)
     }
 

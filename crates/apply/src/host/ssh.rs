@@ -16,11 +16,14 @@ use cachewright_live::{Address, KnownSecrets, Masked};
 use cachewright_model::peers::same_host;
 use cachewright_model::{Service, is_loopback};
 use cachewright_plan::UnitState;
+use cachewright_render::sha256_hex;
 use cachewright_servers::text::shell;
 use tempfile::TempDir;
 
 use super::{Deadline, Host, HostError, HostFile, ProvidedSecrets, RESTART_REQUESTED, Unit};
 
+/// The path of a socket must be short.
+const TUNNEL_NAME_DIGITS: usize = 10;
 const SCRIPT: &str = include_str!("ssh.sh");
 /// Reads [`SCRIPT`] from standard input. The login shell need not be a POSIX shell.
 const REMOTE_COMMAND: &str = r#"sh -c 'test "$(id -u)" = 0 || set -- sudo -n; exec "$@" bash -c "IFS= read -r -d \"\" script && eval \"\$script\""'"#;
@@ -378,6 +381,10 @@ impl Host for SshHost {
         self.call_before(deadline, &["start", unit, replaces.unwrap_or_default()])
     }
 
+    fn stop(&self, unit: &str, deadline: Deadline) -> Result<(), HostError> {
+        self.call_before(Some(deadline), &["systemctl", "stop", "--", unit])
+    }
+
     fn remove(&self, unit: &str, deadline: Deadline) -> Result<(), HostError> {
         self.call_before(Some(deadline), &["remove", unit])
     }
@@ -449,7 +456,7 @@ impl Host for SshHost {
         if self.messages().contains("administratively prohibited") {
             return Ok(None);
         }
-        let socket = self.dir.path().join(address.port.to_string());
+        let socket = self.dir.path().join(&sha256_hex(address.to_string().as_bytes())[..TUNNEL_NAME_DIGITS]);
         if !socket.exists() {
             let mut ssh = Command::new("ssh");
             ssh.args([

@@ -58,6 +58,13 @@ pub enum Harm {
     OtherEndpoint,
     OtherQuorum,
     OtherPrimary,
+    // A move to TLS, or back.
+    ClosedPlainPort,
+    PlainLinks,
+    SentinelsNameTlsPort,
+    SentinelsNamePlainPort,
+    ClusterNamesTlsPort,
+    ClusterNamesPlainPort,
     // Users.
     MorePermissions,
     NewPassword,
@@ -116,9 +123,14 @@ impl Harm {
             | Self::OtherNamespace
             | Self::OtherFacts
             | Self::OtherTemplate => Some(Risk::Unchecked),
-            Self::NoPassword | Self::WiderReach => Some(Risk::Exposure),
+            Self::NoPassword | Self::WiderReach | Self::PlainLinks => Some(Risk::Exposure),
             Self::LessMemory => Some(Risk::Downtime),
             Self::Unmonitored
+            | Self::ClosedPlainPort
+            | Self::SentinelsNameTlsPort
+            | Self::SentinelsNamePlainPort
+            | Self::ClusterNamesTlsPort
+            | Self::ClusterNamesPlainPort
             | Self::FewerFiles
             | Self::FirstPassword
             | Self::LostPassword
@@ -223,6 +235,23 @@ impl Harm {
             }
             Self::EmptyMemcached => "memcached comes back empty; restart one server at a time",
             Self::Unmonitored => "clients that ask the sentinels for this name no longer find a primary",
+            Self::ClosedPlainPort => {
+                "clients without TLS are disconnected, and can no longer connect; see who is connected"
+            }
+            Self::PlainLinks => "the servers then send each other passwords and data in plain text",
+            Self::SentinelsNameTlsPort => {
+                "the sentinels then name only the TLS port, also to clients on their own plain port. Clients that ask them \
+                 must use TLS from then on"
+            }
+            Self::SentinelsNamePlainPort => {
+                "the sentinels then name only the plain port. Clients that ask them must not use TLS from then on"
+            }
+            Self::ClusterNamesTlsPort => {
+                "this version then redirects all clients to the TLS ports. Clients must use TLS from then on"
+            }
+            Self::ClusterNamesPlainPort => {
+                "this version then redirects all clients to the plain ports. Clients must not use TLS from then on"
+            }
             Self::NoPassword => NO_PASSWORD,
             Self::FirstPassword => "clients that send no password can then no longer connect",
             Self::LostPassword => {

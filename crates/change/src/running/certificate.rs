@@ -1,70 +1,259 @@
-//! The certificate that a server uses: whether it is still valid, and whether it is the one in the file.
+//! The certificates of running servers: whether they are still valid, whether they are the ones in the files, and whether
+//! those files would work on every link.
 
-use cachewright_diagnostic::Spanned;
-use cachewright_live::{EXPIRY_WARNING_DAYS, PeerCertificate, valid_until};
-use cachewright_model::spec::TlsSpec;
-use cachewright_servers::names::TLS_CERT_FILE;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
-use time::{Date, OffsetDateTime};
+use std::fmt;
+
+use cachewright_diagnostic::Span;
+use cachewright_live::{Authorities, Certificate, CertificateProblem, EXPIRY_WARNING_DAYS, Usage};
+use cachewright_model::peers::Link;
+use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig};
+use cachewright_servers::names::{
+    ENABLE_SASL, PROTOCOL, SSL_CHAIN_CERT, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE,
+};
+use time::OffsetDateTime;
 
 use crate::State;
 use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
-/// Checks the date of a server's certificate, and compares it with the content of its file if that is known.
+/// What the certificate files of a server contain.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TlsFiles {
+    pub certificate: Option<Certificate>,
+    /// `None` if it also shows `certificate` as a client.
+    pub client_certificate: Option<Certificate>,
+    pub authorities: Authorities,
+}
+
+impl TlsFiles {
+    /// The certificate that the server shows at this end of a connection, with its intermediates.
+    pub fn shown_as(&self, usage: Usage) -> Option<Certificate> {
+        let own = match usage {
+            Usage::Client => self.client_certificate.as_ref().or(self.certificate.as_ref()),
+            Usage::Server => self.certificate.as_ref(),
+        };
+        Some(own?.completed_from(&self.authorities))
+    }
+}
+
+/// What `apply` has read on the host of a server.
+#[derive(Debug, Clone, Copy)]
+pub struct HostCertificates<'a> {
+    pub on_disk: &'a TlsFiles,
+    /// What the files contained when the running server last read them. No command shows that. `None` if it is unknown.
+    pub loaded: Option<&'a TlsFiles>,
+}
+
+/// Why certificate files must not be loaded. Nodes have their full names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CertificateFault {
+    /// With the files as they are, `peer` refuses the certificate of `owner`.
+    Refused { owner: String, peer: String, problem: CertificateProblem },
+    /// `peer` refuses the new certificate of `owner` until it has loaded its own new CA file.
+    CertificateTooEarly { owner: String, peer: String },
+    /// The new CA file of `peer` lacks the authority of the certificate that `owner` still uses.
+    AuthorityRemovedTooEarly { owner: String, peer: String },
+    /// Holds the path of the key.
+    WrongKey(String),
+    /// Holds the path of the file.
+    NoCertificate(String),
+    /// With the new certificate, we could not connect.
+    Untrusted(cachewright_live::Error),
+}
+
+impl fmt::Display for CertificateFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const ORDER: &str =
+            "A new authority takes three runs: see `cachewright explain tls#change-the-authority`";
+        match self {
+            CertificateFault::Refused { owner, peer, problem } => {
+                write!(f, "{peer} would refuse the certificate of {owner}, which {problem}. ")?;
+                match problem {
+                    CertificateProblem::UnknownAuthority(_) => {
+                        write!(f, "Fix the certificate or the CA file. {ORDER}")
+                    }
+                    CertificateProblem::NotForClients => f.write_str(
+                        "Issue one for both uses, or set `tls-client-cert-file` and `tls-client-key-file`",
+                    ),
+                    _ => f.write_str("Put a valid certificate into the file"),
+                }
+            }
+            CertificateFault::CertificateTooEarly { owner, peer } => write!(
+                f,
+                "{peer} has not loaded the authority of the new certificate of {owner} yet. Put the previous certificates \
+                 back, and apply the new CA file first. {ORDER}"
+            ),
+            CertificateFault::AuthorityRemovedTooEarly { owner, peer } => write!(
+                f,
+                "the CA file of {peer} lacks the authority of the certificate that {owner} still uses. Put that authority \
+                 back until all servers have new certificates. {ORDER}"
+            ),
+            CertificateFault::WrongKey(path) => {
+                write!(f, "{path} is not the key of its certificate: replace both files together")
+            }
+            CertificateFault::NoCertificate(path) => write!(f, "{path} has no certificate in PEM format"),
+            CertificateFault::Untrusted(error) => {
+                write!(f, "with the certificate in its file, `apply` and `drift` could not connect: {error}")
+            }
+        }
+    }
+}
+
+/// One side of a connection.
+#[derive(Clone, Copy)]
+pub struct LinkSide<'a> {
+    pub name: &'a str,
+    pub files: HostCertificates<'a>,
+}
+
+/// Checks that `peer` accepts the certificate of `owner` once both have loaded their files, and also in between, when only
+/// one of them has.
+pub fn check_handshake(
+    owner: LinkSide<'_>,
+    peer: LinkSide<'_>,
+    usage: Usage,
+    now: OffsetDateTime,
+) -> Result<(), CertificateFault> {
+    let verify = |own: &TlsFiles, theirs: &TlsFiles| match own.shown_as(usage) {
+        Some(certificate) if !theirs.authorities.is_empty() => {
+            theirs.authorities.verify(&certificate, usage, now)
+        }
+        // The check of the host names a file that cannot be read.
+        _ => Ok(()),
+    };
+    let (own, theirs) = (owner.files, peer.files);
+    let (owner, peer) = (owner.name.to_owned(), peer.name.to_owned());
+    if let Err(problem) = verify(own.on_disk, theirs.on_disk) {
+        return Err(CertificateFault::Refused { owner, peer, problem });
+    }
+    let (Some(own_loaded), Some(their_loaded)) = (own.loaded, theirs.loaded) else { return Ok(()) };
+    // If the link is broken already, as after an expiry, then no order keeps it up.
+    if verify(own_loaded, their_loaded).is_err() {
+        return Ok(());
+    }
+    if verify(own_loaded, theirs.on_disk).is_err() {
+        return Err(CertificateFault::AuthorityRemovedTooEarly { owner, peer });
+    }
+    if verify(own.on_disk, their_loaded).is_err() {
+        return Err(CertificateFault::CertificateTooEarly { owner, peer });
+    }
+    Ok(())
+}
+
+/// The path of a node's certificate, and where the spec has it.
+fn certificate_path<'m>(node: &AnyNode<'m>) -> Option<(&'m str, Option<Span>)> {
+    let Some(config) = node.config() else {
+        let option = node.setting(SSL_CHAIN_CERT)?;
+        return Some((option.first_arg()?, option.origin.span()));
+    };
+    Some((config.text(TLS_CERT_FILE)?, config.span(TLS_CERT_FILE)))
+}
+
+/// The worst that is wrong with the certificate that a node serves. `files` is `None` without access to its host.
 pub(super) fn compare(
-    spec: &Spanned<TlsSpec>,
-    served: &PeerCertificate,
-    file: Option<&[u8]>,
-    supports_config_set: bool,
+    model: &Model,
+    node: &AnyNode<'_>,
+    served: &Certificate,
+    files: Option<HostCertificates<'_>>,
     now: OffsetDateTime,
 ) -> Option<Change> {
-    let Some(until) = valid_until(&served.der) else {
-        let reason = "could not parse its certificate";
-        return Some(Change::unreadable(Subject::Certificate, reason).with_span(Some(spec.span)));
-    };
-    let path = spec.value.cert_file.as_ref();
-    let validity = |until: OffsetDateTime| ComparedValue::State(State::ValidUntil(until.date()));
-    // Redis and Valkey reload certificates when the path is set, even to the same value. Sentinels have no CONFIG
-    // command.
-    let reload = |path: &str| {
-        if supports_config_set {
-            Action::command(["CONFIG", "SET", TLS_CERT_FILE, path])
-        } else {
-            Action::Restart
-        }
-    };
-    let on_disk = file.and_then(first_certificate);
-    if let (Some(path), Some(on_disk)) = (path, on_disk.filter(|on_disk| *on_disk != served.der)) {
-        let wanted = valid_until(&on_disk).map_or(ComparedValue::Unknown, validity);
-        let note = format!(
-            "it uses another certificate than the one in {}: it has not reloaded the file",
-            path.value
+    // A managed service has a certificate, but no path for it.
+    let declared = certificate_path(node);
+    let span = declared.map_or(node.tls().map(|tls| tls.span), |(_, span)| span);
+    let Some(until) = served.valid_until() else {
+        return Some(
+            Change::unreadable(Subject::Certificate, "could not parse its certificate").with_span(span),
         );
-        let difference = Change::new(Subject::Certificate, ChangeClass::Changed, wanted, validity(until));
-        return Some(difference.action(reload(&path.value)).with_span(Some(path.span)).note(note));
+    };
+    let change =
+        |class, wanted| Change::new(Subject::Certificate, class, wanted, validity(until)).with_span(span);
+    if let (Some(files), Some((path, _))) = (files, declared)
+        && let Some(note) = describe_unloaded(served, files)
+    {
+        let on_disk = files.on_disk.certificate.as_ref().and_then(Certificate::valid_until);
+        let change = change(ChangeClass::Changed, on_disk.map_or(ComparedValue::Unknown, validity));
+        return Some(change.action(reload(node, path, files)).note(note));
     }
-    let days = days_between(now.date(), until.date());
-    if days >= EXPIRY_WARNING_DAYS {
+
+    let renew = Action::Manual("renew the certificate files, and make the server load them".to_owned());
+    let days = (until.date() - now.date()).whole_days();
+    let (class, note, action) = match days {
+        _ if until < now => (ChangeClass::Changed, "it has expired".to_owned(), renew),
+        _ if let Some(peer) = peer_that_refuses_client(model, node, served) => (
+            ChangeClass::Changed,
+            format!("{peer} refuses the certificate, which {}", CertificateProblem::NotForClients),
+            Action::Manual(
+                "issue one for both uses, or set `tls-client-cert-file` and `tls-client-key-file`".to_owned(),
+            ),
+        ),
+        EXPIRY_WARNING_DAYS.. => return None,
+        0 => (ChangeClass::Expected, "it expires today".to_owned(), renew),
+        1 => (ChangeClass::Expected, "it expires tomorrow".to_owned(), renew),
+        days => (ChangeClass::Expected, format!("it expires in {days} days"), renew),
+    };
+    Some(change(class, ComparedValue::Unknown).action(action).note(note))
+}
+
+fn validity(until: OffsetDateTime) -> ComparedValue {
+    ComparedValue::State(State::ValidUntil(until.date()))
+}
+
+/// A peer to which the node shows its served certificate as a client, if that is only for servers.
+fn peer_that_refuses_client(model: &Model, node: &AnyNode<'_>, served: &Certificate) -> Option<String> {
+    if served.check_usage(Usage::Client).is_ok() || node.setting(TLS_CLIENT_CERT_FILE).is_some() {
         return None;
     }
-    let (class, note) = match days {
-        _ if until < now => (ChangeClass::Changed, "it has expired".to_owned()),
-        0 => (ChangeClass::Expected, "it expires today".to_owned()),
-        1 => (ChangeClass::Expected, "it expires tomorrow".to_owned()),
-        days => (ChangeClass::Expected, format!("it expires in {days} days")),
+    let is_refused = |link: &Link<'_>| {
+        std::ptr::eq(link.client.config.node, node.node)
+            && link.uses_tls()
+            && link.checks_client_certificate()
     };
-    let action = Action::Manual("renew it, and make the server reload it".to_owned());
-    let difference = Change::new(Subject::Certificate, class, ComparedValue::Unknown, validity(until));
-    Some(difference.action(action).with_span(path.map(|path| path.span)).note(note))
+    model.links().into_iter().find(is_refused).map(|link| link.server.to_string())
 }
 
-fn days_between(from: Date, to: Date) -> i64 {
-    (to - from).whole_days()
+/// What a reload would change for the server's clients, as the object of "load". `None` if it has loaded its files.
+fn describe_unloaded(served: &Certificate, files: HostCertificates<'_>) -> Option<String> {
+    let HostCertificates { on_disk, loaded } = files;
+    let is_served = on_disk.certificate.as_ref()?.is_same(served);
+    let Some(loaded) = loaded else {
+        return Some(
+            if is_served { "the certificate files again" } else { "the new certificate" }.to_owned(),
+        );
+    };
+    let mut parts = Vec::new();
+    if !is_served || loaded.certificate != on_disk.certificate {
+        parts.push("the new certificate".to_owned());
+    }
+    if loaded.client_certificate != on_disk.client_certificate {
+        parts.push("the new client certificate".to_owned());
+    }
+    let mut trust = Vec::new();
+    let (old, new) = (&loaded.authorities, &on_disk.authorities);
+    for (verb, names) in [("adds", new.missing_from(old)), ("removes", old.missing_from(new))] {
+        if !names.is_empty() {
+            trust.push(format!("{verb} `{}`", Vec::from_iter(names).join("`, `")));
+        }
+    }
+    if !trust.is_empty() {
+        parts.push(format!("the new CA file (which {})", trust.join(", and ")));
+    }
+    (!parts.is_empty()).then(|| parts.join(" and "))
 }
 
-/// The first certificate in a PEM file, which is the server's own.
-fn first_certificate(pem: &[u8]) -> Option<Vec<u8>> {
-    let certificate = CertificateDer::from_pem_slice(pem).ok()?;
-    Some(certificate.as_ref().to_vec())
+/// What makes a node read its certificate files again.
+fn reload(
+    node: &AnyNode<'_>,
+    path: &str,
+    HostCertificates { on_disk, loaded }: HostCertificates<'_>,
+) -> Action {
+    let loses_authority =
+        loaded.is_some_and(|old| !old.authorities.missing_from(&on_disk.authorities).is_empty());
+    let is_binary = node.setting(ENABLE_SASL).is_some() || node.option(PROTOCOL) == Some("binary");
+    match node.kind() {
+        // It reads all files when one path is set, even to the same value.
+        NodeKind::Server => Action::command(["CONFIG", "SET", TLS_CERT_FILE, path]),
+        // A reload only adds authorities (`load_server_certificates` in tls.c).
+        NodeKind::Memcached if !loses_authority && !is_binary => Action::command(["refresh_certs"]),
+        // A sentinel has no `CONFIG` command.
+        NodeKind::Memcached | NodeKind::Sentinel => Action::Restart,
+    }
 }

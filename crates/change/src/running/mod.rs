@@ -1,6 +1,6 @@
 //! Compares running servers with a checked model, for `drift` and `apply`. The caller queries the servers.
 
-pub(crate) mod certificate;
+pub mod certificate;
 pub(crate) mod group;
 mod server;
 pub mod serving;
@@ -11,6 +11,7 @@ use cachewright_live::{Error, Identity, NodeState};
 use cachewright_model::spec::Date;
 use cachewright_model::{AnyNode, Checked, Model, NodeKind, SecretSource};
 
+use self::certificate::HostCertificates;
 pub use self::group::monitor::monitor_commands;
 pub use self::server::compare_version;
 use crate::{Change, SecretCache, Subject, managed};
@@ -46,8 +47,8 @@ pub struct AcceptedChange {
 pub struct DriftContext<'a> {
     /// The secrets that the spec refers to.
     pub secrets: &'a dyn SecretSource,
-    /// The content of the `cert-file` on the host. Only `apply` can read it, and it compares one node at a time.
-    pub certificate_file: Option<&'a [u8]>,
+    /// The certificate files on the host. Only `apply` can read them, and it compares one node at a time.
+    pub certificates: Option<HostCertificates<'a>>,
     /// The current time, for certificate expiry.
     pub now: time::OffsetDateTime,
 }
@@ -69,7 +70,7 @@ pub fn compare<'m>(
     let mut reports: Vec<NodeReport<'m>> = states.iter().map(compare).collect();
     group::compare(model, states, &mut reports);
     group::monitor::compare(model, states, &mut reports);
-    compare_certificates(states, &mut reports, context);
+    compare_certificates(model, states, &mut reports, context);
     for report in &mut reports {
         if let Ok(differences) = &mut report.outcome {
             // A server that lets anyone in is the most urgent difference, so it comes first.
@@ -92,7 +93,7 @@ pub fn compare_alone(
     let outcome = compare_node(model, node, state, &SecretCache::new(context.secrets));
     let mut reports = [NodeReport { node: *node, outcome, accepted: Vec::new() }];
     group::monitor::compare(model, &states, &mut reports);
-    compare_certificates(&states, &mut reports, context);
+    compare_certificates(model, &states, &mut reports, context);
     let [report] = reports;
     report.outcome
 }
@@ -164,20 +165,14 @@ fn mark_duplicate_servers<'m>(states: &[(AnyNode<'m>, NodeState)]) -> Option<Vec
 
 /// Adds differences of the servers' certificates.
 fn compare_certificates(
+    model: &Model,
     states: &[(AnyNode<'_>, NodeState)],
     reports: &mut [NodeReport<'_>],
     context: &DriftContext<'_>,
 ) {
     for ((node, state), report) in states.iter().zip(reports) {
-        let (Some(served), Some(spec)) = (state.certificate(), node.tls()) else { continue };
-        let Ok(differences) = &mut report.outcome else { continue };
-        let supports_config_set = node.deployment.is_server();
-        differences.extend(certificate::compare(
-            spec,
-            served,
-            context.certificate_file,
-            supports_config_set,
-            context.now,
-        ));
+        if let (Some(served), Ok(differences)) = (state.certificate(), &mut report.outcome) {
+            differences.extend(certificate::compare(model, node, served, context.certificates, context.now));
+        }
     }
 }

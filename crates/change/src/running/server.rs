@@ -6,9 +6,9 @@ use cachewright_model::{AnyNode, Model, NodeKind, ServerConfig};
 use cachewright_servers::catalog::{Target, VersionRange};
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_IP, DIR};
 
-use crate::config;
 use crate::secrets::SecretCache;
 use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+use crate::{config, tls_move};
 
 /// The differences in version, settings, modules and users.
 pub(super) fn compare(
@@ -26,6 +26,7 @@ pub(super) fn compare(
     } else {
         changes.extend(compare_across_engines(model, node, running, secrets));
     }
+    tls_move::adjust(&mut changes, running, node);
     // container.sh sets it at each start.
     if node.platform().has_containers() {
         changes.retain(|change| !change.is_setting(CLUSTER_ANNOUNCE_IP));

@@ -2,7 +2,9 @@
 
 use cachewright_change::report::human::FixStep;
 use cachewright_change::running::NodeReport;
-use cachewright_change::{Action, Change, ComparedValue, Hazard, PasswordArgument, ServerCommand, Subject};
+use cachewright_change::{
+    Action, Change, ComparedValue, Hazard, PasswordArgument, ServerCommand, Subject, tls_move,
+};
 use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_diagnostic::output::help;
 use cachewright_live::{ConnectionDetails, LoginSource, PasswordSource, renamed_commands};
@@ -34,6 +36,11 @@ impl DriftFix {
         let (kind, steps) = match (difference.action.as_ref()?, &difference.hazard) {
             (Action::Manual(text) | Action::ByService(text), _) => {
                 ("by-hand", vec![FixStep::Text(text.clone())])
+            }
+            _ if tls_move::needs_order(difference) => {
+                let text =
+                    "run `apply`, because the order of these changes matters: see `cachewright explain tls`";
+                ("by-hand", vec![FixStep::Text(text.to_owned())])
             }
             (Action::Edit(help, syntax), _) => ("by-hand", vec![FixStep::Text(help::render(help, *syntax))]),
             (Action::Restart, None) => ("restart", vec![FixStep::Text(restart_instructions(report, nodes))]),

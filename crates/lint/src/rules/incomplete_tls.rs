@@ -40,7 +40,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// Reports a server or sentinel that uses TLS where its peer does not, or the other way round.
 fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
     let (client, server) = (link.client.config, link.server.config);
-    let switch = if matches!(link.kind, LinkKind::Cluster) { TLS_CLUSTER } else { TLS_REPLICATION };
+    let switch = link.tls_setting();
     let uses_tls = client.boolean(switch)?;
     let port = match link.written_port {
         Some(port) => i128::from(port),
@@ -98,6 +98,7 @@ fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         }
         diagnostics.append(check_certificates(servers));
+        diagnostics.extend(check_second_port(servers));
         if servers.is_server() {
             diagnostics.append(check_plaintext_links(servers));
             diagnostics.append(check_nodes_agree(servers));
@@ -125,6 +126,17 @@ fn check_build(servers: &Deployment) -> Option<Diagnostic> {
         Diagnostic::new(RULE, certificate_span(tls.span, &tls.value), title)
             .related(build, "the build is declared here")
             .help("remove the table, or run a build with TLS")
+            .owned_by(servers.owner()),
+    )
+}
+
+/// Reports a plain port that is meant to stay open, although TLS has no port of its own.
+fn check_second_port(servers: &Deployment) -> Option<Diagnostic> {
+    let tls = servers.spec.tls.as_ref()?;
+    let flag = tls.plain_port.filter(|flag| flag.value && tls.port.is_none())?;
+    Some(
+        Diagnostic::new(RULE, flag.span, format!("{servers} has only one port, and that uses TLS"))
+            .help("add `port = …` to the table for a TLS port next to the plain one")
             .owned_by(servers.owner()),
     )
 }
@@ -202,11 +214,14 @@ fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
         let Some(flag) = flag else { continue };
         let title =
             format!("`{key}` of `{}` does not use TLS, but no plain port is open", deployment.name.value);
+        let other_way = if spec.port.is_some() {
+            "`plain-port = false`"
+        } else {
+            "add `port = …` to the table for a TLS port next to the plain one"
+        };
         diagnostics.push(
             Diagnostic::new(RULE, flag.span, title)
-                .help(format!(
-                    "remove `{key} = false`, or add `port = …` to the table for a TLS port next to the plain one"
-                ))
+                .help(format!("remove `{key} = false`, or {other_way}"))
                 .note(format!("{senders} send plain text to a TLS port"))
                 .owned_by(&deployment.name),
         );

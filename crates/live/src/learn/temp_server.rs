@@ -93,7 +93,7 @@ impl TempServer {
             let identity = match self.address.protocol {
                 Protocol::Redis => self.connect().and_then(|mut server| server.identity()),
                 Protocol::Memcached => {
-                    MemcachedClient::connect(&self.address).and_then(|mut server| server.identity())
+                    MemcachedClient::connect(&self.address).map(|server| server.identity())
                 }
             };
             let Err(error) = identity else { return Ok(()) };

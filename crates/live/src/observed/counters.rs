@@ -60,6 +60,10 @@ pub struct SlabClass {
     pub chunk_bytes: u64,
     pub used_chunks: u64,
     pub free_chunks: u64,
+    pub pages: u64,
+    /// Since the start. A refused write does not count as stored.
+    pub stored_writes: u64,
+    pub refused_writes: u64,
 }
 
 impl Counters {
@@ -147,6 +151,10 @@ impl SlabClass {
             chunk_bytes: number("chunk_size")?,
             used_chunks: number("used_chunks")?,
             free_chunks: number("free_chunks")?,
+            pages: number("total_pages")?,
+            stored_writes: number("cmd_set").unwrap_or(0),
+            // `stats items` leaves out a class that is empty.
+            refused_writes: rows.parse(&format!("items:{class}:outofmemory")).unwrap_or(0),
         })
     }
 }

@@ -19,7 +19,7 @@ use std::str::FromStr;
 use cachewright_servers::catalog::module;
 
 pub use self::cluster::{ClusterHealth, ClusterNode, ClusterNodes, ClusterView, OpenSlot};
-pub use self::counters::{CommandStats, Counters};
+pub use self::counters::{CommandStats, Counters, SlabClass};
 pub use self::jobs::{Count, DataJobs};
 pub use self::primary::{Contender, choose_primary, choose_seed};
 pub use self::replication::{ListedReplica, Replication, Upstream};

@@ -168,7 +168,7 @@ pub(super) fn tls(spec: &DeploymentSpec, topology: Spanned<TopologyKind>, target
         return None;
     }
     spec.tls.as_ref().map(|tls| Tls {
-        has_plain_port: tls.port.is_some(),
+        has_plain_port: tls.has_plain_port(),
         replication: tls.replication.map_or(topology.value != TopologyKind::Standalone, |flag| flag.value),
         cluster_bus: topology.value == TopologyKind::Cluster && tls.cluster_bus.is_none_or(|flag| flag.value),
         span: tls.span,

@@ -15,7 +15,9 @@ use cachewright_servers::names::{
 
 use super::unknown::{untrusted_member, with_untrusted_members};
 use super::{ObservedNode, UnitState};
-use crate::group::{ClusterState, Group, Member, OpenSlot, PeerView, SentinelView, Status, Watcher};
+use crate::group::{
+    ClusterState, Group, Member, OpenSlot, PeerView, PrimaryLink, SentinelView, Status, Watcher,
+};
 use crate::step::{Blocker, Operation, Step};
 use crate::{Evictable, Goal, plan};
 
@@ -348,9 +350,15 @@ impl<'a, 'm> Servers<'a, 'm> {
             let replica = |instance: &Instance| {
                 Some((self.known_as(sentinel, instance)?.name.clone(), instance.address()))
             };
+            let primary = self.known_as(sentinel, &monitored.primary);
+            let link = match primary {
+                _ if monitored.primary.is_reachable() => PrimaryLink::Up,
+                Some(server) if server.has_left_port(monitored.primary.port) => PrimaryLink::OnOldPort,
+                _ => PrimaryLink::Down,
+            };
             SentinelView {
-                primary: self.known_as(sentinel, &monitored.primary).map(|server| server.name.clone()),
-                reaches_primary: monitored.primary.is_reachable(),
+                primary: primary.map(|server| server.name.clone()),
+                link,
                 replicas: monitored
                     .replicas()
                     .filter(|instance| instance.is_reachable())

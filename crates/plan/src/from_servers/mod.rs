@@ -4,6 +4,8 @@ mod groups;
 mod unknown;
 
 use cachewright_change::compatibility::Obstacle;
+use cachewright_change::running::certificate::{CertificateFault, TlsFiles};
+use cachewright_change::tls_move::TlsMove;
 use cachewright_change::{Change, Risk, Subject};
 use cachewright_live::{
     ClusterNodes, Error, ErrorKind, Instance, ListedReplica, Monitored, NodeState, Observed, ServerState,
@@ -11,10 +13,12 @@ use cachewright_live::{
 };
 use cachewright_model::peers::{Address, Endpoint};
 use cachewright_model::users::{Account, DEFAULT_USER};
-use cachewright_model::{AnyNode, Model, NoSecrets, NodeKind, ReadConfig, ServerConfig, is_loopback};
+use cachewright_model::{
+    AnyNode, Listeners, Model, NoSecrets, NodeKind, ReadConfig, ServerConfig, is_loopback,
+};
 use cachewright_render::client_files;
 use cachewright_servers::catalog::{Release, VersionRange};
-use cachewright_servers::names::{CLUSTER_DATABASES, DATABASES, REQUIREPASS};
+use cachewright_servers::names::{CLUSTER_DATABASES, DATABASES, ENABLE_SASL, REQUIREPASS, UNIX_SOCKET};
 
 pub use self::groups::{for_drift, groups};
 use super::DataFiles;
@@ -23,6 +27,9 @@ use super::slot_moves::{Memory, has_keys_with_ttl};
 use super::step::{Blocker, Warning};
 use super::takeover::Rival;
 use super::work::{Circumstances, RestartReason, Work};
+
+const UNREAD_MEMCACHED: &str = "the running memcached cannot be read with the TLS, login and socket of the spec, so the changes \
+                                are unknown. They may lock clients out, or let more in: `cachewright diff` shows them";
 
 /// A server, or the place where one should be.
 #[derive(Debug, Clone)]
@@ -58,6 +65,8 @@ pub struct ObservedNode<'m> {
     pub has_former_sentinels: bool,
     /// What it holds or does that the server of the spec would refuse, or why that is unknown. Empty if nothing was read.
     pub obstacles: Result<Vec<Obstacle>, String>,
+    /// Why its certificate files must not be loaded.
+    pub certificate_fault: Option<CertificateFault>,
     /// `None` without access to its host.
     pub on_host: Option<OnHost>,
 }
@@ -94,6 +103,10 @@ pub struct OnHost {
     pub dir_that_group_loses: Option<String>,
     /// The `replicaof` of its working file.
     pub saved_primary: Option<Address>,
+    /// Those in its working file.
+    pub listeners: Option<Listeners>,
+    /// See [`HostCertificates::loaded`](cachewright_change::running::certificate::HostCertificates::loaded).
+    pub loaded_certificates: Option<TlsFiles>,
     /// Whether its unit recorded another stamp at the last start than the spec has.
     pub has_old_stamp: bool,
     /// Whether its process runs a file that is no longer its program.
@@ -129,6 +142,15 @@ pub enum UnitState {
 
 impl<'m> ObservedNode<'m> {
     pub fn new(model: &Model, node: AnyNode<'m>, state: NodeState, changes: Vec<Change>) -> Self {
+        let mut endpoint = Endpoint::from_node(model, &node);
+        // During a move from TLS, its peers still use a port that has left the spec.
+        let listeners = state.config().ok().and_then(Listeners::from_config);
+        if let Some(tls_port) = listeners.and_then(|listeners| listeners.tls_port)
+            && node.deployment.is_server()
+            && node.platform().has_hosts()
+        {
+            endpoint.announced_ports.push(tls_port);
+        }
         ObservedNode {
             group: node.group_dir(),
             name: node.id().to_string(),
@@ -136,9 +158,9 @@ impl<'m> ObservedNode<'m> {
             is_selected: true,
             is_absent: false,
             host: model.host(node.host()).address.value.clone(),
-            port: Some(node.node.port),
-            tls_port: Some(node.client_port()).filter(|port| *port != node.node.port),
-            endpoint: Endpoint::from_node(model, &node),
+            port: Some(node.first_port()),
+            tls_port: node.ports().get(1).copied(),
+            endpoint,
             state,
             changes,
             heirs: Vec::new(),
@@ -147,6 +169,7 @@ impl<'m> ObservedNode<'m> {
             is_verified: false,
             has_former_sentinels: false,
             obstacles: Ok(Vec::new()),
+            certificate_fault: None,
             on_host: None,
         }
     }
@@ -174,6 +197,7 @@ impl<'m> ObservedNode<'m> {
             is_verified: false,
             has_former_sentinels: false,
             obstacles: Ok(Vec::new()),
+            certificate_fault: None,
             on_host: None,
         }
     }
@@ -209,6 +233,18 @@ impl<'m> ObservedNode<'m> {
 
     pub fn config(&self) -> Option<&ServerConfig> {
         Some(&self.server()?.config)
+    }
+
+    /// Those of a server that has answered.
+    pub fn listeners(&self) -> Option<Listeners> {
+        Listeners::from_config(self.config()?)
+    }
+
+    /// Whether it replicates as the spec says, and this is its other port.
+    fn has_left_port(&self, port: u16) -> bool {
+        let (Some(node), Some(listeners)) = (self.node, self.listeners()) else { return false };
+        listeners.replication_port() == Some(node.deployment.replication_port(node.node))
+            && listeners.port(!listeners.tls_replication) == Some(port)
     }
 
     /// The address that it replicates from.
@@ -291,8 +327,7 @@ impl<'m> ObservedNode<'m> {
             _ if self.is_idle_sentinel() => Status::Stopped,
             NodeState::Unknown(error) => match (error, unit) {
                 (Error::Loading(_), _) => Status::Busy(Activity::Loading),
-                // A memcached that only speaks the binary protocol.
-                (Error::Unsupported(_), Some(UnitState::Active)) => Status::Running,
+                _ if self.is_checked_by_stamp() => Status::Running,
                 (Error::Unsupported(_), Some(UnitState::Stopped)) => Status::Stopped,
                 // A closed port alone is no proof: it may be the network. The unit must be stopped too.
                 (_, Some(UnitState::Stopped)) if error.kind() == ErrorKind::Unreachable => Status::Stopped,
@@ -301,6 +336,27 @@ impl<'m> ObservedNode<'m> {
             _ if observed.is_some_and(|observed| observed.is_loading) => Status::Busy(Activity::Loading),
             _ if observed.is_some_and(is_failing_over) => Status::Busy(Activity::FailingOver),
             _ => self.unknown_state().map_or(Status::Running, Status::Unresponsive),
+        }
+    }
+
+    /// Whether it is a memcached that we cannot expect to read. Its unit still shows whether it has started with the options
+    /// of the spec.
+    pub fn is_checked_by_stamp(&self) -> bool {
+        let (Some(node), Some(host), NodeState::Unknown(error)) = (self.node, &self.on_host, &self.state)
+        else {
+            return false;
+        };
+        if !node.deployment.is_memcached() || host.unit != UnitState::Active {
+            return false;
+        }
+        match error {
+            Error::Unsupported(_) => true,
+            Error::NoAuth if node.setting(ENABLE_SASL).is_some() => true,
+            // The user of ssh may not be allowed to use the socket.
+            Error::ConnectionLost(_) if node.option(UNIX_SOCKET).is_some() => true,
+            Error::Timeout => false,
+            // It may still have a certificate, a login or a socket that has left the spec.
+            _ => host.has_old_stamp,
         }
     }
 
@@ -314,6 +370,8 @@ impl<'m> ObservedNode<'m> {
                     | Error::Tls(_)
                     | Error::UntrustedAuthority
                     | Error::ClientCertificateRequired
+                    | Error::ClientCertificateRefused(_)
+                    | Error::CertificateExpired(_)
                     | Error::NameMismatch { .. }
             )
         )
@@ -420,6 +478,15 @@ impl<'m> ObservedNode<'m> {
             work.copy_blocker.get_or_insert(Blocker::LeavesDuringLoginChange);
         }
 
+        // Its successors connect with TLS exactly if the spec says so, and it does not get their settings.
+        if let (Some(own), Some(new)) =
+            (self.listeners(), heir.config().and_then(|config| Listeners::from_config(&config)))
+            && heir.deployment.has_peers()
+            && (own.port(new.tls_replication).is_none() || own.tls_cluster != new.tls_cluster)
+        {
+            work.copy_blocker.get_or_insert(Blocker::TlsWithOtherChange);
+        }
+
         // Single nodes can have settings of their own.
         for (heir, changes) in &self.heirs {
             if let Some(database) = self.lost_database(heir) {
@@ -449,6 +516,7 @@ impl<'m> ObservedNode<'m> {
             loads_data: self.server().is_some()
                 && (self.is_saving_data() || node.saves_data() || node.deployment.has_replicas()),
             is_migrating: self.on_host.as_ref().is_some_and(|host| host.is_migrating),
+            tls_move: self.config().and_then(|config| TlsMove::new(config, &config.target, node)),
             ..Circumstances::default()
         };
         // The spec may name only a minor version. The installed binary also shows a new patch release.
@@ -465,6 +533,7 @@ impl<'m> ObservedNode<'m> {
             Ok(found) => blockers.extend(found.iter().map(|found| Blocker::Obstacle(wanted, found.clone()))),
             Err(error) => blockers.push(Blocker::UnknownContents(error.clone())),
         }
+        blockers.extend(self.certificate_fault.clone().map(Blocker::Certificate));
         blockers.extend(self.lost_database(node).map(Blocker::DatabaseInUse));
         if let Some(host) = &self.on_host {
             blockers.extend(host.shares_data_dir_with.clone().map(Blocker::SharedDataDir));
@@ -499,6 +568,12 @@ impl<'m> ObservedNode<'m> {
         work.blockers.extend(blockers);
         if let Some(host) = &self.on_host {
             work.rivals = self.rivals(host, status);
+            if node.deployment.is_sentinel() && !work.restart.is_empty() {
+                work.restart_risks.extend(sentinel_port_risks(host, node));
+            }
+            if self.is_checked_by_stamp() && host.has_old_stamp {
+                work.restart_risks.push(Warning::new(Risk::Unchecked, UNREAD_MEMCACHED));
+            }
             if let (Some(dir), Some(_)) = (&host.dir_that_group_loses, &host.foreign_unit) {
                 let reason = format!(
                     "the group can no longer read {dir}. If a backup job needs that, set `data-dir-shared = true`"
@@ -508,4 +583,24 @@ impl<'m> ObservedNode<'m> {
         }
         work
     }
+}
+
+/// What the clients of a sentinel lose or gain with its ports. It does not report those, so they are not among its changes.
+fn sentinel_port_risks(host: &OnHost, node: &AnyNode<'_>) -> Vec<Warning> {
+    let wanted = node.config().and_then(|config| Listeners::from_config(&config));
+    let (Some(old), Some(new)) = (host.listeners, wanted) else { return Vec::new() };
+    let mut risks = Vec::new();
+    for (uses_tls, clients) in [(false, "without TLS"), (true, "with TLS")] {
+        if let Some(port) = old.port(uses_tls).filter(|port| new.port(uses_tls) != Some(*port)) {
+            let reason = format!("clients can no longer connect to the sentinels {clients} on port {port}");
+            risks.push(Warning::new(Risk::Lockout, reason));
+        }
+    }
+    if old.plain_port.is_none() && new.plain_port.is_some() {
+        risks.push(Warning::new(
+            Risk::Exposure,
+            "clients can connect to the sentinels without TLS or a certificate",
+        ));
+    }
+    risks
 }

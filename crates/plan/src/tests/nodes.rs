@@ -194,7 +194,7 @@ fn sentinels_must_know_the_whole_set_before_it_is_healthy() {
     type Fault = fn(&mut SentinelView);
     let faults: [(Fault, Problem); 4] = [
         (|view| view.primary = Some("b".to_owned()), Problem::WrongPrimary),
-        (|view| view.reaches_primary = false, Problem::Unreachable("the primary".to_owned())),
+        (|view| view.link = PrimaryLink::Down, Problem::Unreachable("the primary".to_owned())),
         (|view| _ = view.replicas.remove("c"), Problem::Unreachable("c".to_owned())),
         (|view| view.peers = 1, Problem::NoQuorum),
     ];

@@ -185,8 +185,9 @@ fn another_version_is_irreversible_or_refused_if_the_data_format_differs() {
 fn replication_does_not_move_to_tls_one_node_at_a_time() {
     let tls =
         "tls = { port = 6390, cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\" }\nreplicas =";
-    let blocker = Blocker::InterNodeTls("tls-replication".to_owned());
-    assert_eq!(edit("replicas =", tls)[0].operation, Operation::Manual(blocker));
+    let steps = edit("replicas =", tls);
+    let switch = steps.last().unwrap();
+    assert_eq!((switch.operation.name(), switch.nodes.join(" ")), ("switch-tls", "b a".to_owned()));
 }
 
 /// A memcached for which we only know what its host reports, and this error.

@@ -1,26 +1,30 @@
 //! What no platform with containers can do.
 
+use std::path::Path;
+
 use cachewright_diagnostic::Diagnostic;
 use cachewright_model::{AnyNode, Deployment, ReadConfig, SettingValue, Topology};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::{
-    BIND, DAEMON, DAEMONIZE, LISTEN, LOGFILE, PIDFILE, RENAME_COMMAND, REPLICAOF, SAVE, SUPERVISED,
-    SYSLOG_ENABLED, UNIX_SOCKET, UNIXSOCKET, USER,
+    BIND, DAEMON, DAEMONIZE, ENABLE_SASL, EXT_PATH, LISTEN, LOGFILE, MEMORY_FILE, PIDFILE, RENAME_COMMAND,
+    REPLICAOF, SAVE, SUPERVISED, SYSLOG_ENABLED, UNIX_SOCKET, UNIXSOCKET, USER,
 };
 use cachewright_servers::value::Value;
 
+use super::EXTSTORE_DIR;
 use crate::backend::nodes;
 use crate::check::unsupported;
 
 /// The first version that takes host names for replicas and sentinels, and that can pause writes.
 const OLDEST: Version = Version::new(6, 2, 0);
 /// Settings that need a host, and what replaces them.
-const HOST_SETTINGS: [(&str, &str); 11] = [
+const HOST_SETTINGS: [(&str, &str); 12] = [
     (BIND, "the address of a container changes"),
     (LISTEN, "the address of a container changes"),
     (DAEMON, "the server must stay in the foreground"),
     (DAEMONIZE, "the server must stay in the foreground"),
     (LOGFILE, "the platform collects the standard output"),
+    (MEMORY_FILE, "a new container cannot keep the items of the old one"),
     (PIDFILE, "the platform tracks the process"),
     (SUPERVISED, "the container has a probe instead"),
     (SYSLOG_ENABLED, "the platform collects the standard output"),
@@ -37,8 +41,9 @@ pub(crate) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
     let nodes = nodes(&[deployment]);
     let mut found: Vec<Diagnostic> = nodes.iter().flat_map(settings).collect();
     if let Some(first) = nodes.first() {
-        found.extend([version, image, memory].into_iter().filter_map(|check| check(first)));
+        found.extend([version, image, memory, sasl].into_iter().filter_map(|check| check(first)));
     }
+    found.extend(nodes.iter().filter_map(extstore));
     if deployment.is_server() {
         found.extend(login(deployment));
         found.extend(restart(deployment));
@@ -104,6 +109,37 @@ fn image(node: &AnyNode<'_>) -> Option<Diagnostic> {
 fn memory(node: &AnyNode<'_>) -> Option<Diagnostic> {
     let limit = node.container()?.memory.filter(|limit| limit.value.0 == 0)?;
     Some(unsupported(limit.span, "a memory limit cannot be 0", "remove it, and it follows from `maxmemory`"))
+}
+
+/// Only an image of the user's own can have the configuration and the passwords of SASL.
+fn sasl(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let span = node.setting(ENABLE_SASL)?.origin.span()?;
+    if node.container().is_some_and(|container| container.image.is_some()) {
+        return None;
+    }
+    let title = format!(
+        "no client could log in with SASL on {}, because the image has no users",
+        node.platform().title()
+    );
+    Some(unsupported(
+        span,
+        title,
+        "use `auth-file`, or set `container.image` to an image that has your SASL users",
+    ))
+}
+
+fn extstore(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let span = node.setting(EXT_PATH)?.origin.span()?;
+    let mut values =
+        node.node.overrides.arguments().filter(|(name, _)| *name == EXT_PATH).filter_map(|(_, value)| value);
+    let outside = values.find(|value| Path::new(value).parent() != Some(Path::new(EXTSTORE_DIR)))?;
+    let size = outside.split_once(':').map_or("", |(_, size)| size);
+    let title = format!("on {}, memcached can only write to {EXTSTORE_DIR}", node.platform().title());
+    Some(unsupported(
+        span,
+        title,
+        format!("write `{EXTSTORE_DIR}/extstore:{size}`: the container gets a volume there"),
+    ))
 }
 
 /// start.sh keeps an empty primary from erasing its replicas, and in this topology nothing promotes one.

@@ -21,6 +21,9 @@ use crate::backend::nodes;
 
 /// For the handover, and a last save of about 25 GB.
 const STOP_SECONDS: u32 = 300;
+/// Where memcached gets a volume for extstore. A new volume of Docker has the permissions of the image's directory, and
+/// this one is writable for all users.
+const EXTSTORE_DIR: &str = "/var/tmp";
 
 /// The context of the templates.
 #[derive(Serialize)]
@@ -36,6 +39,8 @@ struct Context<'a> {
     workloads: &'a [Workload],
     /// Those of all workloads.
     scripts: BTreeSet<&'a ScriptFile>,
+    /// The names of the pods that write to a volume.
+    volumes: Vec<&'a str>,
 }
 
 /// The name of the Compose project and of the Kubernetes Secret.
@@ -88,6 +93,7 @@ pub(crate) fn render_manifest(
         zones: platform.capabilities().zones,
         workloads,
         scripts: workloads.iter().flat_map(|workload| &workload.scripts).collect(),
+        volumes: workloads.iter().flat_map(Workload::pods_with_volumes).collect(),
     };
     renderer.render_template(template, context)
 }

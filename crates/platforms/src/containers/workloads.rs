@@ -7,12 +7,12 @@ use cachewright_model::spec::{SecretRef, Survives};
 use cachewright_model::{AnyNode, HostId, Model, NodeId, NodeKind, ReadConfig};
 use cachewright_render::{Artifact, NodeLayout, meet_address, memcached, scripts, sha256_hex};
 use cachewright_servers::names::{
-    SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE,
+    EXT_PATH, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE,
 };
 use serde::Serialize;
 
 use super::exporter::Exporter;
-use super::{image, variables, volume_size};
+use super::{EXTSTORE_DIR, image, variables, volume_size};
 
 /// The users in the official images.
 const SERVER_USER: u32 = 999;
@@ -100,6 +100,8 @@ struct Pod {
     secrets: Secrets,
     /// Only for memcached.
     arguments: Option<Vec<String>>,
+    /// `None` unless it is a memcached with extstore.
+    extstore_dir: Option<&'static str>,
     /// The names of its rendered files.
     files: Vec<String>,
     /// Covers its files and the scripts, so that Compose replaces the container when one of them changes.
@@ -188,6 +190,11 @@ fn checksum<'f>(files: impl IntoIterator<Item = &'f [u8]>) -> String {
 }
 
 impl Workload {
+    pub(super) fn pods_with_volumes(&self) -> impl Iterator<Item = &str> {
+        let writers = self.pods.iter().filter(|pod| pod.arguments.is_none() || pod.extstore_dir.is_some());
+        writers.map(|pod| pod.name.as_str())
+    }
+
     fn new(
         model: &Model,
         nodes: &[AnyNode<'_>],
@@ -279,12 +286,13 @@ impl Pod {
             (memory.get(&node.host()), |bytes: u64| bytes.div_ceil(1 << 20) + SPARE_MIB);
         Pod {
             name: node.id().0.clone(),
-            port: node.node.port,
+            port: node.first_port(),
             published_port: node.deployment.published_port().map(|port| port.value),
             memory_mib: declared.or(derived.map(|memory| with_spare(memory.limit))),
             requested_mib: declared.or(derived.map(|memory| with_spare(memory.request))),
             // memcached.argv has reported any error.
             arguments: node.config().is_none().then(|| memcached::arguments(node.node).unwrap_or_default()),
+            extstore_dir: node.setting(EXT_PATH).map(|_| EXTSTORE_DIR),
             secrets,
             files: names,
             checksum: checksum(files.iter().map(|file| &*file.bytes).chain(scripts)),

@@ -64,7 +64,7 @@ fn script(
             &[
                 ("name", &node.id.0),
                 ("host", &host.address.value),
-                ("port", &number(node.port)),
+                ("port", &number(deployment.first_port(node))),
                 ("meet_host", meet_host),
                 ("meet_port", &number(meet.port)),
                 ("meet_bus", &meet.bus_port.map(number).unwrap_or_default()),

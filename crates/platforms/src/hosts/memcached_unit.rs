@@ -4,7 +4,7 @@ use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::{AnyNode, Deployment, Node, Service};
 use cachewright_render::memcached::option_value;
 use cachewright_render::{RenderErrorKind, Renderer, UnitDirs, node_dirs, normalize, start_stamp};
-use cachewright_servers::names::{CONN_LIMIT, DAEMON, LOCK_MEMORY, PIDFILE, USER};
+use cachewright_servers::names::{CONN_LIMIT, DAEMON, LOCK_MEMORY, MEMORY_FILE, PIDFILE, USER};
 use cachewright_servers::text::systemd::{escape_value, quote_exec};
 use serde::Serialize;
 
@@ -33,6 +33,7 @@ struct MemcachedUnit<'a> {
     /// `LimitNOFILE=`.
     files: u64,
     lock_memory: bool,
+    memory_file: Option<String>,
     dirs: UnitDirs,
     privileges: Privileges,
 }
@@ -83,6 +84,7 @@ pub(super) fn render_unit(
         start: &start,
         files: connections.max(Service::MIN_OPEN_FILES),
         lock_memory: has_option(LOCK_MEMORY),
+        memory_file: option_value(node, MEMORY_FILE).map(comment_text),
         dirs,
         privileges: Privileges {
             low_port: (1..FIRST_UNPRIVILEGED_PORT).contains(&u64::from(node.port)),

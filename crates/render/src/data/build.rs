@@ -125,7 +125,7 @@ fn node_data(model: &Model, deployment: &Deployment, record: &DeploymentData, in
         version: record.version.clone(),
         topology: record.topology,
         host: HostData::from(model.host(node.host)),
-        port: node.port,
+        port: deployment.first_port(node),
         tls: None,
         role: None,
         primary: None,

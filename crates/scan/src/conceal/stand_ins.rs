@@ -146,6 +146,7 @@ impl StandIns {
             primary_password_variable: _,
             operator_users_note: _,
             is_managed: _,
+            has_only_shared_addresses: _,
             workload: _,
             replicas: _,
             shards: _,

@@ -128,6 +128,10 @@ pub enum ValueError {
     FloatOutOfRange(String),
     #[error("it must be a file and a size such as `/data/extstore:64g`, with the unit m, g, t or p")]
     BadExtstorePath,
+    #[error(
+        "it must be addresses or host names, with commas and no spaces between them, such as `127.0.0.1,10.0.0.11`"
+    )]
+    BadListenAddress,
     #[error("it must be an ID with exactly 40 characters")]
     NotARunId,
     #[error("it must be an IP address; host names need Sentinel 6.2 and `resolve-hostnames`")]

@@ -1,6 +1,8 @@
 //! Values of memcached's options, read like `main` in memcached.c and `storage_read_config` in storage.c (1.6.18 to
 //! 1.6.45). [`super::memcached_rules`] checks what depends on other options.
 
+use std::net::Ipv6Addr;
+
 use super::atoi::{is_number_end, read_atoi, read_strtol, read_strtoul, strtod};
 use super::cnum::{strtoll, until_nul};
 use super::context::ParseOutcome;
@@ -9,6 +11,7 @@ use super::validate::{Validation, validate_per_version};
 use super::value::Value;
 use crate::catalog::memcached::{MemcachedOption, OptionFacts, OptionSyntax, OptionValue};
 use crate::catalog::{Target, Version};
+use crate::names::LISTEN;
 
 /// The first version that skips whitespace before the value of a flag (`main` of memcached.c).
 const TRIMS_VALUES_SINCE: Version = Version::new(1, 6, 32);
@@ -62,6 +65,7 @@ fn read(
     let text = if flag && version >= TRIMS_VALUES_SINCE { text.trim_start() } else { text };
     let (canonical, misread) = match facts.value {
         OptionValue::PathAndSize => read_ext_path(text, version)?,
+        _ if option.name == LISTEN => read_listen(text)?,
         kind => read_kind(kind, text)?,
     };
     Ok(ParseOutcome::new(Value::Text(canonical.into_bytes()), misread))
@@ -167,6 +171,44 @@ fn read_size(
     Ok((bytes.to_string(), misread))
 }
 
+/// Checks the value of `listen` like `server_sockets`. Whether a name resolves, and to this host, only shows at the start.
+fn read_listen(text: &str) -> Result<(String, Option<Misread>), ValueError> {
+    let mut entries = text.split([',', ';']).filter(|entry| !entry.is_empty());
+    if entries.all(|entry| is_listen_address(without_listener_options(entry))) {
+        Ok((text.to_owned(), None))
+    } else {
+        Err(ValueError::BadListenAddress)
+    }
+}
+
+/// Skips what can precede an address, as in `notls:proto[ascii]:tag_web_:`.
+fn without_listener_options(entry: &str) -> &str {
+    let mut rest = entry;
+    for starts in [&["notls", "btls", "mtls"][..], &["proto["], &["tag[", "tag_"]] {
+        if let Some((option, after)) = rest.split_once(':')
+            && starts.iter().any(|start| option.starts_with(start))
+        {
+            rest = after;
+        }
+    }
+    rest
+}
+
+/// `HOST`, `HOST:PORT`, an IPv6 address, or one in brackets with or without a port.
+fn is_listen_address(address: &str) -> bool {
+    let (host, port) = match address.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+        Some((host, after)) => (host, after.split_once(':').map(|(_, port)| port)),
+        None => match address.split_once(':') {
+            Some((host, port)) if !port.contains(':') => (host, Some(port)),
+            _ => (address, None),
+        },
+    };
+    let is_name = !host.is_empty() && host.chars().all(|c| c.is_alphanumeric() || "-._".contains(c));
+    // A link-local address is followed by its interface.
+    let is_ipv6 = host.split('%').next().is_some_and(|ip| ip.parse::<Ipv6Addr>().is_ok());
+    (host == "*" || is_name || is_ipv6) && port.is_none_or(|port| port.trim().parse::<i32>().is_ok())
+}
+
 /// Parses the value of `ext_path`, `FILE:SIZE[:BUCKET]`, like memcached's `storage_conf_parse`.
 fn read_ext_path(text: &str, version: Version) -> Result<(String, Option<Misread>), ValueError> {
     let buckets: &[&str] = if version < EXTSTORE_BUCKETS_SINCE {
@@ -267,6 +309,30 @@ mod tests {
         assert_eq!(minor.rejection().unwrap().0.last, Version::new(1, 6, 8));
         assert_eq!(validated("slab_chunk_max", Some("16384"), "1.6.18").verdict, Verdict::Accepted);
         assert_eq!(validated("slab_chunk_max", Some("16384"), "1.6.38").verdict, Verdict::Rejected);
+    }
+
+    #[test]
+    fn listen_takes_addresses_and_names() {
+        for text in [
+            "127.0.0.1,cache-1.example.org",
+            "::1;[::1]:11212",
+            "*:11211",
+            "fe80::1%eth0",
+            "proto[ascii]:tag_web_:a:1",
+        ] {
+            assert!(canonical("listen", text).is_some(), "{text}");
+        }
+        for text in [
+            r#"["127.0.0.1", "10.0.0.11"]"#,
+            "127.0.0.1, 10.0.0.11",
+            "127.0.0.1 ::1",
+            "10.0.0.0/8",
+            "a:b",
+            "[::1",
+            ":1",
+        ] {
+            assert_eq!(canonical("listen", text), None, "{text}");
+        }
     }
 
     #[test]

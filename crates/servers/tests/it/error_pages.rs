@@ -10,8 +10,14 @@ fn every_fragment_is_in_a_server_binary() {
     optional::require("memcached");
     let mut missing: Vec<&str> = PAGES.iter().flat_map(|(_, page)| fragments(page)).collect();
     assert!(PAGES.iter().all(|(_, page)| fragments(page).next().is_some()));
-    for pattern in ["*/bin/*-server", "*/bin/*-cli", "*/root/usr/bin/*-check-rdb", "*/root/usr/bin/memcached"]
-    {
+    for pattern in [
+        "*/bin/*-server",
+        "*/bin/*-cli",
+        "*/root/usr/bin/*-check-rdb",
+        "*/root/usr/bin/memcached",
+        "*/lib/libssl.so.3",
+        "*/lib/libcrypto.so.3",
+    ] {
         for path in glob::glob(&repo_path(".servers").join(pattern).to_string_lossy()).unwrap() {
             let mut grep = std::process::Command::new("grep");
             grep.env("LC_ALL", "C").args(["-aF", "-e", &missing.join("\n")]).arg(path.unwrap());

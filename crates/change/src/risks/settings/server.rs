@@ -367,7 +367,7 @@ pub(super) const RISKY: &[RiskyChange] = &[
         settings: &[TLS_CLUSTER, TLS_REPLICATION],
         is_safe: changes_to_no,
         risks: &[Risk::Downtime],
-        warning: "links break until all servers have changed; follow `cachewright explain rollout#moving-to-tls`",
+        warning: "links break until all servers have changed; see `cachewright explain tls#turn-tls-on`",
     },
     RiskyChange {
         settings: &[RENAME_COMMAND],

@@ -194,18 +194,21 @@ pub(super) fn listen_and_dir_settings(inputs: &NodeInputs<'_>) -> Vec<DerivedSet
     let node_port = u32::from(bare.port);
     match tls {
         None => settings.push(port(PORT, node_port, bare.port_span)),
-        Some((tls, spec)) => match spec.port {
-            Some(tls_port) if tls.has_plain_port => {
-                // Uses the same offset as the plain port. Validation reports a result above 65535.
-                let number = u32::from(tls_port.value.0) + u32::from(bare.port_offset);
+        Some((tls, spec)) => {
+            if tls.has_plain_port {
                 settings.push(port(PORT, node_port, bare.port_span));
-                settings.push(port(TLS_PORT, number, tls_port.span));
+            } else {
+                let span = spec.plain_port.map_or(tls.span, |flag| flag.span);
+                settings.push(setting_from_args(PORT, ["0"], Derivation::Tls, span));
             }
-            _ => {
-                settings.push(setting_from_args(PORT, ["0"], Derivation::Tls, tls.span));
-                settings.push(port(TLS_PORT, node_port, bare.port_span));
-            }
-        },
+            settings.push(match spec.port {
+                // Uses the same offset as the plain port. Validation reports a result above 65535.
+                Some(first) => {
+                    port(TLS_PORT, u32::from(first.value.0) + u32::from(bare.port_offset), first.span)
+                }
+                None => port(TLS_PORT, node_port, bare.port_span),
+            });
+        }
     }
     settings
 }

@@ -12,7 +12,7 @@ use cachewright_servers::names::{LISTEN, PORT, USER};
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, merge_config};
 use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes};
-use super::redis::profile_configs;
+use super::redis::{observer, profile_configs};
 use super::service::service;
 use super::target::target;
 use super::{Lowering, derived, memcached_option};
@@ -110,6 +110,7 @@ fn deployment(
     Some(Deployment {
         service,
         nodes,
+        observer: spec.observer.as_ref().and_then(observer),
         all_nodes_resolved: complete,
         spec_partially_parsed: lowering.has_parse_errors,
         spec: Arc::new(spec.clone().into()),

@@ -88,11 +88,11 @@ fn lower_sentinel_set(
         ConfigContext { scope: ConfigScope::Sentinel(name, SentinelScope::Global), ..context };
     let tls_spec = if target.build.tls { spec.tls.as_ref() } else { None };
     let tls = tls_spec.map(|tls| Tls {
-        has_plain_port: tls.port.is_some(),
+        has_plain_port: tls.has_plain_port(),
         replication: tls
             .replication
             // Without a plain port, sentinels must use TLS to reach each other.
-            .map_or_else(|| tls.port.is_none() || requires_tls(deployments, name), |flag| flag.value),
+            .map_or_else(|| !tls.has_plain_port() || requires_tls(deployments, name), |flag| flag.value),
         cluster_bus: false,
         span: tls.span,
     });

@@ -8,7 +8,8 @@ use std::fmt;
 
 use cachewright_diagnostic::{Fact, Owner, Span, Spanned};
 use cachewright_servers::names::{
-    AUTH_PASS, AUTH_USER, MASTERAUTH, MASTERUSER, REPLICA_PRIORITY, REQUIREPASS, SENTINEL_PASS, SENTINEL_USER,
+    AUTH_PASS, AUTH_USER, MASTERAUTH, MASTERUSER, REPLICA_PRIORITY, REQUIREPASS, SENTINEL_PASS,
+    SENTINEL_USER, TLS_AUTH_CLIENTS, TLS_CLUSTER, TLS_REPLICATION,
 };
 
 use super::Peer;
@@ -199,6 +200,21 @@ impl<'m> PeerPassword<'m> {
 }
 
 impl<'m> Link<'m> {
+    /// The setting with which the client turns on TLS for it.
+    pub fn tls_setting(&self) -> &'static str {
+        if matches!(self.kind, LinkKind::Cluster) { TLS_CLUSTER } else { TLS_REPLICATION }
+    }
+
+    pub fn uses_tls(&self) -> bool {
+        self.client.config.bool_equals(self.tls_setting(), true)
+    }
+
+    /// Whether the server verifies the certificate that the client shows. The cluster bus always does
+    /// (`clusterAcceptHandler` in cluster.c).
+    pub fn checks_client_certificate(&self) -> bool {
+        matches!(self.kind, LinkKind::Cluster) || !self.server.config.has_flag(TLS_AUTH_CLIENTS, "no")
+    }
+
     /// `None` if they are unknown, or if the link has no login.
     pub fn credentials(&self) -> Option<PeerCredentials<'m>> {
         let (client, config) = (self.client, self.client.config);

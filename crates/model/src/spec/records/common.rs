@@ -189,15 +189,15 @@ record! {
 }
 
 record! {
-    /// The ACL user that `drift` logs in as.
+    /// The user that `drift` logs in as.
     "an observer"
     pub struct ObserverSpec {
-        /// The ACL user. It gets exactly the permissions that `drift` needs.
+        /// Its name. On Redis and Valkey, it gets exactly the permissions that `drift` needs.
         user: required String,
         /// Its password.
         password: required SecretRef,
         /// Whether `analyze` may also sample keys: their names, sizes and ages, but no values (false if absent).
-        /// Sentinels have no keys, and ignore it.
+        /// Sentinels and memcached ignore it.
         analyze: optional bool,
     }
 }
@@ -206,9 +206,11 @@ record! {
     /// Certificates, and which connections use TLS.
     "a TLS table"
     pub struct TlsSpec {
-        /// The port for TLS, if the plain port stays open too (if absent, the only port uses TLS). It counts up like
-        /// `port`.
+        /// A second port, for TLS (if absent, `port` itself uses TLS). It counts up like `port`.
         port: optional crate::spec::scalars::Port,
+        /// Whether the plain port stays open beside `tls.port` (true if absent). Once it is closed, `port` only names the
+        /// nodes, their units and their directories.
+        plain_port: optional bool,
         /// The server's certificate: a path on the host.
         cert_file: required String,
         /// The key of the certificate: a path on the host.
@@ -228,6 +230,13 @@ record! {
         replication: optional bool,
         /// Whether the cluster bus uses TLS (true if absent).
         cluster_bus: optional bool,
+    }
+}
+
+impl TlsSpec {
+    /// Whether the servers also accept connections without TLS.
+    pub fn has_plain_port(&self) -> bool {
+        self.port.is_some() && self.plain_port.is_none_or(|flag| flag.value)
     }
 }
 

@@ -3,7 +3,7 @@
 use cachewright_diagnostic::Spanned;
 use cachewright_servers::catalog::VersionRange;
 
-use super::common::{BuildSpec, ConfigTable, Lint, NodeSpec, Purpose};
+use super::common::{BuildSpec, ConfigTable, Lint, NodeSpec, ObserverSpec, Purpose};
 use super::deployment::DeploymentSpec;
 use super::platform::{ContainerSpec, Platform};
 use super::service::ServiceSpec;
@@ -35,6 +35,8 @@ record! {
         service: optional ServiceSpec,
         /// The image, with Compose or Kubernetes.
         container: optional ContainerSpec,
+        /// The login of `drift` and `analyze`, with `auth-file` or `enable-sasl`. That file, or SASL, must know it too.
+        observer: optional ObserverSpec,
         /// What its data is for.
         purpose: optional Purpose,
         /// The profiles that it uses: names under `profiles`. Later ones override earlier ones.
@@ -62,6 +64,7 @@ impl From<MemcachedSpec> for DeploymentSpec {
             install_dir: spec.install_dir,
             service: spec.service,
             container: spec.container,
+            observer: spec.observer,
             purpose: spec.purpose,
             profiles: spec.profiles,
             config: spec.config,

@@ -64,6 +64,18 @@ impl<'a> Pod<'a> {
             .map(|other| Spanned::new(NetworkMode::Shared, other.span))
     }
 
+    /// False if its `serviceName` is a Service that we have not seen, because that is normally headless.
+    pub(super) fn has_only_shared_addresses(&self, services: &[&Resource]) -> bool {
+        let governing = self.workload.spec()["serviceName"].as_str();
+        let is_shared = |service: &&Resource| {
+            let ip = &service.spec()["clusterIP"];
+            ip.is_null() || ip.as_str().is_some_and(|ip| ip != "None")
+        };
+        !services.is_empty()
+            && services.iter().all(is_shared)
+            && governing.is_none_or(|name| services.iter().any(|service| service.name.as_str() == name))
+    }
+
     /// Leaves out the headless Services, and those with a port that cannot be read.
     pub(super) fn service_addresses(&self, container: &Yaml, services: &[&Resource]) -> Vec<ServiceAddress> {
         let forwarded = |entry: &Yaml| {

@@ -116,6 +116,7 @@ impl<'a> Pod<'a> {
             container.addresses = self.addresses(&services);
             container.runtime.namespace = Some(self.workload.namespace_or_default().to_owned());
             container.runtime.services = self.service_addresses(yaml, &services);
+            container.runtime.has_only_shared_addresses = self.has_only_shared_addresses(&services);
             container.runtime.ports = self.published_ports(yaml, &services);
             let hook = yaml["lifecycle"]["postStart"]["exec"]["command"].items();
             container.run_hook(hook.iter().filter_map(Yaml::text).cloned().collect(), loader);

@@ -1,0 +1,206 @@
+//! Reads the certificate files on the hosts, and judges them before any server loads them.
+//!
+//! No command shows which authorities a server has loaded. So whatever makes it load its files also leaves a copy of their
+//! certificates on its host: `start.sh` at each start, and `apply` after a reload.
+
+use cachewright_change::running::certificate::{
+    CertificateFault, HostCertificates, LinkSide, TlsFiles, check_handshake,
+};
+use cachewright_live::{Authorities, Certificate, Usage};
+use cachewright_model::ReadConfig;
+use cachewright_model::peers::Link;
+use cachewright_render::CertificateRole;
+use cachewright_servers::names::{SSL_KEY, TLS_AUTH_CLIENTS, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE};
+use time::OffsetDateTime;
+
+use crate::fleet::Fleet;
+use crate::host::{Host, HostError, HostFile};
+use crate::node::DeclaredNode;
+
+/// Prints a file, or the files of a directory that OpenSSL reads. `record_certificate` in host.sh reads the same.
+const PRINT_FILES: &str =
+    r#"for path in "$1" "$1"/*.[0-9]; do [ ! -f "$path" ] || { cat "$path" && echo; } || exit; done"#;
+
+/// What the certificate files of a node contained when the run began.
+#[derive(Default)]
+pub(super) struct NodeCertificates {
+    pub(super) on_disk: TlsFiles,
+    pub(super) loaded: Option<TlsFiles>,
+    pub(super) fault: Option<CertificateFault>,
+}
+
+impl NodeCertificates {
+    fn files(&self) -> HostCertificates<'_> {
+        HostCertificates { on_disk: &self.on_disk, loaded: self.loaded.as_ref() }
+    }
+
+    /// The certificate that the running server has, if its file has another one by now.
+    pub(super) fn outdated(&self) -> Option<&Certificate> {
+        let loaded = self.loaded.as_ref()?.certificate.as_ref()?;
+        let is_current = self.on_disk.certificate.as_ref().is_some_and(|new| new.is_same(loaded));
+        if is_current { None } else { Some(loaded) }
+    }
+}
+
+/// `texts` are in the order of [`CertificateRole::ALL`].
+fn parse([server, client, authorities]: [Vec<u8>; 3]) -> TlsFiles {
+    TlsFiles {
+        certificate: Certificate::from_pem(&server),
+        client_certificate: Certificate::from_pem(&client),
+        authorities: Authorities::from_pem(&authorities),
+    }
+}
+
+impl DeclaredNode<'_> {
+    pub(super) fn read_certificates(&mut self, host: &dyn Host) {
+        let mut texts = CertificateRole::ALL.map(|_| Vec::new());
+        let mut fault = None;
+        for (role, path) in &self.layout.certificate_paths {
+            // The check of the host names a file that is missing, or cannot be read.
+            let text = host.run(self.service(), &["sh", "-c", PRINT_FILES, "sh", path]).unwrap_or_default();
+            fault = fault.or_else(|| self.check_file(*role, path, text.as_bytes()));
+            texts[*role as usize].extend(text.bytes().chain([b'\n']));
+        }
+        // A stopped server loads its files when it starts, whatever it had before.
+        let loaded =
+            if self.may_be_foreign { None } else { self.read_loaded_certificates(host).unwrap_or(None) };
+        self.certificates = NodeCertificates { on_disk: parse(texts), loaded, fault };
+    }
+
+    fn check_file(&self, role: CertificateRole, path: &str, text: &[u8]) -> Option<CertificateFault> {
+        let key_setting = match role {
+            CertificateRole::Authority => return None,
+            CertificateRole::Client => TLS_CLIENT_KEY_FILE,
+            CertificateRole::Server => TLS_KEY_FILE,
+        };
+        let key_path = match self.node.config() {
+            Some(config) => config.text(key_setting)?,
+            None => self.node.setting(SSL_KEY)?.first_arg()?,
+        };
+        let Some(certificate) = Certificate::from_pem(text) else {
+            return self.read(path).map(|_| CertificateFault::NoCertificate(path.to_owned()));
+        };
+        certificate
+            .has_other_key(&self.read(key_path)?)
+            .then(|| CertificateFault::WrongKey(key_path.to_owned()))
+    }
+
+    /// memcached has no data directory.
+    fn record_path(&self, role: CertificateRole) -> String {
+        format!(
+            "{}/{}",
+            self.layout.work_dir.as_ref().unwrap_or(&self.layout.install_dir),
+            role.record_name()
+        )
+    }
+
+    /// `None` if nothing has recorded them.
+    pub(super) fn read_loaded_certificates(&self, host: &dyn Host) -> Result<Option<TlsFiles>, HostError> {
+        let paths = CertificateRole::ALL.map(|role| self.record_path(role));
+        let mut found = host.read(self.service(), &paths.each_ref().map(String::as_str))?.into_iter();
+        let files = parse(paths.map(|_| found.next().flatten().unwrap_or_default()));
+        Ok(files.certificate.is_some().then_some(files))
+    }
+
+    /// For a server that has just loaded its files.
+    pub(super) fn record_certificates(&self, host: &dyn Host) -> Result<(), HostError> {
+        let TlsFiles { certificate, client_certificate, authorities } = &self.certificates.on_disk;
+        let Some(certificate) = certificate else { return Ok(()) };
+        let texts = [
+            certificate.to_pem(),
+            client_certificate.as_ref().map(Certificate::to_pem).unwrap_or_default(),
+            authorities.to_pem(),
+        ];
+        let file = |(role, text): (CertificateRole, String)| HostFile {
+            path: self.record_path(role),
+            mode: 0o640,
+            bytes: text.into_bytes(),
+        };
+        let files: Vec<HostFile> = CertificateRole::ALL.into_iter().zip(texts).map(file).collect();
+        match self.layout.work_dir {
+            Some(_) => host.write_private(self.service(), &files),
+            None => host.install(self.service(), &files),
+        }
+    }
+}
+
+impl Fleet<'_> {
+    /// Finds the first fault in the certificate files of each node. Needs [`Fleet::logins`].
+    pub(super) fn judge_certificates(&mut self) {
+        let now = OffsetDateTime::now_utc();
+        let mut faults = self.faults_of_links(now);
+        for (index, node) in self.nodes.iter().enumerate() {
+            faults.extend(self.check_own_connection(index, node, now).err().map(|fault| (index, fault)));
+        }
+        for (index, fault) in faults {
+            self.nodes[index].certificates.fault.get_or_insert(fault);
+        }
+    }
+
+    /// Each with the index of the node that it blocks: the owner of the certificate, unless only its peer is selected.
+    fn faults_of_links(&self, now: OffsetDateTime) -> Vec<(usize, CertificateFault)> {
+        let mut faults = Vec::new();
+        for link in self.model.links().into_iter().filter(Link::uses_tls) {
+            let (Some(client), Some(server)) = (self.declared_at(link.client), self.declared_at(link.server))
+            else {
+                continue;
+            };
+            let mut handshakes = vec![(server, client, Usage::Server)];
+            if link.checks_client_certificate() {
+                handshakes.push((client, server, Usage::Client));
+            }
+            for (owner, peer, usage) in handshakes {
+                if let Err(fault) = check_nodes(owner, peer, usage, now) {
+                    let blocked = if owner.is_selected { owner } else { peer };
+                    let index = self.nodes.iter().position(|node| std::ptr::eq(node, blocked));
+                    faults.extend(index.map(|index| (index, fault)));
+                }
+            }
+        }
+        faults
+    }
+
+    /// Whether we can connect to a node once it has loaded its files. We stand in for its clients, whose names we do not know.
+    fn check_own_connection(
+        &self,
+        index: usize,
+        node: &DeclaredNode<'_>,
+        now: OffsetDateTime,
+    ) -> Result<(), CertificateFault> {
+        let files = &node.certificates.on_disk;
+        let declared = self.logins[index].as_deref().ok().and_then(<[_]>::first);
+        let (Some(way), Some(certificate)) = (declared, files.shown_as(Usage::Server)) else { return Ok(()) };
+        let Some(client) = &way.tls else { return Ok(()) };
+        client.verify(&certificate, &way.address.host, now).map_err(CertificateFault::Untrusted)?;
+
+        let checks_clients =
+            node.node.config().is_some_and(|config| !config.has_flag(TLS_AUTH_CLIENTS, "no"));
+        let (Some(own), true) = (client.certificate(), checks_clients) else { return Ok(()) };
+        // Without `--cert`, we show the node's own certificate.
+        if self.access.tls.certificate.is_none() {
+            return check_nodes(node, node, Usage::Client, now);
+        }
+        let own = TlsFiles { certificate: Some(own.clone()), ..TlsFiles::default() };
+        let owner = LinkSide { name: "`--cert`", files: HostCertificates { on_disk: &own, loaded: None } };
+        check_handshake(
+            owner,
+            LinkSide { name: &node.node.name(), files: node.certificates.files() },
+            Usage::Client,
+            now,
+        )
+    }
+}
+
+fn check_nodes(
+    owner: &DeclaredNode<'_>,
+    peer: &DeclaredNode<'_>,
+    usage: Usage,
+    now: OffsetDateTime,
+) -> Result<(), CertificateFault> {
+    check_handshake(
+        LinkSide { name: &owner.node.name(), files: owner.certificates.files() },
+        LinkSide { name: &peer.node.name(), files: peer.certificates.files() },
+        usage,
+        now,
+    )
+}

@@ -1,0 +1,151 @@
+//! Turns TLS on or off between running servers, on all of them at once.
+//!
+//! Two servers cannot open a link while only one of them has switched. So everything is prepared first, and then the commands
+//! go out back to back. The connections that send them stay open, as the way back.
+
+use cachewright_live::ClientError;
+use cachewright_live::redis::RedisClient;
+use cachewright_plan::{Group, Member, ObservedNode, Update};
+
+use crate::execute::{StepError, Words, words};
+use crate::fleet::Fleet;
+use crate::lockout::{Guard, Refusal};
+use crate::node::DeclaredNode;
+use crate::switchover::uninterrupted;
+
+/// A server that is ready to switch.
+struct Prepared<'f, 'm> {
+    name: &'f str,
+    node: &'f DeclaredNode<'m>,
+    client: RedisClient,
+    commands: Vec<Words>,
+    guard: Guard,
+}
+
+/// The server with this index has refused the switch, or connections after it.
+struct Failure {
+    index: usize,
+    refusal: Refusal,
+    /// How many servers have got their commands.
+    sent: usize,
+}
+
+impl<'m> Fleet<'m> {
+    pub(super) fn stop_sentinels(&self, group: &Group, watchers: &[String]) -> Result<(), StepError> {
+        let set = group.sentinel_group.clone().unwrap_or_default();
+        for name in watchers {
+            let (node, host) = self.on_host(&set, name)?;
+            let deadline = host.deadline(self.failure_timeout(group))?;
+            // With its primary in place, no failover needs the sentinel before that time.
+            self.confirm(group, group.primary().map(|primary| primary.name.as_str()))?;
+            host.stop(&node.layout.unit, deadline)?;
+        }
+        Ok(())
+    }
+
+    /// Fails with [`StepError::LockedOut`] if a server refuses the switch. All servers and sentinels then run as before.
+    pub(super) fn switch_tls(&self, group: &Group, names: &[String]) -> Result<(), StepError> {
+        let mut servers = Vec::new();
+        for member in names.iter().filter_map(|name| group.member(name)) {
+            servers.push(self.prepare_switch(group, member)?);
+        }
+        uninterrupted(|| match self.switch_all(group, &mut servers)? {
+            None => Ok(()),
+            Some(failure) => Err(self.switch_back(group, &mut servers, failure)),
+        })?;
+        for server in &servers {
+            let had_tls =
+                self.observed(&group.name, server.name).and_then(|own| own.listeners()?.tls_port).is_some();
+            if let (false, Some(host)) = (had_tls, &server.node.host) {
+                server.node.record_certificates(&**host)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn prepare_switch<'f>(
+        &'f self,
+        group: &Group,
+        member: &'f Member,
+    ) -> Result<Prepared<'f, 'm>, StepError> {
+        let name = member.name.as_str();
+        let (node, host) = self.on_host(&group.name, name)?;
+        // `CONFIG REWRITE` changes the working file. The next start must build it from the rendered files again.
+        node.renew_at_next_start(host)?;
+        let mut client = self.client(&group.name, name)?;
+        let updates: Vec<&Update> = member.work.switch_updates().collect();
+        let mut guard = self.guard(node, name, &mut client, &updates)?;
+        let mut commands = Vec::new();
+        for update in updates {
+            commands.extend(self.commands_of(node, name, &mut client, update)?);
+        }
+        // In a cluster, the rolling restart does this. The replica keeps its offset, so it needs no full sync.
+        if !group.is_cluster()
+            && let Some(primary) = member.primary().and_then(|primary| self.declared(&group.name, primary))
+            && let Some(old) = self.observed(&group.name, name).and_then(ObservedNode::upstream)
+        {
+            let port = primary.node.deployment.replication_port(primary.node.node);
+            commands.push(words(&["REPLICAOF", &old.host, &port.to_string()]));
+            guard.undo.push(words(&["REPLICAOF", &old.host, &old.port.to_string()]));
+        }
+        Ok(Prepared { name, node, client, commands, guard })
+    }
+
+    /// Tries the first server alone. The proofs for the others come last, because each takes several round trips.
+    fn switch_all(
+        &self,
+        group: &Group,
+        servers: &mut [Prepared<'_, '_>],
+    ) -> Result<Option<Failure>, StepError> {
+        let mut lost = None;
+        for (index, server) in servers.iter_mut().enumerate() {
+            let refusal = match self.send_and_save_on(
+                &mut server.client,
+                &group.name,
+                server.name,
+                server.commands.clone(),
+            ) {
+                Ok(()) if index == 0 => {
+                    self.find_refusal(server.node, server.name, &mut server.client, &server.guard)?
+                }
+                Ok(()) => None,
+                Err(StepError::Server(ClientError::Rejected(reply))) => Some(Refusal::Command(reply)),
+                // If it has crashed, it comes back with its new files. So the others must go on.
+                Err(error) => {
+                    lost = Some(error.or_outdated(server.name));
+                    None
+                }
+            };
+            if let Some(refusal) = refusal {
+                return Ok(Some(Failure { index, refusal, sent: index + 1 }));
+            }
+        }
+        if let Some(error) = lost {
+            return Err(error);
+        }
+        let sent = servers.len();
+        for (index, server) in servers.iter_mut().enumerate().skip(1) {
+            if let Some(refusal) =
+                self.find_refusal(server.node, server.name, &mut server.client, &server.guard)?
+            {
+                return Ok(Some(Failure { index, refusal, sent }));
+            }
+        }
+        Ok(None)
+    }
+
+    fn switch_back(&self, group: &Group, servers: &mut [Prepared<'_, '_>], failure: Failure) -> StepError {
+        let mut undo_error = None;
+        // The primary first, so that its replicas find it on the old port.
+        for server in servers[..failure.sent].iter_mut().rev() {
+            let error = self.undo(server.node, server.name, &mut server.client, &server.guard);
+            undo_error = undo_error.or(error.map(|error| format!("{}: {error}", server.name)));
+        }
+        let mut error =
+            self.lockout(&group.name, servers[failure.index].name, failure.refusal, undo_error, &[]);
+        if let StepError::LockedOut(lockout) = &mut error {
+            lockout.problems.extend(self.restore_sentinels(group));
+        }
+        error
+    }
+}

@@ -1,0 +1,241 @@
+//! How a running server gets from its ports to other ones, and its connections to TLS or back.
+//!
+//! A connection uses TLS on both ends or on none, so a rolling restart would split the servers into two halves. But all of
+//! these settings can change while a server runs, and open connections stay as they are. So new ports open first, then all
+//! servers switch at once, and old ports close last. Tried on Redis 6.0 to 8.8 and Valkey 8.0 to 9.1.
+
+use cachewright_model::{AnyNode, Listeners, ReadConfig, ServerConfig};
+use cachewright_servers::catalog::{Target, Version, directive};
+use cachewright_servers::names::{
+    CLUSTER_ANNOUNCE_BUS_PORT, CLUSTER_PORT, PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION,
+};
+use cachewright_servers::value::BUS_PORT_OFFSET;
+
+use crate::risks::Harm;
+use crate::{Action, Change, Hazard, Subject};
+
+/// Since this version, a cluster node tells the others about both of its ports (`clusterMsg` in cluster.h).
+const TWO_CLUSTER_PORTS_SINCE: Version = Version::new(7, 2, 0);
+/// Since this version, a cluster with TLS redirects a client without TLS to a plain port.
+const PLAIN_REDIRECTS_SINCE: Version = Version::new(6, 2, 0);
+
+/// When a setting changes during a move.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Stage {
+    /// Before the switch. No connection depends on it yet.
+    Open,
+    /// On all servers of the deployment at once.
+    Switch,
+    /// After the switch, once no peer needs it.
+    Close,
+    Restart,
+}
+
+/// What the switch of a move does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Direction {
+    ToTls,
+    ToPlain,
+    ToOtherTlsPort,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TlsMove {
+    from: Listeners,
+    to: Listeners,
+    peers: Peers,
+    /// That of the running server.
+    version: Version,
+    can_change_ports: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Peers {
+    None,
+    Replicas,
+    Sentinels,
+    /// With the port on which the bus listens until the server restarts.
+    Cluster {
+        bus_port: u16,
+    },
+}
+
+impl TlsMove {
+    /// From a server's current configuration to its node in the spec. `None` if nothing moves, or `apply` does not
+    /// change the server. With another plain port, it is another server to its peers.
+    pub fn new(old: &impl ReadConfig, old_target: &Target, node: &AnyNode<'_>) -> Option<Self> {
+        let deployment = node.deployment;
+        if !deployment.is_server() || !node.platform().has_hosts() {
+            return None;
+        }
+        let from = Listeners::from_config(old)?;
+        let to = Listeners::from_config(&node.config()?)?;
+        if from == to || from.plain_port.zip(to.plain_port).is_some_and(|(old, new)| old != new) {
+            return None;
+        }
+        let peers = if deployment.in_cluster() {
+            Peers::Cluster { bus_port: bus_port(old, from)? }
+        } else if deployment.is_monitored() {
+            Peers::Sentinels
+        } else if deployment.has_replicas() {
+            Peers::Replicas
+        } else {
+            Peers::None
+        };
+        let version = old_target.versions.first;
+        let can_change_ports = directive(old_target, PORT)?.at(version)?.runtime;
+        Some(TlsMove { from, to, peers, version, can_change_ports })
+    }
+
+    /// `None` for a setting that is not part of the move.
+    pub fn stage(&self, setting: &str) -> Option<Stage> {
+        Some(match setting {
+            PORT => self.port_stage(false),
+            TLS_PORT => self.port_stage(true),
+            TLS_CLUSTER | TLS_REPLICATION if self.peers == Peers::None => Stage::Open,
+            TLS_REPLICATION if self.replicates_on_old_port_until_restart() => Stage::Restart,
+            TLS_CLUSTER if self.bus_port().is_none() => Stage::Open,
+            TLS_CLUSTER | TLS_REPLICATION => Stage::Switch,
+            // A server that uses TLS refuses to do without its certificate.
+            _ if setting.starts_with("tls-") && self.to.tls_port.is_none() => Stage::Close,
+            _ if setting.starts_with("tls-") => Stage::Open,
+            _ => return None,
+        })
+    }
+
+    fn port_stage(&self, is_tls: bool) -> Stage {
+        match (self.from.port(is_tls), self.to.port(is_tls)) {
+            (None, new) if new != self.from.port(!is_tls) => Stage::Open,
+            (old, None) if old != self.to.port(!is_tls) => Stage::Close,
+            // The port changes its number, or its kind.
+            _ => Stage::Switch,
+        }
+    }
+
+    /// Such a replica remembers the port of its primary, and with the other setting its next connection would fail.
+    fn replicates_on_old_port_until_restart(&self) -> bool {
+        let old_port = self.from.replication_port();
+        self.bus_port().is_some()
+            && self.version >= TWO_CLUSTER_PORTS_SINCE
+            && old_port == self.to.port(self.from.tls_replication)
+    }
+
+    /// The port on which the cluster bus listens now. Only a restart moves it. `None` outside a cluster.
+    pub fn bus_port(&self) -> Option<u16> {
+        if let Peers::Cluster { bus_port } = self.peers { Some(bus_port) } else { None }
+    }
+
+    pub fn has_peers(&self) -> bool {
+        self.peers != Peers::None
+    }
+
+    /// Whether its peers connect to another port afterwards, or in another way.
+    pub fn moves_links(&self) -> bool {
+        let links = |side: Listeners| (side.replication_port(), side.tls_replication, side.tls_cluster);
+        links(self.from) != links(self.to)
+    }
+
+    /// Whether `port` or `tls-port` gives up a port that is closed afterwards, or that the other one takes.
+    pub fn frees_port(&self, setting: &str) -> bool {
+        let is_tls = setting == TLS_PORT;
+        let old = self.from.port(is_tls);
+        old.is_some() && (self.to.port(is_tls).is_none() || old == self.to.port(!is_tls))
+    }
+
+    pub fn direction(&self) -> Direction {
+        let tls_uses = |side: Listeners| {
+            [side.tls_port.is_some(), side.tls_replication, side.tls_cluster]
+                .into_iter()
+                .filter(|on| *on)
+                .count()
+        };
+        let gained = tls_uses(self.to).cmp(&tls_uses(self.from));
+        if gained.is_lt() {
+            Direction::ToPlain
+        } else if gained.is_eq() && self.from.tls_port != self.to.tls_port {
+            Direction::ToOtherTlsPort
+        } else {
+            Direction::ToTls
+        }
+    }
+
+    /// The value of a port or a switch afterwards, as `CONFIG SET` takes it.
+    fn new_value(&self, setting: &str) -> Option<String> {
+        let port = |port: Option<u16>| port.unwrap_or(0).to_string();
+        let switch = |is_on: bool| if is_on { "yes" } else { "no" }.to_owned();
+        match setting {
+            PORT if self.can_change_ports => Some(port(self.to.plain_port)),
+            TLS_PORT if self.can_change_ports => Some(port(self.to.tls_port)),
+            TLS_REPLICATION => Some(switch(self.to.tls_replication)),
+            TLS_CLUSTER => Some(switch(self.to.tls_cluster)),
+            _ => None,
+        }
+    }
+
+    /// The risks of turning `tls-replication` or `tls-cluster` on or off. The order of the steps keeps the links up.
+    fn link_hazard(&self, setting: &str) -> Option<Hazard> {
+        if !self.has_peers() {
+            return None;
+        }
+        let is_on = if setting == TLS_CLUSTER { self.to.tls_cluster } else { self.to.tls_replication };
+        let names_one_port = match (self.peers, setting) {
+            (Peers::Sentinels, TLS_REPLICATION) if is_on => Some(Harm::SentinelsNameTlsPort),
+            (Peers::Sentinels, TLS_REPLICATION) => Some(Harm::SentinelsNamePlainPort),
+            (Peers::Cluster { .. }, TLS_CLUSTER) if is_on && self.version < PLAIN_REDIRECTS_SINCE => {
+                Some(Harm::ClusterNamesTlsPort)
+            }
+            (Peers::Cluster { .. }, TLS_CLUSTER) if !is_on && self.version < TWO_CLUSTER_PORTS_SINCE => {
+                Some(Harm::ClusterNamesPlainPort)
+            }
+            _ => None,
+        };
+        let exposure = if is_on { None } else { Some(Harm::PlainLinks) };
+        exposure.into_iter().chain(names_one_port).map(Harm::hazard).reduce(Hazard::and)
+    }
+
+    fn adjust(&self, change: &mut Change) {
+        let Subject::Setting(setting) = change.subject.clone() else { return };
+        if self.stage(&setting) != Some(Stage::Restart)
+            && let Some(value) = self.new_value(&setting)
+        {
+            change.action = Some(Action::command(["CONFIG", "SET", &setting, &value]));
+        }
+        match setting.as_str() {
+            TLS_CLUSTER | TLS_REPLICATION => change.hazard = self.link_hazard(&setting),
+            PORT if self.to.plain_port.is_none() => change.hazard = Some(Harm::ClosedPlainPort.hazard()),
+            _ => {}
+        }
+    }
+}
+
+/// An announced port comes first, because an unfinished move has set it. `clusterInit` in cluster.c has the rest.
+fn bus_port(config: &impl ReadConfig, listeners: Listeners) -> Option<u16> {
+    let set = |name| config.number_as::<u16>(name).filter(|port| *port != 0);
+    let derived = || listeners.port(listeners.tls_cluster)?.checked_add(BUS_PORT_OFFSET);
+    set(CLUSTER_ANNOUNCE_BUS_PORT).or_else(|| set(CLUSTER_PORT)).or_else(derived)
+}
+
+/// Whether a change is only safe in the order of `apply`, and on all servers together.
+pub fn needs_order(change: &Change) -> bool {
+    let settings = [PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION];
+    matches!(change.action, Some(Action::Commands(_))) && settings.iter().any(|name| change.is_setting(name))
+}
+
+/// Gives the changes of a server on a host the costs and risks that they have in the steps of `apply`.
+pub(crate) fn adjust(changes: &mut [Change], old: &ServerConfig, node: &AnyNode<'_>) {
+    if !node.deployment.is_server() || !node.platform().has_hosts() {
+        return;
+    }
+    if let Some(tls_move) = TlsMove::new(old, &old.target, node) {
+        for change in &mut *changes {
+            tls_move.adjust(change);
+        }
+    }
+    // A switch announces the old bus port until the restart that moves the bus. So this also marks that restart as due.
+    if node.setting(CLUSTER_ANNOUNCE_BUS_PORT).is_none() {
+        for change in changes.iter_mut().filter(|change| change.is_setting(CLUSTER_ANNOUNCE_BUS_PORT)) {
+            change.action = Some(Action::Restart);
+            change.hazard = None;
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! The steps that turn TLS on or off in a running deployment. [`TlsMove`](cachewright_change::tls_move::TlsMove) says which
+//! setting changes when.
+//!
+//! | topology | after the new ports are open |
+//! |---|---|
+//! | replicated | all servers switch, and the replicas connect again |
+//! | Sentinel | the same, while the sentinels are stopped: they would send the replicas back to the old port |
+//! | cluster | all nodes switch, and announce their old bus port until a rolling restart has moved it |
+
+use cachewright_change::Risk;
+use cachewright_live::Link;
+
+use super::group::{Group, Member, Status};
+use super::step::{Blocker, Operation, Phase, Step, Warning};
+use super::{Condition, Planner};
+
+const NO_SENTINELS: &str =
+    "until the sentinels have started again, nothing fails over, and clients that ask them get no answer";
+
+impl Group {
+    fn has_tls_switch(&self) -> bool {
+        self.declared().any(|member| member.work.tls_switch.is_some())
+    }
+}
+
+impl Planner<'_> {
+    /// Refuses a switch that would leave a server or a sentinel behind. `all` are the groups of this run.
+    pub(super) fn check_tls_switch(&mut self, all: &[Group]) {
+        let group = &self.group;
+        let sentinels = all.iter().filter(|other| {
+            group.sentinel_group.as_ref() == Some(&other.name) || other.is_former_sentinel_set()
+        });
+        let members: Vec<&Member> =
+            group.members.iter().chain(sentinels.flat_map(|set| &set.members)).collect();
+        if !group.has_roles() || !group.has_tls_switch() || !members.iter().any(|member| member.is_selected) {
+            return;
+        }
+        let blocker = if members.iter().any(|member| member.is_declared && !member.is_selected) {
+            Blocker::PartialTlsSwitch
+        } else if members.iter().any(|member| !member.is_declared && member.status != Status::Stopped) {
+            Blocker::TlsWithOtherChange
+        } else {
+            return;
+        };
+        let nodes = self.names(|member| member.work.tls_switch.is_some());
+        self.add(Phase::Blocked, nodes, Operation::Manual(blocker));
+    }
+
+    pub(super) fn switch_tls(&mut self) {
+        let switches = |member: &Member| member.is_selected && member.work.tls_switch.is_some();
+        let Some(direction) = self.members(switches).into_iter().find_map(|member| member.work.tls_switch)
+        else {
+            return;
+        };
+        let has_roles = self.group.has_roles();
+        // A server that has switched already, by a restart, may still follow the old port of its primary.
+        let mut members = self.members(|member| {
+            switches(member) || has_roles && member.is_declared && member.is_running() && !member.is_new
+        });
+        // If the switch locks everyone out, `apply` notices that on the first server.
+        members.sort_by_key(Member::is_primary);
+        let updates = members.iter().flat_map(|member| member.work.switch_updates());
+        let risks: Vec<Warning> = updates.flat_map(|update| update.risks.clone()).collect();
+
+        // While the servers differ, or a link is down, the switch may be what makes the group healthy.
+        let is_untouched =
+            self.group.declared().all(|member| switches(member) && !member.has_link(Link::Down));
+        let mut requires = if is_untouched { self.group.health() } else { &[Condition::Responds] };
+        if !self.group.watchers.is_empty() {
+            self.stop_sentinels(is_untouched);
+            // No wait may keep the sentinels stopped.
+            requires = &[Condition::Responds];
+        }
+        let names = members.into_iter().map(|member| member.name);
+        let step = self.add(Phase::SwitchTls, names, Operation::SwitchTls(direction));
+        step.requires(requires).until(&[Condition::Responds]).risks(risks);
+    }
+
+    fn stop_sentinels(&mut self, expects_health: bool) {
+        let running = self.watchers(|watcher| watcher.status != Status::Stopped);
+        let step = self.add(Phase::StopSentinels, running, Operation::StopSentinels);
+        step.requires(&[Condition::NoFailover]).risks([Warning::new(Risk::Downtime, NO_SENTINELS)]);
+        if expects_health {
+            step.requires(&[Condition::Synchronized]);
+        }
+    }
+
+    /// For a set of sentinels, with the `steps` of the deployments that it monitors. If those stop it, it starts with its
+    /// new files, and needs no restart.
+    pub(super) fn expect_stop(&mut self, steps: &mut Vec<Step>, all: &[Group]) {
+        // Each of the deployments has planned this step, and one is enough.
+        let stops: Vec<Step> = steps.extract_if(.., |step| is_stop_of(&self.group.name, step, all)).collect();
+        let Some(mut stop) = stops.into_iter().next() else { return };
+        for name in stop.nodes.clone() {
+            self.simulate(&name, |member| {
+                member.status = Status::Stopped;
+                stop.risks(member.work.restart_risks.drain(..));
+            });
+        }
+        steps.push(stop);
+    }
+}
+
+fn is_stop_of(sentinels: &str, step: &Step, all: &[Group]) -> bool {
+    let is_watched =
+        |group: &Group| group.name == step.group && group.sentinel_group.as_deref() == Some(sentinels);
+    step.operation == Operation::StopSentinels && all.iter().any(is_watched)
+}

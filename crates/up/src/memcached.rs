@@ -1,0 +1,130 @@
+//! The files and logins of a memcached in a local fleet.
+
+use std::env::{split_paths, var_os};
+use std::fs;
+use std::io::Write as _;
+use std::path::{Component, Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use cachewright_model::spec::SecretRef;
+use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
+use cachewright_model::{AnyNode, Model};
+use cachewright_servers::names::{AUTH_FILE, ENABLE_SASL, EXT_PATH, MEMORY_FILE, UNIX_SOCKET};
+
+use super::credentials::{create_dir, write};
+use super::rewrite::{subtable, table, text};
+use super::{LocalError, LocalFleet};
+
+/// The options that name a file. They get one in the fleet's directory.
+pub(super) const FILE_OPTIONS: [&str; 4] = [AUTH_FILE, EXT_PATH, MEMORY_FILE, UNIX_SOCKET];
+/// The program of Cyrus SASL that writes its database of passwords.
+pub(super) const SASL_PASSWD: &str = "saslpasswd2";
+
+/// It is often in a directory that only root has in `PATH`.
+fn find_sasl_passwd() -> Option<PathBuf> {
+    let dirs = var_os("PATH").unwrap_or_default();
+    split_paths(&dirs)
+        .chain(["/usr/sbin".into()])
+        .map(|dir| dir.join(SASL_PASSWD))
+        .find(|path| path.is_file())
+}
+
+impl LocalFleet {
+    /// Gives a node of the declared model its options with files, and SASL, once those of the real host are removed.
+    /// `group` is the table of its deployment, and `address` its local one.
+    pub(super) fn restore_memcached_options(
+        &self,
+        group: &mut RawTable,
+        node: &AnyNode<'_>,
+        address: &str,
+    ) -> Result<(), LocalError> {
+        let span = node.node.span;
+        let dir = self.path(&format!("data/{address}-{}", node.node.port));
+        let mut options = Vec::new();
+        let mut extstore_files = Vec::new();
+        for (name, value) in node.node.overrides.arguments() {
+            // The name stays, so that another path in the spec is another one here.
+            let (path, suffix) =
+                value.map_or(("", ""), |value| value.split_at(value.find(':').unwrap_or(value.len())));
+            let file_name = Path::new(path).file_name().unwrap_or(name.as_ref());
+            let local = dir.join(file_name);
+            match name {
+                AUTH_FILE => options.push((name, text(self.auth_file(node).display()))),
+                ENABLE_SASL if find_sasl_passwd().is_some() => options.push((name, RawValue::Bool(true))),
+                MEMORY_FILE | UNIX_SOCKET => options.push((name, text(local.display()))),
+                EXT_PATH => {
+                    let value = text(format!("{}-{}{suffix}", local.display(), extstore_files.len()));
+                    extstore_files.push(RawNode { value, span });
+                }
+                _ => {}
+            }
+        }
+        if !extstore_files.is_empty() {
+            options.push((EXT_PATH, RawValue::List(extstore_files)));
+        }
+        if options.is_empty() {
+            return Ok(());
+        }
+        if node.has_memcached_login() && node.deployment.observer.is_none() {
+            let password = table([("env", text("LOCAL_MEMCACHED_PASSWORD"))], span);
+            group.set("observer", table([("user", text("local")), ("password", password)], span), span);
+        }
+        let own = subtable(group, "nodes", span).and_then(|nodes| subtable(nodes, &node.id().0, span));
+        if let Some(config) = own.and_then(|own| subtable(own, "config", span)) {
+            for (name, value) in options {
+                config.set(name, value, span);
+            }
+        }
+        create_dir(&dir)
+    }
+
+    fn auth_file(&self, node: &AnyNode<'_>) -> PathBuf {
+        self.secrets_dir().join(format!("{}.auth", node.group_dir()))
+    }
+
+    /// Whether a path, or the value of `ext_path`, is in the fleet's directory.
+    pub(super) fn contains(&self, path: &str) -> bool {
+        let path = Path::new(path);
+        path.strip_prefix(&self.dir)
+            .is_ok_and(|rest| rest.components().all(|part| matches!(part, Component::Normal(_))))
+    }
+
+    /// Lets the observer of each memcached in the rewritten model log in. It is their only user.
+    pub(super) fn create_memcached_logins(&self, local: &Model) -> Result<(), LocalError> {
+        for node in AnyNode::all(local).filter(AnyNode::has_memcached_login) {
+            let Some(observer) = &node.deployment.observer else { continue };
+            let user = observer.user.as_ref().map_or("", |user| user.as_str());
+            let (SecretRef::Env(name) | SecretRef::File(name)) = &observer.password.value;
+            let path = self.secrets_dir().join(name);
+            Self::create_secret(&path)?;
+            let password = fs::read_to_string(&path).map_err(|error| LocalError::Login(error.to_string()))?;
+            if node.option(AUTH_FILE).is_some() {
+                write(&self.auth_file(&node), &format!("{user}:{password}\n"))?;
+            } else {
+                self.add_sasl_user(user, &password)
+                    .map_err(|error| LocalError::Login(format!("{SASL_PASSWD}: {error}")))?;
+                let config = format!("mech_list: plain\nsasldb_path: {}\n", self.sasl_database().display());
+                write(&self.secrets_dir().join("memcached.conf"), &config)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn sasl_database(&self) -> PathBuf {
+        self.secrets_dir().join("sasldb2")
+    }
+
+    fn add_sasl_user(&self, user: &str, password: &str) -> std::io::Result<()> {
+        let mut command = Command::new(find_sasl_passwd().unwrap_or_default());
+        command.args(["-p", "-c", "-a", "memcached", "-f"]).arg(self.sasl_database()).args(["--", user]);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
+        if let Some(mut input) = child.stdin.take() {
+            input.write_all(password.as_bytes())?;
+        }
+        let output = child.wait_with_output()?;
+        if output.status.success() {
+            return Ok(());
+        }
+        Err(std::io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned()))
+    }
+}
