@@ -22,6 +22,8 @@ use super::writer::{Access, Load, Route, Writer};
 pub(crate) const SENTINELS: &str = "sentinels-main";
 /// What a sentinel logs when it starts to replace a primary that has timed out.
 pub(crate) const SENTINEL_ELECTED: &str = "+elected-leader";
+/// From a plain port to the second port, for TLS.
+const TLS_PORT_OFFSET: u16 = 1000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Topology {
@@ -31,9 +33,21 @@ pub(crate) enum Topology {
     Cluster,
 }
 
+/// The ports of servers and sentinels that have TLS.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TlsPorts {
+    /// Their only port uses TLS.
+    Same,
+    /// A second port uses TLS, but only for clients.
+    BothForClients,
+    /// Their peers use the second port too.
+    Both,
+    /// The plain port is closed.
+    OnlySecond,
+}
+
 /// The spec of a [`Site`]. Hosts are numbers from 1, and are named `h1`, `h2` and so on.
 #[derive(Debug, Clone)]
-#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(crate) struct Spec {
     pub(crate) server: &'static Server,
     pub(crate) topology: Topology,
@@ -47,7 +61,7 @@ pub(crate) struct Spec {
     /// Of each shard.
     pub(crate) replicas: usize,
     pub(crate) persists: bool,
-    pub(crate) has_tls: bool,
+    pub(crate) tls: Option<TlsPorts>,
     pub(crate) uses_host_names: bool,
     /// Settings, with their values in TOML.
     pub(crate) config: BTreeMap<&'static str, String>,
@@ -78,7 +92,7 @@ impl Spec {
             shards: 3,
             replicas: 1,
             persists: false,
-            has_tls: false,
+            tls: None,
             uses_host_names: false,
             config: config.into_iter().map(|(name, value)| (name, value.to_owned())).collect(),
             modules: Vec::new(),
@@ -90,6 +104,30 @@ impl Spec {
 
     pub(crate) fn set(&mut self, name: &'static str, value: impl std::fmt::Display) {
         self.config.insert(name, value.to_string());
+    }
+
+    /// From the `port` of a node to the one that its clients use.
+    fn client_port_offset(&self) -> u16 {
+        if matches!(self.tls, None | Some(TlsPorts::Same)) { 0 } else { TLS_PORT_OFFSET }
+    }
+
+    /// For a deployment with this `port`.
+    fn tls_table(&self, port: u16) -> String {
+        let Some(ports) = self.tls else { return String::new() };
+        let second = format!(", port = {}", port + TLS_PORT_OFFSET);
+        let keys = match ports {
+            TlsPorts::Same => String::new(),
+            TlsPorts::BothForClients if self.topology == Topology::Cluster => {
+                second + ", replication = false, cluster-bus = false"
+            }
+            TlsPorts::BothForClients => second + ", replication = false",
+            TlsPorts::Both => second,
+            TlsPorts::OnlySecond => second + ", plain-port = false",
+        };
+        format!(
+            "tls = {{ cert-file = \"/etc/tls/cert.pem\", key-file = \"/etc/tls/key.pem\", \
+             ca-cert-file = \"/etc/tls/ca.pem\", server-name = \"127.0.0.1\"{keys} }}"
+        )
     }
 
     fn text(&self, address: impl Fn(usize) -> String) -> String {
@@ -106,12 +144,10 @@ impl Spec {
         hosts.dedup();
         let hosts: String =
             hosts.iter().map(|host| format!("h{host}.address = \"{}\"\n", address(*host))).collect();
-        let tls = "tls = { cert-file = \"/etc/tls/cert.pem\", key-file = \"/etc/tls/key.pem\", ca-cert-file = \"/etc/tls/ca.pem\", server-name = \"127.0.0.1\" }";
         let common = format!(
-            "version = \"{version}\"\nservice = {{ user = \"{}\", program = {:?} }}\n{}",
+            "version = \"{version}\"\nservice = {{ user = \"{}\", program = {:?} }}",
             if self.has_package_defaults { engine } else { "redis" },
             self.server.binary.display(),
-            if self.has_tls { tls } else { "" }
         );
         let login = if self.config.contains_key("masteruser") {
             String::new()
@@ -130,9 +166,10 @@ impl Spec {
             ),
             Topology::Sentinel => {
                 sentinels = format!(
-                    "[sentinels.main]\nengine = \"{engine}\"\nhosts = {}\nauth = {{ user = \"sentinel\", password = {} }}\n{common}",
+                    "[sentinels.main]\nengine = \"{engine}\"\nhosts = {}\nauth = {{ user = \"sentinel\", password = {} }}\n{common}\n{}",
                     names(&self.sentinels),
-                    secret("SENTINEL")
+                    secret("SENTINEL"),
+                    self.tls_table(26379)
                 );
                 format!(
                     "topology = \"sentinel\"\nsentinel = {{ set = \"main\", quorum = {}, down-after-milliseconds = {}{} }}\n{replicas}",
@@ -157,8 +194,9 @@ impl Spec {
                 self.modules.iter().map(|path| format!("{{ path = {:?} }}", path.display())).collect();
             keys = format!("{keys}modules = [{}]\n", tables.join(", "));
         }
+        let tls = self.tls_table(if self.topology == Topology::Cluster { 7000 } else { 6379 });
         format!(
-            "format = 1\nname = \"site\"\n[hosts]\n{hosts}{sentinels}\n[{engine}.cache]\n{topology}\n{common}\n\
+            "format = 1\nname = \"site\"\n[hosts]\n{hosts}{sentinels}\n[{engine}.cache]\n{topology}\n{common}\n{tls}\n\
              {keys}survives = \"nothing\"\n\
              users.admin = {{ passwords = [{}], rules = \"~* +@all\" }}\n\
              users.app = {{ passwords = [{{ env = \"APP\" }}], rules = \"~* +@all -@admin\" }}\n{}\n\
@@ -189,7 +227,7 @@ impl Site {
     /// Deploys nothing yet.
     pub(crate) fn on_hosts(spec: Spec, count: usize) -> Self {
         let mut site = Site::new(spec, Some(TestHosts::start(count)));
-        if site.spec.has_tls {
+        if site.spec.tls.is_some() {
             site.renew_certificates();
         }
         site
@@ -285,10 +323,10 @@ impl Site {
         command
     }
 
-    /// The host and port of each node.
+    /// The host of each node, and the port of its clients.
     fn ports(&self) -> Vec<(usize, u16)> {
         let Spec { topology, hosts, sentinels, shards, .. } = &self.spec;
-        match topology {
+        let declared: Vec<(usize, u16)> = match topology {
             Topology::Cluster => (0..(1 + self.spec.replicas) * shards)
                 .map(|index| (hosts[index % hosts.len()], 7000 + u16::try_from(index / hosts.len()).unwrap()))
                 .collect(),
@@ -298,7 +336,8 @@ impl Site {
                 .chain(sentinels.iter().map(|host| (*host, 26379)))
                 .collect(),
             _ => hosts.iter().map(|host| (*host, 6379)).collect(),
-        }
+        };
+        declared.into_iter().map(|(host, port)| (host, port + self.spec.client_port_offset())).collect()
     }
 
     /// Runs a command with all logging, and checks that it prints no password.
@@ -354,7 +393,7 @@ impl Site {
             Some(files) => [files.ca_cert(), files.cert(), files.key()].map(PathBuf::from),
             None => ["ca.pem", "server.pem", "server.key"].map(|name| self.path("site/tls").join(name)),
         };
-        let tls = self.spec.has_tls.then(|| {
+        let tls = self.spec.tls.is_some().then(|| {
             let [root, client_cert, client_key] = files.map(read);
             TlsCertificates {
                 client_tls: Some(ClientTlsConfig { client_cert, client_key }),
@@ -428,6 +467,7 @@ impl Site {
     fn unit_name(&self, group: &str, node: &str) -> String {
         let addresses = self.addresses(group);
         let (_, port) = addresses[node].split_once(':').unwrap();
+        let port = port.parse::<u16>().unwrap() - self.spec.client_port_offset();
         let name = if group == SENTINELS { "sentinel-main" } else { group };
         format!("{}-{name}-{port}.service", self.spec.server.engine.name())
     }
@@ -529,13 +569,16 @@ impl Site {
 
     /// Returns once every key has a value.
     pub(crate) fn writer_with(&self, load: Load) -> Writer {
-        let route = match self.spec.topology {
-            Topology::Sentinel => Route::sentinels(self.addresses(SENTINELS).into_values().collect()),
-            _ => Route::Servers(self.addresses("cache").into_values().collect()),
-        };
-        let writer = Writer::with_load(route, self.app(), load);
+        let writer = Writer::with_load(self.route(), self.app(), load);
         writer.wait_for_round();
         writer
+    }
+
+    pub(crate) fn route(&self) -> Route {
+        match self.spec.topology {
+            Topology::Sentinel => Route::sentinels(self.addresses(SENTINELS).into_values().collect()),
+            _ => Route::Servers(self.addresses("cache").into_values().collect()),
+        }
     }
 
     /// Adds random data, which does not compress.

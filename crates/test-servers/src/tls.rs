@@ -8,9 +8,27 @@ use std::process::Command;
 
 use redis::{ClientTlsConfig, TlsCertificates};
 use tempfile::TempDir;
+use time::OffsetDateTime;
 
 /// The addresses in the certificate of servers.
 const SUBJECT_ALT_NAMES: &str = "IP:127.0.0.1,IP:127.0.0.2,IP:127.0.0.3,IP:127.0.0.4,IP:127.0.0.5";
+
+/// What a certificate is valid for. The default works for servers on loopback and for their clients.
+#[derive(Debug, Clone, Copy)]
+pub struct Terms {
+    /// The value of `subjectAltName`.
+    pub names: &'static str,
+    /// The value of `extendedKeyUsage`.
+    pub usage: &'static str,
+    /// `None` for two days from now. A time needs OpenSSL 3.4.
+    pub valid_until: Option<OffsetDateTime>,
+}
+
+impl Default for Terms {
+    fn default() -> Self {
+        Terms { names: SUBJECT_ALT_NAMES, usage: "serverAuth,clientAuth", valid_until: None }
+    }
+}
 
 /// A CA and one certificate that it signed, in a temporary directory.
 #[derive(Debug)]
@@ -21,11 +39,16 @@ pub struct Certificates {
 impl Certificates {
     /// Creates a CA and a certificate for servers and their clients.
     pub fn generate() -> Self {
+        Self::from_authority("authority")
+    }
+
+    /// Like [`Self::generate`], with this common name for the CA.
+    pub fn from_authority(name: &str) -> Self {
         let dir = TempDir::with_prefix("cachewright-tls-").expect("a temporary directory");
         let certificates = Self { dir };
-        let path = |name| certificates.path(name);
+        let path = |file| certificates.path(file);
         certificates.openssl(&format!(
-            "req -x509 {NEW_KEY_ARGS} -days 2 -subj /CN=authority -keyout {} -out {}",
+            "req -x509 {NEW_KEY_ARGS} -days 2 -subj /CN={name} -keyout {} -out {}",
             path("ca.key"),
             path("ca.pem")
         ));
@@ -35,23 +58,40 @@ impl Certificates {
 
     /// Replaces the certificate and its key.
     pub fn renew(&self) {
+        self.renew_with(Terms::default());
+    }
+
+    pub fn renew_with(&self, Terms { names, usage, valid_until }: Terms) {
         let path = |name| self.path(name);
         self.openssl(&format!(
             "req {NEW_KEY_ARGS} -subj /CN=server -keyout {} -out {}",
             path("key.pem"),
             path("request.pem")
         ));
-        let extensions =
-            format!("subjectAltName={SUBJECT_ALT_NAMES}\nextendedKeyUsage=serverAuth,clientAuth\n");
+        let extensions = format!("subjectAltName={names}\nextendedKeyUsage={usage}\n");
+        let validity = match valid_until {
+            Some(end) => format!("-not_before 20200101000000Z -not_after {}", asn1_time(end)),
+            None => "-days 2".to_owned(),
+        };
         std::fs::write(path("extensions"), extensions).expect("the extensions");
         self.openssl(&format!(
-            "x509 -req -in {} -CA {} -CAkey {} -set_serial 2 -days 2 -extfile {} -out {}",
+            "x509 -req -in {} -CA {} -CAkey {} -set_serial 2 {validity} -extfile {} -out {}",
             path("request.pem"),
             path("ca.pem"),
             path("ca.key"),
             path("extensions"),
             path("cert.pem")
         ));
+    }
+
+    /// Another certificate from the same CA, in a directory of its own.
+    pub fn issue(&self, terms: Terms) -> Self {
+        let other = Self { dir: TempDir::with_prefix("cachewright-tls-").expect("a temporary directory") };
+        for name in ["ca.pem", "ca.key"] {
+            std::fs::copy(self.path(name), other.path(name)).expect("a copy");
+        }
+        other.renew_with(terms);
+        other
     }
 
     /// The certificate, for servers and for clients.
@@ -140,6 +180,12 @@ impl Certificates {
 /// A new key without a password, of the type that is fastest to generate.
 const NEW_KEY_ARGS: &str = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
 
+fn asn1_time(time: OffsetDateTime) -> String {
+    let (year, month, day) = time.to_calendar_date();
+    let (hour, minute, second) = time.to_hms();
+    format!("{year}{:02}{day:02}{hour:02}{minute:02}{second:02}Z", u8::from(month))
+}
+
 fn bytes(path: &str) -> Vec<u8> {
     std::fs::read(path).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
@@ -147,5 +193,5 @@ fn bytes(path: &str) -> Vec<u8> {
 /// The TLS settings of a client.
 #[derive(Clone, Debug)]
 pub struct TlsClient {
-    pub(super) certificates: TlsCertificates,
+    pub certificates: TlsCertificates,
 }

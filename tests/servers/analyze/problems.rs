@@ -258,6 +258,7 @@ fn dropped_clients_and_items_are_reported() {
         let items: Vec<_> =
             (0..50).map(|key| format!("set {key} 0 0 200000\r\n{}", &value[..200_000])).collect();
         fires_under(&node, &items.join("\r\n"), "store_no_memory");
+        assert_fires(&node, "work-dropped", "the slab class for items of up to");
     }
 }
 

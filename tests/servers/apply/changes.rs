@@ -7,7 +7,7 @@ use cachewright_test_servers::optional;
 use cachewright_test_servers::servers::{Engine, Server, Servers, in_parallel};
 
 use crate::support::cli::{Run, cachewright, capture};
-use crate::support::site::{Site, Spec, Topology};
+use crate::support::site::{Site, Spec, TlsPorts, Topology};
 
 fn run_locally(dir: &Path, spec: &Path, args: &[&str]) -> Run {
     let mut command = cachewright();
@@ -115,7 +115,7 @@ fn heavy_a_sentinel_set_without_persistence_is_upgraded_and_gets_new_passwords()
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_the_primary_and_a_sentinel_are_replaced() {
     let mut site = Site::local(Spec {
-        has_tls: true,
+        tls: Some(TlsPorts::Same),
         ..Spec::new(Servers::get(Engine::Redis, "7.0"), Topology::Sentinel)
     });
     let writer = site.writer();

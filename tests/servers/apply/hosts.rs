@@ -10,7 +10,7 @@ use super::refusals::assert_refused;
 use super::untrusted::suggested_flags;
 use crate::support::cli::capture;
 use crate::support::hosts::TestHost;
-use crate::support::site::{Site, Spec, Topology, password_on_hosts};
+use crate::support::site::{Site, Spec, TlsPorts, Topology, password_on_hosts};
 
 fn host(site: &Site, number: usize) -> &TestHost {
     &site.hosts.as_ref().unwrap().hosts[number - 1]
@@ -20,7 +20,8 @@ fn host(site: &Site, number: usize) -> &TestHost {
 #[ignore = "needs root and Docker: run scripts/test --faults"]
 fn a_sentinel_set_is_deployed_changed_and_upgraded_as_root() {
     let spec = Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Sentinel);
-    let mut site = Site::on_hosts(Spec { persists: true, has_tls: true, uses_host_names: true, ..spec }, 3);
+    let mut site =
+        Site::on_hosts(Spec { persists: true, tls: Some(TlsPorts::Same), uses_host_names: true, ..spec }, 3);
     site.apply("");
     assert_eq!(
         host(&site, 2).run("systemctl is-enabled redis-cache-6379 redis-sentinel-main-26379"),
@@ -39,7 +40,7 @@ fn a_sentinel_set_is_deployed_changed_and_upgraded_as_root() {
     site.spec.secrets += 1;
     let rotation = site.apply("lockout");
     assert!(
-        rotation.contains("reload the certificate") && !rotation.contains("cache: restart"),
+        rotation.contains("load the new certificate") && !rotation.contains("cache: restart"),
         "{rotation}"
     );
 

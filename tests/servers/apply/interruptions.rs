@@ -10,7 +10,7 @@ use cachewright_test_servers::random::{self, Random};
 use cachewright_test_servers::servers::{Engine, Servers};
 
 use super::changes::newest;
-use crate::support::site::{Site, Spec, Topology};
+use crate::support::site::{Site, Spec, TlsPorts, Topology};
 use crate::support::writer::Load;
 
 const KILLS: usize = 20;
@@ -34,6 +34,16 @@ fn edit(spec: &mut Spec, number: usize) -> &'static str {
 
 /// Runs `apply` until a random moment in one of its first steps. Returns `false` if the run has ended before.
 fn interrupt(site: &Site, risks: &str, random: &mut Random) -> bool {
+    kill_in_step(site, risks, || {
+        // Most steps take milliseconds and some take seconds.
+        let limit = 1 << random.below(11);
+        let delay = Duration::from_millis(random.below(limit) as u64);
+        random.one_in(3).then_some(delay)
+    })
+}
+
+/// Runs `apply`, and asks `choose` at the start of each step how long it may go on. Returns `false` if it was not killed.
+pub(super) fn kill_in_step(site: &Site, risks: &str, mut choose: impl FnMut() -> Option<Duration>) -> bool {
     let mut command = site.command(&["apply", "--yes", "--accept", risks]);
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let (mut output, (sender, steps)) = (BufReader::new(child.stdout.take().unwrap()), mpsc::channel());
@@ -46,11 +56,9 @@ fn interrupt(site: &Site, risks: &str, random: &mut Random) -> bool {
             }
         }
     });
-    let chosen = steps.iter().find(|_| random.one_in(3));
-    if let Some(step) = &chosen {
-        // Most steps take milliseconds and some take seconds.
-        let limit = 1 << random.below(11);
-        std::thread::sleep(Duration::from_millis(random.below(limit) as u64));
+    let chosen = steps.iter().find_map(|step| Some((step, choose()?)));
+    if let Some((step, delay)) = &chosen {
+        std::thread::sleep(*delay);
         child.kill().unwrap();
         println!("killed in {step}");
     }
@@ -93,5 +101,5 @@ fn heavy_long_run_of_kills_in_a_replicated_set() {
 #[test]
 #[ignore = "needs servers and minutes: run scripts/test --faults --long"]
 fn heavy_long_run_of_kills_in_a_cluster() {
-    survive(Spec { has_tls: true, ..Spec::new(newest(Engine::Valkey), Topology::Cluster) });
+    survive(Spec { tls: Some(TlsPorts::Same), ..Spec::new(newest(Engine::Valkey), Topology::Cluster) });
 }

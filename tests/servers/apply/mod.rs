@@ -18,4 +18,5 @@ mod order;
 mod refusals;
 mod slots;
 mod switchovers;
+mod tls;
 pub(crate) mod untrusted;

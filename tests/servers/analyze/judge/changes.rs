@@ -4,14 +4,17 @@
 //! To add a kind, write a function and add it to [`KINDS`]. It returns what it did, or `None` to have another one drawn.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use cachewright_servers::catalog::sentinel::{self, SentinelArgKind, SentinelScope};
 use cachewright_servers::catalog::{self, Directive, ValueKind, acl};
 use cachewright_test_fleets::random_spec::values::near;
 use cachewright_test_servers::random::Random;
+use cachewright_test_servers::tls::{Certificates, Terms};
+use time::OffsetDateTime;
 
 use super::experiment::slots;
-use super::lab::{Lab, Logins, MASTER_NAME, Node, OTHER_PASSWORD, Shape, versions};
+use super::lab::{CERTIFICATES, Lab, Logins, MASTER_NAME, Node, OTHER_PASSWORD, Shape, versions};
 use super::operations;
 
 pub(super) struct Kind {
@@ -30,6 +33,7 @@ const KINDS: &[Kind] = &[
     Kind { name: "renamed-command", weight: 2, is_in_files: true, make: renamed_command },
     Kind { name: "admin-command", weight: 6, is_in_files: false, make: admin_command },
     Kind { name: "version", weight: 2, is_in_files: false, make: version },
+    Kind { name: "certificate", weight: 12, is_in_files: false, make: certificate },
     Kind { name: "file", weight: 2, is_in_files: false, make: file },
     Kind { name: "process", weight: 2, is_in_files: false, make: process },
     Kind { name: "chain", weight: 1, is_in_files: false, make: operations::chain },
@@ -342,6 +346,31 @@ fn version(lab: &mut Lab, random: &mut Random) -> Option<String> {
     ))
 }
 
+/// Makes some servers load another certificate. Their open links stay, so a wrong one only shows at the next connection.
+fn certificate(lab: &mut Lab, random: &mut Random) -> Option<String> {
+    if !lab.has_tls {
+        return None;
+    }
+    let nodes = some_servers(lab, random);
+    let yesterday = OffsetDateTime::now_utc() - Duration::from_hours(24);
+    let (what, terms) = *random.pick(&[
+        ("a renewed certificate", Some(Terms::default())),
+        ("a certificate for servers only", Some(Terms { usage: "serverAuth", ..Terms::default() })),
+        ("a certificate for servers only", Some(Terms { usage: "serverAuth", ..Terms::default() })),
+        ("an expired certificate", Some(Terms { valid_until: Some(yesterday), ..Terms::default() })),
+        ("a certificate from another authority", None),
+    ]);
+    let files = match terms {
+        Some(terms) => CERTIFICATES.issue(terms),
+        None => Certificates::from_authority("other"),
+    };
+    for node in nodes.iter().map(|index| &lab.nodes[*index]) {
+        node.install_certificate(&files);
+        node.accepts(&["CONFIG", "SET", "tls-cert-file", node.dir.join("cert.pem").to_str().unwrap()]);
+    }
+    Some(describe(lab, &nodes, &format!("loaded {what}")))
+}
+
 /// Loses a file or a line of one, or blocks a file.
 fn file(lab: &mut Lab, random: &mut Random) -> Option<String> {
     let index = if random.one_in(3) { random.below(lab.nodes.len()) } else { one_server(lab, random) };
@@ -357,7 +386,19 @@ fn file(lab: &mut Lab, random: &mut Random) -> Option<String> {
             format!("restarted without {name}")
         }
         1 => {
-            let needed = ["port", "bind", "dir", "logfile", "user admin", "cluster-enabled", "#"];
+            let needed = [
+                "port",
+                "tls-port",
+                "tls-cert",
+                "tls-key",
+                "tls-ca",
+                "bind",
+                "dir",
+                "logfile",
+                "user admin",
+                "cluster-enabled",
+                "#",
+            ];
             let text = std::fs::read_to_string(node.file()).unwrap();
             let lines: Vec<&str> = text
                 .lines()

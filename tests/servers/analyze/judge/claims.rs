@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::lab::{ADMIN, Lab, Node, PASSWORD};
+use super::lab::{ADMIN, CERTIFICATES, Lab, Node, PASSWORD};
 use crate::support::cli::{cachewright, capture};
 
 /// An answer such as `yes`, with its reason.
@@ -40,9 +40,19 @@ fn list(value: &Value) -> impl Iterator<Item = &Value> {
 
 impl Report {
     pub(super) fn new(lab: &Lab) -> Self {
-        let urls = lab.nodes.iter().map(|node| format!("--url=redis://{}", node.address()));
+        let scheme = if lab.has_tls { "rediss" } else { "redis" };
+        let mut target: Vec<String> =
+            lab.nodes.iter().map(|node| format!("--url={scheme}://{}", node.address())).collect();
+        if lab.has_tls {
+            let files = [
+                ("cacert", CERTIFICATES.ca_cert()),
+                ("cert", CERTIFICATES.cert()),
+                ("key", CERTIFICATES.key()),
+            ];
+            target.extend(files.map(|(option, path)| format!("--{option}={path}")));
+        }
         let options = ["analyze", "--format=json", "--for=200ms", "--timeout=2s", "--user", ADMIN];
-        let run = capture(cachewright().args(options).args(urls).env("REDISCLI_AUTH", PASSWORD));
+        let run = capture(cachewright().args(options).args(target).env("REDISCLI_AUTH", PASSWORD));
         let document: Value = serde_json::from_str(&run.out).unwrap_or_else(|_| panic!("{}", run.err));
         Report { exit_code: run.code.unwrap(), sets: list(&document["deployments"]).cloned().collect() }
     }

@@ -1,15 +1,18 @@
 //! A healthy set on loopback, made without cachewright. Each node has a directory with its file, so it can be stopped,
 //! edited and started again, also as another version.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::PathBuf;
+use std::sync::{LazyLock, Mutex};
 use std::time::{Duration, Instant};
 
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::random::Random;
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Engine, Server, Servers, Version};
+use cachewright_test_servers::tls::Certificates;
 use cachewright_test_servers::wait;
 use redis::{Connection, FromRedisValue, InfoDict, RedisResult, Value};
 use tempfile::TempDir;
@@ -30,6 +33,11 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 const QUIET_TIME: Duration = Duration::from_secs(6);
 /// Longer than it takes a sentinel to ask the primary for its replicas again.
 const DISCOVERY_TIME: Duration = Duration::from_secs(11);
+
+/// The authority of all labs with TLS, and the certificate of their clients. Each node starts with a copy.
+pub(super) static CERTIFICATES: LazyLock<Certificates> = LazyLock::new(Certificates::generate);
+/// Whether each port of a node uses TLS. A client that follows a redirection only has the address.
+static USES_TLS: Mutex<BTreeMap<u16, bool>> = Mutex::new(BTreeMap::new());
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shape {
@@ -62,6 +70,7 @@ pub(super) struct Node {
 pub(super) struct Lab {
     pub(super) shape: Shape,
     pub(super) logins: Logins,
+    pub(super) has_tls: bool,
     /// The first is the primary that will be killed, and its replicas follow. Sentinels come last.
     pub(super) nodes: Vec<Node>,
     /// Nothing listens here.
@@ -76,7 +85,8 @@ pub(super) struct Lab {
 
 impl fmt::Display for Lab {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?}, {:?}, {}", self.shape, self.logins, self.persistence)
+        let tls = if self.has_tls { ", TLS" } else { "" };
+        write!(f, "{:?}, {:?}, {}{tls}", self.shape, self.logins, self.persistence)
     }
 }
 
@@ -87,10 +97,18 @@ pub(super) fn versions() -> Vec<&'static Server> {
 
 /// A connection, which is logged in if there is a login.
 pub(super) fn connect(address: &str, login: Option<(&str, &str)>) -> RedisResult<Connection> {
-    let info = redis::IntoConnectionInfo::into_connection_info(format!("redis://{address}"))?;
+    let port = address.rsplit(':').next().and_then(|port| port.parse().ok());
+    let has_tls = port.is_some_and(uses_tls);
+    // The harness must also reach a server whose certificate a change has broken.
+    let url = if has_tls { format!("rediss://{address}/#insecure") } else { format!("redis://{address}") };
     let settings = redis::RedisConnectionInfo::default().set_skip_set_lib_name();
-    let mut connection =
-        redis::Client::open(info.set_redis_settings(settings))?.get_connection_with_timeout(REPLY_TIMEOUT)?;
+    let info = redis::IntoConnectionInfo::into_connection_info(url)?.set_redis_settings(settings);
+    let client = if has_tls {
+        redis::Client::build_with_tls(info, CERTIFICATES.client().certificates)?
+    } else {
+        redis::Client::open(info)?
+    };
+    let mut connection = client.get_connection_with_timeout(REPLY_TIMEOUT)?;
     connection.set_read_timeout(Some(REPLY_TIMEOUT))?;
     if let Some((user, password)) = login {
         redis::cmd("AUTH").arg(user).arg(password).exec(&mut connection)?;
@@ -98,7 +116,17 @@ pub(super) fn connect(address: &str, login: Option<(&str, &str)>) -> RedisResult
     Ok(connection)
 }
 
+fn uses_tls(port: u16) -> bool {
+    USES_TLS.lock().unwrap().get(&port) == Some(&true)
+}
+
 impl Node {
+    /// Replaces its certificate files, which it does not load by itself.
+    pub(super) fn install_certificate(&self, files: &Certificates) {
+        std::fs::copy(files.cert(), self.dir.join("cert.pem")).unwrap();
+        std::fs::copy(files.key(), self.dir.join("key.pem")).unwrap();
+    }
+
     pub(super) fn address(&self) -> String {
         SocketAddr::from((Ipv4Addr::LOCALHOST, self.port())).to_string()
     }
@@ -132,7 +160,10 @@ impl Node {
 
     /// Starts it with its file. Returns whether it came up.
     pub(super) fn start(&mut self) -> bool {
-        let launch = if self.is_sentinel { self.server.launch_sentinel() } else { self.server.launch() };
+        let mut launch = if self.is_sentinel { self.server.launch_sentinel() } else { self.server.launch() };
+        if uses_tls(self.port()) {
+            launch = launch.tls(CERTIFICATES.client());
+        }
         let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.port());
         self.process = launch.file(self.file()).listening_at(address).try_start().ok();
         self.process.is_some()
@@ -158,7 +189,7 @@ impl Node {
             let rows = ["MASTERS", "SLAVES", "SENTINELS"].into_iter().flat_map(|part| {
                 let words = ["SENTINEL", part, MASTER_NAME];
                 let words = if part == "MASTERS" { &words[..2] } else { &words };
-                self.send::<Vec<std::collections::BTreeMap<String, String>>>(words).unwrap_or_default()
+                self.send::<Vec<BTreeMap<String, String>>>(words).unwrap_or_default()
             });
             let mut lines: Vec<String> =
                 rows.map(|row| format!("{} {}", row["port"], row["flags"])).collect();
@@ -186,7 +217,7 @@ impl Node {
 }
 
 impl Lab {
-    pub(super) fn start(random: &mut Random) -> Self {
+    pub(super) fn start(random: &mut Random, wants_tls: bool) -> Self {
         let server = *random.pick(&versions());
         let shape = *random.pick(&[
             Shape::Sentinel(1),
@@ -219,6 +250,7 @@ impl Lab {
         let mut lab = Lab {
             shape,
             logins,
+            has_tls: wants_tls && server.has_tls(),
             nodes,
             dead_port: Port::reserve_for_cluster(),
             departed: Vec::new(),
@@ -227,7 +259,7 @@ impl Lab {
             persistence,
         };
         for index in 0..lab.nodes.len() {
-            std::fs::write(lab.nodes[index].file(), lab.first_file(index)).unwrap();
+            lab.write_files(index);
         }
         for node in &mut lab.nodes[..servers] {
             assert!(node.start(), "{} did not start", node.name);
@@ -256,15 +288,38 @@ impl Lab {
         let server = self.nodes[0].server;
         let port = Port::reserve_for_cluster();
         self.nodes.insert(index, Node { name, is_sentinel, server, process: None, dir, port });
-        std::fs::write(self.nodes[index].file(), self.first_file(index)).unwrap();
+        self.write_files(index);
         index
+    }
+
+    fn write_files(&self, index: usize) {
+        let node = &self.nodes[index];
+        USES_TLS.lock().unwrap().insert(node.port(), self.has_tls);
+        if self.has_tls {
+            node.install_certificate(&CERTIFICATES);
+        }
+        std::fs::write(node.file(), self.first_file(index)).unwrap();
+    }
+
+    fn port_lines(&self, node: &Node) -> String {
+        if !self.has_tls {
+            return format!("port {}", node.port());
+        }
+        let dir = node.dir.display();
+        format!(
+            "port 0\ntls-port {}\ntls-cert-file {dir}/cert.pem\ntls-key-file {dir}/key.pem\ntls-ca-cert-file {}\n\
+             tls-replication yes{}",
+            node.port(),
+            CERTIFICATES.ca_cert(),
+            if self.is_cluster() { "\ntls-cluster yes" } else { "" }
+        )
     }
 
     fn first_file(&self, index: usize) -> String {
         let node = &self.nodes[index];
         let primary = self.nodes[0].port();
         let mut lines = vec![
-            format!("port {}\nbind 127.0.0.1\ndir {}", node.port(), node.dir.display()),
+            format!("{}\nbind 127.0.0.1\ndir {}", self.port_lines(node), node.dir.display()),
             format!("logfile {}", node.dir.join("log").display()),
         ];
         if node.is_sentinel {

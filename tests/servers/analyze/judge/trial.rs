@@ -14,6 +14,8 @@ use super::lab::{Lab, Node, PASSWORD};
 use crate::support::cli::capture;
 
 const CHANGE_VARIABLE: &str = "CACHEWRIGHT_CHANGE";
+/// One of so many sets uses TLS on all links.
+const TLS_ONE_IN: usize = 4;
 
 #[derive(Debug, Default)]
 pub(super) struct Outcome {
@@ -82,12 +84,13 @@ impl<'o> Trial<'o> {
     /// Starts a set, and changes it.
     fn new(seed: u64, number: usize, outcome: &'o mut Outcome) -> Self {
         let mut random = Random::new(Random::new(seed).next() ^ number as u64);
-        let mut lab = Lab::start(&mut random);
+        let mut names = std::env::var(CHANGE_VARIABLE).ok();
+        let wants_tls = number % TLS_ONE_IN == TLS_ONE_IN - 1 || names.as_deref() == Some("certificate");
+        let mut lab = Lab::start(&mut random, wants_tls);
         lab.save_settings();
         // The files of a cluster do not show which node is a replica of which.
         let mut first_findings = (!lab.is_cluster()).then(|| check_files(&lab));
         let mut title = format!("{}, {lab}", lab.nodes[0].server);
-        let mut names = std::env::var(CHANGE_VARIABLE).ok();
         for _ in 0..*random.pick(&[1, 2, 2]) {
             let Some((kind, what)) = changes::make(&mut lab, names.take().as_deref(), &mut random) else {
                 break;

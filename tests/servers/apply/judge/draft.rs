@@ -6,6 +6,8 @@ use cachewright_test_servers::servers::{Engine, Server};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::certificates::Files;
+
 /// What a walk starts with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 pub(super) enum Shape {
@@ -38,6 +40,8 @@ pub(super) struct Draft {
     pub(super) root: Value,
     /// The text of `pins.toml`. Only a cluster has one.
     pub(super) pins: String,
+    /// They only matter with TLS.
+    pub(super) certificates: Files,
 }
 
 pub(super) fn secret(name: &str) -> Value {
@@ -70,7 +74,7 @@ impl Draft {
         };
         cache["version"] = json!(server.version.to_string());
         root[server.engine.name()]["cache"] = cache;
-        let mut draft = Draft { server, root, pins: String::new() };
+        let mut draft = Draft { server, root, pins: String::new(), certificates: Files::default() };
         if shape == Shape::Memcached {
             return draft;
         }
@@ -112,6 +116,11 @@ impl Draft {
 
     pub(super) fn is_memcached(&self) -> bool {
         self.server.engine == Engine::Memcached
+    }
+
+    pub(super) fn has_tls(&self) -> bool {
+        self.cache().get("tls").is_some()
+            || self.sentinels().is_some_and(|sentinels| sentinels.get("tls").is_some())
     }
 
     /// The name of the set of sentinels.

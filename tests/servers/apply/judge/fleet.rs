@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use redis::{ClientTlsConfig, TlsCertificates};
 use serde_json::{Value, json};
 
+use super::certificates::Issuer;
 use super::draft::Draft;
 use super::servers;
 use crate::support::cli::{Run, capture};
@@ -14,6 +14,8 @@ use crate::support::writer::{Access, Route};
 
 pub(super) struct Fleet {
     dir: LocalDir,
+    /// `None` until a spec has TLS.
+    issuer: Option<Issuer>,
     /// The spec that the servers match.
     pub(super) draft: Draft,
     /// The addresses of the servers, by name.
@@ -73,6 +75,7 @@ impl Fleet {
     pub(super) fn start(mut draft: Draft) -> Self {
         let mut fleet = Fleet {
             dir: LocalDir::new("site"),
+            issuer: None,
             draft: draft.clone(),
             servers: BTreeMap::new(),
             sentinels: Vec::new(),
@@ -97,6 +100,11 @@ impl Fleet {
     /// Runs a command on a spec. The first argument is the subcommand.
     pub(super) fn run(&mut self, draft: &Draft, args: &[&str]) -> Run {
         self.write(draft, "site.toml", "pins.toml");
+        if draft.has_tls() || self.issuer.is_some() {
+            self.issuer
+                .get_or_insert_with(Issuer::new)
+                .write(draft.certificates, &self.dir.path().join("site/tls"));
+        }
         let mut command = self.dir.cachewright(draft.server);
         if !draft.is_memcached() {
             let dirs = servers().map(|server| server.binary.parent().unwrap());
@@ -168,13 +176,8 @@ impl Fleet {
     /// `table` is the deployment or its sentinels.
     fn access_to(&self, table: &Value, user: &str, secret: Option<&str>) -> Access {
         let read = |name: &str| std::fs::read(self.dir.path().join("site").join(name)).unwrap();
-        let tls = table.get("tls").map(|_| TlsCertificates {
-            client_tls: Some(ClientTlsConfig {
-                client_cert: read("tls/server.pem"),
-                client_key: read("tls/server.key"),
-            }),
-            root_cert: Some(read("tls/ca.pem")),
-        });
+        let issuer = table.get("tls").and(self.issuer.as_ref());
+        let tls = issuer.map(|issuer| issuer.authority_of(self.draft.certificates).client().certificates);
         let password = secret.map(|name| String::from_utf8(read(&format!("secrets/{name}"))).unwrap());
         Access { user: user.to_owned(), password: password.unwrap_or_default(), tls, names: Arc::default() }
     }

@@ -99,7 +99,7 @@ pub(super) fn judge(fleet: &mut Fleet, new: &Draft, warnings: &BTreeSet<String>,
     let mut verdict = Verdict::default();
     let old = fleet.draft.clone();
     let diff = fleet.diff(new);
-    if diff.code == Some(0) {
+    if diff.code == Some(0) && new.certificates == old.certificates {
         return expect_no_change(fleet, new);
     }
     let could_fail_over = failover::is_possible(fleet);
@@ -140,7 +140,11 @@ pub(super) fn judge(fleet: &mut Fleet, new: &Draft, warnings: &BTreeSet<String>,
         return verdict.end(Ending::Broken, Some(Violation::Drift));
     }
     let plan = plan.expect("`plan` accepts what `apply` does");
-    if plan.has("restart") && Plan::parse(&diff).is_some_and(|predicted| !predicted.has("restart")) {
+    // `diff` cannot see certificate files, for which sentinels restart.
+    if plan.has("restart")
+        && new.certificates == old.certificates
+        && Plan::parse(&diff).is_some_and(|predicted| !predicted.has("restart"))
+    {
         verdict.violations.push(Violation::UnpredictedRestart);
     }
     let is_exposed = !was_open && fleet.is_open();

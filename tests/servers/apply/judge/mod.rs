@@ -18,6 +18,7 @@
 //! PROPTEST_RNG_SEED=7 CACHEWRIGHT_WALK=12 scripts/test --faults --long long_run_of_random_edits
 //! ```
 
+mod certificates;
 mod clients;
 mod draft;
 mod failover;

@@ -14,7 +14,7 @@ static SCHEMA: LazyLock<Value> = LazyLock::new(|| {
 });
 
 /// The keys that are never edited here, by the end of their path, and why.
-const EXCLUDED: [(&str, &str); 22] = [
+const EXCLUDED: [(&str, &str); 23] = [
     ("format", "has one value"),
     ("name", "another name is another fleet"),
     ("extends", "layers are merged before `apply` sees the spec"),
@@ -36,7 +36,8 @@ const EXCLUDED: [(&str, &str); 22] = [
     ("version", "must be installed: see `structure`"),
     ("config", "see `settings`"),
     ("sysctl", "describes the machine, and has no list of keys"),
-    ("tls.port", "the clients know one port of each server"),
+    ("tls.port", "only fits with the keys of the sentinels: see `structure`"),
+    ("tls.plain-port", "the same"),
 ];
 
 /// Values that mean something, for keys whose type allows much more. A table is only filled once it exists.

@@ -23,7 +23,7 @@ static TARGETS: LazyLock<BTreeMap<String, Target>> =
 /// The settings, or single values of them, that are never used, and why. `values` leaves out more, also with reasons.
 const EXCLUDED: [(&str, &str); 7] = [
     ("cluster-node-timeout = 0", "the nodes would take each other for dead at once"),
-    ("protocol = \"binary\"", "`drift` cannot read such a memcached, as its documentation says"),
+    ("protocol = \"binary\"", "the client for memcached only speaks the text protocol"),
     ("key-load-delay", "exists to make a server slow in tests"),
     ("rdb-key-save-delay", "exists to make a server slow in tests"),
     (

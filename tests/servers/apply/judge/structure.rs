@@ -11,7 +11,7 @@ use super::servers;
 type Edit = fn(&mut Draft, &mut Random) -> Option<()>;
 
 /// Each with its weight.
-const EDITS: [(Edit, usize); 10] = [
+const EDITS: [(Edit, usize); 12] = [
     (shards, 10),
     (hosts, 4),
     (replicas, 2),
@@ -22,6 +22,8 @@ const EDITS: [(Edit, usize); 10] = [
     (user, 1),
     (sentinels, 4),
     (version, 1),
+    (tls, 3),
+    (certificates, 16),
 ];
 
 pub(super) fn edit(draft: &mut Draft, random: &mut Random) {
@@ -163,4 +165,31 @@ fn version(draft: &mut Draft, random: &mut Random) -> Option<()> {
     }
     draft.set_server(new);
     Some(())
+}
+
+/// Turns TLS on or off, or gives it other ports, for the servers and their sentinels together.
+fn tls(draft: &mut Draft, random: &mut Random) -> Option<()> {
+    if draft.is_memcached() {
+        return None;
+    }
+    let choice = random.below(if draft.has_tls() { 5 } else { 3 });
+    let set = |table: &mut Value, second_port: u16| {
+        let mut tls = json!({ "cert-file": "/tls/cert", "key-file": "/tls/key", "ca-cert-file": "/tls/ca" });
+        match choice {
+            0 => {}
+            1 => tls["port"] = json!(second_port),
+            2 => (tls["port"], tls["plain-port"]) = (json!(second_port), json!(false)),
+            _ => return drop(remove(table, "tls")),
+        }
+        table["tls"] = tls;
+    };
+    set(draft.cache_mut(), 9500);
+    if let Some(sentinels) = draft.sentinels_mut() {
+        set(sentinels, 29_500);
+    }
+    Some(())
+}
+
+fn certificates(draft: &mut Draft, random: &mut Random) -> Option<()> {
+    draft.has_tls().then(|| draft.certificates.edit(random))
 }

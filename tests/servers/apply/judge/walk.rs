@@ -267,9 +267,11 @@ impl Walker<'_> {
 
 /// The keys that differ, such as `redis.cache.shards = 4; -redis.cache.port`.
 fn describe(old: &Draft, new: &Draft) -> String {
+    let certificates = (old.certificates != new.certificates).then(|| format!("{:?}", new.certificates));
     let [old, new] = [old, new].map(Draft::keys);
     let set = new.iter().filter(|(key, value)| old.get(*key) != Some(value));
     let mut parts: Vec<String> = set.map(|(key, value)| format!("{key} = {value}")).collect();
     parts.extend(old.keys().filter(|key| !new.contains_key(*key)).map(|key| format!("-{key}")));
+    parts.extend(certificates);
     parts.join("; ")
 }

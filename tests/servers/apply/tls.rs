@@ -1,0 +1,281 @@
+//! The life of TLS in a running deployment: turning it on and off, renewals, a new authority and an expiry.
+
+use std::fs;
+use std::time::Duration;
+
+use cachewright_test_servers::servers::{Engine, Server, Servers, in_parallel};
+use cachewright_test_servers::tls::{Certificates, Terms};
+use cachewright_test_servers::wait::{try_until, until};
+use time::OffsetDateTime;
+
+use super::changes::newest;
+use super::interruptions::kill_in_step;
+use crate::support::site::{SENTINELS, Site, Spec, TlsPorts, Topology};
+use crate::support::writer::{Load, Symptom, Writer};
+
+const MOVE_RISKS: &str = "downtime,exposure,lockout";
+/// Long enough for a run that restarts three sentinels on a busy machine.
+const SHORT_LIFE: Duration = Duration::from_secs(45);
+
+/// For the name that `up` gives all servers.
+fn terms() -> Terms {
+    Terms { names: "DNS:localhost", ..Terms::default() }
+}
+
+fn authority(name: &str) -> Certificates {
+    let certificates = Certificates::from_authority(name);
+    certificates.renew_with(terms());
+    certificates
+}
+
+/// Replaces the files that all nodes of a local site share.
+fn install(site: &Site, own: &Certificates, trusted: &[&Certificates]) {
+    let dir = site.path("site/tls");
+    fs::create_dir_all(&dir).unwrap();
+    fs::copy(own.cert(), dir.join("server.pem")).unwrap();
+    fs::copy(own.key(), dir.join("server.key")).unwrap();
+    let roots: String = trusted.iter().map(|files| fs::read_to_string(files.ca_cert()).unwrap()).collect();
+    fs::write(dir.join("ca.pem"), roots).unwrap();
+}
+
+fn start_with_tls(spec: Spec, own: &Certificates) -> Site {
+    let site = Site::new(Spec { tls: Some(TlsPorts::Same), ..spec }, None);
+    install(&site, own, &[own]);
+    site.succeed(&["up"]);
+    site
+}
+
+/// Gives the writer the ports and certificates that the site has now.
+fn reconnect(site: &Site, writer: &Writer) {
+    writer.reconnect(site.route(), site.app());
+    writer.wait_for_round();
+}
+
+/// Returns what `apply` has printed.
+#[track_caller]
+fn expect_refusal(site: &Site) -> String {
+    let run = site.run(&["apply", "--yes", "--accept", MOVE_RISKS]);
+    assert!(run.code != Some(0) && !run.out.contains(" ... "), "{}", run.combined_output());
+    run.combined_output().split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Whether a new connection to each server and sentinel works with these files.
+fn all_accept(site: &Site, client: &Certificates) -> Vec<bool> {
+    let mut access = site.app();
+    access.tls.as_mut().unwrap().client_tls = Some(redis::ClientTlsConfig {
+        client_cert: fs::read(client.cert()).unwrap(),
+        client_key: fs::read(client.key()).unwrap(),
+    });
+    let addresses = site.addresses("cache").into_values().chain(site.addresses(SENTINELS).into_values());
+    let is_answered = |address: String| {
+        let reply = access.connect(&address, false).and_then(|mut node| redis::cmd("PING").exec(&mut node));
+        // `NOAUTH` is an answer too.
+        reply.err().is_none_or(|error| error.code().is_some())
+    };
+    addresses.map(is_answered).collect()
+}
+
+/// Whether the servers can still open links to each other, which an old connection would hide.
+fn expect_new_links(site: &Site) {
+    for primary in site.primaries() {
+        site.query::<usize>(&primary, "CLIENT KILL TYPE replica");
+    }
+    for node in site.addresses("cache").into_keys() {
+        until("the replica has a link", || {
+            site.info(&node, "role") == "master" || site.info(&node, "master_link_status") == "up"
+        });
+    }
+    site.wait_for_replicas();
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kills {
+    None,
+    /// Each run of `apply` is killed once it has done one step more than it repeats.
+    AfterEachStep,
+}
+
+fn move_to(site: &mut Site, ports: Option<TlsPorts>, kills: Kills) -> String {
+    site.spec.tls = ports;
+    if kills == Kills::AfterEachStep {
+        let mut steps_per_run = 1;
+        let mut plan = String::new();
+        loop {
+            let next_plan = site.run(&["plan"]).out;
+            // A step that only waits comes again in each plan.
+            steps_per_run = if next_plan == plan { steps_per_run + 1 } else { 1 };
+            plan = next_plan;
+            let mut started = 0;
+            let choose = || {
+                started += 1;
+                (started > steps_per_run).then_some(Duration::ZERO)
+            };
+            if !kill_in_step(site, MOVE_RISKS, choose) {
+                break;
+            }
+        }
+    }
+    site.apply(MOVE_RISKS)
+}
+
+/// The order of docs/tls.md, in which clients that move in time are never cut off.
+fn turn_tls_on(site: &mut Site, writer: &Writer, kills: Kills) {
+    let printed = move_to(site, Some(TlsPorts::BothForClients), kills);
+    assert!(!printed.contains("lockout") && !printed.contains("cache: restart"), "{printed}");
+    writer.wait_for_round();
+    // Sentinels name only one port, so their clients must change with them. So must those of a cluster on Redis 6.0.
+    move_to(site, Some(TlsPorts::Both), kills);
+    reconnect(site, writer);
+    move_to(site, Some(TlsPorts::OnlySecond), kills);
+    writer.wait_for_round();
+    expect_new_links(site);
+}
+
+fn change_authority(site: &Site, writer: &Writer, old: &Certificates, new: &Certificates) {
+    install(site, new, &[new]);
+    assert!(expect_refusal(site).contains("explain tls#change-the-authority"));
+    install(site, new, &[old, new]);
+    assert!(expect_refusal(site).contains("has not loaded the authority"));
+
+    install(site, old, &[old, new]);
+    assert!(!all_accept(site, new).contains(&true));
+    site.apply("");
+    assert!(!all_accept(site, new).contains(&false));
+
+    install(site, new, &[new]);
+    assert!(expect_refusal(site).contains("still uses"));
+    install(site, new, &[old, new]);
+    site.apply("");
+    reconnect(site, writer);
+
+    install(site, new, &[new]);
+    site.apply("");
+    assert!(!all_accept(site, old).contains(&true), "a removed authority is still trusted");
+    expect_new_links(site);
+}
+
+fn outlive_certificate(site: &Site, writer: &Writer, own: &Certificates) {
+    let end = OffsetDateTime::now_utc() + SHORT_LIFE;
+    own.renew_with(Terms { valid_until: Some(end), ..terms() });
+    install(site, own, &[own]);
+    site.succeed(&["apply", "--yes"]);
+    let has_expired = || (OffsetDateTime::now_utc() > end + Duration::from_secs(1)).then_some(());
+    try_until(2 * SHORT_LIFE, has_expired).unwrap();
+    let drift = site.run(&["drift"]).combined_output();
+    assert!(drift.contains("its certificate expired on"), "{drift}");
+    assert!(expect_refusal(site).contains("expired on"));
+
+    own.renew_with(terms());
+    install(site, own, &[own]);
+    site.apply("");
+    reconnect(site, writer);
+    expect_new_links(site);
+}
+
+fn whole_life(server: &'static Server, topology: Topology, kills: Kills) {
+    let mut site = Site::local(Spec::new(server, topology));
+    let old = authority("old");
+    install(&site, &old, &[&old]);
+    let writer = site.writer();
+    turn_tls_on(&mut site, &writer, kills);
+
+    old.renew_with(terms());
+    install(&site, &old, &[&old]);
+    let renewal = site.apply("");
+    assert!(renewal.contains("load the new certificate") && !renewal.contains("cache: restart"), "{renewal}");
+    let new = authority("new");
+    change_authority(&site, &writer, &old, &new);
+    outlive_certificate(&site, &writer, &new);
+
+    let outcome = writer.finish();
+    assert!(!outcome.symptoms.contains_key(&Symptom::Denied), "{outcome:?}");
+    assert_eq!(site.key_count(), Load::default().keys.len());
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_sentinel_set_goes_through_the_life_of_tls() {
+    whole_life(newest(Engine::Redis), Topology::Sentinel, Kills::None);
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_cluster_goes_through_the_life_of_tls() {
+    whole_life(newest(Engine::Valkey), Topology::Cluster, Kills::None);
+}
+
+#[test]
+#[ignore = "needs servers and minutes: run scripts/test --faults --long"]
+fn heavy_long_run_of_kills_while_sentinel_sets_move_to_tls() {
+    in_parallel([newest(Engine::Redis), newest(Engine::Valkey)], |server| {
+        whole_life(server, Topology::Sentinel, Kills::AfterEachStep);
+    });
+}
+
+#[test]
+#[ignore = "needs servers and minutes: run scripts/test --faults --long"]
+fn heavy_long_run_of_kills_while_clusters_move_to_tls() {
+    in_parallel([newest(Engine::Redis), newest(Engine::Valkey)], |server| {
+        whole_life(server, Topology::Cluster, Kills::AfterEachStep);
+    });
+}
+
+/// Moves that cut the clients off. They reconnect after each.
+fn there_and_back(server: &'static Server, topology: Topology) {
+    let mut site = Site::local(Spec::new(server, topology));
+    let writer = site.writer();
+    for ports in [
+        Some(TlsPorts::Same),
+        None,
+        Some(TlsPorts::OnlySecond),
+        Some(TlsPorts::Same),
+        Some(TlsPorts::Both),
+        None,
+    ] {
+        let printed = move_to(&mut site, ports, Kills::None);
+        assert!(printed.contains("lockout"), "{printed}");
+        reconnect(&site, &writer);
+        expect_new_links(&site);
+    }
+    writer.finish();
+}
+
+#[test]
+#[ignore = "needs servers and minutes: run scripts/test --faults --long"]
+fn heavy_long_run_of_moves_between_all_ports() {
+    let versions =
+        [(Engine::Redis, "6.2"), (Engine::Redis, "7.0"), (Engine::Redis, "7.4"), (Engine::Valkey, "9.1")];
+    for topology in [Topology::Standalone, Topology::Replicated, Topology::Sentinel, Topology::Cluster] {
+        in_parallel(Servers::get_each(&versions), |server| there_and_back(server, topology));
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_certificate_that_a_link_would_refuse_is_not_loaded() {
+    let own = authority("own");
+    let site = start_with_tls(Spec::new(newest(Engine::Redis), Topology::Replicated), &own);
+    let yesterday = OffsetDateTime::now_utc() - Duration::from_hours(24);
+    for (wrong, reason) in [
+        (Terms { usage: "serverAuth", ..terms() }, "lacks `clientAuth`"),
+        (Terms { usage: "clientAuth", ..terms() }, "lacks `serverAuth`"),
+        (Terms { names: "DNS:elsewhere", ..terms() }, "is not valid for localhost"),
+        (Terms { valid_until: Some(yesterday), ..terms() }, "expired on"),
+    ] {
+        own.renew_with(wrong);
+        install(&site, &own, &[&own]);
+        let printed = expect_refusal(&site);
+        assert!(printed.contains(reason), "{printed}");
+    }
+    install(&site, &authority("other"), &[&own]);
+    assert!(expect_refusal(&site).contains("is from `CN=other`"));
+
+    own.renew_with(terms());
+    install(&site, &own, &[&own]);
+    fs::copy(authority("other").key(), site.path("site/tls/server.key")).unwrap();
+    assert!(expect_refusal(&site).contains("is not the key of its certificate"));
+
+    install(&site, &own, &[&own]);
+    assert!(site.apply("").contains("load the new certificate"));
+    expect_new_links(&site);
+}
