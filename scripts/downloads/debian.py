@@ -112,7 +112,7 @@ def unpack(root, suite, packages):
 
 def wrap(dir, name):
     """Creates bin/NAME, which runs a binary with the loader and the libraries of its own Debian release."""
-    binaries = [path for pattern in ["wheel/**/bin", "root/usr/bin", "root/bin"] for path in dir.glob(f"{pattern}/{name}")]
+    binaries = [path for pattern in ["wheel/**/bin", "root/usr/bin", "root/bin", "root/usr/sbin"] for path in dir.glob(f"{pattern}/{name}")]
     if not binaries:
         raise FetchError(f"the package no longer has {name}")
     binary = binaries[0]

@@ -18,6 +18,7 @@ mod import_live;
 mod keyspaces;
 mod laws;
 mod libraries;
+mod memcached;
 mod numbered;
 mod platforms;
 mod runbook;

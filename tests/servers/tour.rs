@@ -1,10 +1,11 @@
-//! Runs the `console` blocks of README.md and the tutorial as they are printed, and compares their output.
+//! Runs the `console` blocks of README.md, the tutorial and some guides as they are printed, and compares their output.
 
 use std::collections::BTreeMap;
 use std::process::Command;
 
 use cachewright_test_servers::files::{repo_path, write};
-use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::servers::{Engine, Server, Servers};
+use cachewright_test_servers::tools::tool;
 use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TagEnd};
 use regex::Regex;
 
@@ -57,8 +58,8 @@ fn pattern(printed: &str) -> Regex {
     Regex::new(&format!("^{}$", times.replace_all(&escaped, "[0-9.]+s$2"))).unwrap()
 }
 
-fn follow(page: &str, version: &str) {
-    let (dir, server) = (tempfile::tempdir().unwrap(), Servers::get(Engine::Redis, version));
+fn follow(page: &str, server: &Server) {
+    let dir = tempfile::tempdir().unwrap();
     write(&dir.path().join(".gitconfig"), b"[user]\nname = a\nemail = a@example.org\n", 0o644);
     let commands = commands(&std::fs::read_to_string(repo_path(page)).unwrap());
     let lines: Vec<String> =
@@ -68,7 +69,8 @@ fn follow(page: &str, version: &str) {
         lines.join("\n")
     );
     let bin = |binary: &std::path::Path| binary.parent().unwrap().display().to_string();
-    let path = format!("{}:{}:/usr/bin:/bin", bin(BINARY.as_ref()), bin(&server.binary));
+    let path =
+        format!("{}:{}:{}:/usr/bin:/bin", bin(BINARY.as_ref()), bin(&server.binary), bin(&tool("openssl")));
     let mut shell = Command::new("sh");
     shell.args(["-c", &script]).current_dir(&dir).env_clear().env("PATH", path).env("HOME", dir.path());
     let output = capture(&mut shell).out;
@@ -86,13 +88,25 @@ fn follow(page: &str, version: &str) {
 #[ignore = "needs servers: run scripts/test"]
 fn the_readme_works_as_printed() {
     // What Debian 12 installs.
-    follow("README.md", "7.0");
+    follow("README.md", Servers::get(Engine::Redis, "7.0"));
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn the_tutorial_works_as_printed() {
-    follow("docs/tutorial.md", "8.8");
+    follow("docs/tutorial.md", Servers::get(Engine::Redis, "8.8"));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_tls_guide_works_as_printed() {
+    follow("docs/tls.md", Servers::get(Engine::Redis, "8.8"));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_memcached_guide_works_as_printed() {
+    follow("docs/memcached.md", Servers::get(Engine::Memcached, "1.6"));
 }
 
 const PICTURE_SPEC: &str = r#"format = 1

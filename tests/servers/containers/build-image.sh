@@ -8,7 +8,7 @@ root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 chmod 755 "$root"
 mkdir -p "$root/bin" "$root/lib" "$root/lib64" "$root/opt" "$root/data" "$root/etc" "$root/var/log" "$root/var/lib"
-mkdir -m 1777 "$root/tmp"
+mkdir -m 1777 "$root/tmp" "$root/var/tmp"
 
 # Copies a binary and its libraries.
 add() {

@@ -2,9 +2,10 @@
 
 use std::process::Command;
 
-use cachewright_test_servers::files::set_mode;
+use cachewright_test_servers::files::{set_mode, write};
 use cachewright_test_servers::logs;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
+use cachewright_test_servers::tls::Certificates;
 use cachewright_test_servers::tools::tool_path;
 use cachewright_test_servers::wait::{TIMEOUT, try_until, until};
 use serde_json::json;
@@ -13,6 +14,7 @@ use tempfile::TempDir;
 use super::{Network, PASSWORD, Topology, VARIABLES, render, spec};
 use crate::apply::dead_primary::pause_writes;
 use crate::containers::Image;
+use crate::memcached::{Feature, PASSWORD_VARIABLE, USER, expect_drift_and_analyze};
 use crate::support::cli::{cachewright, capture, stdout_and_stderr};
 use crate::support::site::SENTINEL_ELECTED;
 use crate::support::writer::{Route, Writer};
@@ -233,4 +235,51 @@ fn a_loading_server_is_alive_but_not_ready_as_root() {
     assert!(project.probe("cache-0", "alive").0);
     project.run(&["exec", "cache-0", "sh", "-c", "for file in /proc/[0-9]*/comm; do ! grep -q redis-server $file || kill -STOP $(echo $file | tr -dc 0-9); done"]);
     assert!(!project.probe("cache-0", "alive").0);
+}
+
+#[test]
+#[ignore = "needs Docker: run scripts/test --faults"]
+fn memcached_runs_with_each_feature_as_root() {
+    let certificates = Certificates::generate();
+    let files = TempDir::with_prefix("cachewright-").unwrap();
+    for (name, bytes) in [
+        ("cert.pem", std::fs::read(certificates.cert()).unwrap()),
+        ("key.pem", std::fs::read(certificates.key()).unwrap()),
+        ("users", format!("{USER}:{PASSWORD}\n").into_bytes()),
+    ] {
+        write(&files.path().join(name), &bytes, 0o644);
+    }
+    let spec = |image: &str| {
+        let keys = format!("container.image = '{image}'");
+        let deployments =
+            Feature::IN_CONTAINERS.map(|feature| feature.deployment(&keys, files.path().to_str().unwrap()));
+        format!(
+            "format = 1\nname = 'test'\nplatform = 'compose'\nlints.open-memcached = 'allow'\n{}",
+            deployments.concat()
+        )
+    };
+    let project = Project::new(Image::with_memcached(Servers::get(Engine::Redis, "7.4")), spec);
+    let service = |feature: Feature| format!("{}-0", feature.name());
+    for (feature, number) in Feature::IN_CONTAINERS.into_iter().zip(10..) {
+        project.network.assign(&service(feature), number);
+    }
+    project.up(&[]);
+    let addresses = project.network.addresses();
+    for feature in Feature::IN_CONTAINERS {
+        let address = format!("{}:11211", addresses[&service(feature)]);
+        feature.run_client("store", &address, &certificates.ca_cert(), PASSWORD);
+    }
+    let path = project.dir.path().join("cachewright.toml");
+    expect_drift_and_analyze(
+        &std::fs::read_to_string(&path).unwrap(),
+        &Feature::IN_CONTAINERS,
+        |spec, args| {
+            std::fs::write(&path, spec).unwrap();
+            let mut command = cachewright();
+            command.args(args).args(["--cacert", &certificates.ca_cert(), "--sni=127.0.0.1"]);
+            command
+                .args(addresses.iter().map(|(name, address)| format!("--via={name}:11211={address}:11211")));
+            capture(command.env(PASSWORD_VARIABLE, PASSWORD).current_dir(&project.dir))
+        },
+    );
 }

@@ -41,7 +41,8 @@ impl Cluster {
 
     /// The other images are that of Redis with another entry point.
     fn save_images(&self) {
-        let [redis, valkey] = [Engine::Redis, Engine::Valkey].map(|engine| Image::build(server(engine)));
+        let redis = Image::with_memcached(server(Engine::Redis));
+        let valkey = Image::build(server(Engine::Valkey));
         let tags = [&image(Engine::Redis), &image(Engine::Valkey), "pause:test", EXPORTER_IMAGE];
         docker(&["tag", &redis.tag, tags[0]]);
         docker(&["tag", &valkey.tag, tags[1]]);

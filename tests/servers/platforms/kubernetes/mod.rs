@@ -10,14 +10,16 @@ use std::time::{Duration, Instant};
 
 use cachewright_test_servers::files::{repo_path, tree, write};
 use cachewright_test_servers::servers::Engine;
-use cachewright_test_servers::tls::Certificates;
+use cachewright_test_servers::tls::{Certificates, Terms};
 use cachewright_test_servers::tools::run_successfully;
 use cachewright_test_servers::wait::try_until;
+use time::OffsetDateTime;
 
 use self::cluster::{EXPORTER_IMAGE, cluster_script, image, in_cluster};
 use self::release::{Release, TIMEOUT, access, spread_spec, wait_for_round};
-use super::{Topology, render_example};
+use super::{PASSWORD, Topology, render_example};
 use crate::apply::dead_primary::pause_writes;
+use crate::memcached::{Feature, USER, expect_drift_and_analyze};
 use crate::support::cli::run_in;
 use crate::support::writer::{Route, Writer};
 
@@ -60,15 +62,98 @@ fn change_replication_password(release: &Release, pods: &[&str]) {
     finish(release, "changed password", writer);
 }
 
-/// A cache without a volume, with the certificate of a TLS Secret and an exporter.
-fn standalone_cache() {
-    let (release, files) = (Release::new("standalone"), Certificates::generate());
-    release.kubectl(&format!(
-        "create secret generic issued --from-file=tls.crt={} --from-file=tls.key={} --from-file=ca.crt={}",
+/// Creates or updates the Secret `issued`, as cert-manager would.
+fn issue(release: &Release, files: &Certificates) {
+    let manifest = release.kubectl(&format!(
+        "create secret generic issued --from-file=tls.crt={} --from-file=tls.key={} --from-file=ca.crt={} --dry-run=client -o yaml",
         files.cert(),
         files.key(),
         files.ca_cert()
     ));
+    write(&release.dir.path().join("issued.yaml"), manifest.as_bytes(), 0o600);
+    release.kubectl("apply --filename=issued.yaml");
+}
+
+fn memcached_features() {
+    let release = Release::new("memcached");
+    let files = Certificates::generate();
+    issue(&release, &files);
+    release.set_secret("files-users", &format!("{USER}:{PASSWORD}"));
+    let mut spec =
+        "format = 1\nname = 'test'\nplatform = 'kubernetes'\nlints.open-memcached = 'allow'\n".to_owned();
+    for feature in Feature::IN_CONTAINERS {
+        let secret = if feature == Feature::Tls { ", tls-secret = 'issued'" } else { "" };
+        spec += &feature.deployment(
+            &format!("container = {{ image = '{}', cpu = '10m'{secret} }}", image(Engine::Redis)),
+            "/files",
+        );
+    }
+    release.apply(&spec);
+    for feature in Feature::IN_CONTAINERS {
+        let address = format!("{0}-0.{0}.memcached.svc:11211", feature.name());
+        feature.run_client("store", &address, &files.ca_cert(), PASSWORD);
+    }
+    expect_drift_and_analyze(&spec, &Feature::IN_CONTAINERS, |spec, args| {
+        release.write_spec(spec);
+        release.cachewright(&format!("{} --cacert {} --sni=127.0.0.1", args.join(" "), files.ca_cert()))
+    });
+}
+
+/// What docs/tls.md says about a renewed Secret.
+fn renewed_secret() {
+    let release = Release::new("renewed");
+    let files = Certificates::generate();
+    issue(&release, &files);
+    release.apply(&format!(
+        "format = 1\nname = 'test'\nplatform = 'kubernetes'\n[redis.cache]\nversion = '7.4'\ntopology = 'standalone'\n\
+         config = {{ maxmemory = '64mb', save = [] }}\n\
+         container = {{ image = '{}', volume-size = 0, cpu = '10m', tls-secret = 'issued' }}\n\
+         tls = {{ cert-file = '/tls/cert', key-file = '/tls/key', ca-cert-file = '/tls/ca' }}\n\
+         users.app = {{ passwords.env = 'APP_PASSWORD', rules = '~* +@all' }}",
+        image(Engine::Redis)
+    ));
+    let drift = || {
+        let options = format!(
+            "--cacert {} --cert {} --key {} --sni=127.0.0.1",
+            files.ca_cert(),
+            files.cert(),
+            files.key()
+        );
+        release.cachewright(&format!("drift --user app {options}")).combined_output()
+    };
+    assert!(drift().contains("it expires in 2 days"), "{}", drift());
+
+    files.renew_with(Terms {
+        valid_until: Some(OffsetDateTime::now_utc() + Duration::from_hours(90 * 24)),
+        ..Terms::default()
+    });
+    issue(&release, &files);
+    // A change of the pod makes the kubelet update its volumes at once. The files under `subPath` are left out.
+    release.kubectl("annotate pod cache-0 renewed=yes");
+    let renewed = std::fs::read_to_string(files.cert()).unwrap();
+    let has_new_file = || (release.exec("cache-0", "cat /tls/cert") == renewed).then_some(());
+    assert!(try_until(Duration::from_secs(15), has_new_file).is_none());
+
+    release.kubectl("rollout restart statefulset/cache");
+    release.settle();
+    assert!(drift().starts_with("no drift") && !drift().contains("expires"), "{}", drift());
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn memcached_and_a_renewed_certificate_as_root() {
+    in_cluster(1, || {
+        std::thread::scope(|scope| {
+            scope.spawn(renewed_secret);
+            memcached_features();
+        });
+    });
+}
+
+/// A cache without a volume, with the certificate of a TLS Secret and an exporter.
+fn standalone_cache() {
+    let (release, files) = (Release::new("standalone"), Certificates::generate());
+    issue(&release, &files);
     release.apply(&format!(
         "format = 1\nname = 'test'\nplatform = 'kubernetes'\n[redis.cache]\nversion = '7.4'\ntopology = 'standalone'\n\
          config = {{ maxmemory = '64mb', save = [] }}\n\
