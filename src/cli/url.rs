@@ -122,7 +122,7 @@ fn network_url(url: &Url) -> Option<ServerUrl> {
     let (protocol, default_port) = match url.scheme() {
         "redis" | "rediss" | "valkey" | "valkeys" => (Protocol::Redis, 6379),
         "sentinel" => (Protocol::Redis, 26379),
-        "memcached" => (Protocol::Memcached, 11211),
+        "memcached" | "memcacheds" => (Protocol::Memcached, 11211),
         _ => return None,
     };
     let host = match url.host()? {
@@ -133,7 +133,7 @@ fn network_url(url: &Url) -> Option<ServerUrl> {
     Some(ServerUrl {
         address: Address { protocol, host, port: url.port().unwrap_or(default_port) },
         user: decode(url.username()),
-        has_tls: matches!(url.scheme(), "rediss" | "valkeys"),
+        has_tls: matches!(url.scheme(), "rediss" | "valkeys" | "memcacheds"),
     })
 }
 

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use cachewright_diagnostic::{Diagnostic, Location, Rule, Syntax};
 use cachewright_lint::failover::Doubt;
 use cachewright_live::{
-    Address, ClusterNode, ConnectionDetails, Error, KeySample, ListedReplica, Monitored, NodeState, Observed,
-    PasswordSource, PeerAccess, Reading, RequestError, SampledKey, ServerState, Usage,
+    Address, CertificateProblem, ClusterNode, ConnectionDetails, Error, KeySample, ListedReplica, Monitored,
+    NodeState, Observed, PasswordSource, PeerAccess, Reading, RequestError, SampledKey, ServerState, Usage,
 };
 use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Deployment, Keyspace, ReadConfig, ServerConfig, Slots};
@@ -117,14 +117,15 @@ impl MeasuredNode<'_> {
         if let NodeState::Unknown(error) = &self.last_reading.state { Some(error) } else { None }
     }
 
-    /// Whether it shows `peer` a certificate that is only for servers, and `peer` checks that.
-    pub(crate) fn has_certificate_refused_by(&self, peer: &MeasuredNode<'_>) -> bool {
-        let (Some(own), Some(theirs)) = (self.server(), peer.config()) else { return false };
+    /// Why `peer` would refuse the certificate that this node shows it as a client.
+    pub(crate) fn certificate_problem_for(&self, peer: &MeasuredNode<'_>) -> Option<CertificateProblem> {
+        let own = self.server()?;
         let shows_served =
             own.config.bool_equals(TLS_REPLICATION, true) && own.config.text(TLS_CLIENT_CERT_FILE).is_none();
-        shows_served
-            && !theirs.has_flag(TLS_AUTH_CLIENTS, "no")
-            && own.certificate.as_ref().is_some_and(|served| served.check_usage(Usage::Client).is_err())
+        if !shows_served || peer.config()?.has_flag(TLS_AUTH_CLIENTS, "no") {
+            return None;
+        }
+        own.certificate.as_ref()?.check_usage(Usage::Client).err()
     }
 
     /// Whether it did not answer at all.

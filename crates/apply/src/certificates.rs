@@ -68,6 +68,10 @@ impl DeclaredNode<'_> {
     }
 
     fn check_file(&self, role: CertificateRole, path: &str, text: &[u8]) -> Option<CertificateFault> {
+        let Some(certificate) = Certificate::from_pem(text) else {
+            // A directory cannot be read as a file.
+            return self.read(path).map(|_| CertificateFault::NoCertificate(path.to_owned()));
+        };
         let key_setting = match role {
             CertificateRole::Authority => return None,
             CertificateRole::Client => TLS_CLIENT_KEY_FILE,
@@ -75,14 +79,14 @@ impl DeclaredNode<'_> {
         };
         let key_path = match self.node.config() {
             Some(config) => config.text(key_setting)?,
-            None => self.node.setting(SSL_KEY)?.first_arg()?,
+            None => self.node.option(SSL_KEY)?,
         };
-        let Some(certificate) = Certificate::from_pem(text) else {
-            return self.read(path).map(|_| CertificateFault::NoCertificate(path.to_owned()));
-        };
-        certificate
-            .has_other_key(&self.read(key_path)?)
-            .then(|| CertificateFault::WrongKey(key_path.to_owned()))
+        let key = self.read(key_path)?;
+        // memcached can also read a key in DER format.
+        if self.node.config().is_some() && !String::from_utf8_lossy(&key).contains("PRIVATE KEY-----") {
+            return Some(CertificateFault::NoKey(key_path.to_owned()));
+        }
+        certificate.has_other_key(&key).then(|| CertificateFault::WrongKey(key_path.to_owned()))
     }
 
     /// memcached has no data directory.

@@ -197,6 +197,13 @@ impl Probe<'_> {
                 Ok(ways) => ways.clone(),
                 Err(error) => return Ok((NodeState::Unknown(error.clone()), None)),
             };
+            // If our unit has had TLS, or runs with it, then whatever answers without TLS must not get a password.
+            let is_stopped_with_tls = on_host
+                .is_some_and(|host| host.unit == UnitState::Stopped && host.loaded_certificates.is_some());
+            let wants_tls = ways.first().is_some_and(|declared| declared.tls.is_some());
+            if wants_tls && (is_stopped_with_tls || runs_as_declared && node.node.deployment.is_memcached()) {
+                ways.retain(|way| way.tls.is_some());
+            }
             if let Some(listeners) = on_host.and_then(|host| host.listeners) {
                 ways.sort_by_key(|way| !way.fits(listeners));
             }

@@ -64,7 +64,7 @@ fn change_together(changes: &mut [Change], settings: [&str; 2], version: Version
     for change in &pair {
         match &change.action {
             Some(Action::Commands(own)) => {
-                command.args.extend(own.iter().flat_map(|own| own.args[2..].to_vec()))
+                command.args.extend(own.iter().flat_map(|own| own.args[2..].to_vec()));
             }
             _ => is_live = false,
         }

@@ -38,7 +38,8 @@ pub enum Items {
 impl Items {
     /// For the restart that makes these changes.
     pub fn after_restart(node: &AnyNode<'_>, changes: &[Change]) -> Self {
-        let is_changed = |name: &&str| changes.iter().any(|change| change.is_setting(name));
+        let is_changed =
+            |name: &&str| changes.iter().any(|change| change.is_setting(name) && change.class.is_drift());
         if !has_warm_restarts(node) || is_changed(&MEMORY_FILE) || is_changed(&EXT_PATH) {
             return Items::Lost;
         }

@@ -203,6 +203,10 @@ impl TlsMove {
         match setting.as_str() {
             TLS_CLUSTER | TLS_REPLICATION => change.hazard = self.link_hazard(&setting),
             PORT if self.to.plain_port.is_none() => change.hazard = Some(Harm::ClosedPlainPort.hazard()),
+            // Its ports have the risks. The other settings of TLS then have no effect.
+            name if name != TLS_PORT && name.starts_with("tls-") && !self.to.uses_tls() => {
+                change.hazard = None;
+            }
             _ => {}
         }
     }
@@ -222,7 +226,7 @@ pub fn needs_order(change: &Change) -> bool {
 }
 
 /// Gives the changes of a server on a host the costs and risks that they have in the steps of `apply`.
-pub(crate) fn adjust(changes: &mut [Change], old: &ServerConfig, node: &AnyNode<'_>) {
+pub fn adjust(changes: &mut [Change], old: &ServerConfig, node: &AnyNode<'_>) {
     if !node.deployment.is_server() || !node.platform().has_hosts() {
         return;
     }

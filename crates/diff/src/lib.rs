@@ -71,6 +71,7 @@ mod versions;
 use std::collections::BTreeSet;
 
 use cachewright_change::risks::refills_new_data_dir;
+use cachewright_change::tls_move;
 use cachewright_change::{Action, Change, ChangeClass, Subject, config, order};
 use cachewright_diagnostic::Tag;
 use cachewright_model::sizing::footprint::container_memory;
@@ -304,6 +305,7 @@ impl<'a, 'm> ServerPair<'a, 'm> {
                 && is_reported(new.kind, &new.target, &difference.key)
         });
         let mut changes = config::from_differences(differences, old, new);
+        tls_move::adjust(&mut changes, old, self.nodes[1]);
         // The planner finds out itself what a new version does to the users.
         changes.retain(|change| {
             !matches!(change.subject, Subject::User(_)) || matches!(change.action, Some(Action::Commands(_)))

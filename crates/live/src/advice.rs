@@ -34,7 +34,7 @@ fn without_spec(error: &Error, origin: AddressOrigin) -> Option<&'static str> {
             Some("put the password into REDISCLI_AUTH, and the user into `--user`")
         }
         (AddressOrigin::Url, _) if is_silent || *error == Error::Timeout => Some(
-            "check that it is running, and the scheme: `redis://`, `rediss://` for TLS, or `memcached://`",
+            "check that it is running, and the scheme: `redis://` or `memcached://`, and with TLS `rediss://` or `memcacheds://`",
         ),
         _ => None,
     }

@@ -15,7 +15,7 @@ use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, InconsistentKeys, RootCertStore};
 use time::{Date, OffsetDateTime};
-use x509_parser::prelude::{FromDer, X509Certificate};
+use x509_parser::prelude::{FromDer, ParsedExtension, X509Certificate};
 
 use crate::crypto_provider;
 
@@ -38,12 +38,12 @@ pub enum CertificateProblem {
     Expired(Date),
     #[error("is only valid from {0}")]
     NotYetValid(Date),
-    #[error("is not valid for a client: its extended key usage lacks `clientAuth`")]
-    NotForClients,
-    #[error("is not valid for a server: its extended key usage lacks `serverAuth`")]
-    NotForServers,
+    #[error("is not valid for a client: {0}")]
+    NotForClients(&'static str),
+    #[error("is not valid for a server: {0}")]
+    NotForServers(&'static str),
     /// Holds the name of the issuer.
-    #[error("is from `{0}`, and the CA file has no valid root certificate for that authority")]
+    #[error("is from `{0}`, and no valid chain leads from that authority to a root in the CA file")]
     UnknownAuthority(String),
     #[error("has an intermediate certificate that is not valid now, or not for this use")]
     InvalidIntermediate,
@@ -105,15 +105,22 @@ impl Certificate {
         self.check_usage(usage)
     }
 
+    /// Follows `check_purpose_ssl_client` and `check_purpose_ssl_server` of OpenSSL. An extension that is missing allows any use.
     pub fn check_usage(&self, usage: Usage) -> Result<(), CertificateProblem> {
         let Some(leaf) = parse(&self.leaf) else { return Ok(()) };
-        // Without the extension, a certificate is valid for any use.
-        let Ok(Some(allowed)) = leaf.extended_key_usage() else { return Ok(()) };
-        match usage {
-            Usage::Client if !allowed.value.client_auth => Err(CertificateProblem::NotForClients),
-            Usage::Server if !allowed.value.server_auth => Err(CertificateProblem::NotForServers),
-            Usage::Client | Usage::Server => Ok(()),
+        let mut refusals =
+            leaf.extensions().iter().filter_map(|extension| refusal(extension.parsed_extension(), usage));
+        match (refusals.next(), usage) {
+            (None, _) => Ok(()),
+            (Some(reason), Usage::Client) => Err(CertificateProblem::NotForClients(reason)),
+            (Some(reason), Usage::Server) => Err(CertificateProblem::NotForServers(reason)),
         }
+    }
+
+    /// Whether both have a key of the same algorithm, such as RSA.
+    pub fn has_same_key_type(&self, other: &Certificate) -> bool {
+        let algorithm = |der| parse(der).map(|parsed| parsed.public_key().algorithm.algorithm.to_id_string());
+        algorithm(&self.leaf) == algorithm(&other.leaf)
     }
 
     /// Whether a PEM file is known to hold the key of another certificate. False for a key with a password.
@@ -175,11 +182,13 @@ impl Authorities {
         let (roots, mut intermediates): (Vec<_>, Vec<_>) = self.0.iter().cloned().partition(is_root);
         let is_current =
             |der: &CertificateDer<'_>| parse(der).is_some_and(|root| check_dates(&root, now).is_ok());
-        let roots: Vec<_> = roots.into_iter().filter(is_current).collect();
+        let mut roots: Vec<_> = roots.into_iter().filter(is_current).collect();
         if roots.contains(&certificate.leaf) {
             return Ok(());
         }
         intermediates.extend(certificate.intermediates.iter().filter(|der| !is_root(der)).cloned());
+        roots.retain(may_sign_certificates);
+        intermediates.retain(may_sign_certificates);
 
         // rustls may refuse a certificate for its form before it looks for the issuer.
         let mut issuers = roots.iter().chain(&intermediates);
@@ -199,6 +208,35 @@ impl Authorities {
             Ok(()) | Err(_) => Ok(()),
         }
     }
+}
+
+/// Why an extension of a certificate rules out this use.
+fn refusal(extension: &ParsedExtension<'_>, usage: Usage) -> Option<&'static str> {
+    use ParsedExtension::{ExtendedKeyUsage, KeyUsage, NSCertType};
+    let (is_allowed, reason) = match (extension, usage) {
+        (ExtendedKeyUsage(uses), Usage::Client) => {
+            (uses.client_auth, "its extended key usage lacks `clientAuth`")
+        }
+        (ExtendedKeyUsage(uses), Usage::Server) => {
+            (uses.server_auth, "its extended key usage lacks `serverAuth`")
+        }
+        (KeyUsage(uses), _) => (
+            uses.digital_signature()
+                || uses.key_agreement()
+                || usage == Usage::Server && uses.key_encipherment(),
+            "its key usage lacks `digitalSignature`",
+        ),
+        (NSCertType(types), Usage::Client) => (types.ssl_client(), "its `nsCertType` lacks `client`"),
+        (NSCertType(types), Usage::Server) => (types.ssl_server(), "its `nsCertType` lacks `server`"),
+        _ => return None,
+    };
+    (!is_allowed).then_some(reason)
+}
+
+/// Unlike OpenSSL, rustls ignores the key usage of an authority.
+fn may_sign_certificates(der: &CertificateDer<'_>) -> bool {
+    parse(der)
+        .is_some_and(|parsed| !matches!(parsed.key_usage(), Ok(Some(uses)) if !uses.value.key_cert_sign()))
 }
 
 fn verify_chain(

@@ -103,7 +103,9 @@ impl Planner<'_> {
         let is_sentinel = self.group.kind == GroupKind::Sentinels;
         let is_only_copy =
             member.is_primary() && !is_sentinel && (!self.group.is_cluster() || member.has_slots());
-        let loses_data = is_only_copy && data.has_keys && !data.survives_restart;
+        // If a memcached cannot use its `memory-file`, its work has that risk.
+        let has_memory_file = member.work.items != Items::Lost;
+        let loses_data = is_only_copy && data.has_keys && !data.survives_restart && !has_memory_file;
         // It would come back empty, and its replicas would copy that. Those that the plan removes do not matter.
         // A primary that migrates must hand over first, because it may be unable to load its own files.
         let is_staying = |replica: &Member| replica.is_declared || !replica.has_unit;

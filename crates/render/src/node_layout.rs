@@ -164,9 +164,9 @@ pub fn start_stamp(model: &Model, node: &AnyNode<'_>) -> String {
         }
         NodeKind::Memcached => {
             // With these, `apply` may be unable to read its settings, or to change them.
-            let has_stats = [ENABLE_SASL, NAPI_IDS, PROTOCOL, UNIX_SOCKET]
-                .iter()
-                .all(|name| node.overrides.get(name).is_none());
+            let has_stats =
+                [ENABLE_SASL, NAPI_IDS, UNIX_SOCKET].iter().all(|name| node.overrides.get(name).is_none())
+                    && node.overrides.get(PROTOCOL).and_then(Setting::first_arg) != Some("binary");
             let is_live = |setting: &&Setting| {
                 let facts = memcached::option(&setting.name)
                     .and_then(|option| option.at(deployment.target.versions.last));

@@ -65,7 +65,9 @@ const HOST_SETTING_PARTS: [&str; 8] =
 const MEGABYTE: u64 = 1 << 20;
 /// Memory limits up to this are kept.
 const SMALL_LIMIT: u64 = 32 * MEGABYTE;
-/// What exceeds it is divided by this, so that an edit of the limit still changes it.
+/// The same for memcached. With `memory-file`, it needs a megabyte for each of up to 63 slab classes.
+const SMALL_MEMCACHED_MEGABYTES: u64 = 64;
+/// What exceeds them is divided by this, so that an edit of the limit still changes it.
 const LIMIT_DIVISOR: u64 = 128;
 
 struct Rewriter<'a> {
@@ -137,8 +139,8 @@ pub(super) fn text(value: impl std::fmt::Display) -> RawValue {
     RawValue::Text(value.to_string())
 }
 
-fn small(bytes: u64) -> u64 {
-    bytes.min(SMALL_LIMIT) + bytes.saturating_sub(SMALL_LIMIT) / LIMIT_DIVISOR
+fn small(limit: u64, kept: u64) -> u64 {
+    limit.min(kept) + limit.saturating_sub(kept) / LIMIT_DIVISOR
 }
 
 /// The highest `maxclients` that a server accepts here. On a host, its unit raises the limit of open files, which needs root.
@@ -355,8 +357,8 @@ impl Rewriter<'_> {
                 _ => None,
             };
             *value = match (name.as_str(), number) {
-                (MAXMEMORY, Some(bytes)) => text(small(bytes).next_multiple_of(1024)),
-                (MEMORY_LIMIT, Some(megabytes)) => text(small(megabytes.saturating_mul(MEGABYTE)) / MEGABYTE),
+                (MAXMEMORY, Some(bytes)) => text(small(bytes, SMALL_LIMIT).next_multiple_of(1024)),
+                (MEMORY_LIMIT, Some(megabytes)) => text(small(megabytes, SMALL_MEMCACHED_MEGABYTES)),
                 (MAXCLIENTS, Some(clients)) if clients > max_clients() => text(max_clients()),
                 (TLS_CERT_FILE | TLS_CLIENT_CERT_FILE | "ssl-chain-cert", _) => self.tls_file(CERT_FILE),
                 (TLS_KEY_FILE | TLS_CLIENT_KEY_FILE | "ssl-key", _) => self.tls_file(KEY_FILE),

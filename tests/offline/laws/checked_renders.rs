@@ -23,7 +23,10 @@ const UNRENDERABLE: [(&str, &str); 8] = [
         "[sentinels.m]\nversion = '7.2'\nhosts = ['a']\nconfig.announce-ip.override = 'a b'",
     ),
     ("compose", "[redis.'compose.yaml']\nplatform = 'compose'\nversion = '7.2'\nCACHE"),
-    ("kubernetes", "[memcached.m]\nplatform = 'kubernetes'\nversion = '1.6'\nconfig.ext_path = '/a,b:1G'"),
+    (
+        "kubernetes",
+        "[memcached.m]\nplatform = 'kubernetes'\nversion = '1.6'\nconfig.ext_path = '/var/tmp/a,b:1G'",
+    ),
     (
         "elasticache",
         "[redis.Ab]\nplatform = 'elasticache'\nversion = '7.1'\nCACHE\n\

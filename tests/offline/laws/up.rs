@@ -107,6 +107,6 @@ fn up_says_that_apply_and_drift_have_no_login() {
     `jobs` has users that the spec lacks: local-admin
     no declared user of `jobs` can run `apply`: declare one with `rules = "~* +@all"`
     `drift` and `analyze` have no login for `jobs`: declare an `observer`, or pass `--user`
-    `jobs` has other values for these settings, or none: maxmemory
+    `jobs` has other values than the spec for these settings: maxmemory
     "#);
 }

@@ -165,6 +165,10 @@ impl CanarySpec {
                 "tls = {{ cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\", key-file-password = {secret} }}\n"
             )
         };
+        text += &format!(
+            "[memcached.pages]\nhosts = [\"h1\"]\nversion = \"1.6\"\nobserver = {{ user = \"watcher\", password = {} }}\n",
+            self.new_secret_ref()
+        );
         text += &monitored_deployment("whole", "whole", 6004);
         text += &format!("replication = {{ user = \"replica\", password = {} }}\n", self.new_secret_ref());
         text += &format!("observer = {{ user = \"watcher\", password = {} }}\n", self.new_secret_ref());

@@ -259,6 +259,10 @@ fn a_certificate_that_a_link_would_refuse_is_not_loaded() {
     for (wrong, reason) in [
         (Terms { usage: "serverAuth", ..terms() }, "lacks `clientAuth`"),
         (Terms { usage: "clientAuth", ..terms() }, "lacks `serverAuth`"),
+        (
+            Terms { usage: "serverAuth,clientAuth\nkeyUsage=keyEncipherment", ..terms() },
+            "lacks `digitalSignature`",
+        ),
         (Terms { names: "DNS:elsewhere", ..terms() }, "is not valid for localhost"),
         (Terms { valid_until: Some(yesterday), ..terms() }, "expired on"),
     ] {

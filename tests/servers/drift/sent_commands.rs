@@ -144,7 +144,7 @@ fn memcached_only_gets_its_commands() {
         let reported = drift(&fleet, &DriftOptions { via: via.into(), ..memcached::without_napi_ids() });
         assert!(reported.values().all(Result::is_ok), "{server}: {reported:?}");
         let sent = String::from_utf8(recorded.lock().unwrap().clone()).unwrap();
-        assert_eq!(sent, "version\r\nstats\r\nstats settings\r\n", "{server}");
+        assert_eq!(sent, "version               \r\nstats\r\nstats settings\r\n", "{server}");
     }
 }
 

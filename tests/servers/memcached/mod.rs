@@ -2,15 +2,25 @@
 
 mod table;
 
+use std::time::Duration;
+
 use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::tls::{Certificates, Terms};
 use cachewright_test_servers::tools::{python, run_successfully};
 use serde_json::Value;
+use time::OffsetDateTime;
 
 use crate::support::cli::Run;
 
 pub(crate) const USER: &str = "app";
 /// The variable with the password of [`USER`].
 pub(crate) const PASSWORD_VARIABLE: &str = "APP_PASSWORD";
+
+/// `analyze` would report a certificate that expires soon.
+pub(crate) fn lasting_certificates() -> Certificates {
+    let valid_until = Some(OffsetDateTime::now_utc() + Duration::from_hours(90 * 24));
+    Certificates::generate().issue(Terms { valid_until, ..Terms::default() })
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Feature {
@@ -48,7 +58,7 @@ impl Feature {
         let name = self.name();
         format!(
             "[memcached.{name}]\nversion = '1.6'\n{keys}\nobserver = {{ user = '{USER}', password.env = '{PASSWORD_VARIABLE}' }}\n\
-             [memcached.{name}.config]\nmemory-limit = 32\nthreads = 2\n{options}\n"
+             [memcached.{name}.config]\nmemory-limit = 64\nthreads = 2\n{options}\n"
         )
     }
 
@@ -87,6 +97,7 @@ pub(crate) fn expect_drift_and_analyze(spec: &str, features: &[Feature], run: im
 
     let analysis = run(spec, &["analyze", "--without-napi-ids", "--for=200ms", "--format=json"]);
     assert_eq!(analysis.code, Some(0), "{}", analysis.combined_output());
+    assert!(!analysis.out.contains("has no effect"), "{}", analysis.out);
     let report: Value = serde_json::from_str(&analysis.out).unwrap();
     for feature in features {
         let deployments = report["deployments"].as_array().unwrap();

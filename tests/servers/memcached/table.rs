@@ -5,12 +5,11 @@ use std::process::Command;
 
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
-use cachewright_test_servers::tls::Certificates;
 use cachewright_test_servers::tools::{self, tool_path};
 use cachewright_test_servers::wait::until;
 use cachewright_test_servers::{files, optional};
 
-use super::{Feature, PASSWORD_VARIABLE, USER, expect_drift_and_analyze};
+use super::{Feature, PASSWORD_VARIABLE, USER, expect_drift_and_analyze, lasting_certificates};
 use crate::support::cli::{Run, cachewright, capture, run_in};
 use crate::support::hosts::TestHosts;
 use crate::support::local_dir::LocalDir;
@@ -97,7 +96,7 @@ fn rehearse(features: &[Feature]) -> (Local, String) {
 fn each_feature_works_under_up() {
     let (local, printed) = rehearse(&WITHOUT_SASL);
     let edited = spec("10.0.0.1", &WITHOUT_SASL, "").replace("threads = 2", "threads = 3");
-    succeed(&local.run(&edited, &["apply", "--yes"]));
+    succeed(&local.run(&edited, &["apply", "--yes", "--accept=data-loss"]));
     local.run_client(&printed, Feature::MemoryFile, "read");
 }
 
@@ -140,7 +139,7 @@ fn each_feature_works_on_a_host_as_root() {
     let features = [&WITHOUT_SASL[..], &[Feature::Sasl]].concat();
     let hosts = TestHosts::start(1);
     let host = &hosts.hosts[0];
-    let certificates = Certificates::generate();
+    let certificates = lasting_certificates();
     let install_certificate = || {
         host.write("/etc/memcached/cert.pem", &fs::read_to_string(certificates.cert()).unwrap());
         host.write("/etc/memcached/key.pem", &fs::read_to_string(certificates.key()).unwrap());
@@ -194,7 +193,8 @@ fn each_feature_works_on_a_host_as_root() {
     assert!(succeed(&renewal).contains("load the new certificate"), "{}", renewal.out);
     run_client(Feature::Tls, "read");
 
-    let restarts = run(&spec.replace("threads = 2", "threads = 3"), &["apply", "--yes"]);
+    let restarts =
+        run(&spec.replace("threads = 2", "threads = 3"), &["apply", "--yes", "--accept=data-loss"]);
     assert!(succeed(&restarts).contains("memoryfile: restart h1 for threads"), "{}", restarts.out);
     run_client(Feature::MemoryFile, "read");
 }

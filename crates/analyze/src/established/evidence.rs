@@ -237,7 +237,7 @@ impl<'a> MeasuredShard<'_, 'a> {
         let source = self.node(source);
         // Without their settings, it is unknown whether the certificate matters.
         node.settings().and(source.settings())?;
-        if node.has_certificate_refused_by(source) {
+        if node.certificate_problem_for(source).is_some() {
             let help = "give it a certificate that also has `clientAuth`, or a `tls-client-cert-file`";
             return Err(self.set.obstacle(node, "its certificate is not valid for a client", help).certain());
         }

@@ -52,6 +52,9 @@ fn of_primary(primary: &MeasuredNode<'_>) -> Durability {
                 Kept::Unknown,
                 "`memory-file` keeps the items after a stop with SIGUSR1, as in the rendered unit",
             ),
+            None if config.hidden_reason().is_some() => {
+                durability(Kept::Unknown, "nothing, unless it has a `memory-file`")
+            }
             None => durability(Kept::Nothing, "memcached does not save its items"),
         };
     }

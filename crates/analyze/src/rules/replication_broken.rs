@@ -1,7 +1,7 @@
 //! Detects a replica that is disconnected from its primary or in a full sync.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_live::{Address, CertificateProblem, Error, Instance, Link};
+use cachewright_live::{Address, Error, Instance, Link};
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
@@ -29,10 +29,9 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
     if !is_down {
         return None;
     }
-    if set.upstream_of(node).is_some_and(|primary| node.has_certificate_refused_by(primary)) {
+    if let Some(problem) = set.upstream_of(node).and_then(|primary| node.certificate_problem_for(primary)) {
         let title = format!(
-            "it has no link to its primary, which asks for a certificate. Its own {}",
-            CertificateProblem::NotForClients
+            "it has no link to its primary, which asks for a certificate. The replica's certificate {problem}"
         );
         let help =
             "issue a certificate for both uses, or set `tls-client-cert-file` and `tls-client-key-file`";

@@ -56,6 +56,8 @@ pub enum CertificateFault {
     WrongKey(String),
     /// Holds the path of the file.
     NoCertificate(String),
+    /// Holds the path of the file.
+    NoKey(String),
     /// With the new certificate, we could not connect.
     Untrusted(cachewright_live::Error),
 }
@@ -71,7 +73,7 @@ impl fmt::Display for CertificateFault {
                     CertificateProblem::UnknownAuthority(_) => {
                         write!(f, "Fix the certificate or the CA file. {ORDER}")
                     }
-                    CertificateProblem::NotForClients => f.write_str(
+                    CertificateProblem::NotForClients(_) => f.write_str(
                         "Issue one for both uses, or set `tls-client-cert-file` and `tls-client-key-file`",
                     ),
                     _ => f.write_str("Put a valid certificate into the file"),
@@ -91,6 +93,7 @@ impl fmt::Display for CertificateFault {
                 write!(f, "{path} is not the key of its certificate: replace both files together")
             }
             CertificateFault::NoCertificate(path) => write!(f, "{path} has no certificate in PEM format"),
+            CertificateFault::NoKey(path) => write!(f, "{path} has no private key in PEM format"),
             CertificateFault::Untrusted(error) => {
                 write!(f, "with the certificate in its file, `apply` and `drift` could not connect: {error}")
             }
@@ -171,20 +174,27 @@ pub(super) fn compare(
     {
         let on_disk = files.on_disk.certificate.as_ref().and_then(Certificate::valid_until);
         let change = change(ChangeClass::Changed, on_disk.map_or(ComparedValue::Unknown, validity));
-        return Some(change.action(reload(node, path, files)).note(note));
+        return Some(change.action(reload(node, path, served, files)).note(note));
     }
 
-    let renew = Action::Manual("renew the certificate files, and make the server load them".to_owned());
+    let renew = Action::Manual(
+        "renew the certificate files, and then run `apply` or restart the container".to_owned(),
+    );
     let days = (until.date() - now.date()).whole_days();
     let (class, note, action) = match days {
         _ if until < now => (ChangeClass::Changed, "it has expired".to_owned(), renew),
-        _ if let Some(peer) = peer_that_refuses_client(model, node, served) => (
-            ChangeClass::Changed,
-            format!("{peer} refuses the certificate, which {}", CertificateProblem::NotForClients),
-            Action::Manual(
-                "issue one for both uses, or set `tls-client-cert-file` and `tls-client-key-file`".to_owned(),
-            ),
-        ),
+        _ if let Err(problem) = served.check_usage(Usage::Client)
+            && let Some(peer) = peer_that_checks_client(model, node) =>
+        {
+            (
+                ChangeClass::Changed,
+                format!("{peer} refuses the certificate, which {problem}"),
+                Action::Manual(
+                    "issue one for both uses, or set `tls-client-cert-file` and `tls-client-key-file`"
+                        .to_owned(),
+                ),
+            )
+        }
         EXPIRY_WARNING_DAYS.. => return None,
         0 => (ChangeClass::Expected, "it expires today".to_owned(), renew),
         1 => (ChangeClass::Expected, "it expires tomorrow".to_owned(), renew),
@@ -197,17 +207,17 @@ fn validity(until: OffsetDateTime) -> ComparedValue {
     ComparedValue::State(State::ValidUntil(until.date()))
 }
 
-/// A peer to which the node shows its served certificate as a client, if that is only for servers.
-fn peer_that_refuses_client(model: &Model, node: &AnyNode<'_>, served: &Certificate) -> Option<String> {
-    if served.check_usage(Usage::Client).is_ok() || node.setting(TLS_CLIENT_CERT_FILE).is_some() {
+/// A peer to which the node shows its served certificate as a client, and that verifies it.
+fn peer_that_checks_client(model: &Model, node: &AnyNode<'_>) -> Option<String> {
+    if node.setting(TLS_CLIENT_CERT_FILE).is_some() {
         return None;
     }
-    let is_refused = |link: &Link<'_>| {
+    let is_checked = |link: &Link<'_>| {
         std::ptr::eq(link.client.config.node, node.node)
             && link.uses_tls()
             && link.checks_client_certificate()
     };
-    model.links().into_iter().find(is_refused).map(|link| link.server.to_string())
+    model.links().into_iter().find(is_checked).map(|link| link.server.to_string())
 }
 
 /// What a reload would change for the server's clients, as the object of "load". `None` if it has loaded its files.
@@ -243,16 +253,20 @@ fn describe_unloaded(served: &Certificate, files: HostCertificates<'_>) -> Optio
 fn reload(
     node: &AnyNode<'_>,
     path: &str,
+    served: &Certificate,
     HostCertificates { on_disk, loaded }: HostCertificates<'_>,
 ) -> Action {
     let loses_authority =
         loaded.is_some_and(|old| !old.authorities.missing_from(&on_disk.authorities).is_empty());
+    let has_other_key_type = on_disk.certificate.as_ref().is_some_and(|new| !new.has_same_key_type(served));
     let is_binary = node.setting(ENABLE_SASL).is_some() || node.option(PROTOCOL) == Some("binary");
     match node.kind() {
         // It reads all files when one path is set, even to the same value.
         NodeKind::Server => Action::command(["CONFIG", "SET", TLS_CERT_FILE, path]),
-        // A reload only adds authorities (`load_server_certificates` in tls.c).
-        NodeKind::Memcached if !loses_authority && !is_binary => Action::command(["refresh_certs"]),
+        // A reload only adds authorities, and keeps a certificate for each type of key (`load_server_certificates` in tls.c).
+        NodeKind::Memcached if !loses_authority && !has_other_key_type && !is_binary => {
+            Action::command(["refresh_certs"])
+        }
         // A sentinel has no `CONFIG` command.
         NodeKind::Memcached | NodeKind::Sentinel => Action::Restart,
     }

@@ -262,7 +262,12 @@ fn check_sentinels_agree(
         return None;
     }
     let (name, set_name) = (&deployment.name.value, &sentinel_set.name.value);
-    let (title, help) = if servers {
+    let (title, help) = if servers && sentinel_set.tls.is_some() {
+        (
+            format!("`{name}` replicates over TLS, but its sentinels `{set_name}` connect to it without TLS"),
+            format!("remove `replication = false` from the TLS table of `[sentinels.{set_name}]`"),
+        )
+    } else if servers {
         (
             format!("`{name}` replicates over TLS, but its sentinels `{set_name}` do not use it"),
             format!("give `[sentinels.{set_name}]` a TLS table, or watch `{name}` with other sentinels"),

@@ -7,7 +7,8 @@ use cachewright_servers::names::EXT_PATH;
 use crate::memcached::MemcachedServer;
 use crate::rule;
 
-rule!("storage-without-path", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
+// A running server does not report `ext_path`.
+rule!("storage-without-path", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings & Lines | Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model).filter(|server| server.lacks(EXT_PATH)) {

@@ -3,8 +3,8 @@
 use cachewright_servers::catalog::memcached::{self, MemcachedOption, OptionValue, StatFormat};
 use cachewright_servers::catalog::{Directive, MissingFeatureBehavior, RepeatBehavior};
 use cachewright_servers::names::{
-    EXT_COMPACT_UNDER, EXT_DROP_UNDER, EXT_PATH, MAX_ITEM_SIZE, NO_LRU_MAINTAINER, NO_MODERN, PORT,
-    PROTECTED_MODE, SLAB_CHUNK_MAX, TEMPORARY_TTL,
+    EXT_COMPACT_UNDER, EXT_DROP_UNDER, EXT_PATH, HASHPOWER, MAX_ITEM_SIZE, MEMORY_FILE, NO_LRU_MAINTAINER,
+    NO_MODERN, PORT, PROTECTED_MODE, SLAB_CHUNK_MAX, TEMPORARY_TTL,
 };
 use cachewright_servers::value::{Defaults, Value, option_value, option_value_from_stat};
 
@@ -83,12 +83,26 @@ impl ServerConfig {
         self.entries.contains_key(&SettingKey::Setting(name.to_owned()))
     }
 
+    /// As `auth-file` does to `protocol`.
+    fn forced_value(&self, name: &str) -> Option<&'static str> {
+        let set = self
+            .entries
+            .keys()
+            .filter_map(|key| memcached::option(key.name())?.at(self.target.versions.last));
+        set.flat_map(|facts| facts.forces).find(|(forced, _)| *forced == name).map(|(_, value)| *value)
+    }
+
     fn option_default(&self, option: &MemcachedOption) -> ConfigValue {
         let Some(facts) = option.revisions_in(self.target.versions).last() else { return VARYING };
         // `no_modern` changes the defaults of other options (`NO_MODERN` in memcached.c).
         let is_varying = self.has_option(NO_MODERN) && facts.stat.is_some()
-            || self.has_option(EXT_PATH) && STORAGE_DEPENDENT.contains(&option.name);
+            || self.has_option(EXT_PATH) && STORAGE_DEPENDENT.contains(&option.name)
+            // After a restart, it reports the size of the hash table that it had before.
+            || self.has_option(MEMORY_FILE) && option.name == HASHPOWER;
         match facts.default {
+            _ if let Some(text) = self.forced_value(option.name) => {
+                ConfigValue::Known(option_value(facts, text))
+            }
             // Without the option, short-lived items have no segment of their own, whatever its row says.
             _ if option.name == TEMPORARY_TTL => ConfigValue::Known(Value::Bool(false)),
             Some(_) if is_varying => VARYING,

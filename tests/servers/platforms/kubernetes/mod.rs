@@ -19,7 +19,7 @@ use self::cluster::{EXPORTER_IMAGE, cluster_script, image, in_cluster};
 use self::release::{Release, TIMEOUT, access, spread_spec, wait_for_round};
 use super::{PASSWORD, Topology, render_example};
 use crate::apply::dead_primary::pause_writes;
-use crate::memcached::{Feature, USER, expect_drift_and_analyze};
+use crate::memcached::{Feature, USER, expect_drift_and_analyze, lasting_certificates};
 use crate::support::cli::run_in;
 use crate::support::writer::{Route, Writer};
 
@@ -76,7 +76,7 @@ fn issue(release: &Release, files: &Certificates) {
 
 fn memcached_features() {
     let release = Release::new("memcached");
-    let files = Certificates::generate();
+    let files = lasting_certificates();
     issue(&release, &files);
     release.set_secret("files-users", &format!("{USER}:{PASSWORD}"));
     let mut spec =
