@@ -81,7 +81,7 @@ fn intent(declared: AnyNode<'_>) -> Intent {
 
 /// The facts that a running server seems to show, and does not.
 fn hidden_facts(node: &MeasuredNode<'_>, is_complete: bool) -> Facts {
-    let mut hidden = Facts::of(&[Fact::Lines]);
+    let mut hidden = Facts::of(&[Fact::Lines, Fact::Spec]);
     if !is_complete {
         hidden = hidden.with(Facts::of(&FACTS_OF_WHOLE_SETS));
     }

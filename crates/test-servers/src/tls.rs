@@ -30,6 +30,13 @@ impl Default for Terms {
     }
 }
 
+impl Terms {
+    /// Long enough that `drift` and `analyze` do not warn of the expiry.
+    pub fn lasting() -> Self {
+        Terms { valid_until: Some(OffsetDateTime::now_utc() + time::Duration::days(90)), ..Terms::default() }
+    }
+}
+
 /// A CA and one certificate that it signed, in a temporary directory.
 #[derive(Debug)]
 pub struct Certificates {

@@ -2,25 +2,15 @@
 
 mod table;
 
-use std::time::Duration;
-
 use cachewright_test_servers::files::repo_path;
-use cachewright_test_servers::tls::{Certificates, Terms};
 use cachewright_test_servers::tools::{python, run_successfully};
 use serde_json::Value;
-use time::OffsetDateTime;
 
 use crate::support::cli::Run;
 
 pub(crate) const USER: &str = "app";
 /// The variable with the password of [`USER`].
 pub(crate) const PASSWORD_VARIABLE: &str = "APP_PASSWORD";
-
-/// `analyze` would report a certificate that expires soon.
-pub(crate) fn lasting_certificates() -> Certificates {
-    let valid_until = Some(OffsetDateTime::now_utc() + Duration::from_hours(90 * 24));
-    Certificates::generate().issue(Terms { valid_until, ..Terms::default() })
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Feature {

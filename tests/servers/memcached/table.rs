@@ -5,11 +5,12 @@ use std::process::Command;
 
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
+use cachewright_test_servers::tls::{Certificates, Terms};
 use cachewright_test_servers::tools::{self, tool_path};
 use cachewright_test_servers::wait::until;
 use cachewright_test_servers::{files, optional};
 
-use super::{Feature, PASSWORD_VARIABLE, USER, expect_drift_and_analyze, lasting_certificates};
+use super::{Feature, PASSWORD_VARIABLE, USER, expect_drift_and_analyze};
 use crate::support::cli::{Run, cachewright, capture, run_in};
 use crate::support::hosts::TestHosts;
 use crate::support::local_dir::LocalDir;
@@ -139,7 +140,7 @@ fn each_feature_works_on_a_host_as_root() {
     let features = [&WITHOUT_SASL[..], &[Feature::Sasl]].concat();
     let hosts = TestHosts::start(1);
     let host = &hosts.hosts[0];
-    let certificates = lasting_certificates();
+    let certificates = Certificates::generate().issue(Terms::lasting());
     let install_certificate = || {
         host.write("/etc/memcached/cert.pem", &fs::read_to_string(certificates.cert()).unwrap());
         host.write("/etc/memcached/key.pem", &fs::read_to_string(certificates.key()).unwrap());

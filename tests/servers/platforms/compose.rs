@@ -5,6 +5,7 @@ use std::process::Command;
 use cachewright_test_servers::files::{set_mode, write};
 use cachewright_test_servers::logs;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
+use cachewright_test_servers::tls::{Certificates, Terms};
 use cachewright_test_servers::tools::tool_path;
 use cachewright_test_servers::wait::{TIMEOUT, try_until, until};
 use serde_json::json;
@@ -13,7 +14,7 @@ use tempfile::TempDir;
 use super::{Network, PASSWORD, Topology, VARIABLES, render, spec};
 use crate::apply::dead_primary::pause_writes;
 use crate::containers::Image;
-use crate::memcached::{Feature, PASSWORD_VARIABLE, USER, expect_drift_and_analyze, lasting_certificates};
+use crate::memcached::{Feature, PASSWORD_VARIABLE, USER, expect_drift_and_analyze};
 use crate::support::cli::{cachewright, capture, stdout_and_stderr};
 use crate::support::site::SENTINEL_ELECTED;
 use crate::support::writer::{Route, Writer};
@@ -239,7 +240,7 @@ fn a_loading_server_is_alive_but_not_ready_as_root() {
 #[test]
 #[ignore = "needs Docker: run scripts/test --faults"]
 fn memcached_runs_with_each_feature_as_root() {
-    let certificates = lasting_certificates();
+    let certificates = Certificates::generate().issue(Terms::lasting());
     let files = TempDir::with_prefix("cachewright-").unwrap();
     for (name, bytes) in [
         ("cert.pem", std::fs::read(certificates.cert()).unwrap()),

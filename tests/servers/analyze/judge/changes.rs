@@ -354,10 +354,10 @@ fn certificate(lab: &mut Lab, random: &mut Random) -> Option<String> {
     let nodes = some_servers(lab, random);
     let yesterday = OffsetDateTime::now_utc() - Duration::from_hours(24);
     let (what, terms) = *random.pick(&[
-        ("a renewed certificate", Some(Terms::default())),
-        ("a certificate for servers only", Some(Terms { usage: "serverAuth", ..Terms::default() })),
-        ("a certificate for servers only", Some(Terms { usage: "serverAuth", ..Terms::default() })),
-        ("an expired certificate", Some(Terms { valid_until: Some(yesterday), ..Terms::default() })),
+        ("a renewed certificate", Some(Terms::lasting())),
+        ("a certificate for servers only", Some(Terms { usage: "serverAuth", ..Terms::lasting() })),
+        ("a certificate for servers only", Some(Terms { usage: "serverAuth", ..Terms::lasting() })),
+        ("an expired certificate", Some(Terms { valid_until: Some(yesterday), ..Terms::lasting() })),
         ("a certificate from another authority", None),
     ]);
     let files = match terms {

@@ -12,7 +12,7 @@ use cachewright_test_servers::port::Port;
 use cachewright_test_servers::random::Random;
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Engine, Server, Servers, Version};
-use cachewright_test_servers::tls::Certificates;
+use cachewright_test_servers::tls::{Certificates, Terms};
 use cachewright_test_servers::wait;
 use redis::{Connection, FromRedisValue, InfoDict, RedisResult, Value};
 use tempfile::TempDir;
@@ -35,7 +35,8 @@ const QUIET_TIME: Duration = Duration::from_secs(6);
 const DISCOVERY_TIME: Duration = Duration::from_secs(11);
 
 /// The authority of all labs with TLS, and the certificate of their clients. Each node starts with a copy.
-pub(super) static CERTIFICATES: LazyLock<Certificates> = LazyLock::new(Certificates::generate);
+pub(super) static CERTIFICATES: LazyLock<Certificates> =
+    LazyLock::new(|| Certificates::generate().issue(Terms::lasting()));
 /// Whether each port of a node uses TLS. A client that follows a redirection only has the address.
 static USES_TLS: Mutex<BTreeMap<u16, bool>> = Mutex::new(BTreeMap::new());
 

@@ -168,7 +168,7 @@ fn version(draft: &mut Draft, random: &mut Random) -> Option<()> {
 }
 
 /// Turns TLS on or off, or gives it other ports, for the servers and their sentinels together.
-fn tls(draft: &mut Draft, random: &mut Random) -> Option<()> {
+pub(super) fn tls(draft: &mut Draft, random: &mut Random) -> Option<()> {
     if draft.is_memcached() {
         return None;
     }

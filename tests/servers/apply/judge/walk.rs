@@ -21,6 +21,8 @@ use crate::numbered::WALK_VARIABLE;
 const WAY_BACK_ONE_IN: usize = 4;
 /// Before one of so many edits, `failover` changes the roles, so that they differ from those in the spec.
 const SWITCHOVER_ONE_IN: usize = 5;
+/// One of so many fleets starts with TLS, so that short walks also edit certificates.
+const TLS_ONE_IN: usize = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Finale {
@@ -87,8 +89,12 @@ impl Walker<'_> {
     }
 
     fn start(&mut self, walk: &Walk, login: Login) -> Fleet {
-        self.history = vec![format!("start with {login:?}")];
-        Fleet::start(Draft::new(walk.server, walk.shape, login))
+        let mut draft = Draft::new(walk.server, walk.shape, login);
+        if matches!(walk.edits, Edits::Random(_)) && self.random.one_in(TLS_ONE_IN) {
+            structure::tls(&mut draft, &mut self.random);
+        }
+        self.history = vec![format!("start with {login:?}{}", if draft.has_tls() { " and TLS" } else { "" })];
+        Fleet::start(draft)
     }
 
     fn follow(&mut self, walk: &Walk, script: &Script) {

@@ -13,13 +13,12 @@ use cachewright_test_servers::servers::Engine;
 use cachewright_test_servers::tls::{Certificates, Terms};
 use cachewright_test_servers::tools::run_successfully;
 use cachewright_test_servers::wait::try_until;
-use time::OffsetDateTime;
 
 use self::cluster::{EXPORTER_IMAGE, cluster_script, image, in_cluster};
 use self::release::{Release, TIMEOUT, access, spread_spec, wait_for_round};
 use super::{PASSWORD, Topology, render_example};
 use crate::apply::dead_primary::pause_writes;
-use crate::memcached::{Feature, USER, expect_drift_and_analyze, lasting_certificates};
+use crate::memcached::{Feature, USER, expect_drift_and_analyze};
 use crate::support::cli::run_in;
 use crate::support::writer::{Route, Writer};
 
@@ -76,9 +75,9 @@ fn issue(release: &Release, files: &Certificates) {
 
 fn memcached_features() {
     let release = Release::new("memcached");
-    let files = lasting_certificates();
+    let files = Certificates::generate().issue(Terms::lasting());
     issue(&release, &files);
-    release.set_secret("files-users", &format!("{USER}:{PASSWORD}"));
+    release.set_secret("files-users", &format!(r"{USER}:{PASSWORD}\n"));
     let mut spec =
         "format = 1\nname = 'test'\nplatform = 'kubernetes'\nlints.open-memcached = 'allow'\n".to_owned();
     for feature in Feature::IN_CONTAINERS {
@@ -123,10 +122,7 @@ fn renewed_secret() {
     };
     assert!(drift().contains("it expires in 2 days"), "{}", drift());
 
-    files.renew_with(Terms {
-        valid_until: Some(OffsetDateTime::now_utc() + Duration::from_hours(90 * 24)),
-        ..Terms::default()
-    });
+    files.renew_with(Terms::lasting());
     issue(&release, &files);
     // A change of the pod makes the kubelet update its volumes at once. The files under `subPath` are left out.
     release.kubectl("annotate pod cache-0 renewed=yes");
