@@ -195,7 +195,7 @@ pub enum Blocker {
     #[error("{0}")]
     Certificate(CertificateFault),
     #[error(
-        "the spec turns TLS on or off between the servers, and also removes or upgrades servers or sentinels, or changes their \
+        "the spec turns TLS on or off between the servers, and also removes, renames or upgrades servers or sentinels, or changes their \
          `port`: apply the two edits one after the other"
     )]
     TlsWithOtherChange,

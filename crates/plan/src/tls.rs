@@ -12,6 +12,7 @@ use cachewright_live::Link;
 
 use super::group::{Group, Member, Status};
 use super::step::{Blocker, Operation, Phase, Step, Warning};
+use super::work::RestartReason;
 use super::{Condition, Planner};
 
 const NO_SENTINELS: &str =
@@ -37,7 +38,7 @@ impl Planner<'_> {
         }
         let blocker = if members.iter().any(|member| member.is_declared && !member.is_selected) {
             Blocker::PartialTlsSwitch
-        } else if members.iter().any(|member| !member.is_declared && member.status != Status::Stopped) {
+        } else if members.iter().any(|member| runs_in_another_unit(member)) {
             Blocker::TlsWithOtherChange
         } else {
             return;
@@ -99,6 +100,12 @@ impl Planner<'_> {
         }
         steps.push(stop);
     }
+}
+
+/// A server or sentinel that leaves the spec, or is taken over. The switch can neither change it nor stop it.
+fn runs_in_another_unit(member: &Member) -> bool {
+    let is_taken_over = member.work.restart.iter().any(|reason| matches!(reason, RestartReason::Takeover(_)));
+    is_taken_over || !member.is_declared && member.status != Status::Stopped
 }
 
 fn is_stop_of(sentinels: &str, step: &Step, all: &[Group]) -> bool {
