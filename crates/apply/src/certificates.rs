@@ -9,6 +9,7 @@ use cachewright_change::running::certificate::{
 use cachewright_live::{Authorities, Certificate, Usage};
 use cachewright_model::ReadConfig;
 use cachewright_model::peers::Link;
+use cachewright_plan::UnitState;
 use cachewright_render::CertificateRole;
 use cachewright_servers::names::{SSL_KEY, TLS_AUTH_CLIENTS, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE};
 use time::OffsetDateTime;
@@ -98,8 +99,26 @@ impl DeclaredNode<'_> {
         )
     }
 
+    /// What the server has loaded, as far as a plan must care. `None` without TLS, or if that is unknown.
+    pub(super) fn loaded_certificates(
+        &self,
+        host: &dyn Host,
+        state: UnitState,
+    ) -> Result<Option<TlsFiles>, HostError> {
+        if self.layout.certificate_paths.is_empty() {
+            return Ok(None);
+        }
+        let recorded = self.read_loaded_certificates(host)?;
+        let lacks_working_file = || self.layout.working_file().is_some_and(|path| self.read(&path).is_none());
+        // It still runs in another directory, and loads its files with the restart that moves it.
+        if recorded.is_none() && state == UnitState::Active && lacks_working_file() {
+            return Ok(Some(self.certificates.on_disk.clone()));
+        }
+        Ok(recorded)
+    }
+
     /// `None` if nothing has recorded them.
-    pub(super) fn read_loaded_certificates(&self, host: &dyn Host) -> Result<Option<TlsFiles>, HostError> {
+    fn read_loaded_certificates(&self, host: &dyn Host) -> Result<Option<TlsFiles>, HostError> {
         let paths = CertificateRole::ALL.map(|role| self.record_path(role));
         let mut found = host.read(self.service(), &paths.each_ref().map(String::as_str))?.into_iter();
         let files = parse(paths.map(|_| found.next().flatten().unwrap_or_default()));

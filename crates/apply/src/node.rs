@@ -255,11 +255,9 @@ impl<'m> DeclaredNode<'m> {
                 .get(self.layout.conf_file)
                 .is_some_and(|conf| !conf.secrets.iter().all(|slot| has_value(&slot.reference)));
 
-        let has_tls = !self.layout.certificate_paths.is_empty();
-
         Ok(OnHost {
             listeners: listeners_in(&working),
-            loaded_certificates: if has_tls { self.read_loaded_certificates(host)? } else { None },
+            loaded_certificates: self.loaded_certificates(host, unit.state)?,
             unit: unit.state,
             needs_install: files.iter().zip(&found).any(|(file, found)| found.as_ref() != Some(&file.bytes))
                 || self.secrets.updated_file(secrets_file.as_deref()).is_some()

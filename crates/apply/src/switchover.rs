@@ -27,6 +27,11 @@ const MAX_LAG: Duration = Duration::from_millis(500);
 /// That timeout does not cover a replica that stops answering after it has caught up. If it has crashed, systemd starts it
 /// after five seconds, and it must not become the primary then.
 const ABORT_AFTER: Duration = Duration::from_millis(2500);
+/// With TLS, both servers of a handover may wait for the other's reply to `PING`, and answer no client meanwhile. This ends
+/// that wait (`CONFIG_REPL_SYNCIO_TIMEOUT` in server.h; seen on Redis 6.2.6).
+const MUTUAL_WAIT: Duration = Duration::from_secs(5);
+/// After such a wait, a handover needs a few more round trips.
+const RESUME_TIME: Duration = Duration::from_millis(500);
 /// After `CLUSTER_MF_TIMEOUT` (cluster.h), a replica gives up a manual failover.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(6);
 /// Without `FAILOVER`: how long the last writes get to leave the primary, and to be applied by the replica.
@@ -128,6 +133,7 @@ impl Fleet<'_> {
             return Ok(Notice::Usual);
         }
 
+        old.set_reply_timeout(self.access.timeouts.reply + MUTUAL_WAIT);
         let (is_watched, hello) = (!group.watchers.is_empty(), self.hello(group, to));
         let mut leased = if is_watched { Some(self.lease(group, [from], 1)?) } else { None };
         let old = leased.as_mut().map_or(&mut old, |[leased]| leased.client());
@@ -364,12 +370,18 @@ fn finish_handover(
     target: &mut RedisClient,
     limit: Duration,
 ) -> Result<bool, StepError> {
-    let is_over = || {
+    let start = Instant::now();
+    let mut is_over = || {
         // By itself, a replica only reports its offset once a second. This command has no reply.
         let _ = target.send([["REPLCONF", "GETACK", "*"]], 0);
         Ok(primary.replication()?.is_handing_over == Some(false))
     };
-    if !poll(limit, is_over)? {
+    let mut has_ended = poll(limit, &mut is_over)?;
+    // The primary itself was blocked, and is about to finish. An abort could cross its request to the target.
+    if !has_ended && start.elapsed() >= MUTUAL_WAIT {
+        has_ended = poll(RESUME_TIME, is_over)?;
+    }
+    if !has_ended {
         // It is refused if the handover has just ended.
         let _ = primary.command(&["FAILOVER", "ABORT"]);
     }

@@ -71,7 +71,7 @@ pub enum Operation {
     Configure(Vec<Update>),
     /// Stops all watchers. A step of their own group starts them again.
     StopSentinels,
-    /// Makes the updates of [`Work::tls_switch`](crate::work::Work::tls_switch) on all nodes at once.
+    /// Makes the updates of `Work::switch_updates` on all nodes at once.
     SwitchTls(Direction),
     /// Sets `replica-priority` to the spec's value.
     SetPriority {
