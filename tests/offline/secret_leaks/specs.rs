@@ -165,13 +165,13 @@ impl CanarySpec {
                 "tls = {{ cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\", key-file-password = {secret} }}\n"
             )
         };
-        text += &format!(
-            "[memcached.pages]\nhosts = [\"h1\"]\nversion = \"1.6\"\nobserver = {{ user = \"watcher\", password = {} }}\n",
-            self.new_secret_ref()
-        );
+        // No file of a memcached has this secret, so it shares one that is rendered.
+        let observer = format!("observer = {{ user = \"watcher\", password = {} }}\n", self.new_secret_ref());
+        text += "[memcached.pages]\nhosts = [\"h1\"]\nversion = \"1.6\"\n";
+        text += &observer;
         text += &monitored_deployment("whole", "whole", 6004);
         text += &format!("replication = {{ user = \"replica\", password = {} }}\n", self.new_secret_ref());
-        text += &format!("observer = {{ user = \"watcher\", password = {} }}\n", self.new_secret_ref());
+        text += &observer;
         if has_key_passwords {
             text += &tls(self.new_secret_ref());
         }
