@@ -149,7 +149,8 @@ impl TlsClient {
     /// Whether we would connect to `host` if it had this certificate.
     pub fn verify(&self, certificate: &Certificate, host: &str, now: OffsetDateTime) -> Result<(), Error> {
         let name = self.server_name(host)?;
-        let (leaf, intermediates) = (certificate.leaf(), certificate.intermediates());
+        let leaf = certificate.leaf();
+        let intermediates = certificate.intermediates();
         let verified = self.verifier.verify_server_cert(leaf, intermediates, &name, &[], unix_time(now));
         verified.map(drop).map_err(|cause| error(&cause))
     }

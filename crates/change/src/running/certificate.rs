@@ -123,8 +123,10 @@ pub fn check_handshake(
         // The check of the host names a file that cannot be read.
         _ => Ok(()),
     };
-    let (own, theirs) = (owner.files, peer.files);
-    let (owner, peer) = (owner.name.to_owned(), peer.name.to_owned());
+    let own = owner.files;
+    let theirs = peer.files;
+    let owner = owner.name.to_owned();
+    let peer = peer.name.to_owned();
     if let Err(problem) = verify(own.on_disk, theirs.on_disk) {
         return Err(CertificateFault::Refused { owner, peer, problem });
     }
@@ -237,7 +239,8 @@ fn describe_unloaded(served: &Certificate, files: HostCertificates<'_>) -> Optio
         parts.push("the new client certificate".to_owned());
     }
     let mut trust = Vec::new();
-    let (old, new) = (&loaded.authorities, &on_disk.authorities);
+    let old = &loaded.authorities;
+    let new = &on_disk.authorities;
     for (verb, names) in [("adds", new.missing_from(old)), ("removes", old.missing_from(new))] {
         if !names.is_empty() {
             trust.push(format!("{verb} `{}`", Vec::from_iter(names).join("`, `")));

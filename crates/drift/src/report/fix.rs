@@ -143,6 +143,10 @@ fn shell_command(
         NodeKind::Memcached if !connection.tls_cli_args.is_empty() => {
             return Err(format!("send it `{}` over TLS", command.args.join(" ")));
         }
+        // `nc` cannot log in without the password on its command line.
+        NodeKind::Memcached if node.has_memcached_login() => {
+            return Err(format!("run `apply`, or log in and send it `{}`", command.args.join(" ")));
+        }
         NodeKind::Memcached => netcat_command(connection, command),
     };
     let line = line.ok_or_else(no_user)?;
