@@ -66,6 +66,12 @@ pub(super) enum CliCommand {
     ///
     /// Exit codes: as for `apply`.
     Failover(Box<super::apply::FailoverArgs>),
+    /// Fill a deployment from a backup, snapshot files or another server
+    ///
+    /// Checks that the keys fit, shows its plan and asks first. Stop the clients before. If it is interrupted, run it again.
+    /// It needs the server's binary on this machine. Exit codes: 0 done, 1 refused, failed, or done with a warning, 2 wrong
+    /// usage or a source that cannot be used, 3 a host could not be reached.
+    Restore(Box<super::apply::restore::RestoreArgs>),
     /// Run all servers of the spec on this machine
     ///
     /// They listen on loopback and get throw-away secrets. Large memory limits are scaled down. This needs the servers'
@@ -140,6 +146,9 @@ pub(super) fn replacement(args: &[OsString]) -> Option<&'static str> {
             "use `cachewright analyze` for the health of servers, and `cachewright drift` to compare them with the spec",
         ),
         "build" | "compile" | "generate" => Some("to write the files, use `cachewright render -o DIR`"),
+        "backup" | "backups" => Some(
+            "a `backup` table in the spec makes backups, and `cachewright restore --list` shows them: see `cachewright explain backup`",
+        ),
         "deploy" => Some("to see the steps, use `cachewright plan`; `cachewright apply` carries them out"),
         "apply" if has("--dry-run") => {
             Some("to see the steps without carrying them out, use `cachewright plan`")

@@ -57,6 +57,13 @@ const GROUPS: &[(&str, &[Entry])] = &[
             ("sessions/cache-a1/redis.conf", "print one file"),
         ]),
         ("failover", &[("sessions", "to the best replica"), ("sessions --to cache-b1", "to this one"), ("@cache-a1", "all primaries of a host, before its reboot")]),
+        ("restore", &[
+            ("sessions --list", "show its backups"),
+            ("sessions", "restore the newest one"),
+            ("sessions --local", "try that on the servers of `up`"),
+            ("sessions --from dump.rdb", "from a snapshot file"),
+            ("sessions --from redis://10.0.1.11", "from a running server"),
+        ]),
     ]),
     ("Watch running servers", &[
         ("drift", &[("", "all servers"), ("@cache-a1 --format json", "one host, for programs"), ("redis.conf --url redis://10.0.1.11", "from a file"), ("--url redis://10.0.1.11", "between its peers")]),

@@ -85,6 +85,7 @@ fn dispatch(command: args::CliCommand, output: &mut Output) -> exit::Exit {
         args::CliCommand::Plan(args) => apply::plan(&args, output),
         args::CliCommand::Apply(args) => apply::apply(&args, output),
         args::CliCommand::Failover(args) => apply::failover(&args, output),
+        args::CliCommand::Restore(args) => apply::restore::run(&args, output),
         args::CliCommand::Up(args) => up::up(&args, output),
         args::CliCommand::Down(args) => up::down(&args, output),
         args::CliCommand::Drift(args) => drift::run(&args, output),

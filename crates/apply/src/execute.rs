@@ -132,6 +132,9 @@ impl<'a> Fleet<'a> {
                 }
                 Ok(())
             }
+            Operation::ScheduleBackups { starts_one } => {
+                self.schedule_backups(group, &step.nodes, *starts_one)
+            }
             Operation::CancelSlotMigration => self.cancel_slot_migrations(group, &step.nodes),
             Operation::Install => self.install(&group.name, &step.nodes),
             Operation::Configure(updates) => self.configure(group, &step.nodes, updates, console),
@@ -167,7 +170,7 @@ impl<'a> Fleet<'a> {
     fn install(&self, group: &str, names: &[String]) -> Result<(), StepError> {
         let job = |name: &String| Ok((self.on_host(group, name)?, self.is_own_process(group, name)));
         let jobs = names.iter().map(job).collect::<Result<Vec<_>, StepError>>()?;
-        jobs.iter().try_for_each(|((node, host), _)| self.back_up(node, *host))?;
+        jobs.iter().try_for_each(|((node, host), _)| self.keep_previous_files(node, *host))?;
         let results = in_parallel(&jobs, self.access.concurrency, |((node, host), enable)| {
             node.install(*host, *enable)
         });
@@ -197,7 +200,13 @@ impl<'a> Fleet<'a> {
             | Operation::SwitchTls(_)
             | Operation::Monitor { .. }
             | Operation::CancelSlotMigration
+            | Operation::ScheduleBackups { .. }
+            | Operation::Restore(_)
             | Operation::Verify { .. } => Ok(()),
+            Operation::StopBackups => {
+                let (node, host) = on_host()?;
+                Ok(host.remove_backup_units(&node.layout.unit)?)
+            }
             Operation::EndMigration => {
                 on_host().and_then(|(node, host)| self.end_migration(group, node, host, console))
             }

@@ -34,7 +34,7 @@ pub struct Fleet<'a> {
     pub(super) model: &'a Checked<Model>,
     pub(super) access: &'a FleetAccess<'a>,
     /// The servers outside the spec that may get a login, and their hosts an ssh connection.
-    pub(super) trusted: &'a TrustedServers,
+    pub trusted: &'a TrustedServers,
     /// `None` without ssh.
     pub(super) connector: Option<&'a Connector<'a>>,
     /// All nodes of the groups that the selection affects.

@@ -1,4 +1,4 @@
-//! The commands `apply` and `failover`. This is the only crate that changes a host or a server.
+//! The commands `apply`, `failover` and [`restore`]. This is the only crate that changes a host or a server.
 //!
 //! `cachewright-plan` chooses the steps. A [`run()`] takes only the first one, observes the fleet, and plans again. So there
 //! is no state file, and a run after an interruption is an ordinary run. Within a step, this crate decides when to
@@ -21,6 +21,7 @@
 //! | why a late command is harmless | `fence.rs`, `hello.rs` |
 //! | which certificate files are read, and judged before they are loaded; the switch to TLS | `certificates.rs`; `tls_switch.rs` |
 //! | the move to another engine | `migration.rs`, `verify.rs` |
+//! | the timers for backups; `restore` | `backup_timer.rs`; `restore/` |
 //! | what runs over ssh | `host/ssh.rs`, `host/ssh.sh` |
 //! | what stays on a host: previous files, snapshots, journal lines, known warnings | `rollback.rs`, `snapshot.rs`, `records.rs`, `warnings.rs` |
 //! | which password is sent for which user | `logins.rs` |
@@ -28,6 +29,7 @@
 //! | why a run has stopped, and the way out | `report.rs` |
 
 mod backend;
+mod backup_timer;
 mod certificates;
 mod configure;
 mod data_dir;
@@ -47,6 +49,7 @@ mod progress;
 mod records;
 mod remaining;
 pub mod report;
+pub mod restore;
 mod rollback;
 mod run;
 mod scope;

@@ -289,6 +289,7 @@ impl<'m> DeclaredNode<'m> {
             open_files_limit: unit.open_files_limit,
             binary: self.binary.clone().and_then(Result::ok),
             has_old_secrets,
+            backup_timer: self.inspect_backup_timer(host)?,
             ..OnHost::default()
         })
     }
@@ -414,7 +415,12 @@ impl<'m> DeclaredNode<'m> {
         self.write_data_file(host, ".accept-data-loss", Vec::new())
     }
 
-    fn write_data_file(&self, host: &dyn Host, name: &str, bytes: Vec<u8>) -> Result<(), HostError> {
+    pub(super) fn write_data_file(
+        &self,
+        host: &dyn Host,
+        name: &str,
+        bytes: Vec<u8>,
+    ) -> Result<(), HostError> {
         let file = self.data_file(name).map(|path| HostFile { path, mode: PRIVATE_MODE, bytes });
         host.write_private(self.service(), file.as_slice())
     }

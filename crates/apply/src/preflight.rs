@@ -103,6 +103,7 @@ impl Fleet<'_> {
             }
             problems.extend(found.into_iter().map(|text| self.problem(node, text)));
         }
+        problems.extend(self.check_backup_hosts(steps)?);
         // The check runs as the server's user, which may be one of the things that a host lacks.
         if problems.is_empty() && !names.is_empty() {
             problems.extend(self.check_room(steps)?);

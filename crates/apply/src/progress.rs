@@ -27,12 +27,12 @@ pub struct Progress {
 
 impl Progress {
     /// `estimate` is the size if the server does not know it.
-    fn from_bytes(bytes: Count, estimate: u64) -> Self {
+    pub(crate) fn from_bytes(bytes: Count, estimate: u64) -> Self {
         Progress { done: bytes.done, total: bytes.total.unwrap_or(estimate).max(bytes.done) }
     }
 
     /// Assumes that all keys are equally large. `None` if their number is unknown.
-    fn from_keys(keys: Count, size: u64) -> Option<Self> {
+    pub(crate) fn from_keys(keys: Count, size: u64) -> Option<Self> {
         let done = u128::from(size) * u128::from(keys.done) / u128::from(keys.total?);
         Some(Progress { done: u64::try_from(done).ok()?.min(size), total: size })
     }
@@ -47,6 +47,9 @@ pub enum Job {
     Loading,
     CatchingUp,
     MovingSlots,
+    /// `restore` adds up the sizes of the keys.
+    Measuring,
+    Comparing,
 }
 
 /// A number that changes while a job gets on.

@@ -10,7 +10,7 @@ use super::Error;
 use super::fleet::{Fleet, in_parallel};
 use super::host::Host;
 use super::node::DeclaredNode;
-use super::rollback::needs_backup;
+use super::rollback::needs_previous_files;
 use super::scope::Scope;
 
 impl Fleet<'_> {
@@ -29,31 +29,36 @@ impl Fleet<'_> {
         let Operation::Restart(_) = step.operation else { return Ok(()) };
         let Some(node) = self.declared(&step.group, &step.nodes[0]) else { return Ok(()) };
         let Some(host) = node.host.as_deref() else { return Ok(()) };
-        let backup = self.current_backup(node, host).map_err(|error| self.host_error(node, &error))?;
+        let previous =
+            self.current_previous_files(node, host).map_err(|error| self.host_error(node, &error))?;
         // A failed restart must neither go back to older files than the server runs on, nor to a version that cannot load
         // its data.
-        if backup.is_none() || step.has_risk(Risk::Irreversible) { self.drop_backups(step) } else { Ok(()) }
+        if previous.is_none() || step.has_risk(Risk::Irreversible) {
+            self.drop_previous_files(step)
+        } else {
+            Ok(())
+        }
     }
 
     /// For a step that has succeeded.
     pub(super) fn after_step(&mut self, step: &Step) -> Result<(), Error> {
         match &step.operation {
-            Operation::Start | Operation::Restart(_) => self.drop_backups(step),
+            Operation::Start | Operation::Restart(_) => self.drop_previous_files(step),
             Operation::Configure(updates) if updates.iter().any(|update| update.affects_access) => {
-                self.drop_proved_backups(step)
+                self.drop_proved_files(step)
             }
-            Operation::SwitchTls(_) => self.drop_proved_backups(step),
+            Operation::SwitchTls(_) => self.drop_proved_files(step),
             _ => Ok(()),
         }
     }
 
-    fn drop_proved_backups(&self, step: &Step) -> Result<(), Error> {
+    fn drop_proved_files(&self, step: &Step) -> Result<(), Error> {
         let mut proved = step.clone();
         proved.nodes.retain(|name| {
             let member = self.group(&step.group).and_then(|group| group.member(name));
-            member.is_some_and(|member| !needs_backup(member) && !member.is_migrating)
+            member.is_some_and(|member| !needs_previous_files(member) && !member.is_migrating)
         });
-        self.drop_backups(&proved)
+        self.drop_previous_files(&proved)
     }
 
     /// A unit forgets the request when it starts, so any later run restarts exactly those servers that are left.
@@ -73,12 +78,15 @@ impl Fleet<'_> {
         Ok(())
     }
 
-    fn drop_backups(&self, step: &Step) -> Result<(), Error> {
-        let drop_backup = |node: &DeclaredNode<'_>| match &node.host {
-            Some(host) => node.drop_backup(&**host).map_err(|error| self.host_error(node, &error)),
+    fn drop_previous_files(&self, step: &Step) -> Result<(), Error> {
+        let drop_previous_files = |node: &DeclaredNode<'_>| match &node.host {
+            Some(host) => node.drop_previous_files(&**host).map_err(|error| self.host_error(node, &error)),
             None => Ok(()),
         };
-        step.nodes.iter().filter_map(|name| self.declared(&step.group, name)).try_for_each(drop_backup)
+        step.nodes
+            .iter()
+            .filter_map(|name| self.declared(&step.group, name))
+            .try_for_each(drop_previous_files)
     }
 
     /// Writes one line on each host that the step changes. It comes first, so that an interrupted step has one too.

@@ -26,9 +26,9 @@ impl SecretSource for GroupSecrets<'_, '_> {
 }
 
 impl<'a> Fleet<'a> {
-    /// What `drift` would report for the last observation. `skipped` are the nodes that `--without` has taken out of the
+    /// What `drift` would report for the last observation. `skipped` names the nodes that `--without` has taken out of the
     /// selection. Empty for a failover, which does not promise that the servers match the spec.
-    pub fn remaining(&self, goal: &Goal, skipped: &[AnyNode<'a>]) -> Remaining<'a> {
+    pub fn remaining(&self, goal: &Goal, skipped: &[String]) -> Remaining<'a> {
         let mut remaining = Remaining::default();
         if !matches!(goal, Goal::Everything | Goal::Topology) {
             return remaining;
@@ -37,7 +37,7 @@ impl<'a> Fleet<'a> {
         remaining.is_partial = selected.count() < AnyNode::all(self.model).count();
         for report in self.groups.iter().flat_map(|group| self.compare_group(&group.name)) {
             let Some(server) = self.observed(&report.node.group_dir(), &report.node.id().0) else { continue };
-            if skipped.iter().any(|node| node.name() == report.node.name()) {
+            if skipped.contains(&report.node.name()) {
                 continue;
             }
             if !server.is_selected {
@@ -46,14 +46,14 @@ impl<'a> Fleet<'a> {
                 remaining.add_selected(report);
             }
         }
-        for node in skipped {
-            remaining.add_left_out(*node);
+        for node in AnyNode::all(self.model).filter(|node| skipped.contains(&node.name())) {
+            remaining.add_left_out(node);
         }
         remaining
     }
 
     /// Like [`Self::remaining`], after steps. It gives the servers and sentinels some time to learn of the last one.
-    pub fn remaining_once_settled(&mut self, options: &Options, skipped: &[AnyNode<'a>]) -> Remaining<'a> {
+    pub fn remaining_once_settled(&mut self, options: &Options, skipped: &[String]) -> Remaining<'a> {
         let start = Instant::now();
         loop {
             let remaining = self.remaining(&options.goal, skipped);

@@ -20,12 +20,12 @@ use super::node::DeclaredNode;
 
 /// In a node's install directory, the last files that are known to start.
 pub(super) const PREVIOUS_DIR: &str = ".previous";
-/// In [`PREVIOUS_DIR`], the [`Backup`] in two lines. It is empty once the files are no longer needed.
+/// In [`PREVIOUS_DIR`], the [`PreviousFiles`] in two lines. It is empty once the files are no longer needed.
 const LABEL_FILE: &str = ".label";
 const LOG_LINES: &str = "12";
 
 /// Where the files in [`PREVIOUS_DIR`] come from. They outlive their use if a reboot restarts the server, and not `apply`.
-pub(super) struct Backup {
+pub(super) struct PreviousFiles {
     /// The server's process that ran on them.
     process: String,
     /// The run of `apply` that saved them.
@@ -51,20 +51,20 @@ impl DeclaredNode<'_> {
         HostFile { path: format!("{}/{LABEL_FILE}", self.previous_dir()), mode: 0o644, bytes: text.into() }
     }
 
-    fn backup(&self, host: &dyn Host) -> Result<Option<Backup>, HostError> {
+    fn previous_files(&self, host: &dyn Host) -> Result<Option<PreviousFiles>, HostError> {
         let found = host.read(self.service(), &[&self.label_file("").path])?.pop().flatten();
         let text = String::from_utf8_lossy(&found.unwrap_or_default()).into_owned();
         let fields = text.split_once('\n');
-        Ok(fields.map(|(process, run)| Backup { process: process.to_owned(), run: run.to_owned() }))
+        Ok(fields.map(|(process, run)| PreviousFiles { process: process.to_owned(), run: run.to_owned() }))
     }
 
-    fn save_backup(&self, host: &dyn Host, process: &str) -> Result<(), HostError> {
+    fn save_previous_files(&self, host: &dyn Host, process: &str) -> Result<(), HostError> {
         self.copy_files(host, &self.layout.install_dir, &self.previous_dir())?;
         host.install(self.service(), &[self.label_file(&format!("{process}\n{}", Fleet::client_name()))])
     }
 
-    pub(super) fn drop_backup(&self, host: &dyn Host) -> Result<(), HostError> {
-        match self.backup(host)? {
+    pub(super) fn drop_previous_files(&self, host: &dyn Host) -> Result<(), HostError> {
+        match self.previous_files(host)? {
             Some(_) => host.install(self.service(), &[self.label_file("")]),
             None => Ok(()),
         }
@@ -75,7 +75,7 @@ impl DeclaredNode<'_> {
         host.copy(&self.files.keys().map(String::as_str).collect::<Vec<_>>(), from, to)
     }
 
-    /// Returns whether the backup had a unit. Before a takeover, it has none.
+    /// Returns whether the previous files had a unit. Before a takeover, it has none.
     fn restore(&self, host: &dyn Host) -> Result<bool, HostError> {
         let (dir, unit) = (self.previous_dir(), &self.layout.unit);
         let Some(bytes) = host.read(self.service(), &[&format!("{dir}/{unit}")])?.pop().flatten() else {
@@ -84,21 +84,21 @@ impl DeclaredNode<'_> {
         self.copy_files(host, &dir, &self.layout.install_dir)?;
         host.install(self.service(), &[HostFile { path: host.unit_path(unit), mode: 0o644, bytes }])?;
         host.reload(&self.layout.unit, false)?;
-        self.drop_backup(host).map(|()| true)
+        self.drop_previous_files(host).map(|()| true)
     }
 
     /// The unit of the other engine has the same install directory, so it needs its files back first.
     fn start_replaced_unit(&self, host: &dyn Host, old_unit: &str) -> Result<(), HostError> {
-        if self.backup(host)?.is_some() {
+        if self.previous_files(host)?.is_some() {
             self.copy_files(host, &self.previous_dir(), &self.layout.install_dir)?;
-            self.drop_backup(host)?;
+            self.drop_previous_files(host)?;
         }
         host.start(old_unit, Some(&self.layout.unit), None)
     }
 }
 
 /// Whether the node's new files have something that may yet fail: a restart, or a change to how the server is reached.
-pub(super) fn needs_backup(member: &Member) -> bool {
+pub(super) fn needs_previous_files(member: &Member) -> bool {
     !member.work.restart.is_empty() || member.work.changes_access()
 }
 
@@ -120,40 +120,46 @@ impl Fleet<'_> {
     }
 
     /// Saves the installed files of a node, before new ones replace them.
-    pub(super) fn back_up(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
+    pub(super) fn keep_previous_files(
+        &self,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+    ) -> Result<(), HostError> {
         let (group, name) = (node.node.group_dir(), &node.node.id().0);
         // Nothing shows that the files of a stopped server are good.
-        let Some(process) = self.process(&group, name) else { return self.back_up_for_old_port(node, host) };
+        let Some(process) = self.process(&group, name) else {
+            return self.keep_files_for_old_port(node, host);
+        };
         let member = self.group(&group).and_then(|group| group.member(name));
         if let Some(member) = member.filter(|member| member.work.migrates) {
             return self.begin_migration(member, node, host);
         }
-        if member.is_some_and(|member| !needs_backup(member)) {
+        if member.is_some_and(|member| !needs_previous_files(member)) {
             // The server takes the whole change while it runs, so older files would undo some of it.
-            return node.drop_backup(host);
+            return node.drop_previous_files(host);
         }
         // An interrupted run has installed the current files, and they have never been started either.
-        if self.current_backup(node, host)?.is_some() {
+        if self.current_previous_files(node, host)?.is_some() {
             return Ok(());
         }
-        node.save_backup(host, &process)
+        node.save_previous_files(host, &process)
     }
 
-    fn back_up_for_old_port(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
+    fn keep_files_for_old_port(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
         let Some(process) = self.process_on_old_port(node) else { return Ok(()) };
         // An interrupted run may already have replaced the installed files.
-        let is_saved = node.backup(host)?.is_some_and(|backup| backup.process == process);
-        if is_saved { Ok(()) } else { node.save_backup(host, &process) }
+        let is_saved = node.previous_files(host)?.is_some_and(|previous| previous.process == process);
+        if is_saved { Ok(()) } else { node.save_previous_files(host, &process) }
     }
 
-    /// The backup of a node, if its server still runs on those files.
-    pub(super) fn current_backup(
+    /// The previous files of a node, if its server still runs on those files.
+    pub(super) fn current_previous_files(
         &self,
         node: &DeclaredNode<'_>,
         host: &dyn Host,
-    ) -> Result<Option<Backup>, HostError> {
+    ) -> Result<Option<PreviousFiles>, HostError> {
         let process = self.process(&node.node.group_dir(), &node.node.id().0);
-        Ok(node.backup(host)?.filter(|backup| Some(&backup.process) == process.as_ref()))
+        Ok(node.previous_files(host)?.filter(|previous| Some(&previous.process) == process.as_ref()))
     }
 
     /// Restores the files of all nodes with a change to how they are reached that is not proved yet. They would lock
@@ -194,9 +200,11 @@ impl Fleet<'_> {
     /// The runs whose files some server has yet to start with.
     fn unfinished_runs(&self) -> BTreeSet<String> {
         // `restore` reports a host that cannot be read.
-        let backups =
-            self.nodes.iter().filter_map(|node| self.current_backup(node, node.host.as_deref()?).ok()?);
-        backups.map(|backup| backup.run).collect()
+        let all_previous = self
+            .nodes
+            .iter()
+            .filter_map(|node| self.current_previous_files(node, node.host.as_deref()?).ok()?);
+        all_previous.map(|previous| previous.run).collect()
     }
 
     /// Returns whether the node had files that it has not started with. `was_restarted` is whether this run has stopped it.
@@ -207,11 +215,11 @@ impl Fleet<'_> {
         was_restarted: bool,
         unfinished_runs: &BTreeSet<String>,
     ) -> Result<bool, HostError> {
-        let Some(backup) = node.backup(host)? else { return Ok(false) };
+        let Some(previous) = node.previous_files(host)? else { return Ok(false) };
         let is_untried = match self.process(&node.node.group_dir(), &node.node.id().0) {
-            Some(process) => process == backup.process,
+            Some(process) => process == previous.process,
             // It may have run on the new files for months, and the old ones may have a revoked password.
-            None => was_restarted || unfinished_runs.contains(&backup.run),
+            None => was_restarted || unfinished_runs.contains(&previous.run),
         };
         if is_untried { node.restore(host) } else { Ok(false) }
     }
@@ -255,7 +263,7 @@ impl Fleet<'_> {
             && group.member(name).is_some_and(|member| member.refuses_us);
         // The unit on the old port would use the new files at its next start.
         let has_replaced_files = match self.process_on_old_port(node) {
-            Some(process) => node.backup(host)?.is_some_and(|backup| backup.process == process),
+            Some(process) => node.previous_files(host)?.is_some_and(|previous| previous.process == process),
             None => false,
         };
         if is_locked || has_replaced_files {
@@ -263,7 +271,7 @@ impl Fleet<'_> {
         }
         if has_replaced_files {
             node.copy_files(host, &node.previous_dir(), &node.layout.install_dir)?;
-            node.drop_backup(host)?;
+            node.drop_previous_files(host)?;
         }
         Ok(has_replaced_files)
     }

@@ -201,6 +201,11 @@ impl NodeSecrets {
         Some(format(&all)).filter(|after| *after != before)
     }
 
+    /// Whether a drop-in of the node's unit has this variable, so that it is not in the secrets file.
+    pub(super) fn is_from_drop_in(&self, reference: &SecretRef) -> bool {
+        matches!(reference, SecretRef::Env(_)) && self.provided.contains_key(reference)
+    }
+
     pub(super) fn complete_file(&self) -> Vec<u8> {
         format(&self.wanted)
     }

@@ -22,7 +22,7 @@ use super::progress::{MEASURE_AFTER, Sample, Timer};
 use super::run::poll_interval;
 use super::{Console, Error, HostProblem};
 
-const RESTORE_SCRIPT: &str = include_str!("restore.sh");
+const RESTORE_SCRIPT: &str = include_str!("snapshot.sh");
 pub(super) const RESTORE_FILE: &str = "restore.sh";
 
 /// Arguments: the directory of the snapshot, the data directory, the server's snapshot, `keep` to leave that in place, and

@@ -82,7 +82,8 @@ fn suspects(primary: &mut RedisClient, replica: &mut RedisClient) -> Result<Vec<
     Ok(suspects.into_iter().collect())
 }
 
-fn differing(
+/// Those of the keys whose type, value or presence of a TTL differs.
+pub(super) fn differing(
     primary: &mut RedisClient,
     replica: &mut RedisClient,
     keys: &[Vec<u8>],

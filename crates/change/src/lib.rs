@@ -21,6 +21,7 @@
 //! | whether a server can load the data of another | `compatibility.rs` |
 //! | the words for a change; its layout and its JSON | `wording.rs`; `report/` |
 
+pub mod backup;
 pub mod compatibility;
 pub mod config;
 mod cost;

@@ -42,6 +42,8 @@ pub enum Subject {
     },
     /// The certificate that it uses.
     Certificate,
+    /// The backups of its deployment.
+    Backup,
     Topology,
     #[strum(serialize = "setting")]
     AllSettings,
@@ -92,6 +94,7 @@ impl Subject {
             | Subject::Role
             | Subject::Cluster
             | Subject::Certificate
+            | Subject::Backup
             | Subject::AllWatches
             | Subject::AllSettings
             | Subject::AllUsers
@@ -140,6 +143,7 @@ impl fmt::Display for Subject {
             | Subject::Role
             | Subject::Cluster
             | Subject::Certificate
+            | Subject::Backup
             | Subject::Files => f.write_str(self.kind()),
         }
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use cachewright_model::{AnyNode, NodeId};
-use cachewright_render::{Artifact, MANIFEST};
+use cachewright_render::{Artifact, BackupUnits, MANIFEST};
 use cachewright_servers::catalog::{Engine, Target};
 
 /// A deployment, and the node unless the file is for the whole deployment.
@@ -24,7 +24,8 @@ pub(super) fn by_node(files: &[Artifact]) -> BTreeMap<FileOwner<'_>, FilesByName
     let mut all = BTreeMap::<FileOwner<'_>, FilesByName<'_>>::new();
     for file in files.iter().filter(|file| !file.deployment.is_empty()) {
         let name = file.path.rsplit('/').next().unwrap_or_default();
-        let name = if name.ends_with(".service") { SYSTEMD_UNIT } else { name };
+        let is_server_unit = name.ends_with(".service") && !name.ends_with(BackupUnits::SERVICE_SUFFIX);
+        let name = if is_server_unit { SYSTEMD_UNIT } else { name };
         all.entry((file.deployment.clone(), file.node.as_ref())).or_default().insert(name, file);
     }
     // Kernel settings of hosts are compared for each node.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::mem::discriminant;
 
 use cachewright_change::memcached::PoolChange;
-use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject, backup};
 use cachewright_diagnostic::pluralize;
 use cachewright_model::{
     AnyNode, Deployment, Model, NoSecrets, Node, SLOT_COUNT, ServerConfig, Shard, Topology, ValueOrigin,
@@ -42,6 +42,20 @@ pub(super) fn add_changes(old: &Model, new: &Model, settled: &[String], diff: &m
         diff.deployments
             .extend(change.map(|change| (pool.name.value.clone(), change.with_span(Some(pool.name.span)))));
     }
+}
+
+/// By deployment. A new deployment counts too, because its backups have a new destination.
+pub(super) fn backup_changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
+    let mut changes = Vec::new();
+    for deployment in new.servers() {
+        let previous = old.servers().find(|other| other.name.value == deployment.name.value);
+        let change = backup::compare_specs(
+            previous.and_then(|previous| previous.backup.as_ref()),
+            deployment.backup.as_ref(),
+        );
+        changes.extend(change.map(|change| (deployment.name.value.clone(), change)));
+    }
+    changes
 }
 
 fn addresses<'m>(model: &'m Model, pool: &Deployment) -> Addresses<'m> {

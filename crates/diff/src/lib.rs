@@ -77,7 +77,7 @@ use cachewright_diagnostic::Tag;
 use cachewright_model::sizing::footprint::container_memory;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{
-    AnyNode, Checked, ConfigValue, Model, NoSecrets, ServerConfig, compare, is_reported,
+    AnyNode, Backup, Checked, ConfigValue, Model, NoSecrets, ServerConfig, compare, is_reported,
 };
 use cachewright_plan::ChangesByNode;
 use cachewright_render::Artifact;
@@ -214,9 +214,10 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
 }
 
 fn secrets(model: &Model) -> BTreeSet<&SecretRef> {
-    AnyNode::all(model)
-        .flat_map(|node| cachewright_render::secrets(model, node.deployment, node.node))
-        .collect()
+    let of_nodes =
+        AnyNode::all(model).flat_map(|node| cachewright_render::secrets(model, node.deployment, node.node));
+    let backups = model.servers().filter_map(|deployment| deployment.backup.as_ref());
+    of_nodes.chain(backups.flat_map(Backup::secrets).map(|(_, secret)| secret)).collect()
 }
 
 /// Compares the nodes of two specs, and their deployments.
@@ -241,6 +242,7 @@ fn diff_models<'m>(
     diff.deployments.extend(deployment_files);
     diff.deployments.retain(|(name, _)| !settled.contains(name));
     diff.deployments.extend(of_groups);
+    diff.deployments.extend(groups::backup_changes(old, new));
     diff.deployments.extend(keyspaces::changes(old, new));
     diff.deployments.extend(foundations::changes(old, new));
     diff.deployments.sort_by(|a, b| (&a.0, &a.1.subject).cmp(&(&b.0, &b.1.subject)));

@@ -9,8 +9,10 @@
 //! | accepted drift | `baseline/` |
 //! | the reports; the commands that fix a difference | `report/`; `report/fix.rs` |
 //! | the comparison of a server with its own file, or with its peers | `without_spec.rs` |
+//! | whether a backup is overdue | `backups.rs` |
 //! | the warnings about running versions | `versions.rs` |
 
+mod backups;
 pub mod baseline;
 pub mod report;
 mod rules;
@@ -82,6 +84,7 @@ pub fn detect<'m>(
             accepted: Vec::new(),
         })
     }));
+    backups::add_changes(model, access.secrets, &mut nodes);
     Drift {
         steps,
         baseline_warnings: baseline

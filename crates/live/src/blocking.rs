@@ -32,6 +32,10 @@ impl BlockingConnection {
         self.connection.reply_timeout = limit;
     }
 
+    pub(super) fn allow_replies_of(&mut self, bytes: u64) {
+        self.connection.max_reply_bytes = self.connection.max_reply_bytes.max(bytes);
+    }
+
     /// Blocks until `work` finishes or the reply timeout passes.
     pub(super) fn block_on<T>(
         &mut self,

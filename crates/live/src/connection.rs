@@ -56,6 +56,8 @@ pub(super) struct Connection {
     reader: BufReader<Take<ReadHalf<Stream>>>,
     writer: WriteHalf<Stream>,
     pub(super) reply_timeout: Duration,
+    /// For all replies to one pipeline.
+    pub(super) max_reply_bytes: u64,
     /// The server may echo them.
     pub(super) known_secrets: KnownSecrets,
     pub(super) certificate: Option<Certificate>,
@@ -109,6 +111,7 @@ impl Connection {
             reader: BufReader::new(reader.take(MAX_REPLY_BYTES)),
             writer,
             reply_timeout: timeouts.reply,
+            max_reply_bytes: MAX_REPLY_BYTES,
             known_secrets,
             certificate,
             log: CommandLog::new(server),
@@ -194,7 +197,7 @@ impl Connection {
     /// Ignores write errors: a server that rejects a client closes the connection at once, and the next read returns
     /// its reason.
     async fn send(&mut self, bytes: &[u8]) {
-        self.reader.get_mut().set_limit(MAX_REPLY_BYTES);
+        self.reader.get_mut().set_limit(self.max_reply_bytes);
         if self.writer.write_all(bytes).await.is_ok() {
             let _ = self.writer.flush().await;
         }
@@ -214,10 +217,19 @@ impl Connection {
         if bytes.len() as u64 == count { Ok(bytes) } else { Err(self.eof_error()) }
     }
 
+    /// Reads whatever has arrived, at least one byte. For a stream of any length, so the size limit starts again.
+    pub(super) async fn read_some(&mut self, buffer: &mut [u8]) -> Result<usize, Error> {
+        self.reader.get_mut().set_limit(self.max_reply_bytes);
+        match self.reader.read(buffer).await? {
+            0 => Err(self.eof_error()),
+            count => Ok(count),
+        }
+    }
+
     /// End of input means that either the size limit was reached or the server closed the connection.
     fn eof_error(&self) -> Error {
         if self.reader.get_ref().limit() == 0 {
-            Error::UnknownServer(format!("it answers with more than {} MB", MAX_REPLY_BYTES >> 20))
+            Error::UnknownServer(format!("it answers with more than {} MB", self.max_reply_bytes >> 20))
         } else {
             Error::ConnectionLost("the server closed it".to_owned())
         }

@@ -87,19 +87,30 @@ pub fn select(client: &mut RedisClient, database: u32) -> Result<(), ClientError
 }
 
 /// A `SCAN` of the selected database. It may return a key more than once.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Scan {
     cursor: Option<Vec<u8>>,
+    batch_size: usize,
+}
+
+impl Default for Scan {
+    fn default() -> Self {
+        Scan::in_batches_of(BATCH_SIZE)
+    }
 }
 
 impl Scan {
+    pub fn in_batches_of(batch_size: usize) -> Self {
+        Scan { cursor: None, batch_size }
+    }
+
     /// `None` at the end.
     pub fn next_batch(&mut self, client: &mut RedisClient) -> Result<Option<Vec<Vec<u8>>>, ClientError> {
         let cursor = match self.cursor.as_deref() {
             Some(b"0") => return Ok(None),
             cursor => cursor.unwrap_or(b"0"),
         };
-        let count = BATCH_SIZE.to_string();
+        let count = self.batch_size.to_string();
         let mut words = flatten(client.command(&[b"SCAN", cursor, b"COUNT", count.as_bytes()])?).into_iter();
         self.cursor = Some(words.next().ok_or(ClientError::Malformed("SCAN"))?);
         Ok(Some(words.collect()))

@@ -15,8 +15,8 @@ use super::query::{ConnectOptions, Replies, log_in_and_query};
 use super::{Address, ClientError, Error, Identity, Request, ServerState, TIMEOUT, Timeouts};
 
 pub struct RedisClient {
-    connection: BlockingConnection,
-    server: ConnectOptions,
+    pub(super) connection: BlockingConnection,
+    pub(super) server: ConnectOptions,
 }
 
 impl RedisClient {
@@ -33,6 +33,11 @@ impl RedisClient {
 
     pub fn set_reply_timeout(&mut self, limit: Duration) {
         self.connection.set_reply_timeout(limit);
+    }
+
+    /// Raises the limit for the replies to one pipeline, for a caller that reads large values.
+    pub fn allow_replies_of(&mut self, bytes: u64) {
+        self.connection.allow_replies_of(bytes);
     }
 
     pub fn command<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Value, ClientError> {

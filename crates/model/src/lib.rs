@@ -90,6 +90,7 @@
 pub mod access;
 mod any_node;
 mod artifacts;
+mod backup;
 mod checked;
 mod checksum;
 mod effective_config;
@@ -123,6 +124,7 @@ pub mod users;
 
 pub use self::any_node::{AnyNode, NodeLookupError};
 pub use self::artifacts::{CustomArtifact, CustomTemplates};
+pub use self::backup::{AccessKey, BACKUP_USER, Backup, BackupPolicy};
 pub use self::checked::Checked;
 pub use self::checksum::sha256_hex;
 pub use self::effective_config::EffectiveConfig;

@@ -48,6 +48,8 @@ pub enum Derivation {
     SentinelAuth,
     #[strum(to_string = "the observer's credentials")]
     Observer,
+    #[strum(to_string = "the backup table")]
+    Backup,
     #[strum(to_string = "the TLS table")]
     Tls,
     #[strum(to_string = "`modules`")]

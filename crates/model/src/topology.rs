@@ -11,8 +11,10 @@ use cachewright_servers::text::acl::AclRule;
 use cachewright_servers::value::Value;
 
 use super::artifacts::CustomTemplates;
+use super::backup::Backup;
 use super::keyspace::Keyspace;
 use super::managed::Managed;
+use super::origin::Derivation;
 use super::service::Service;
 use super::settings::{Setting, SettingValue, Settings};
 use super::users::{Permissions, evaluate_rules};
@@ -249,6 +251,8 @@ pub struct Deployment {
     pub auth: Option<Login>,
     /// The user that the `drift` command logs in as.
     pub observer: Option<Login>,
+    /// `None` on a managed service, which makes its own.
+    pub backup: Option<Backup>,
     pub tls: Option<Tls>,
     pub service: Service,
     /// Set on a managed service.
@@ -294,6 +298,7 @@ impl Deployment {
             replication: None,
             auth: None,
             observer: None,
+            backup: None,
             tls: None,
             service: Service::package_defaults(target.engine, &dir),
             managed: None,
@@ -381,7 +386,9 @@ impl Deployment {
         }
         let fits = |user: &&User| {
             let permissions = self.permissions(user);
-            permissions.enabled
+            // The password of `backup` also opens the backups, so probes do not send it.
+            user.derived_from != Some(Derivation::Backup)
+                && permissions.enabled
                 && permissions.allows("info", None)
                 && (permissions.nopass || user.plain_password().is_some())
         };
@@ -708,7 +715,7 @@ pub struct User {
     /// Whether the spec or the server's files declare it. A declared user that replicas log in as is derived too.
     pub is_declared: bool,
     /// What it is derived from; `None` if the spec declares it.
-    pub derived_from: Option<super::origin::Derivation>,
+    pub derived_from: Option<Derivation>,
     /// Computed on first use.
     permissions: OnceLock<Permissions>,
 }
@@ -718,7 +725,7 @@ impl User {
         name: Spanned<String>,
         passwords: Vec<Spanned<UserPassword>>,
         rules: Vec<Spanned<AclRule>>,
-        derived: Option<super::origin::Derivation>,
+        derived: Option<Derivation>,
     ) -> Self {
         User {
             name,

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use cachewright_change::Change;
 use cachewright_change::tls_move::TlsMove;
 use cachewright_live::{Link, Role};
-use cachewright_model::{AnyNode, Model, Slots};
+use cachewright_model::sizing::footprint::backup_memory;
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{AnyNode, BackupPolicy, Model, Slots};
 use cachewright_render::{NodeLayout, client_files, start_stamp};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::DIR;
@@ -14,7 +16,7 @@ use cachewright_servers::names::DIR;
 use super::group::{ClusterState, Data, Group, Member, PeerView, SentinelView, Status, Watcher};
 use super::step::Blocker;
 use super::work::{Circumstances, RestartReason, Work};
-use super::{Goal, Operation, Step, plan};
+use super::{BackupTimer, Goal, Operation, Step, plan};
 
 /// The first version with `FAILOVER`.
 const HANDOVER_SINCE: Version = Version::new(6, 2, 0);
@@ -68,6 +70,29 @@ fn address<'m>(model: &'m Model, node: &AnyNode<'m>) -> NodeAddress<'m> {
 
 fn by_address(model: &Model) -> BTreeMap<NodeAddress<'_>, AnyNode<'_>> {
     AnyNode::all(model).map(|node| (address(model, &node), node)).collect()
+}
+
+/// What the backup units of a node and their secrets follow from.
+#[derive(PartialEq)]
+struct BackupJob<'m> {
+    policy: &'m BackupPolicy,
+    secrets: Vec<(&'static str, &'m SecretRef)>,
+    /// Its place among the hosts that take turns, and their number.
+    turn: (usize, usize),
+    memory: Option<u64>,
+}
+
+impl<'m> BackupJob<'m> {
+    fn of(node: &AnyNode<'m>) -> Option<Self> {
+        let backup = node.deployment.backup.as_ref()?;
+        let nodes = node.deployment.backup_nodes();
+        Some(BackupJob {
+            policy: &backup.policy,
+            secrets: backup.secrets(),
+            turn: (nodes.iter().position(|other| other.id == *node.id())?, nodes.len()),
+            memory: backup_memory(node.deployment),
+        })
+    }
 }
 
 struct Specs<'m> {
@@ -147,6 +172,7 @@ impl<'m> Specs<'m> {
                 status: Status::Stopped,
                 priority: declared.wanted_priority,
                 work,
+                backup_timer: BackupTimer { policy: None, is_outdated: declared.wanted_backups.is_some() },
                 ..declared
             };
         };
@@ -180,6 +206,8 @@ impl<'m> Specs<'m> {
         let work = Work { needs_install: entry.is_some(), ..Work::new(self.new, node, &changes, known) };
         let mut member = Member {
             is_declared: true,
+            backup_timer: self.backup_timer(old, node),
+            wanted_backups: declared.wanted_backups,
             wanted_priority: declared.wanted_priority,
             min_replicas: declared.min_replicas,
             has_former_sentinels: self.old.sentinels_of(old.deployment).is_some(),
@@ -193,6 +221,15 @@ impl<'m> Specs<'m> {
             && node.saves_data()
             && (old.saves_data() || member.work.changes_persistence());
         member
+    }
+
+    /// The timer that the old spec has left on the host of a node that stays.
+    fn backup_timer(&self, old: &AnyNode<'m>, new: &AnyNode<'m>) -> BackupTimer {
+        // The units of a server that gets another unit are removed with it.
+        let keeps_units = NodeLayout::new(self.old, old).unit == NodeLayout::new(self.new, new).unit;
+        let installed = if keeps_units { BackupJob::of(old) } else { None };
+        let is_outdated = installed != BackupJob::of(new);
+        BackupTimer { policy: installed.map(|job| job.policy.clone()), is_outdated }
     }
 
     fn watchers(&self, group: &Group, all: &[Group]) -> Vec<Watcher> {

@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use cachewright_live::{Contender, Link, Role, choose_primary};
+use cachewright_model::BackupPolicy;
 use cachewright_model::peers::Address;
 use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT, Shard, Slots, Topology, sentinels_dir};
 use cachewright_servers::names::{
     MAXMEMORY, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY,
 };
 
+use super::BackupTimer;
 use super::DataFiles;
 use super::slot_moves::{DataSize, Evictable, Memory};
 use super::step::Transfer;
@@ -109,6 +111,9 @@ pub struct Member {
     pub is_verified: bool,
     /// `None` outside a cluster, and before its first start.
     pub cluster: Option<ClusterState>,
+    /// Set if its host is one of those that make the backups of the spec.
+    pub wanted_backups: Option<BackupPolicy>,
+    pub backup_timer: BackupTimer,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -263,6 +268,7 @@ impl Member {
         Member {
             name: node.id().to_string(),
             is_declared: true,
+            wanted_backups: node.deployment.backup_policy_of(node.node).cloned(),
             is_unlisted: is_off(REPLICA_ANNOUNCED),
             takes_writes_as_replica: is_off(REPLICA_READ_ONLY),
             wanted_priority: number(REPLICA_PRIORITY).unwrap_or_default(),

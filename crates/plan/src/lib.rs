@@ -22,6 +22,7 @@
 //! | the text and the JSON of a plan | `report.rs` |
 //! | what a step does | `execute.rs` in `cachewright-apply` |
 
+mod backups;
 mod cluster;
 mod condition;
 mod crashes;
@@ -53,6 +54,7 @@ mod work;
 
 use cachewright_live::{Link, Role};
 
+pub use self::backups::BackupTimer;
 pub use self::condition::{Condition, Problem, Unmet};
 pub use self::data_files::DataFiles;
 pub use self::group::{Activity, Group, GroupKind, Member, Status};
@@ -61,7 +63,7 @@ pub use self::remaining::Remaining;
 pub use self::resync::{ResyncCause, ResyncWatch};
 pub use self::slot_moves::{DataSize, Evictable, Memory, UnweighedSlots, unweighed_slots};
 use self::step::{Blocker, OtherServers, Phase};
-pub use self::step::{Operation, Step, Transfer, Warning};
+pub use self::step::{Operation, RestoreStep, Step, Transfer, Warning};
 pub use self::work::{RestartReason, Update};
 pub use crate::from_servers::{ObservedNode, OnHost, UnitState, for_drift, groups};
 pub use crate::from_specs::{ChangesByNode, for_diff, moved_slots};
@@ -208,6 +210,9 @@ impl Planner<'_> {
             self.remove_undeclared();
         }
         self.restore_priorities();
+        if *self.goal == Goal::Everything {
+            self.schedule_backups();
+        }
         Ok(())
     }
 

@@ -17,7 +17,7 @@ use cachewright_model::AnyNode;
 use cachewright_servers::value::format_bytes;
 use serde::Serialize;
 
-use crate::{Goal, Group, Operation, Remaining, Step, Transfer, Update};
+use crate::{Goal, Group, Operation, Remaining, RestoreStep, Step, Transfer, Update};
 
 /// One line, without the group.
 pub fn describe(step: &Step) -> String {
@@ -73,6 +73,30 @@ pub fn describe(step: &Step) -> String {
         Operation::CancelSlotMigration => format!("cancel the unfinished slot migration on {nodes}"),
         Operation::Detach => format!("turn the replica {nodes} into an empty primary"),
         Operation::Forget => format!("remove {nodes} from the cluster"),
+        Operation::ScheduleBackups { starts_one: true } => {
+            format!("schedule backups on {nodes}, and start the first one")
+        }
+        Operation::ScheduleBackups { starts_one: false } => format!("schedule backups on {nodes}"),
+        Operation::Restore(step) => describe_restore(step, &nodes),
+        Operation::StopBackups => format!("remove the backup timer of {nodes}"),
+    }
+}
+
+fn describe_restore(step: &RestoreStep, nodes: &str) -> String {
+    let keys = |count: &u64| pluralize(usize::try_from(*count).unwrap_or(usize::MAX), "key");
+    match step {
+        RestoreStep::RaiseMemoryLimit(bytes) => {
+            format!("raise maxmemory to the {} of the spec on {nodes}, until the next `up`", size(*bytes))
+        }
+        RestoreStep::DeleteKeys(count) => format!("delete {} on {nodes}", keys(count)),
+        RestoreStep::CopyKeys { count, bytes } => {
+            format!("copy {} (about {}) to {nodes}", keys(count), size(*bytes))
+        }
+        RestoreStep::LoadFunctions(names) => {
+            format!("load the function libraries {} on {nodes}", names.join(", "))
+        }
+        RestoreStep::CompareKeys => format!("compare every key with {nodes}"),
+        RestoreStep::Persist => format!("wait until the keys are replicated and saved on {nodes}"),
     }
 }
 
@@ -99,7 +123,7 @@ fn describe_transfer(transfer: Option<Transfer>) -> String {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "it is an estimate")]
-pub(crate) fn size(bytes: u64) -> String {
+pub fn size(bytes: u64) -> String {
     format_bytes(bytes as f64)
 }
 

@@ -134,6 +134,33 @@ pub enum Operation {
     /// Turns a replica into an empty primary outside the cluster.
     Detach,
     Forget,
+    /// Opens the repository from each host, and installs the timers for backups.
+    ScheduleBackups {
+        /// Whether a backup starts at once, because the repository has none yet.
+        starts_one: bool,
+    },
+    /// Removes those timers.
+    StopBackups,
+    /// `restore` plans these itself, because they follow from the data.
+    Restore(RestoreStep),
+}
+
+/// The steps of `restore`, in their order. Each counts keys, except where it says otherwise.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RestoreStep {
+    /// Gives the servers of `up` the `maxmemory` of the spec, in bytes.
+    RaiseMemoryLimit(u64),
+    DeleteKeys(u64),
+    /// `bytes` is an estimate of their memory.
+    CopyKeys {
+        count: u64,
+        bytes: u64,
+    },
+    /// Holds the names of the libraries.
+    LoadFunctions(Vec<String>),
+    CompareKeys,
+    /// Waits for the replicas, and makes the servers that only have snapshots take one.
+    Persist,
 }
 
 impl Operation {

@@ -1,9 +1,11 @@
 //! Finds what the platforms of a model cannot do.
 
 use cachewright_diagnostic::{Diagnostic, Span, builtin};
-use cachewright_model::{Deployment, Model, Topology};
+use cachewright_model::{AnyNode, Deployment, Model, Topology};
+use cachewright_servers::names::RENAME_COMMAND;
 
 use crate::backend::by_platform;
+use crate::backup;
 
 /// The findings of the rule `unsupported-on-platform`, apart from those that lowering reports.
 pub fn check(model: &Model) -> Vec<Diagnostic> {
@@ -11,7 +13,11 @@ pub fn check(model: &Model) -> Vec<Diagnostic> {
     for (backend, deployments) in by_platform(&model.deployments) {
         found.extend(backend.check_spec(model));
         for deployment in deployments {
-            let own = backend.check(model, deployment).into_iter().chain(sentinels(model, deployment));
+            let own = backend
+                .check(model, deployment)
+                .into_iter()
+                .chain(sentinels(model, deployment))
+                .chain(backup::check(deployment));
             found.extend(own.map(|diagnostic| diagnostic.owned_by(deployment.owner())));
         }
     }
@@ -20,6 +26,19 @@ pub fn check(model: &Model) -> Vec<Diagnostic> {
 
 pub(crate) fn unsupported(span: Span, title: impl Into<String>, help: impl Into<String>) -> Diagnostic {
     Diagnostic::new(builtin::UNSUPPORTED_ON_PLATFORM, span, title).help(help.into())
+}
+
+/// Reports the first of `commands` that a node renames or disables. `users` says who needs them, in the plural.
+pub(crate) fn renamed_command(node: &AnyNode<'_>, commands: &[&str], users: &str) -> Option<Diagnostic> {
+    let setting = node.setting(RENAME_COMMAND)?;
+    let renamed: Vec<Vec<u8>> =
+        setting.value.values().iter().filter_map(|line| line.to_args().into_iter().next()).collect();
+    let command = commands
+        .iter()
+        .find(|command| renamed.iter().any(|name| name.eq_ignore_ascii_case(command.as_bytes())))?;
+    let title = format!("{users} need the command `{}`", command.to_uppercase());
+    let help = "keep its name, and take it away from the users of the application";
+    Some(unsupported(setting.origin.span()?, title, help))
 }
 
 /// The addresses of one platform mean nothing on another.

@@ -48,12 +48,15 @@
 //! | [`hosts`] | systemd units, kernel settings, and `bootstrap.sh` |
 //! | [`compose`], [`kubernetes`] | their manifests; `containers` has what they share |
 //! | `elasticache`, `redis_cloud`, `redis_enterprise` | Terraform, request bodies or custom resources, and their readers; `managed` has what they share |
+//! | `backup`, `client` | the variables and the schedule of backup.sh; how scripts connect to a server |
 //! | `backend`, `reader` | the traits, and the list of platforms |
 //! | `terraform`, [`yaml`] | parsers for readers, whose values know where they were written |
 //! | `files`, `check`, `commands` | go through the platforms of a model |
 
 mod backend;
+mod backup;
 mod check;
+mod client;
 mod commands;
 pub mod compose;
 mod containers;

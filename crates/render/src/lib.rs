@@ -27,13 +27,14 @@
 //! | `renderer`, `artifact`, `conflicts`, `manifest` | collects the files and errors of one run, and lists the files |
 //! | `server_conf`, `sentinel_conf`, `users_acl`, `memcached` | the configuration of the servers |
 //! | [`scripts`], `start_script` | the plain scripts in `templates/scripts/`, which of them a node needs, and their variables |
-//! | `node_layout`, `node_dirs`, `unit_dirs` | where the files of a node are, and which directories it needs |
+//! | `node_layout`, `node_dirs`, `unit_dirs`, `backup_units` | where the files of a node are, and which directories it needs |
 //! | `clients`, `integrations` | the Python client, whose modules are listed there; monitoring and `.mcp.json` |
 //! | `templates`, `artifacts`, `data` | the template engine, a spec's own templates, and what those can see |
 //! | [`output_dir`] | the output directory |
 
 mod artifact;
 mod artifacts;
+mod backup_units;
 mod block;
 mod bytes;
 mod clients;
@@ -61,14 +62,17 @@ mod users_acl;
 use cachewright_diagnostic::Diagnostics;
 use cachewright_model::{Model, SecretSource};
 
-pub use self::artifact::{Artifact, InstallPolicy, SCRIPT_MODE, WORLD_READABLE_MODE};
+pub use self::artifact::{
+    Artifact, InstallPolicy, SCRIPT_MODE, SecretLocation, SecretSlot, WORLD_READABLE_MODE,
+};
+pub use self::backup_units::BackupUnits;
 pub use self::bytes::{Bytes, sha256_hex};
 pub use self::clients::{PYTHON_DIR, URLS_FILE, local_clients};
 pub use self::data::{RECORDS, RecordDoc};
 pub use self::endpoint::{client_binary, meet_address, port_setting, text_setting};
 pub use self::error::{RenderError, RenderErrorKind};
 pub use self::manifest::render_manifest;
-pub use self::node_dirs::{node_dirs, secrets};
+pub use self::node_dirs::{backup_dirs, node_dirs, secrets};
 pub use self::node_layout::{
     CertificateRole, NodeLayout, client_files, number_setting, service_type, start_stamp,
 };

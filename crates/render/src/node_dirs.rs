@@ -2,7 +2,7 @@
 
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{
-    AnyNode, Deployment, EffectiveConfig, Model, Node, ReadConfig, Service, Setting, SettingValue,
+    AnyNode, Backup, Deployment, EffectiveConfig, Model, Node, ReadConfig, Service, Setting, SettingValue,
 };
 use cachewright_servers::names::{
     ACLFILE, CLUSTER_CONFIG_FILE, DIR, EXT_PATH, LOGFILE, MEMORY_FILE, PIDFILE, UNIX_SOCKET, UNIXSOCKET,
@@ -19,6 +19,15 @@ pub fn node_dirs(model: &Model, node: &AnyNode<'_>) -> Result<UnitDirs, Unrepres
     let data =
         if node.deployment.spec.shares_data_dir() { DataDir::Shared(path) } else { DataDir::Own(path) };
     UnitDirs::new(Some(data), writable_dirs(&config), readable_paths(model, node))
+}
+
+/// The same for the job that makes backups beside this node. It reads what the node reads.
+pub fn backup_dirs(model: &Model, node: &AnyNode<'_>, backup: &Backup) -> Result<UnitDirs, Unrepresentable> {
+    let mut read = readable_paths(model, node);
+    read.extend(
+        backup.secrets().into_iter().filter_map(|(_, secret)| secret_file(secret)).map(str::to_owned),
+    );
+    UnitDirs::new(None, backup.policy.repository.directory().map(str::to_owned), read)
 }
 
 fn memcached_dirs(deployment: &Deployment, node: &Node) -> Result<UnitDirs, Unrepresentable> {

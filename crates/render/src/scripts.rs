@@ -27,6 +27,7 @@ macro_rules! scripts {
 }
 
 scripts! {
+    pub BACKUP = "backup";
     CLUSTER = "cluster";
     COMMON = "common";
     CONTAINER = "container";
@@ -85,6 +86,9 @@ pub fn of_node(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     }
     if node.platform().has_pods() && node.deployment.has_peers() {
         scripts.push(CONTAINER_NAMESPACE);
+    }
+    if node.deployment.backup_policy_of(node.node).is_some() {
+        scripts.push(BACKUP);
     }
     scripts.sort_by_key(|script| script.name);
     scripts.dedup_by_key(|script| script.name);

@@ -29,6 +29,8 @@ pub enum Deviation {
         .platform.title()
     )]
     Platform { deployment: String, platform: Platform },
+    #[error("{deployment} makes no backups here. `restore --local` tries those of the real servers")]
+    NoBackups { deployment: String },
     #[error("{deployment} has users that the spec lacks: {}", .users.join(", "))]
     AddedUsers { deployment: String, users: Vec<String> },
     #[error("no declared user of {deployment} can run `apply`: declare one with `rules = \"~* +@all\"`")]
@@ -70,6 +72,9 @@ fn add_deviations(declared: &Deployment, local: &Deployment, found: &mut Vec<Dev
     let deployment = || declared.to_string();
     if declared.platform() != local.platform() {
         found.push(Deviation::Platform { deployment: deployment(), platform: declared.platform() });
+    }
+    if declared.backup.is_some() {
+        found.push(Deviation::NoBackups { deployment: deployment() });
     }
     let is_declared = |name: &String| declared.users.iter().any(|user| user.name.value == *name);
     let names = local.users.iter().map(|user| user.name.value.clone());

@@ -1,7 +1,5 @@
 //! The modules of a local fleet. A module is native code, so the user chooses its file, and never the spec.
 
-use std::path::PathBuf;
-
 use cachewright_model::Deployment;
 use cachewright_model::spec::DeclaredModule;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
@@ -11,14 +9,17 @@ use cachewright_servers::catalog::module::canonical_name;
 /// The files of modules, separated as in `PATH`.
 pub(super) const MODULES_VARIABLE: &str = "CACHEWRIGHT_MODULES";
 
+/// The absolute paths of the modules that the user has on this machine.
+pub fn module_files() -> Vec<String> {
+    let list = std::env::var_os(MODULES_VARIABLE).unwrap_or_default();
+    let paths = std::env::split_paths(&list).filter_map(|path| std::path::absolute(path).ok());
+    paths.filter_map(|path| path.into_os_string().into_string().ok()).collect()
+}
+
 /// The user's file for a module, which is recognized by its name.
 fn local_file(module: &DeclaredModule) -> Option<String> {
-    let paths: Vec<PathBuf> = std::env::split_paths(&std::env::var_os(MODULES_VARIABLE)?).collect();
     let names = [module.name(), module.path().map(canonical_name)];
-    let mut files = paths
-        .into_iter()
-        .filter_map(|path| std::path::absolute(path).ok()?.into_os_string().into_string().ok());
-    files.find(|file| names.contains(&Some(canonical_name(file))))
+    module_files().into_iter().find(|file| names.contains(&Some(canonical_name(file))))
 }
 
 /// Other arguments could name a library to load, or a file to write.

@@ -274,6 +274,8 @@ impl Rewriter<'_> {
     }
 
     fn group(&mut self, group: &mut RawTable, node: &AnyNode<'_>, binaries: &Binaries) {
+        // These servers must never write to the repository of the real ones, or expire what is in it.
+        group.entries.remove("backup");
         let (dir, span, wanted) = (node.group_dir(), node.group_name().span, node.target().release());
         let Some((found, program)) = binaries.best(wanted) else { return };
         if !wanted.versions.contains(found.versions.first) {

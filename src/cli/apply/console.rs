@@ -52,7 +52,7 @@ impl<'o> Terminal<'o> {
     }
 
     /// Makes room for a new line.
-    fn end_line(&mut self) {
+    pub(super) fn end_line(&mut self) {
         self.job.take_if(|shown| shown.bar.is_shown());
         if std::mem::take(&mut self.is_line_open) {
             self.output.print("\n");
@@ -109,6 +109,8 @@ impl Console for Terminal<'_> {
             Job::Loading => "loading",
             Job::CatchingUp => "catching up",
             Job::MovingSlots => "moving keys",
+            Job::Measuring => "measuring",
+            Job::Comparing => "comparing",
         };
         // The bar and the log would overwrite each other.
         let has_bar = std::io::stderr().is_terminal() && !logging::is_enabled();

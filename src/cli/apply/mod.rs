@@ -1,7 +1,8 @@
-//! `cachewright plan`, `cachewright apply` and `cachewright failover`.
+//! `cachewright plan`, `cachewright apply` and `cachewright failover`, and what `restore` shares with them.
 
 mod console;
 mod given;
+pub(super) mod restore;
 mod vacate;
 
 use std::path::{Path, PathBuf};
@@ -16,7 +17,7 @@ use cachewright_change::Risk;
 use cachewright_compile::Compiled;
 use cachewright_diagnostic::output::{HumanOptions, PrintOptions, human};
 use cachewright_diagnostic::pluralize;
-use cachewright_live::{Address, KnownSecrets, TrustedServers, select};
+use cachewright_live::{Address, FleetAccess, KnownSecrets, TrustedServers, select};
 use cachewright_model::{AnyNode, Model};
 use cachewright_plan::{Goal, Operation, Remaining, Step};
 use cachewright_render::Artifact;
@@ -191,6 +192,12 @@ pub(super) struct Job<'a> {
     pub(super) goal: &'a dyn Fn(&Fleet<'_>) -> anyhow::Result<Goal>,
 }
 
+impl Job<'_> {
+    fn takes_lock(&self) -> bool {
+        matches!(self.mode, Mode::Execute(_))
+    }
+}
+
 pub(super) fn plan(args: &PlanArgs, output: &mut Output) -> Exit {
     match_spec(&args.selection, &args.hosts, Mode::Report(&args.report), output)
 }
@@ -269,6 +276,16 @@ impl HostArgs {
         };
         self.without.iter().map(address).collect()
     }
+
+    /// Removes the nodes on those hosts, and returns their names. Fails if no node is left.
+    fn remove_left_out(&self, model: &Model, nodes: &mut Vec<AnyNode<'_>>) -> anyhow::Result<Vec<String>> {
+        let left_out = self.left_out(model)?;
+        let removed =
+            nodes.extract_if(.., |node| left_out.contains(&model.host(node.host()).address.as_str()));
+        let names = removed.map(|node| node.name()).collect();
+        anyhow::ensure!(!nodes.is_empty(), "`--without` leaves no node to work on");
+        Ok(names)
+    }
 }
 
 pub(super) fn run(spec: &LoadedSpec, job: &Job<'_>, output: &mut Output) -> Exit {
@@ -281,11 +298,8 @@ fn try_run(spec: &LoadedSpec, job: &Job<'_>, output: &mut Output) -> anyhow::Res
         node.platform().has_hosts()
             || (job.hosts.no_ssh || job.only_changes_roles) && node.platform().has_containers()
     };
-    let (mut nodes, left_out) =
-        (select::nodes_with_sentinels(model, job.selectors)?, job.hosts.left_out(model)?);
-    let skipped: Vec<_> =
-        nodes.extract_if(.., |node| left_out.contains(&model.host(node.host()).address.as_str())).collect();
-    anyhow::ensure!(!nodes.is_empty(), "`--without` leaves no node to work on");
+    let mut nodes = select::nodes_with_sentinels(model, job.selectors)?;
+    let skipped = job.hosts.remove_left_out(model, &mut nodes)?;
     let (selected, others): (Vec<_>, Vec<_>) = nodes.into_iter().partition(is_reachable);
     let rendered = match spec.render(output) {
         Ok(rendered) => rendered,
@@ -294,7 +308,12 @@ fn try_run(spec: &LoadedSpec, job: &Job<'_>, output: &mut Output) -> anyhow::Res
     let exit = if selected.is_empty() {
         Exit::Clean
     } else {
-        run_on_hosts(spec, &selected, &skipped, &rendered, job, output)?
+        let secrets = spec.secrets()?;
+        let access = access(&job.hosts.access, spec, &selected, &secrets)?;
+        let reach = Reach { hosts: job.hosts, access, takes_lock: job.takes_lock() };
+        with_fleet(spec, &selected, &rendered, reach, output, |fleet, invocation, output| {
+            run_on_fleet(fleet, spec, &skipped, job, invocation, output)
+        })?
     };
     if others.is_empty() {
         return Ok(exit);
@@ -303,22 +322,26 @@ fn try_run(spec: &LoadedSpec, job: &Job<'_>, output: &mut Output) -> anyhow::Res
     Ok(exit.most_severe(Exit::Unchecked))
 }
 
-/// `skipped` are the nodes that would be selected, but for `--without`.
-fn run_on_hosts(
-    spec: &LoadedSpec,
-    selected: &[AnyNode<'_>],
-    skipped: &[AnyNode<'_>],
+/// How a run reaches the servers.
+struct Reach<'a> {
+    hosts: &'a HostArgs,
+    access: FleetAccess<'a>,
+    /// A report changes nothing, so it must not keep a colleague from applying.
+    takes_lock: bool,
+}
+
+/// Connects to the hosts and servers of the selected nodes, and calls `work` with their state.
+fn with_fleet<'a>(
+    spec: &'a LoadedSpec,
+    selected: &[AnyNode<'a>],
     rendered: &[Artifact],
-    job: &Job<'_>,
+    Reach { hosts, access, takes_lock }: Reach<'_>,
     output: &mut Output,
+    work: impl for<'f> FnOnce(&mut Fleet<'f>, &Invocation<'_>, &mut Output) -> Exit,
 ) -> anyhow::Result<Exit> {
-    let (model, secrets) = (&spec.model, spec.secrets()?);
-    let is_up = spec.local.is_some() && !job.hosts.local;
-    let options = if is_up { vec!["--local".to_owned()] } else { job.hosts.given.0.clone() };
+    let model = &spec.model;
+    let options = if is_up(spec, hosts) { vec!["--local".to_owned()] } else { hosts.given.0.clone() };
     let invocation = Invocation { spec: spec.path(), options };
-    let access = access(&job.hosts.access, spec, selected, &secrets)?;
-    // A report changes nothing, so it must not keep a colleague from applying.
-    let takes_lock = matches!(job.mode, Mode::Execute(_));
     let _local_lock = match &spec.local {
         Some(local) if takes_lock => match local.lock() {
             Ok(lock) => Some(lock),
@@ -326,17 +349,17 @@ fn run_on_hosts(
         },
         _ => None,
     };
-    let ssh = Ssh { spec: &model.name, config: job.hosts.ssh_config.as_deref(), takes_lock };
-    let left_out = job.hosts.left_out(model)?;
+    let ssh = Ssh { spec: &model.name, config: hosts.ssh_config.as_deref(), takes_lock };
+    let left_out = hosts.left_out(model)?;
     let connect = |name: &str, address: &str, may_prompt: bool, secrets: &KnownSecrets| match &spec.local {
         _ if left_out.contains(&address) => Err(HostError::Unreachable("it is left out".to_owned())),
         Some(local) => Ok(local.host(address, secrets)),
         None => ssh.connect(name, address, may_prompt, secrets).map(|host| Box::new(host) as Box<dyn Host>),
     };
     let has_containers = selected.iter().any(|node| node.platform().has_containers());
-    let connector = if job.hosts.no_ssh || has_containers { None } else { Some(&connect as &Connector<'_>) };
+    let connector = if hosts.no_ssh || has_containers { None } else { Some(&connect as &Connector<'_>) };
     let installed = spec.local.iter().flat_map(LocalFleet::installed_servers);
-    let trusted: TrustedServers = job.hosts.trust.iter().cloned().chain(installed).collect();
+    let trusted: TrustedServers = hosts.trust.iter().cloned().chain(installed).collect();
     let mut fleet = match Fleet::open(model, rendered, selected, &access, &trusted, connector) {
         Ok(fleet) => fleet,
         Err(error) => return Ok(fail(&error, &invocation, output)),
@@ -346,13 +369,30 @@ fn run_on_hosts(
     {
         return Ok(fail(&error, &invocation, output));
     }
+    Ok(work(&mut fleet, &invocation, output))
+}
+
+/// Whether the command is `up`, and not another one with `--local`.
+fn is_up(spec: &LoadedSpec, hosts: &HostArgs) -> bool {
+    spec.local.is_some() && !hosts.local
+}
+
+/// `skipped` are the names of the nodes that would be selected, but for `--without`.
+fn run_on_fleet(
+    fleet: &mut Fleet<'_>,
+    spec: &LoadedSpec,
+    skipped: &[String],
+    job: &Job<'_>,
+    invocation: &Invocation<'_>,
+    output: &mut Output,
+) -> Exit {
     if job.restart
         && let Err(error) = fleet.request_restart()
     {
-        return Ok(fail(&error, &invocation, output));
+        return fail(&error, invocation, output);
     }
-    output.eprint(cachewright_plan::report::unknown_servers(&fleet.groups, &trusted));
-    let goal = (job.goal)(&fleet);
+    output.eprint(cachewright_plan::report::unknown_servers(&fleet.groups, fleet.trusted));
+    let goal = (job.goal)(fleet);
     // Only this goal installs files.
     if matches!(goal, Ok(Goal::Everything)) {
         let Compiled { diagnostics, sources, .. } = spec.as_written();
@@ -361,34 +401,34 @@ fn run_on_hosts(
         }
         let new = fleet.compare_warnings(diagnostics);
         // `up` only records them, so that a later `--local` shows what an edit adds.
-        if !new.is_empty() && !is_up {
+        if !new.is_empty() && !is_up(spec, job.hosts) {
             let warnings = human::render(&new, sources, &PrintOptions { color: output.stderr_uses_color() });
             output.eprint(format!("New since the files on the hosts were installed:\n\n{warnings}\n"));
         }
     }
     let exit = match (goal, job.mode) {
-        (Ok(goal), Mode::Report(args)) => report(&mut fleet, &goal, skipped, spec, args, &invocation, output),
+        (Ok(goal), Mode::Report(args)) => report(fleet, &goal, skipped, spec, args, invocation, output),
         (Ok(goal), Mode::Execute(args)) => {
             let options = Options { goal, accepted: args.accept.clone(), wait: args.wait };
-            carry_out(&mut fleet, &options, skipped, args.yes, &invocation, output)
+            carry_out(fleet, &options, skipped, args.yes, invocation, output)
         }
         (Err(error), _) => output.usage_error(&error),
     };
     // A run that succeeds has done its job even so, such as a failover away from a dead primary.
-    let is_done = exit == Exit::Clean && takes_lock;
-    if is_done && !left_out.is_empty() {
+    let is_done = exit == Exit::Clean && job.takes_lock();
+    if is_done && !job.hosts.without.is_empty() {
         let hosts = job.hosts.without.join(", ");
         output.eprint(format!(
             "note: this run has left out {hosts}: run `apply` again once all hosts are up\n"
         ));
     }
-    Ok(if !is_done && fleet.has_unresponsive_server() { Exit::Unchecked } else { exit })
+    if !is_done && fleet.has_unresponsive_server() { Exit::Unchecked } else { exit }
 }
 
-fn report<'a>(
-    fleet: &mut Fleet<'a>,
+fn report(
+    fleet: &mut Fleet<'_>,
     goal: &Goal,
-    skipped: &[AnyNode<'a>],
+    skipped: &[String],
     spec: &LoadedSpec,
     args: &ReportArgs,
     invocation: &Invocation<'_>,
@@ -445,10 +485,10 @@ fn exit_for(remaining: &Remaining<'_>) -> Exit {
     }
 }
 
-fn carry_out<'a>(
-    fleet: &mut Fleet<'a>,
+fn carry_out(
+    fleet: &mut Fleet<'_>,
     options: &Options,
-    skipped: &[AnyNode<'a>],
+    skipped: &[String],
     yes: bool,
     invocation: &Invocation<'_>,
     output: &mut Output,

@@ -10,7 +10,8 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use cachewright_live::Protocol;
-use cachewright_live::learn::{CatalogComparison, TempServer, learn_from_binary};
+use cachewright_live::TempServer;
+use cachewright_live::learn::{CatalogComparison, learn_from_binary};
 
 pub(crate) fn run(binary: &Path) -> Result<()> {
     let report = compare(binary).with_context(|| binary.display().to_string())?;

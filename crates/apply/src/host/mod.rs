@@ -53,7 +53,7 @@ pub trait Host: Send + Sync {
     fn start(&self, unit: &str, replaces: Option<&str>, deadline: Option<Deadline>) -> Result<(), HostError>;
     /// Stops a unit, and waits for that. It still starts at the next boot.
     fn stop(&self, unit: &str, deadline: Deadline) -> Result<(), HostError>;
-    /// Stops, disables and deletes a unit.
+    /// Stops, disables and deletes a unit, and those that make backups beside it.
     fn remove(&self, unit: &str, deadline: Deadline) -> Result<(), HostError>;
     /// Replaces the stamp of a running unit until its next start, so that every run finds its restart due.
     fn request_restart(&self, unit: &str) -> Result<(), HostError>;
@@ -62,6 +62,11 @@ pub trait Host: Send + Sync {
     /// A shell command for the operator, which stops a unit and then runs a script as the service's user. It does neither
     /// if the script fails with `--check`. `None` if a path cannot be quoted.
     fn command_to_stop_and_run(&self, service: &Service, unit: &str, script: &str) -> Option<String>;
+
+    /// Stops and deletes the timer and the service that make backups beside this unit, if it has any.
+    fn remove_backup_units(&self, _unit: &str) -> Result<(), HostError> {
+        Ok(())
+    }
 
     /// Writes a line to the system's log, with who runs cachewright. A failure must not hold up a step, so it is ignored.
     fn write_journal(&self, _line: &str) {}

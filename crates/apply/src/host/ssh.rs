@@ -27,6 +27,8 @@ const TUNNEL_NAME_DIGITS: usize = 10;
 const SCRIPT: &str = include_str!("ssh.sh");
 /// Reads [`SCRIPT`] from standard input. The login shell need not be a POSIX shell.
 const REMOTE_COMMAND: &str = r#"sh -c 'test "$(id -u)" = 0 || set -- sudo -n; exec "$@" bash -c "IFS= read -r -d \"\" script && eval \"\$script\""'"#;
+/// The line after which the output is ours. `serve` in the script prints it.
+const READY: &str = "cachewright-ready";
 /// The script gives up after 45 seconds of silence.
 const HEARTBEAT: Duration = Duration::from_secs(10);
 /// The exit status with which functions of the script say "no".
@@ -181,10 +183,8 @@ impl Ssh<'_> {
         // Names of specs need no quotes.
         host.send(format!("{SCRIPT}\nserve {}\0", self.spec).as_bytes())?;
         // A login script may print something first.
-        let is_ready = (&mut *lock(&host.replies))
-            .lines()
-            .map_while(Result::ok)
-            .any(|line| line.ends_with("cachewright-ready"));
+        let is_ready =
+            (&mut *lock(&host.replies)).lines().map_while(Result::ok).any(|line| line.ends_with(READY));
         if !is_ready {
             return Err(host.disconnected());
         }
@@ -288,6 +288,39 @@ impl SshHost {
 
     fn text(&self, words: &[&str]) -> Result<String, HostError> {
         self.call(words).map(|output| lossy(&output))
+    }
+
+    /// Like [`Host::run`], for output of any size. It uses a session of its own on the same connection.
+    pub(crate) fn run_to_file(
+        &self,
+        service: &Service,
+        args: &[&str],
+        mut output: &File,
+    ) -> Result<(), HostError> {
+        let words = [&["as_user"][..], &account(service), args].concat();
+        let quoted: Result<Vec<_>, _> = words.iter().map(|word| shell::quote(word)).collect();
+        let quoted = quoted.map_err(|error| HostError::Failed(error.to_string()))?;
+        let mut ssh = Command::new("ssh");
+        ssh.args(["-F", "/dev/null", "-T", "-S"]).arg(self.dir.path().join("control"));
+        // Without the proxy, ssh would connect to a machine called `host` if our connection is gone.
+        ssh.args(["-o", "ProxyCommand=false", "host", REMOTE_COMMAND]);
+        let start = Instant::now();
+        let mut child = ssh.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        if let Some(mut stdin) = child.stdin.take() {
+            // If ssh has failed, its own message says more.
+            let _ = stdin.write_all(format!("{SCRIPT}\necho {READY}; {}\0", quoted.join(" ")).as_bytes());
+        }
+        if let Some(mut stdout) = child.stdout.take().map(BufReader::new) {
+            // A login script may print something first.
+            (&mut stdout).lines().map_while(Result::ok).any(|line| line.ends_with(READY));
+            std::io::copy(&mut stdout, &mut output)?;
+        }
+        let finished = child.wait_with_output()?;
+        tracing::debug!(status = finished.status.code(), elapsed = ?start.elapsed(), "ssh {}: {}", self.target, args.join(" "));
+        if finished.status.success() {
+            return Ok(());
+        }
+        Err(HostError::Failed(self.known_secrets.mask(finished.stderr).to_string()))
     }
 
     fn write(&self, kind: &str, service: &Service, files: &[HostFile]) -> Result<(), HostError> {
@@ -404,6 +437,10 @@ impl Host for SshHost {
         };
         // Without `-n`, ssh would read the next of several pasted lines as its input.
         Some(format!("ssh -n{config} {} {remote}", quote(&self.target)?))
+    }
+
+    fn remove_backup_units(&self, unit: &str) -> Result<(), HostError> {
+        self.call(&["remove_backup_units", unit]).map(drop)
     }
 
     fn write_journal(&self, line: &str) {

@@ -146,8 +146,16 @@ start() {
     systemctl restart --no-block -- "$1"
 }
 
+# remove_backup_units UNIT. The timer goes first, so that it starts no more backups.
+remove_backup_units() {
+    local name=${1%.service}-backup
+    [ ! -e "/etc/systemd/system/$name.timer" ] || remove "$name.timer" || return
+    [ ! -e "/etc/systemd/system/$name.service" ] || remove "$name.service"
+}
+
 remove() {
     local old
+    remove_backup_units "$1" || return
     for old in $(predecessors "$1"); do rm -f "/etc/systemd/system/$old.d/$guard"; done
     systemctl disable -q --no-reload --now -- "$1" && rm -f "/etc/systemd/system/$1" "/run/$1.started" && systemctl daemon-reload
 }

@@ -9,7 +9,6 @@ mod config_set;
 mod facts_file;
 mod report;
 mod settings;
-mod temp_server;
 mod values;
 
 use std::path::Path;
@@ -19,9 +18,9 @@ use cachewright_servers::catalog::{Catalog, LearnedFacts, Target, VersionRange, 
 pub use self::facts_file::{FACTS_FILE_HEADER, facts_file, parameters_file};
 pub use self::report::{Aspect, CatalogComparison};
 use self::settings::SettingsLearner;
-use self::temp_server::STARTUP_SETTINGS;
-pub use self::temp_server::TempServer;
+use crate::TempServer;
 use crate::redis::{Credentials, RedisClient};
+use crate::temp_server::STARTUP_SETTINGS;
 use crate::{Address, ClientError, Identity, Protocol};
 
 /// Starts a server on loopback in a temporary directory, probes it and stops it. Returns the differences from

@@ -57,6 +57,7 @@ pub fn lower_cache(cache: &ExistingCache, sources: &Sources, diagnostics: &mut D
         replication: None,
         sentinel_auth: None,
         observer: None,
+        backup: None,
         samples_keys: false,
         platform: cache.platform,
         in_cluster: deployment.in_cluster(),

@@ -161,7 +161,7 @@ pub(super) fn lower(
     let is_cluster = deployment.in_cluster();
     let is_unprotected = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing);
     let keeps_nothing = deployment.is_cache() || translation.config.saves_snapshots() == Some(false);
-    let declared_days = deployment.spec.managed.as_ref().and_then(|managed| managed.snapshot_days);
+    let declared_days = deployment.spec.snapshot_days();
     let Translation { family, parameters, values, fixed, diagnostics: found, .. } = translation;
     let managed = Managed {
         service: family.service,

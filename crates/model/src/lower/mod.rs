@@ -2,6 +2,7 @@
 //! the topology. Each file lowers one part.
 
 mod artifacts;
+mod backup;
 mod cache;
 mod cluster;
 mod config;
@@ -49,6 +50,7 @@ use super::keyspace::Keyspace;
 use super::peers::Peers;
 use super::topology::{Host, HostId, Model, sentinels_dir};
 use crate::spec;
+use crate::spec::BackupSpec;
 use crate::spec::raw::{RawTable, RawValue};
 use crate::spec::{DeploymentSpec, Layers, SentinelsSpec, Spec, TopologyKind, UserSpec};
 
@@ -185,6 +187,14 @@ impl Lowering<'_> {
         };
         self.raw_deployment(deployment)
             .is_some_and(|table| table.get(key).is_some() || table.entries.keys().any(is_misspelling))
+    }
+
+    /// The same for a key of the `backup` table. A key that the table cannot have may be a misspelling of any.
+    fn has_raw_backup_key(&self, deployment: &Spanned<String>, key: &str) -> bool {
+        let backup = self.raw_deployment(deployment).and_then(|table| table.get("backup"));
+        let Some(RawValue::Table(table)) = backup.map(|node| &node.value) else { return false };
+        let is_known = |written: &String| BackupSpec::RECORD.fields.iter().any(|field| field.key == written);
+        table.get(key).is_some() || !table.entries.keys().all(is_known)
     }
 
     /// Whether a deployment has a `survives` that could not be read.

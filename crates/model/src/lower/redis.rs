@@ -14,7 +14,7 @@ use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes
 use super::references::ReferenceKind;
 use super::service::service;
 use super::target::target;
-use super::{Lowering, derived, managed, modules, sentinel_example};
+use super::{Lowering, backup, derived, managed, modules, sentinel_example};
 use crate::settings::{SettingValue, Settings};
 use crate::spec::{CredentialsSpec, DeploymentSpec, ObserverSpec, Platform, Replicas, TopologyKind};
 use crate::topology::{Deployment, Login, Monitor, Node, NodeKind, Tls, Topology};
@@ -35,6 +35,16 @@ pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Deployment> {
     deployments
 }
 
+/// The name of the sentinels that watch a deployment. They count as used from now on.
+fn referenced_sentinels<'s>(
+    lowering: &mut Lowering<'_>,
+    spec: &'s DeploymentSpec,
+) -> Option<&'s Spanned<String>> {
+    let set = spec.sentinel.as_ref()?.sentinel_set.as_ref()?;
+    lowering.references.record(ReferenceKind::Sentinels, set);
+    Some(set)
+}
+
 fn deployment(
     lowering: &mut Lowering<'_>,
     engine: Engine,
@@ -43,16 +53,17 @@ fn deployment(
 ) -> Option<Deployment> {
     let spec = &record.value;
     // Look up names even if the version or a host is unknown, so that they count as used.
-    let sentinel_set = spec.sentinel.as_ref().and_then(|sentinel| sentinel.sentinel_set.as_ref());
-    if let Some(set) = sentinel_set {
-        lowering.references.record(ReferenceKind::Sentinels, set);
-    }
+    let sentinel_set = referenced_sentinels(lowering, spec);
     let layout = spec.topology.and_then(|topology| place(lowering, name, record, topology));
     let profiles = profiles(lowering, spec);
     let platform = spec.platform.map_or_else(Platform::default, |platform| platform.value);
     let (version, offered) = catalog_version(platform, engine, spec.version?, lowering.diagnostics)?;
     let mut target = target(engine, version, spec.build.as_deref(), &lowering.facts, lowering.diagnostics)?;
     target.build.modules = modules::features(spec);
+
+    // A managed service makes its own backups.
+    let backup_table = if platform.is_managed() { None } else { spec.backup.as_ref() };
+    let backup = backup_table.and_then(|table| backup::backup(lowering, name, table));
 
     // Mistakes in settings are reported even if the nodes are unknown.
     let context = ConfigContext {
@@ -84,6 +95,7 @@ fn deployment(
             replication: replication.as_ref(),
             sentinel_auth: sentinel.as_ref(),
             observer: observer.as_ref(),
+            backup: backup.as_ref(),
             samples_keys: spec.observer.as_ref().and_then(|own| own.analyze).is_some_and(|on| on.value),
             platform,
             in_cluster: topology.value == TopologyKind::Cluster,
@@ -100,11 +112,9 @@ fn deployment(
     let mut shared = explicit.clone();
     let mut derived_settings =
         derived::deployment_settings(spec, topology, replication.as_ref(), tls.as_ref());
-    derived_settings.extend(derived::container_defaults(&explicit, spec, topology.value));
+    derived_settings.extend(derived::defaults(&explicit, spec, topology.value));
     derived_settings.extend(modules::loadmodule(name, spec, engine, &explicit, lowering.diagnostics));
-    if platform.is_managed() {
-        derived_settings.retain(derived::is_managed_setting);
-    }
+    derived_settings.retain(|setting| !platform.is_managed() || derived::is_managed_setting(setting));
     derived::add(lowering, &mut shared, &[&explicit], derived_settings, context);
 
     let node_context = NodeContext {
@@ -135,6 +145,7 @@ fn deployment(
         users,
         replication,
         observer,
+        backup,
         tls,
         spec: Arc::new(spec.clone()),
         invalid_settings: invalid,

@@ -204,9 +204,7 @@ fn known_value(deployment: &Deployment, property: Property) -> Option<(PropertyV
         Property::MultiAz => {
             (Switch(spec.survives.is_some_and(|survives| survives.value == Survives::Zone)), survives)
         }
-        Property::Snapshots => {
-            (Days(managed.snapshot_days), table.and_then(|table| Some(table.snapshot_days?.span)))
-        }
+        Property::Snapshots => (Days(managed.snapshot_days), spec.snapshot_days().map(|days| days.span)),
         Property::Persistence => (PropertyValue::Persistence(managed.persistence?), None),
         Property::Size => {
             let of_plan = deployment.config_for(node).bytes(MAXMEMORY).filter(|bytes| *bytes > 0);

@@ -94,7 +94,7 @@ impl Slots {
     }
 
     /// The slots that none of the shards has.
-    pub(crate) fn uncovered<'s>(all: impl Iterator<Item = &'s Slots>) -> Slots {
+    pub fn uncovered<'s>(all: impl Iterator<Item = &'s Slots>) -> Slots {
         let mut ranges: Vec<SlotRange> = all.flat_map(|slots| slots.0.iter().copied()).collect();
         ranges.sort_unstable();
         let mut gaps = Vec::new();

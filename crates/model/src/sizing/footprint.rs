@@ -43,6 +43,9 @@ const COPY_ON_WRITE_AMPLIFICATION: u64 = 6;
 /// How many bytes of a data set are saved, or sent and loaded, per second.
 pub const SAVE_BYTES_PER_SECOND: u64 = 100 << 20;
 
+/// What the backup job gets at least. restic derives its key with up to 128 MB, and then compresses in parallel.
+const MIN_BACKUP_BYTES: u64 = 384 << 20;
+
 /// The first version where replicas and the backlog share one buffer, and rewriting the append-only file needs none.
 pub const SHARED_BUFFERS_SINCE: Version = Version::new(7, 0, 0);
 
@@ -71,6 +74,8 @@ pub enum MemoryUse {
     SyncBuffer,
     /// A whole sentinel.
     Sentinel,
+    /// The backup job: see [`backup_memory`].
+    Backup,
 }
 
 impl MemoryUse {
@@ -93,6 +98,7 @@ impl MemoryUse {
             MemoryUse::SwapdbOldDataset => "old data in a sync",
             MemoryUse::SyncBuffer => "writes during a sync",
             MemoryUse::Sentinel => "sentinels",
+            MemoryUse::Backup => "checking a backup",
         }
     }
 }
@@ -309,6 +315,23 @@ fn add_deployment<'m>(model: &'m Model, deployment: &'m Deployment, machines: &m
     for shard in &shards(deployment) {
         estimator.add_shard(shard, machines);
     }
+    for node in deployment.backup_nodes() {
+        let footprint = machines.get_mut(model.machine_address(node.host));
+        if let Some((footprint, bytes)) = footprint.zip(backup_memory(deployment)) {
+            let span = deployment.backup.as_ref().map(|backup| backup.span);
+            footprint.add(&deployment.name.value, MemoryUse::Backup, bytes, span);
+        }
+    }
+}
+
+/// The most bytes that the backup job of a deployment may use. It loads one shard at a time into a temporary server, which gets
+/// a quarter more than `maxmemory`, and then runs restic. `None` if a server has no `maxmemory`.
+pub fn backup_memory(deployment: &Deployment) -> Option<u64> {
+    let mut largest = 0;
+    for node in &deployment.nodes {
+        largest = deployment.config_for(node).bytes(MAXMEMORY).filter(|bytes| *bytes > 0)?.max(largest);
+    }
+    Some(largest.saturating_add(largest / 4 + PROCESS_BYTES).max(MIN_BACKUP_BYTES))
 }
 
 /// The nodes of each data set: a primary and its replicas, or a single server.
@@ -454,10 +477,12 @@ impl<'m> Estimator<'m> {
         footprint.add(self.owner(), kind, bytes, None);
     }
 
-    /// Whether the server forks on its own, to save or to rewrite its append-only file.
+    /// Whether the server forks without a replica: to save, to rewrite its append-only file, or for a backup.
     fn forks_to_persist(&self, node: &'m Node) -> bool {
         let points = matches!(self.servers.config_for(node).value(SAVE), Some(Value::Save(points)) if !points.is_empty());
-        points || self.servers.config_for(node).boolean(APPENDONLY) == Some(true)
+        points
+            || self.servers.config_for(node).boolean(APPENDONLY) == Some(true)
+            || self.deployment.backup.is_some()
     }
 
     /// Whether a replica buffers new writes itself while it loads a snapshot.

@@ -10,7 +10,7 @@ use super::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
 pub struct HostPath(pub String);
 
 impl HostPath {
-    fn is_valid(text: &str) -> bool {
+    pub(super) fn is_valid(text: &str) -> bool {
         is_plain_path(text) && !text.split('/').any(|part| part == "..")
     }
 }

@@ -15,6 +15,7 @@ pub mod parse;
 pub mod raw;
 mod records;
 mod scalars;
+mod seconds;
 mod secret_file;
 pub mod secrets;
 pub mod shape;
@@ -36,10 +37,10 @@ pub(crate) use self::names::Account;
 pub use self::names::{NAME_PATTERN, is_env_var, is_name, is_plain_path, sanitize_name};
 use self::raw::{RawNode, RawValue};
 pub use self::records::{
-    AcceptSpec, ArtifactEngine, ArtifactScope, BaselineSpec, BuildSpec, CredentialsSpec, DataType,
-    DeclaredModule, DeploymentSpec, Disk, FactsSpec, HostSpec, HugePages, Lint, LintLevel, LintSpec,
-    ManagedSpec, McpSpec, MemcachedSpec, MonitorSpec, NodeSpec, PinSpec, Platform, ProfileSpec, Purpose,
-    Replicas, SentinelsSpec, Spec, Strategy, Survives, TlsSpec, TopologyKind, UserSpec,
+    AcceptSpec, ArtifactEngine, ArtifactScope, BackupSpec, BaselineSpec, BuildSpec, CredentialsSpec,
+    DataType, DeclaredModule, DeploymentSpec, Disk, FactsSpec, HostSpec, HugePages, Lint, LintLevel,
+    LintSpec, ManagedSpec, McpSpec, MemcachedSpec, MonitorSpec, NodeSpec, PinSpec, Platform, ProfileSpec,
+    Purpose, Replicas, Repository, SentinelsSpec, Spec, Strategy, Survives, TlsSpec, TopologyKind, UserSpec,
 };
 pub(crate) use self::records::{
     Allocator, ArtifactSpec, AuthClients, ConfigEntry, ConfigTable, ContainerSpec, KeyspaceSpec, LibraryName,
@@ -47,6 +48,7 @@ pub(crate) use self::records::{
 };
 pub(crate) use self::scalars::{ByteSize, OneOrMany, literal_secret_error};
 pub use self::scalars::{Date, Port, SecretRef, SecretTable, UserPassword, is_reserved_variable};
+pub use self::seconds::Seconds;
 pub(crate) use self::secrets::literal_secrets;
 pub use self::sizes::Sizes;
 pub(crate) use self::templates::read_templates;

@@ -1,4 +1,4 @@
-//! The ACL rules of derived users: replicas, sentinels and the observer.
+//! The ACL rules of derived users: replicas, sentinels, the observer and the backup job.
 
 use cachewright_servers::catalog::{Engine, Modules, Version};
 use cachewright_servers::names::{REPLICAOF, SLAVEOF};
@@ -100,6 +100,26 @@ pub(super) fn observer_rules(inputs: &UserInputs<'_>) -> Vec<AclRule> {
         );
         rules.extend(["encoding", "freq", "idletime"].map(|sub| allow_command("object", Some(sub))));
         rules.push(allow_command("memory", Some("usage")));
+    }
+    rules
+}
+
+/// The rules for what backup.sh sends: it looks for a replica that is in sync, and `redis-cli --rdb` fetches a snapshot.
+///
+/// With `REPLCONF`, that transfer needs no file on the server. But Valkey 9.1 then sends an old format to a client that names
+/// no version, and fails at the first hash field with a TTL (9.1.0 and 9.1.2). The client goes on if the command is refused.
+pub(super) fn backup_rules(inputs: &UserInputs<'_>) -> Vec<AclRule> {
+    let target = inputs.target;
+    let mut rules = Vec::new();
+    if supports_channel_acls(target.versions.first) {
+        rules.push(AclRule::ResetChannels);
+    }
+    rules.extend([allow_command("info", None), allow_command("sync", None)]);
+    if target.engine != Engine::Valkey || target.versions.last < Version::new(9, 1, 0) {
+        rules.push(allow_command("replconf", None));
+    }
+    if inputs.in_cluster {
+        rules.push(allow_command("cluster", Some("nodes")));
     }
     rules
 }

@@ -30,6 +30,7 @@ pub use self::keyspaces::RequiredPermissions;
 pub use self::permissions::{AclSelector, Permissions, evaluate_rules};
 pub use self::problem::AclRuleError;
 pub use self::validate::{password_hash, validate_rules};
+use super::backup::{BACKUP_USER, Backup};
 use super::keyspace::{Grant, Keyspace};
 use super::origin::Derivation;
 use super::topology::{Login, User};
@@ -51,6 +52,8 @@ pub struct UserInputs<'a> {
     pub sentinel_auth: Option<&'a Login>,
     /// The user that the `drift` command logs in as.
     pub observer: Option<&'a Login>,
+    /// Its user is [`BACKUP_USER`].
+    pub backup: Option<&'a Backup>,
     /// Whether the observer may sample keys.
     pub samples_keys: bool,
     pub platform: Platform,
@@ -254,10 +257,15 @@ fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<
     if inputs.platform.has_containers() {
         replication.extend(derived::container_rules(inputs.in_cluster, inputs.is_watched));
     }
+    let backup = inputs.backup.map(|backup| Login {
+        user: Some(Spanned::new(BACKUP_USER.to_owned(), backup.span)),
+        password: backup.password.clone(),
+    });
     let logins = [
         (inputs.replication, Derivation::Replication, replication),
         (inputs.sentinel_auth, Derivation::SentinelAuth, sentinel_rules(engine, version)),
         (inputs.observer, Derivation::Observer, observer_rules(inputs)),
+        (backup.as_ref(), Derivation::Backup, derived::backup_rules(inputs)),
     ];
     let mut users: Vec<User> = Vec::new();
     for (login, derivation, rules) in logins {
@@ -318,6 +326,7 @@ fn explicit_rules_conflict(derived: &User, rules: Span) -> Diagnostic {
     let (actor, key) = match derived.derived_from {
         Some(Derivation::SentinelAuth) => ("the sentinels log", "auth"),
         Some(Derivation::Observer) => ("drift logs", "observer"),
+        Some(Derivation::Backup) => ("the backup job logs", "backup"),
         _ => ("replicas log", "replication"),
     };
     let name = &derived.name.value;

@@ -38,6 +38,7 @@ fn lower(engine: &str, version: &str, rest: &str) -> (Vec<String>, Vec<(&'static
         sentinel_auth: sentinel.as_ref(),
         target: &target,
         observer: observer.as_ref(),
+        backup: None,
         in_cluster: false,
         requirepass: None,
         has_aof: false,

@@ -152,6 +152,7 @@ impl<'a, 'm> Servers<'a, 'm> {
             is_verified: server.is_verified,
             has_former_sentinels: server.has_former_sentinels,
             has_unit: host.is_some(),
+            backup_timer: host.map(|host| host.backup_timer.clone()).unwrap_or_default(),
             is_new: status == Status::Stopped && host.is_some_and(|host| host.is_new),
             can_hand_over: replication.is_some_and(|state| state.is_handing_over.is_some())
                 || server.server().is_none(),

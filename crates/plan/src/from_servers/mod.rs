@@ -21,12 +21,12 @@ use cachewright_servers::catalog::{Release, VersionRange};
 use cachewright_servers::names::{CLUSTER_DATABASES, DATABASES, ENABLE_SASL, REQUIREPASS, UNIX_SOCKET};
 
 pub use self::groups::{for_drift, groups};
-use super::DataFiles;
 use super::group::{Activity, Data, Saved, Status};
 use super::slot_moves::{Memory, has_keys_with_ttl};
 use super::step::{Blocker, Warning};
 use super::takeover::Rival;
 use super::work::{Circumstances, RestartReason, Work};
+use super::{BackupTimer, DataFiles};
 
 const UNREAD_MEMCACHED: &str = "the running memcached cannot be read with the TLS, login and socket of the spec, so the changes \
                                 are unknown. They may lock clients out, or let more in: `cachewright diff` shows them";
@@ -129,6 +129,7 @@ pub struct OnHost {
     pub enabled_predecessors: Vec<String>,
     /// A unit that is no longer in the spec, and has the same data directory on another port.
     pub shares_data_dir_with: Option<String>,
+    pub backup_timer: BackupTimer,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

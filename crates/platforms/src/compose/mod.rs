@@ -1,5 +1,7 @@
 //! Docker Compose: one compose.yaml, with a service for each node.
 
+use std::collections::BTreeSet;
+
 use cachewright_diagnostic::Diagnostic;
 use cachewright_model::spec::{Platform, Survives};
 use cachewright_model::{AnyNode, Deployment, Model};
@@ -42,14 +44,17 @@ impl Backend for Compose {
 
     fn commands(&self, _: &Model, selected: &[AnyNode<'_>], _: &[Artifact]) -> Vec<String> {
         // The initial primaries come last, so that each hands over once.
-        let names = selected.iter().rev().map(|node| node.id().0.as_str());
+        let mut names: Vec<String> = selected.iter().rev().map(|node| node.id().to_string()).collect();
+        let with_backups: BTreeSet<String> =
+            selected.iter().filter(|node| node.deployment.backup.is_some()).map(AnyNode::group_dir).collect();
+        names.extend(with_backups.iter().map(|name| format!("{name}-backup")));
         let up = format!("docker compose -f out/{FILE} up --wait");
         vec![
             "# This starts what is missing.".to_owned(),
             format!("{up} --no-recreate"),
             "# This replaces changed containers one at a time, so that their replicas keep the data."
                 .to_owned(),
-            format!("for name in {}; do", names.collect::<Vec<_>>().join(" ")),
+            format!("for name in {}; do", names.join(" ")),
             format!("    {up} --no-deps \"$name\" || break"),
             "done".to_owned(),
         ]

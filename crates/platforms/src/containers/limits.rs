@@ -3,17 +3,16 @@
 use std::path::Path;
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_model::{AnyNode, Deployment, ReadConfig, SettingValue, Topology};
+use cachewright_model::{AnyNode, Deployment, ReadConfig, Topology};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::{
-    BIND, DAEMON, DAEMONIZE, ENABLE_SASL, EXT_PATH, LISTEN, LOGFILE, MEMORY_FILE, PIDFILE, RENAME_COMMAND,
-    REPLICAOF, SAVE, SUPERVISED, SYSLOG_ENABLED, UNIX_SOCKET, UNIXSOCKET, USER,
+    BIND, DAEMON, DAEMONIZE, ENABLE_SASL, EXT_PATH, LISTEN, LOGFILE, MEMORY_FILE, PIDFILE, REPLICAOF, SAVE,
+    SUPERVISED, SYSLOG_ENABLED, UNIX_SOCKET, UNIXSOCKET, USER,
 };
-use cachewright_servers::value::Value;
 
 use super::EXTSTORE_DIR;
 use crate::backend::nodes;
-use crate::check::unsupported;
+use crate::check::{renamed_command, unsupported};
 
 /// The first version that takes host names for replicas and sentinels, and that can pause writes.
 const OLDEST: Version = Version::new(6, 2, 0);
@@ -61,21 +60,11 @@ fn settings(node: &AnyNode<'_>) -> Vec<Diagnostic> {
             unsupported(span, format!("`{name}` does not work on {platform}"), format!("remove it: {reason}"))
         }));
     }
-    if let Some((SettingValue::Values(renames), Some(span))) =
-        setting(RENAME_COMMAND).map(|setting| (&setting.value, setting.origin.span()))
-    {
-        let is_renamed = |command: &&str| {
-            renames.iter().any(|rename| matches!(rename, Value::Args(args) if args.first().is_some_and(|name| name.eq_ignore_ascii_case(command.as_bytes()))))
-        };
-        let for_failovers: &[&str] = match node.deployment.topology {
-            Topology::Sentinel { .. } => &FAILOVER_COMMANDS,
-            Topology::Standalone | Topology::Replicated { .. } | Topology::Cluster { .. } => &[],
-        };
-        found.extend(SCRIPT_COMMANDS.iter().chain(for_failovers).copied().find(is_renamed).map(|command| {
-            let title = format!("the scripts on {platform} need the command `{}`", command.to_uppercase());
-            unsupported(span, title, "keep its name, and take it away from the users of the application")
-        }));
+    let mut commands = SCRIPT_COMMANDS.to_vec();
+    if node.deployment.is_monitored() {
+        commands.extend(FAILOVER_COMMANDS);
     }
+    found.extend(renamed_command(node, &commands, &format!("the scripts on {platform}")));
     found
 }
 

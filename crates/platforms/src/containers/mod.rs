@@ -1,6 +1,7 @@
 //! What platforms with containers share. The containers run on the same node files as hosts do, through
 //! templates/scripts/container.sh.
 
+mod backup_job;
 mod exporter;
 mod limits;
 mod variables;
@@ -18,6 +19,7 @@ pub(crate) use self::limits::check;
 use self::workloads::ScriptFile;
 pub(crate) use self::workloads::{Workload, file_key, tls_files, workloads};
 use crate::backend::nodes;
+use crate::backup;
 
 /// For the handover, and a last save of about 25 GB.
 const STOP_SECONDS: u32 = 300;
@@ -67,11 +69,16 @@ pub(crate) fn volume_size(node: &AnyNode<'_>) -> Option<u64> {
     (size > 0).then_some(size)
 }
 
-/// Adds the variables of container.sh, and returns the workloads that run it.
+/// Adds the variables of container.sh and backup.sh, and returns the workloads that run it.
 pub(crate) fn add_variables(renderer: &mut Renderer<'_>, deployments: &[&Deployment]) -> Vec<Workload> {
     let nodes = nodes(deployments);
     for node in &nodes {
         variables::emit(renderer, node);
+    }
+    for deployment in deployments {
+        if let Some((backup, node)) = deployment.backup.as_ref().zip(deployment.nodes.first()) {
+            backup::add_script(renderer, &AnyNode::new(deployment, node), backup);
+        }
     }
     workloads(renderer.model, &nodes, renderer.files())
 }

@@ -2,25 +2,16 @@
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{
-    AnyNode, Deployment, EffectiveConfig, Model, Node, ReadConfig, Setting, Tls, Topology,
-};
+use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Model, Node, ReadConfig, Setting, Topology};
 use cachewright_render::start_script::{Variables, assignments, list};
 use cachewright_render::{
     FileLocation, InstallPolicy, Renderer, WORLD_READABLE_MODE, client_binary, meet_address, scripts,
 };
 use cachewright_servers::names::{
-    CLUSTER_CONFIG_FILE, DIR, REPLICA_ANNOUNCE_IP, REPLICA_PRIORITY, REQUIREPASS, TLS_CA_CERT_DIR,
-    TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE,
+    CLUSTER_CONFIG_FILE, DIR, REPLICA_ANNOUNCE_IP, REPLICA_PRIORITY, REQUIREPASS,
 };
 
-/// Options of the client, and the settings that have their values.
-const TLS_OPTIONS: [(&str, &str); 4] = [
-    ("--cacert", TLS_CA_CERT_FILE),
-    ("--cacertdir", TLS_CA_CERT_DIR),
-    ("--cert", TLS_CERT_FILE),
-    ("--key", TLS_KEY_FILE),
-];
+use crate::client::{source, tls_options, uses_tls};
 
 /// The default of `replica-priority`.
 const DEFAULT_PRIORITY: i128 = 100;
@@ -37,21 +28,12 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
     } else {
         server(model, deployment, node.node, &config)
     };
-    let mut tls_options = Vec::new();
-    if uses_tls(deployment.tls) {
-        tls_options.push("--tls".to_owned());
-        for (option, setting) in TLS_OPTIONS {
-            if let Some(path) = config.text(setting) {
-                tls_options.extend([option.to_owned(), path.to_owned()]);
-            }
-        }
-    }
     let mut variables = vec![
         ("container_parts", scripts::names(&scripts::container_parts(model, node))),
         ("program", format!("{engine}-server")),
         ("client", client_binary(engine).to_owned()),
-        ("port", if uses_tls(deployment.tls) { node.client_port() } else { node.node.port }.to_string()),
-        ("tls_options", list(tls_options)),
+        ("port", if uses_tls(deployment) { node.client_port() } else { node.node.port }.to_string()),
+        ("tls_options", list(tls_options(&config))),
     ];
     variables.extend(own);
     let (dir, name) = (node.group_dir(), comment_text(&node.name()));
@@ -64,15 +46,6 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
         }
         Err(error) => renderer.add_error(location, error),
     }
-}
-
-/// Whether the servers connect to each other with TLS.
-fn uses_tls(tls: Option<Tls>) -> bool {
-    tls.is_some_and(|tls| tls.replication || !tls.has_plain_port)
-}
-
-fn source(secret: Option<&SecretRef>) -> String {
-    secret.map(|(SecretRef::Env(source) | SecretRef::File(source))| source.clone()).unwrap_or_default()
 }
 
 /// The user and the password with which the scripts log in to a server.

@@ -11,6 +11,7 @@ use cachewright_servers::names::{
 };
 use serde::Serialize;
 
+use super::backup_job::BackupJob;
 use super::exporter::Exporter;
 use super::{EXTSTORE_DIR, image, variables, volume_size};
 
@@ -57,6 +58,8 @@ pub(crate) struct Workload {
     /// The containers that start before it, and stop after it.
     waits_for: Vec<String>,
     pods: Vec<Pod>,
+    /// Of the shards of a cluster, only the first has it.
+    pub backup: Option<BackupJob>,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -119,6 +122,7 @@ pub(crate) fn workloads(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]
     }
     let memory = container_memory(model);
     let workload = |nodes: &[AnyNode<'_>]| {
+        let backup = BackupJob::new(model, &nodes[0], files);
         let files = |node: &AnyNode<'_>| by_node.get(node.id()).map_or(&[][..], Vec::as_slice);
         let pod = |node: &AnyNode<'_>| {
             let secrets = Secrets::new(model, &[*node], files(node).iter().copied());
@@ -126,7 +130,7 @@ pub(crate) fn workloads(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]
         };
         let secrets = Secrets::new(model, nodes, nodes.iter().flat_map(files).copied());
         let checksum = checksum(nodes.iter().flat_map(files).map(|file| &*file.bytes));
-        Workload::new(model, nodes, secrets, checksum, nodes.iter().map(pod).collect())
+        Workload { backup, ..Workload::new(model, nodes, secrets, checksum, nodes.iter().map(pod).collect()) }
     };
     nodes.chunk_by(|a, b| a.workload() == b.workload()).map(workload).collect()
 }
@@ -139,6 +143,15 @@ impl Secrets {
         for node in nodes.iter().filter(|node| node.deployment.is_server()) {
             secrets.extend(variables::login(node.deployment, node.node).1);
         }
+        Secrets::with_files_of(model, nodes, secrets)
+    }
+
+    /// These secrets, and the files that the settings of the nodes name.
+    pub(super) fn with_files_of<'s>(
+        model: &Model,
+        nodes: &[AnyNode<'_>],
+        secrets: impl IntoIterator<Item = &'s SecretRef>,
+    ) -> Self {
         let mut paths: BTreeSet<String> =
             nodes.iter().flat_map(|node| NodeLayout::new(model, node).required_files).collect();
         let mut variables = BTreeSet::new();
@@ -183,13 +196,18 @@ pub(crate) fn file_key(path: &str) -> String {
 }
 
 /// A checksum of files without their comments, so that new wording restarts no container.
-fn checksum<'f>(files: impl IntoIterator<Item = &'f [u8]>) -> String {
+pub(super) fn checksum<'f>(files: impl IntoIterator<Item = &'f [u8]>) -> String {
     let lines = files.into_iter().flat_map(|file| file.split_inclusive(|byte| *byte == b'\n'));
     let code = lines.filter(|line| line.trim_ascii_start().first().is_some_and(|first| *first != b'#'));
     sha256_hex(&code.collect::<Vec<_>>().concat())[..CHECKSUM_DIGITS].to_owned()
 }
 
 impl Workload {
+    /// Those of its servers, and of its backup job.
+    pub(crate) fn all_secrets(&self) -> impl Iterator<Item = &Secrets> {
+        std::iter::once(&self.secrets).chain(self.backup.iter().map(|job| &job.secrets))
+    }
+
     pub(super) fn pods_with_volumes(&self) -> impl Iterator<Item = &str> {
         let writers = self.pods.iter().filter(|pod| pod.arguments.is_none() || pod.extstore_dir.is_some());
         writers.map(|pod| pod.name.as_str())
@@ -256,6 +274,7 @@ impl Workload {
             is_standalone: !is_sentinel && first.deployment.is_standalone(),
             waits_for,
             pods,
+            backup: None,
         }
     }
 }

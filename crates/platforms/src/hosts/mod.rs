@@ -1,5 +1,6 @@
 //! Machines with systemd: units, kernel settings, and the script that forms a cluster. `apply` installs them over ssh.
 
+mod backup_timer;
 mod cluster_script;
 mod memcached;
 mod memcached_unit;
@@ -29,6 +30,8 @@ impl Backend for Hosts {
 
     fn templates(&self) -> &'static [Template] {
         &[
+            ("backup.service.j2", include_str!("../../../../templates/backup.service.j2")),
+            ("backup.timer.j2", include_str!("../../../../templates/backup.timer.j2")),
             ("bootstrap-cluster.sh.j2", include_str!("../../../../templates/bootstrap-cluster.sh.j2")),
             ("hardening.service.j2", include_str!("../../../../templates/hardening.service.j2")),
             ("memcached.conf.j2", include_str!("../../../../templates/memcached.conf.j2")),
@@ -42,6 +45,7 @@ impl Backend for Hosts {
     fn render(&self, renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
         for deployment in deployments {
             cluster_script::emit(renderer, deployment);
+            backup_timer::add(renderer, deployment);
         }
         let sysctl = sysctl::SysctlFiles::new(renderer.model);
         renderer.for_each_node(&nodes(deployments), |renderer, node| {

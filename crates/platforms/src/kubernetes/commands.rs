@@ -6,17 +6,17 @@ use cachewright_model::{AnyNode, Model};
 use cachewright_render::Artifact;
 
 use crate::commands::word;
-use crate::containers::{project_name, workloads};
+use crate::containers::{Workload, project_name, workloads};
 
 /// `nodes` are all that run on Kubernetes, because they share one Secret.
 pub(super) fn kubectl(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]) -> Vec<String> {
     let workloads = workloads(model, nodes, files);
     let namespace = model.namespace.as_ref().map_or("", |name| &name.value);
-    let variables: BTreeSet<&String> =
-        workloads.iter().flat_map(|workload| &workload.secrets.variables).collect();
-    let paths = workloads
+    let secrets: Vec<_> = workloads.iter().flat_map(Workload::all_secrets).collect();
+    let variables: BTreeSet<&String> = secrets.iter().flat_map(|secrets| &secrets.variables).collect();
+    let paths = secrets
         .iter()
-        .flat_map(|workload| &workload.secrets.host_files)
+        .flat_map(|secrets| &secrets.host_files)
         .filter(|file| !file.is_in_tls_secret)
         .map(|file| word(&format!("--from-file={}={}", file.key, file.path)));
     // Process substitution keeps the passwords out of the arguments. A failure in it would not stop kubectl.

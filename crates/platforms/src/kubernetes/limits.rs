@@ -28,6 +28,7 @@ pub(super) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
     found.extend(containers::check(deployment));
     if deployment.is_server() {
         found.extend(ports(deployment));
+        found.extend(backup(deployment));
     }
     found
 }
@@ -106,6 +107,21 @@ fn names(node: &AnyNode<'_>) -> Option<Diagnostic> {
         format!("`{}` cannot be the name of a StatefulSet", node.workload()),
         help,
     ))
+}
+
+fn backup(deployment: &Deployment) -> Option<Diagnostic> {
+    let repository = deployment.spec.backup.as_ref()?.to.as_ref()?;
+    if repository.directory().is_some() {
+        let help = "write an S3 bucket, such as `s3:s3.amazonaws.com/BUCKET`: `restore` and `drift` could not read a volume";
+        return Some(unsupported(repository.span, "on Kubernetes, backups cannot go to a directory", help));
+    }
+    // A CronJob has the same limit, because the names of its Jobs end in a number.
+    let max_length = MAX_WORKLOAD_NAME - "-backup".len();
+    if deployment.name.len() <= max_length {
+        return None;
+    }
+    let title = format!("`{}-backup` is too long for the name of a CronJob", deployment.name.value);
+    Some(unsupported(deployment.name.span, title, format!("use up to {max_length} characters")))
 }
 
 /// The names of objects that the user creates.

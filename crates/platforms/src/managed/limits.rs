@@ -1,11 +1,14 @@
 //! What no managed service can do, and the limits that its table has.
 
 use cachewright_diagnostic::{Diagnostic, Fact};
-use cachewright_model::spec::Survives;
-use cachewright_model::{Deployment, Managed, Model, Topology, User};
+use cachewright_model::spec::{Seconds, Survives};
+use cachewright_model::{Deployment, Managed, Model, Property, Topology, User};
 use cachewright_servers::text::acl::AclRule;
 
 use crate::check::unsupported;
+
+/// That of ElastiCache, the only service whose snapshots a spec can set.
+const MAX_SNAPSHOT_DAYS: u64 = 35;
 
 /// What a service accepts in a user.
 pub(crate) struct UserLimits {
@@ -40,6 +43,7 @@ pub(crate) fn check(
         found.extend(self::name(deployment, managed));
     }
     found.extend(deployment.users.iter().flat_map(|user| self::user(deployment, managed, user, limits)));
+    found.extend(backup(deployment, managed));
     found.extend(check_own(managed));
     found.into_iter().map(|diagnostic| diagnostic.note(managed.service.source_note())).collect()
 }
@@ -97,6 +101,46 @@ fn topology(deployment: &Deployment, managed: &Managed) -> Vec<Diagnostic> {
             "move them to the deployment's `config`",
         )
     }));
+    found
+}
+
+/// A `backup` table becomes the service's own daily snapshots, if the spec can set those.
+fn backup(deployment: &Deployment, managed: &Managed) -> Vec<Diagnostic> {
+    let Some(table) = &deployment.spec.backup else { return Vec::new() };
+    let service = &managed.service.title;
+    if !deployment.platform().has(Property::Snapshots) {
+        let title = format!("cachewright cannot set up backups on {service}");
+        return vec![unsupported(
+            table.span,
+            title,
+            "remove `backup`, and set them up in the service itself",
+        )];
+    }
+    let mut found = Vec::new();
+    let secrets = [&table.password, &table.access_key_id, &table.secret_access_key];
+    let mut storage =
+        table.to.iter().map(|to| to.span).chain(secrets.into_iter().flatten().map(|secret| secret.span));
+    if let Some(span) = storage.next() {
+        let title = format!("{service} keeps backups in its own storage");
+        let help =
+            "leave only `keep` in the table: it becomes the retention of the service's daily snapshots";
+        found.push(unsupported(span, title, help));
+    }
+    if let Some(every) = table.every.filter(|every| every.0 != Seconds::DAY) {
+        found.push(unsupported(every.span, format!("{service} makes one backup a day"), "remove `every`"));
+    }
+    if let Some(keep) = table.keep
+        && (!keep.0.is_multiple_of(Seconds::DAY) || keep.0 > MAX_SNAPSHOT_DAYS * Seconds::DAY)
+    {
+        let title = format!("{service} cannot keep backups for {}", keep.value);
+        found.push(unsupported(keep.span, title, format!("write whole days, up to `{MAX_SNAPSHOT_DAYS}d`")));
+    }
+    if let Some(days) = deployment.spec.managed.as_ref().and_then(|table| table.snapshot_days) {
+        let title = "`backup` also says how long snapshots are kept";
+        found.push(
+            unsupported(days.span, title, "remove `snapshot-days`").related(table.span, "the backup table"),
+        );
+    }
     found
 }
 

@@ -116,27 +116,40 @@ pub(super) fn is_managed_setting(setting: &DerivedSetting) -> bool {
     setting.derivation == Derivation::Topology
 }
 
-/// Settings for containers, unless the spec has its own value.
-pub(super) fn container_defaults(
+/// Settings for containers and for backups, unless the spec has its own value.
+pub(super) fn defaults(
     explicit: &MergedConfig,
     spec: &DeploymentSpec,
     topology: TopologyKind,
 ) -> Vec<DerivedSetting> {
-    let Some(platform) = spec.platform.filter(|platform| platform.has_containers()) else {
-        return Vec::new();
-    };
-    // If only the containers of one project can connect, protected mode would refuse just those. With a published port
-    // or a whole cluster of pods it stays on, although the official images turn it off.
-    let is_private =
-        platform.is_one_machine() && spec.container.iter().all(|container| container.publish.is_none());
-    let mut defaults = vec![(PROTECTED_MODE, if is_private { "no" } else { "yes" })];
-    if topology != TopologyKind::Standalone {
-        // Otherwise a replica that saves nothing comes back with the snapshot of its last full sync, and its empty
-        // primary must not start.
-        defaults.push((RDB_DEL_SYNC_FILES, "yes"));
+    let mut settings = Vec::new();
+    let containers = spec.platform.filter(|platform| platform.has_containers());
+    if let Some(platform) = containers {
+        // If only the containers of one project can connect, protected mode would refuse just those. With a published port
+        // or a whole cluster of pods it stays on, although the official images turn it off.
+        let is_private =
+            platform.is_one_machine() && spec.container.iter().all(|container| container.publish.is_none());
+        let word = if is_private { "no" } else { "yes" };
+        settings.push(setting_from_args(PROTECTED_MODE, [word], Derivation::Platform, platform.span));
     }
-    let unset = defaults.into_iter().filter(|(name, _)| explicit.settings.get(name).is_none());
-    unset.map(|(name, word)| setting_from_args(name, [word], Derivation::Platform, platform.span)).collect()
+    // Otherwise a server that saves nothing comes back with the snapshot of its last full sync. After a backup, that revives
+    // deleted keys. On a replica, it keeps an empty primary from starting.
+    match (containers, &spec.backup) {
+        (Some(platform), _) if topology != TopologyKind::Standalone => {
+            settings.push(setting_from_args(
+                RDB_DEL_SYNC_FILES,
+                ["yes"],
+                Derivation::Platform,
+                platform.span,
+            ));
+        }
+        (_, Some(backup)) => {
+            settings.push(setting_from_args(RDB_DEL_SYNC_FILES, ["yes"], Derivation::Backup, backup.span));
+        }
+        _ => {}
+    }
+    settings.retain(|setting| explicit.settings.get(setting.name).is_none());
+    settings
 }
 
 pub(super) fn tls_replication(tls: &Tls) -> DerivedSetting {

@@ -4,12 +4,15 @@ use cachewright_diagnostic::{Spanned, closest_match};
 use cachewright_servers::catalog::image::official_image;
 use cachewright_servers::catalog::{Release, VersionRange};
 
+use super::backup::BackupSpec;
 use super::common::{
     BuildSpec, ConfigTable, CredentialsSpec, Disk, Lint, NodeSpec, ObserverSpec, Purpose, Survives, TlsSpec,
 };
 use super::module::{DeclaredModule, LoadedModules};
 use super::platform::{ContainerSpec, ManagedSpec, Platform};
 use super::service::ServiceSpec;
+use crate::Backup;
+use crate::spec::Seconds;
 use crate::spec::decode::{Decode, Decoder, choice, record, report_wrong_type};
 use crate::spec::host_paths::{DataDir, HostPath};
 use crate::spec::raw::{RawNode, RawValue};
@@ -47,6 +50,8 @@ record! {
         replication: optional CredentialsSpec,
         /// The user that `drift` logs in as. Its permissions are derived.
         observer: optional ObserverSpec,
+        /// Regular backups, which `cachewright restore` brings back.
+        backup: optional BackupSpec,
         /// Certificates, and which connections use TLS.
         tls: optional TlsSpec,
         /// What the servers were compiled with, if it differs from the usual build.
@@ -124,6 +129,13 @@ impl DeploymentSpec {
                 official_image(release, self.declared_modules().iter().any(|module| module.path().is_none()))
             }
         }
+    }
+
+    /// For how many days a managed service keeps its snapshots, if the spec says so in `backup` or in `managed`.
+    pub fn snapshot_days(&self) -> Option<Spanned<i64>> {
+        let Some(backup) = &self.backup else { return self.managed.as_ref()?.snapshot_days };
+        let keep = backup.keep.unwrap_or(Spanned::new(Backup::DEFAULT_KEEP, backup.span));
+        Some(keep.map(|keep| keep.0.div_ceil(Seconds::DAY).cast_signed()))
     }
 
     pub fn shares_data_dir(&self) -> bool {

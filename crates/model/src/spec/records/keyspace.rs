@@ -1,12 +1,9 @@
 //! What is stored in a deployment.
 
 use cachewright_diagnostic::Spanned;
-use cachewright_servers::value::parse_duration;
 
-use crate::spec::decode::{Decode, Decoder, choice, record, report_invalid, report_wrong_type};
-use crate::spec::raw::{RawNode, RawValue};
-use crate::spec::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
-use crate::spec::{KeyTemplate, Sizes};
+use crate::spec::decode::{choice, record};
+use crate::spec::{KeyTemplate, Seconds, Sizes};
 
 record! {
     /// Keys of one form and purpose.
@@ -21,7 +18,7 @@ record! {
         /// How the rendered client fills it (if absent, `cache-aside` for strings and hashes, else `none`).
         strategy: optional Strategy,
         /// The longest time that an entry lives (forever if absent). The client subtracts up to 10% at random.
-        ttl: optional Ttl,
+        ttl: optional Seconds,
         /// Groups of entries that are invalidated together, with parameters of the key: `["user:{user_id}"]`.
         tags: optional Vec<Spanned<KeyTemplate>>,
         /// Tags with parameters from the fields of the value: `["category:{category_id:int}"]`. A hit takes a second
@@ -65,7 +62,7 @@ record! {
         #[validate(range(min = 1, max = 10_000_000, message = "1 to 10,000,000 values"))]
         entries: required i64,
         /// How long a process may return a value after another process has invalidated it.
-        staleness: required Ttl,
+        staleness: required Seconds,
     }
 }
 
@@ -141,41 +138,5 @@ choice! {
         WriteBehind = "write-behind",
         /// The application sends its own commands.
         None = "none",
-    }
-}
-
-/// A time to live, in seconds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Ttl(pub u64);
-
-impl Decode for Ttl {
-    const EXPECTED: &'static str = "a time such as \"30s\" or \"1h\"";
-
-    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let RawValue::Text(text) = &node.value else {
-            return report_wrong_type(node, Self::EXPECTED, decoder);
-        };
-        match parse_duration(text) {
-            Ok(time) if !time.is_zero() && time.subsec_nanos() == 0 => Some(Ttl(time.as_secs())),
-            _ => {
-                let title = format!("`{}` is not a time to live", text.escape_debug());
-                report_invalid(
-                    node.span,
-                    title,
-                    "write a whole number above 0 with `s`, `m`, `h`, `d` or `w`",
-                    decoder,
-                )
-            }
-        }
-    }
-}
-
-impl DescribeSyntax for Ttl {
-    fn shape() -> Shape {
-        Shape::Scalar(&Scalar {
-            name: "time to live",
-            doc: "A time in whole seconds: `\"30s\"`, `\"10m\"`, `\"1h\"`, `\"2d\"`, `\"1w\"`.",
-            forms: &[ScalarSyntax::Text(Some("^[0-9]+(us|ms|[smhdw])$"))],
-        })
     }
 }

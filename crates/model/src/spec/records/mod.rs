@@ -2,6 +2,7 @@
 //! together with the others.
 
 mod artifact;
+mod backup;
 mod baseline;
 mod common;
 mod deployment;
@@ -17,6 +18,7 @@ mod service;
 
 pub(crate) use self::artifact::ArtifactSpec;
 pub use self::artifact::{ArtifactEngine, ArtifactScope};
+pub use self::backup::{BackupSpec, Repository};
 pub use self::baseline::{AcceptSpec, BaselineSpec};
 pub(crate) use self::common::{Allocator, AuthClients, ConfigEntry, ConfigTable, ObserverSpec};
 pub use self::common::{

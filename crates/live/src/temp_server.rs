@@ -1,4 +1,4 @@
-//! A throwaway server for probing.
+//! A throwaway server on this machine, which `learn` probes and into which `restore` loads a snapshot.
 
 use std::fs::{self, File, Permissions};
 use std::io::Read;
@@ -18,16 +18,53 @@ use crate::redis::{Credentials, RedisClient};
 use crate::{Address, ClientError, Protocol, TIMEOUT};
 
 /// Settings that [`TempServer`] overrides, so their defaults cannot be learned.
-pub(super) const STARTUP_SETTINGS: [&str; 3] = [PORT, BIND, REQUIREPASS];
+pub(crate) const STARTUP_SETTINGS: [&str; 3] = [PORT, BIND, REQUIREPASS];
 
 /// Another process may take the free port before the server binds it.
 const START_RETRIES: usize = 2;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+/// How many of its last warnings explain why a server has exited.
+const REASON_LINES: usize = 2;
+/// Waits until our end of its input closes, which also happens if this process is killed. Its argument is the directory.
+const WATCHDOG: &str =
+    r#"trap '' HUP INT TERM; read -r _; [ ! -f "$1/pid" ] || kill -9 "$(cat "$1/pid")"; rm -rf "$1""#;
+
+/// A private directory that does not outlive this process. It may hold a copy of all data of a deployment.
+pub struct ScratchDir {
+    dir: TempDir,
+    watchdog: Child,
+}
+
+impl ScratchDir {
+    pub fn new() -> std::io::Result<Self> {
+        let dir = tempfile::Builder::new()
+            .prefix("cachewright-")
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir()?;
+        let mut command = Command::new("sh");
+        command.args(["-c", WATCHDOG, "sh"]).arg(dir.path());
+        let watchdog = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+        Ok(ScratchDir { dir, watchdog })
+    }
+
+    pub fn path(&self) -> &Path {
+        self.dir.path()
+    }
+}
+
+impl Drop for ScratchDir {
+    fn drop(&mut self) {
+        // `TempDir` removes the directory, and the process ID in it may belong to another process by now.
+        let _ = self.watchdog.kill();
+        let _ = self.watchdog.wait();
+    }
+}
+
 /// A server on loopback in a temporary directory; Redis and Valkey get a random password. Dropping it kills the process
 /// and removes the directory.
 pub struct TempServer {
-    dir: TempDir,
+    dir: ScratchDir,
     server: Option<Child>,
     pub address: Address,
     login: Credentials,
@@ -49,10 +86,7 @@ impl TempServer {
         let mut random = [0; 16];
         File::open("/dev/urandom")?.read_exact(&mut random)?;
         let password = format!("{:032x}", u128::from_ne_bytes(random));
-        let dir = tempfile::Builder::new()
-            .prefix("cachewright-")
-            .permissions(Permissions::from_mode(0o700))
-            .tempdir()?;
+        let dir = ScratchDir::new()?;
         let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
         let address = Address { protocol, host: "127.0.0.1".to_owned(), port };
         let login = Credentials { user: None, password: Secret(password.into()) };
@@ -77,10 +111,10 @@ impl TempServer {
             command.arg(file);
         }
         let log = File::create(self.log())?;
-        command.args(arguments).current_dir(&self.dir);
+        command.args(arguments).current_dir(self.dir.path());
         let server = command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
-        self.server = Some(server);
-        Ok(())
+        let pid = self.server.insert(server).id();
+        fs::write(self.dir.path().join("pid"), pid.to_string())
     }
 
     fn log(&self) -> PathBuf {
@@ -97,17 +131,34 @@ impl TempServer {
                 }
             };
             let Err(error) = identity else { return Ok(()) };
-            if self.server.as_mut().is_none_or(|server| !matches!(server.try_wait(), Ok(None))) {
-                let log = fs::read(self.log()).unwrap_or_default();
-                let log = String::from_utf8_lossy(&log);
-                let last = log.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no output");
-                return Err(ClientError::ConnectionLost(format!("it does not start: {}", last.trim())));
+            if let Some(reason) = self.exit_reason() {
+                return Err(ClientError::ConnectionLost(format!("it does not start: {reason}")));
             }
             if start.elapsed() > TIMEOUT {
                 return Err(error);
             }
             thread::sleep(POLL_INTERVAL);
         }
+    }
+
+    /// The end of its log. `None` while it runs.
+    pub fn exit_reason(&mut self) -> Option<String> {
+        if matches!(self.server.as_mut()?.try_wait(), Ok(None)) {
+            return None;
+        }
+        let log = fs::read(self.log()).unwrap_or_default();
+        let log = String::from_utf8_lossy(&log);
+        // A server marks warnings with ` # `. Those that begin with `WARNING` are about the kernel, and come at every start.
+        let warnings: Vec<&str> = log
+            .lines()
+            .filter_map(|line| Some(line.split_once(" # ")?.1.trim()))
+            .filter(|text| !text.starts_with("WARNING") && *text != "Server initialized")
+            .collect();
+        if warnings.is_empty() {
+            let last = log.lines().rfind(|line| !line.trim().is_empty());
+            return Some(last.unwrap_or("no output").trim().to_owned());
+        }
+        Some(warnings[warnings.len().saturating_sub(REASON_LINES)..].join(" "))
     }
 
     pub fn connect(&self) -> Result<RedisClient, ClientError> {

@@ -1,0 +1,214 @@
+//! Why a restore has stopped, and the way out.
+
+use std::io;
+
+use anstyle::Style;
+use cachewright_change::compatibility::{DataFormat, describe_keys};
+use cachewright_diagnostic::io_error_message;
+use cachewright_diagnostic::output::HumanOptions;
+use cachewright_diagnostic::output::terminal::{BOLD, TerminalText};
+use cachewright_live::backups::RepositoryError;
+use cachewright_live::contents::KeyCount;
+use cachewright_live::{Address, ClientError};
+use cachewright_plan::Step;
+use cachewright_plan::report::describe;
+use cachewright_servers::catalog::Release;
+use cachewright_servers::text::shell::printable_word;
+
+use crate::execute::StepError;
+
+#[derive(Debug, thiserror::Error)]
+pub enum RestoreError {
+    /// One that `apply` has too. [`crate::report::error`] prints it.
+    #[error("the run has stopped")]
+    Run(Box<crate::Error>),
+    /// Has each place that was tried, and its error.
+    #[error("cannot read the backups in {repository}")]
+    Repository { repository: String, errors: Vec<(String, RepositoryError)> },
+    #[error("{repository} has no backup {wanted}")]
+    NoBackup { repository: String, wanted: String },
+    #[error("cannot read {label}: {reason}")]
+    Unreadable { label: String, reason: String },
+    #[error("{0} is part of an append-only file, and not a complete snapshot")]
+    AppendOnlyFile(String),
+    #[error("{0} is a sentinel")]
+    Sentinel(Address),
+    #[error("{address} is a replica, and may lack the newest writes")]
+    Replica { address: Address, primary: Address },
+    #[error("{0} is a server of the deployment that is to be restored")]
+    SameServer(Address),
+    /// Has the URLs of the other primaries, as the named ones report them.
+    #[error("the source is a cluster, and the named servers have only some of its slots")]
+    MissingShards(Vec<String>),
+    #[error("this machine has no server that can prepare keys for {0}")]
+    NoBinary(Release),
+    #[error("{loader} cannot load {label}")]
+    CannotLoad { label: String, loader: Release, target: Release, reason: String },
+    #[error("there is nothing to restore: the source has no keys")]
+    Empty,
+    #[error("`{deployment}` is not ready for a restore: {reason}")]
+    NotReady { deployment: String, reason: String },
+    #[error("`{deployment}` cannot take these keys")]
+    Obstacles { deployment: String, reasons: Vec<String> },
+    #[error("clients have written to `{0}` since the plan was made")]
+    NewKeys(String),
+    #[error("the servers differ from the snapshot in {}", describe_keys(.0))]
+    Different(KeyCount),
+    /// A server has failed, and this is its message.
+    #[error("{0}")]
+    Server(String),
+    /// The only error after which something has changed.
+    #[error("{}: could not {}", .0.group, describe(.0))]
+    Unfinished(Box<Step>, Box<RestoreError>),
+}
+
+impl From<crate::Error> for RestoreError {
+    fn from(error: crate::Error) -> Self {
+        RestoreError::Run(Box::new(error))
+    }
+}
+
+impl From<StepError> for RestoreError {
+    fn from(error: StepError) -> Self {
+        RestoreError::Server(error.to_string())
+    }
+}
+
+impl From<ClientError> for RestoreError {
+    fn from(error: ClientError) -> Self {
+        RestoreError::Server(error.to_string())
+    }
+}
+
+impl RestoreError {
+    pub(super) fn unreadable(label: &(impl ToString + ?Sized), reason: impl std::fmt::Display) -> Self {
+        RestoreError::Unreadable { label: label.to_string(), reason: reason.to_string() }
+    }
+
+    pub(super) fn unreadable_file(label: &str, error: &io::Error) -> Self {
+        Self::unreadable(label, io_error_message(error))
+    }
+
+    /// Whether the fault is in what was to be restored, and not in the deployment.
+    pub fn is_about_source(&self) -> bool {
+        !matches!(
+            self,
+            Self::Run(_)
+                | Self::NotReady { .. }
+                | Self::Obstacles { .. }
+                | Self::NewKeys(_)
+                | Self::Different(_)
+                | Self::Server(_)
+                | Self::Unfinished(..)
+        )
+    }
+
+    /// The error with its details, and what to do.
+    pub fn report(&self, options: HumanOptions) -> String {
+        let mut page = TerminalText::new(options);
+        page.paragraph("error: ", &self.to_string(), BOLD);
+        for line in self.details() {
+            page.paragraph("  ", &line, Style::new());
+        }
+        if let Some(help) = self.help() {
+            page.paragraph("help: ", &help, Style::new());
+        }
+        if let Some(command) = self.words_to_paste() {
+            // Not wrapped, so that it can be pasted.
+            page.line(&format!("  {command}"));
+        }
+        page.text
+    }
+
+    fn details(&self) -> Vec<String> {
+        match self {
+            Self::Repository { errors, .. } => {
+                errors.iter().map(|(place, error)| format!("{place}: {error}")).collect()
+            }
+            Self::CannotLoad { reason, .. } => vec![reason.clone()],
+            Self::Obstacles { reasons, .. } => reasons.clone(),
+            Self::Unfinished(_, cause) => [vec![cause.to_string()], cause.details()].concat(),
+            _ => Vec::new(),
+        }
+    }
+
+    fn help(&self) -> Option<String> {
+        let help = match self {
+            Self::NoBackup { .. } => {
+                "`--list` shows all backups in the repository. `--backup ID` also takes one of another deployment"
+            }
+            Self::AppendOnlyFile(_) => {
+                "start a server on a copy of its whole directory, with `--appendonly yes`, and restore `--from` the URL of that server"
+            }
+            Self::Sentinel(_) => "name the primary that it monitors: `SENTINEL MASTERS` shows its address",
+            Self::Replica { primary, .. } => {
+                return Some(format!("name its primary, {}", primary.shell_word()));
+            }
+            Self::MissingShards(_) => "if these servers are yours, add them. They get the same password:",
+            Self::NoBinary(_) => "install the version that the deployment runs:",
+            Self::CannotLoad { loader, target, reason, .. } => {
+                return Some(load_advice(*loader, *target, reason));
+            }
+            Self::NotReady { .. } => {
+                "start its servers with `cachewright apply`, or with the tool that runs its containers"
+            }
+            Self::NewKeys(_) => "stop the clients, and run this again",
+            Self::Unfinished(..) => {
+                "the deployment now has only a part of the keys, and no backup of it is made. Keep its clients stopped, and run this again"
+            }
+            _ => return None,
+        };
+        Some(help.to_owned())
+    }
+
+    fn words_to_paste(&self) -> Option<String> {
+        match self {
+            Self::MissingShards(urls) => Some(
+                urls.iter()
+                    .map(|url| format!("--from {}", printable_word(url)))
+                    .collect::<Vec<_>>()
+                    .join(" "),
+            ),
+            Self::NoBinary(release) => Some(install_command(*release)),
+            Self::CannotLoad { loader, target, reason, .. }
+                if needs_newer_loader(*loader, *target, reason) =>
+            {
+                Some(install_command(*target))
+            }
+            _ => None,
+        }
+    }
+}
+
+fn install_command(Release { engine, versions }: Release) -> String {
+    let version = format!("{}.{}", versions.first.major, versions.first.minor);
+    format!(
+        "conda create -p ~/{engine}-{version} -c conda-forge {engine}-server={version} && export CACHEWRIGHT_SERVERS=~/{engine}-{version}"
+    )
+}
+
+/// Whether a server's log says that a file has another format. Servers have no other way to report that.
+fn is_other_format(log: &str) -> bool {
+    log.contains("RDB format version") || log.contains("foreign") || log.contains("Wrong signature")
+}
+
+fn needs_newer_loader(loader: Release, target: Release, log: &str) -> bool {
+    is_other_format(log) && DataFormat::between(target, loader) != Some(DataFormat::Native)
+}
+
+fn load_advice(loader: Release, target: Release, log: &str) -> String {
+    if needs_newer_loader(loader, target, log) {
+        "this machine has an older server than the deployment. Install the same version:".to_owned()
+    } else if log.contains("Wrong signature") {
+        format!("this is not a snapshot that {target} can read. Unpack it if it is compressed")
+    } else if is_other_format(log) {
+        format!(
+            "the deployment runs {target}, which cannot read this data. Restore into the version that wrote it, or a newer one"
+        )
+    } else if log.contains("module") {
+        "the deployment must load this module, and CACHEWRIGHT_MODULES must list its file on this machine"
+            .to_owned()
+    } else {
+        "the file is damaged, or this machine lacks the memory for it. Try an older backup: `--list` shows them".to_owned()
+    }
+}

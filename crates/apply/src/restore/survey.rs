@@ -1,0 +1,338 @@
+//! Loads every snapshot once, measures its keys, and finds what is in the way. Nothing here changes the deployment.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use ::redis::Value;
+use cachewright_change::compatibility::describe_keys;
+use cachewright_live::contents::{KeyCount, Scan, ask_each, select};
+use cachewright_live::redis::RedisClient;
+use cachewright_live::{ClientError, TempServer};
+use cachewright_plan::report::size;
+
+use super::loader::Loader;
+use super::pass::{Batch, KeyId, LargeKeys, Outcome, Pass, lock};
+use super::source::Snapshot;
+use super::steps::differing_keys;
+use super::target::{Primary, Target};
+use super::{MARKER_KEY, RestoreError};
+use crate::{Console, Fleet, Job};
+
+/// A `DUMP` is rarely larger than the key's memory, but a compressed list can be. Keys above this part of the limit are dumped.
+const DUMP_CHECK_DIVISOR: u64 = 8;
+const DUMP_LENGTH: &str = "return #redis.call('DUMP', KEYS[1])";
+
+#[derive(Default)]
+pub(super) struct Survey {
+    pub(super) keys: u64,
+    /// For each primary, the bytes that its keys take on the temporary server.
+    pub(super) bytes: Vec<u64>,
+    pub(super) large_keys: LargeKeys,
+    /// The names of the libraries, and for each snapshot that has any, its `FUNCTION DUMP`.
+    pub(super) libraries: BTreeSet<String>,
+    pub(super) function_dumps: Vec<Vec<u8>>,
+    /// What the snapshots have, and the deployment will not.
+    pub(super) omissions: Vec<String>,
+    /// The keys that the deployment has now.
+    pub(super) existing_keys: u64,
+    /// Whether any of those is not in the snapshots, or has another value there. After a killed restore, none is.
+    pub(super) loses_keys: bool,
+    obstacles: BTreeSet<String>,
+    /// Sorted. Only collected if there is something to compare them with.
+    key_ids: Vec<KeyId>,
+}
+
+/// What the threads find in one snapshot.
+#[derive(Default)]
+struct Measurements {
+    keys: u64,
+    /// By the index of the primary.
+    bytes: BTreeMap<usize, u64>,
+    large_keys: Vec<(KeyId, u64)>,
+    oversized: KeyCount,
+    /// Keys that an earlier snapshot has too.
+    duplicates: KeyCount,
+    key_ids: Vec<KeyId>,
+}
+
+impl Survey {
+    /// Fails with everything that is in the way.
+    pub(super) fn take(
+        fleet: &Fleet<'_>,
+        target: &Target,
+        snapshots: &[Snapshot],
+        loader: &mut Loader,
+        console: &mut dyn Console,
+    ) -> Result<Self, RestoreError> {
+        let refuse = |reasons| RestoreError::Obstacles { deployment: target.deployment.clone(), reasons };
+        if target.has_independent_servers() && snapshots.len() != target.primaries.len() {
+            return Err(refuse(vec![format!(
+                "it has {} independent servers, and only its clients know which key belongs where: give one snapshot for each, \
+                 in the order of the spec",
+                target.primaries.len()
+            )]));
+        }
+        let mut survey = Survey {
+            bytes: vec![0; target.primaries.len()],
+            existing_keys: target.count_keys(fleet)?,
+            ..Survey::default()
+        };
+        let needs_ids = snapshots.len() > 1 || survey.existing_keys > 0;
+        for (index, snapshot) in snapshots.iter().enumerate() {
+            let server = loader.load(snapshot, console)?;
+            survey.read_other_contents(snapshot, &mut server.connect()?)?;
+            let obstacles = probe(target, &mut target.connect(fleet)?, server)?;
+            // A pass would fail at the first database that the target lacks.
+            if !obstacles.is_empty() {
+                survey.obstacles.extend(obstacles);
+                continue;
+            }
+            let pass = Pass { fleet, target, index, snapshot, server, large_keys: &LargeKeys::default() };
+            survey.measure(&pass, needs_ids, console)?;
+            if survey.existing_keys > 0 && !survey.loses_keys {
+                survey.loses_keys =
+                    replaces_values(&Pass { large_keys: &survey.large_keys, ..pass }, console)?;
+            }
+        }
+        survey.check_memory(target);
+        if !survey.obstacles.is_empty() {
+            return Err(refuse(survey.obstacles.into_iter().collect()));
+        }
+        if survey.keys == 0 && survey.libraries.is_empty() {
+            return Err(RestoreError::Empty);
+        }
+        if survey.existing_keys > 0 && !survey.loses_keys {
+            survey.loses_keys = survey.has_other_keys(target.connect(fleet)?)?;
+        }
+        survey.key_ids = Vec::new();
+        Ok(survey)
+    }
+
+    /// What a snapshot has besides its keys.
+    fn read_other_contents(
+        &mut self,
+        snapshot: &Snapshot,
+        source: &mut RedisClient,
+    ) -> Result<(), ClientError> {
+        let label = &snapshot.label;
+        // Only Redis 7.0 and later have functions.
+        if let Ok(Value::Array(libraries)) = source.command(&["FUNCTION", "LIST"])
+            && let Ok(Value::BulkString(dump)) = source.command(&["FUNCTION", "DUMP"])
+            && !libraries.is_empty()
+        {
+            // Each begins with `library_name` and that name.
+            let names = libraries.iter().filter_map(|library| library.as_sequence()?.get(1));
+            self.libraries
+                .extend(names.filter_map(|name| ::redis::from_redis_value_ref::<String>(name).ok()));
+            // The shards of a cluster all have the same.
+            if !self.function_dumps.contains(&dump) {
+                self.function_dumps.push(dump);
+            }
+        }
+        if let Ok(indexes) = source.query_strings(&["FT._LIST"])
+            && !indexes.is_empty()
+        {
+            self.omissions.push(format!(
+                "search indexes are not keys, so these of {label} are not restored: {}. Create them again with FT.CREATE",
+                indexes.join(", ")
+            ));
+        }
+        if let Some(count @ 1..) = source.info()?.counters.integer("rdb_last_load_keys_expired") {
+            self.omissions.push(format!(
+                "the TTL of {count} of the keys in {label} has ended, so they are not restored"
+            ));
+        }
+        if source.query_strings(&["EXISTS", MARKER_KEY])? == ["1"] {
+            self.omissions.push(format!(
+                "{label} was taken during a restore that had not finished, so it may lack keys"
+            ));
+        }
+        Ok(())
+    }
+
+    fn measure(
+        &mut self,
+        pass: &Pass<'_, '_>,
+        needs_ids: bool,
+        console: &mut dyn Console,
+    ) -> Result<(), RestoreError> {
+        let counters = pass.server.connect()?.info()?.counters;
+        let found = Mutex::new(Measurements::default());
+        if needs_ids {
+            // Growing by doubling would need up to three times as much for a moment.
+            let keys: u64 = counters.databases.values().filter_map(|database| database.keys).sum();
+            lock(&found).key_ids.reserve_exact(usize::try_from(keys).unwrap_or(0));
+        }
+        let primaries = &pass.target.primaries;
+        let earlier_ids = needs_ids.then_some(&self.key_ids[..]);
+        pass.run(Job::Measuring, console, |batch| {
+            measure_batch(&primaries[batch.primary], batch, earlier_ids, &found)
+        })?;
+        let mut found = std::mem::take(&mut *lock(&found));
+
+        // `MEMORY USAGE` leaves out the tables that hold the keys and their TTLs, so those are shared out.
+        let memory = |name| counters.integer(name).unwrap_or(0);
+        let measured: u64 = found.bytes.values().sum();
+        let used = memory("used_memory").saturating_sub(memory("used_memory_startup")).max(measured);
+        for (primary, bytes) in found.bytes {
+            let share = u128::from(used) * u128::from(bytes) / u128::from(measured.max(1));
+            self.bytes[primary] += u64::try_from(share).unwrap_or(u64::MAX);
+        }
+        self.keys += found.keys;
+        self.large_keys.extend(found.large_keys);
+        self.key_ids.append(&mut found.key_ids);
+        self.key_ids.sort_unstable();
+        if found.oversized.count > 0 {
+            self.obstacles.insert(format!(
+                "{} has values above the `proto-max-bulk-len` or `client-query-buffer-limit` of the servers ({}): raise both",
+                pass.snapshot.label,
+                describe_keys(&found.oversized)
+            ));
+        }
+        if found.duplicates.count > 0 {
+            self.obstacles.insert(format!(
+                "{} has keys that another snapshot has too ({}): give only one snapshot of each shard",
+                pass.snapshot.label,
+                describe_keys(&found.duplicates)
+            ));
+        }
+        Ok(())
+    }
+
+    /// In bytes. While a key arrives, its payload takes memory too.
+    pub(super) fn needed_memory(&self, index: usize, primary: &Primary) -> u64 {
+        self.bytes[index] + primary.overhead + self.large_keys.largest.min(self.bytes[index])
+    }
+
+    /// A server that can evict is a risk of the plan instead.
+    fn check_memory(&mut self, target: &Target) {
+        for (index, primary) in target.primaries.iter().enumerate().filter(|(_, primary)| !primary.can_evict)
+        {
+            let needed = self.needed_memory(index, primary);
+            if needed > primary.highest_limit() {
+                self.obstacles.insert(format!(
+                    "{} needs about {} for its keys, but has {}: raise `maxmemory`, or add shards",
+                    primary.name,
+                    size(needed),
+                    size(primary.highest_limit())
+                ));
+            }
+        }
+    }
+
+    /// Whether the deployment has a key that no snapshot has.
+    fn has_other_keys(&self, primaries: Vec<RedisClient>) -> Result<bool, ClientError> {
+        for (index, mut client) in primaries.into_iter().enumerate() {
+            for database in client.info()?.counters.databases.into_keys() {
+                select(&mut client, database)?;
+                let mut scan = Scan::default();
+                while let Some(mut keys) = scan.next_batch(&mut client)? {
+                    keys.retain(|key| {
+                        key != MARKER_KEY.as_bytes()
+                            && self.key_ids.binary_search(&KeyId::new(index, database, key)).is_err()
+                    });
+                    if !keys.is_empty() {
+                        return Ok(true);
+                    }
+                }
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// `earlier_ids` are the keys of the snapshots before this one. `None` if no IDs are needed.
+fn measure_batch(
+    primary: &Primary,
+    batch: Batch<'_>,
+    earlier_ids: Option<&[KeyId]>,
+    found: &Mutex<Measurements>,
+) -> Outcome {
+    let Batch { keys, source, .. } = batch;
+    let sizes = source.pipeline(keys.iter().map(|key| [&b"MEMORY"[..], b"USAGE", key, b"SAMPLES", b"0"]))?;
+    let mut found = lock(found);
+    let mut total = 0;
+    for (key, size) in keys.iter().zip(sizes) {
+        // Otherwise it has just expired.
+        let Value::Int(size) = size else { continue };
+        let size = size.unsigned_abs();
+        let id = || KeyId::new(batch.primary, batch.database, key);
+        total += size;
+        found.keys += 1;
+        if size > LargeKeys::MIN_BYTES {
+            found.large_keys.push((id(), size));
+        }
+        if size > primary.max_value_bytes / DUMP_CHECK_DIVISOR
+            && let Value::Int(length) = source.command(&[&b"EVAL"[..], DUMP_LENGTH.as_bytes(), b"1", key])?
+            && length.unsigned_abs() > primary.max_value_bytes
+        {
+            found.oversized.add(key);
+        }
+        if let Some(earlier_ids) = earlier_ids {
+            let id = id();
+            if earlier_ids.binary_search(&id).is_ok() {
+                found.duplicates.add(key);
+            }
+            found.key_ids.push(id);
+        }
+    }
+    *found.bytes.entry(batch.primary).or_default() += total;
+    Ok(ControlFlow::Continue(()))
+}
+
+/// Whether the deployment has another value for any key of a snapshot.
+fn replaces_values(pass: &Pass<'_, '_>, console: &mut dyn Console) -> Result<bool, RestoreError> {
+    let has_found_one = AtomicBool::new(false);
+    pass.run(Job::Comparing, console, |Batch { keys, source, target, .. }| {
+        let answers = ask_each(target, &["EXISTS"], keys)?;
+        let shared: Vec<Vec<u8>> = keys
+            .iter()
+            .zip(answers)
+            .filter(|(_, exists)| exists == "1")
+            .map(|(key, _)| key.clone())
+            .collect();
+        if differing_keys(source, target, &shared)?.is_empty() {
+            return Ok(ControlFlow::Continue(()));
+        }
+        has_found_one.store(true, Ordering::Relaxed);
+        Ok(ControlFlow::Break(()))
+    })?;
+    Ok(has_found_one.into_inner())
+}
+
+/// Asks the primaries whether they have the databases of a snapshot, and whether they take a `RESTORE` from its server.
+fn probe(
+    target: &Target,
+    primaries: &mut [RedisClient],
+    server: &TempServer,
+) -> Result<Vec<String>, ClientError> {
+    let mut source = server.connect()?;
+    let databases = source.info()?.counters.databases;
+    // It has the slot of the marker, and its TTL has ended in 1970, so a server only checks it.
+    let key = format!("{{{MARKER_KEY}}}:probe");
+    let dumped = source.pipeline([&["SET", &key, "1"][..], &["DUMP", &key], &["DEL", &key]])?;
+    let Some(Value::BulkString(payload)) = dumped.get(1) else { return Err(ClientError::Malformed("DUMP")) };
+
+    let mut obstacles = Vec::new();
+    for (index, client) in primaries.iter_mut().enumerate().filter(|(index, _)| target.has_marker(*index)) {
+        let name = &target.primaries[index].name;
+        match client.command(&[&b"RESTORE"[..], key.as_bytes(), b"1", payload, b"ABSTTL"]) {
+            // A full server has room once its keys are deleted.
+            Err(ClientError::Rejected(reply)) if reply.starts_with("OOM") => {}
+            Err(ClientError::Rejected(reply)) => obstacles.push(format!("{name} refuses RESTORE: {reply}")),
+            result => _ = result?,
+        }
+        for database in databases.keys() {
+            match select(client, *database) {
+                Err(ClientError::Rejected(_)) => obstacles.push(format!(
+                    "the source has keys in database {database}, which the servers do not have. A cluster has only database 0, \
+                     unless it runs Valkey 9 with `cluster-databases`; other servers need a higher `databases`"
+                )),
+                result => result?,
+            }
+        }
+    }
+    Ok(obstacles)
+}

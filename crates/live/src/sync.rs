@@ -1,0 +1,74 @@
+//! Fetches the snapshot of a running server, as a new replica would. This only knows where the file begins and ends.
+
+use std::io::{self, Write};
+
+use cachewright_servers::catalog::{Engine, Release};
+
+use crate::redis::RedisClient;
+use crate::{ClientError, Count};
+
+const CHUNK_BYTES: usize = 256 << 10;
+
+#[derive(Debug, thiserror::Error)]
+pub enum SyncError {
+    #[error(transparent)]
+    Server(#[from] ClientError),
+    #[error("cannot write the snapshot to a temporary file: {0}")]
+    File(#[from] io::Error),
+}
+
+impl RedisClient {
+    /// Writes a snapshot that the server takes now. `reader` is going to load it: Valkey 9.1 chooses the format by that. The
+    /// reply timeout applies to each piece, and a server sends a line break every second while it saves.
+    pub fn fetch_snapshot(
+        mut self,
+        reader: Release,
+        file: &mut impl Write,
+        mut on_progress: impl FnMut(Count),
+    ) -> Result<(), SyncError> {
+        let version = reader.versions.first.to_string();
+        let mut requests = vec![["REPLCONF", "capa", "eof"], ["REPLCONF", "rdb-only", "1"]];
+        if reader.engine == Engine::Valkey {
+            requests.push(["REPLCONF", "version", &version]);
+        }
+        // Older servers refuse some of these, and then send the snapshot in their own way.
+        self.pipeline_each(requests)?;
+        self.send([["SYNC"]], 0)?;
+
+        let header = loop {
+            let line = self.connection.block_on(async |connection| connection.read_line().await)?;
+            if !line.is_empty() {
+                break line;
+            }
+        };
+        if let Some(error) = header.strip_prefix('-') {
+            return Err(ClientError::Rejected(self.server.known_secrets.mask(error).to_string()).into());
+        }
+        // Without a file on the server, the size is unknown, and the same random marker follows the last byte.
+        let marker = header.strip_prefix("$EOF:").unwrap_or_default().as_bytes();
+        let total = header.strip_prefix('$').and_then(|size| size.parse::<u64>().ok());
+        if marker.is_empty() && total.is_none() {
+            return Err(ClientError::Malformed("SYNC").into());
+        }
+
+        let mut buffer = vec![0; CHUNK_BYTES];
+        // What has arrived, but may be the marker.
+        let mut pending = Vec::new();
+        let mut done = 0;
+        while total.map_or(pending != marker, |total| done < total) {
+            let room = total.map_or(CHUNK_BYTES, |total| {
+                usize::try_from(total - done).unwrap_or(usize::MAX).min(CHUNK_BYTES)
+            });
+            let count = self
+                .connection
+                .block_on(async |connection| connection.read_some(&mut buffer[..room]).await)?;
+            pending.extend_from_slice(&buffer[..count]);
+            let certain = pending.len().saturating_sub(marker.len());
+            file.write_all(&pending[..certain])?;
+            pending.drain(..certain);
+            done += certain as u64;
+            on_progress(Count { done, total });
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,89 @@
+//! The backups of a deployment. `templates/scripts/backup.sh` makes them.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Span, Spanned};
+
+use crate::spec::{Repository, Seconds, SecretRef};
+use crate::{Deployment, Node};
+
+/// The derived user that fetches the snapshots.
+pub const BACKUP_USER: &str = "backup";
+/// How many hosts of a deployment can make its backups. Each needs the memory for one more shard.
+const MAX_BACKUP_HOSTS: usize = 3;
+
+#[derive(Debug, Clone)]
+pub struct Backup {
+    pub policy: BackupPolicy,
+    pub password: Spanned<SecretRef>,
+    /// `None` for a directory, and if the machine has a role that lets it use the bucket.
+    pub access_key: Option<AccessKey>,
+    /// That of the `backup` table.
+    pub span: Span,
+}
+
+/// The part of a [`Backup`] whose change can do harm.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BackupPolicy {
+    pub repository: Repository,
+    /// It divides an hour or a day, or is a week, so that a calendar can express it.
+    pub every: Seconds,
+    /// Whole hours.
+    pub keep: Seconds,
+}
+
+/// A login for S3.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AccessKey {
+    pub id: SecretRef,
+    pub secret: SecretRef,
+}
+
+impl Backup {
+    pub const DEFAULT_EVERY: Seconds = Seconds(Seconds::DAY);
+    pub const DEFAULT_KEEP: Seconds = Seconds(14 * Seconds::DAY);
+
+    /// Its secrets, each with the variable in which restic expects it.
+    pub fn secrets(&self) -> Vec<(&'static str, &SecretRef)> {
+        let mut secrets = vec![("RESTIC_PASSWORD", &self.password.value)];
+        if let Some(AccessKey { id, secret }) = &self.access_key {
+            secrets.extend([("AWS_ACCESS_KEY_ID", id), ("AWS_SECRET_ACCESS_KEY", secret)]);
+        }
+        secrets
+    }
+}
+
+impl BackupPolicy {
+    /// The age at which the newest backup is overdue. If a host is down, the next one takes its turn up to half an interval
+    /// later.
+    pub fn max_age(&self) -> Seconds {
+        Seconds(2 * self.every.0)
+    }
+}
+
+impl Deployment {
+    /// The name under which restic files its backups, so that deployments can share a repository.
+    pub fn backup_name(&self, spec_name: &str) -> String {
+        format!("{spec_name}/{}", self.name.value)
+    }
+
+    /// The nodes whose hosts take turns at its backups, in the order of their turns. Empty unless it has backups and runs on
+    /// hosts.
+    pub fn backup_nodes(&self) -> Vec<&Node> {
+        if self.backup.is_none() || !self.platform().has_hosts() {
+            return Vec::new();
+        }
+        let mut hosts = BTreeSet::new();
+        let mut nodes: Vec<&Node> =
+            self.nodes.iter().filter(|node| hosts.insert(node.host)).take(MAX_BACKUP_HOSTS).collect();
+        // The first turn usually does the work, and the first node is the initial primary.
+        nodes.reverse();
+        nodes
+    }
+
+    /// The policy that a node's host carries out. `None` unless it is one of [`Self::backup_nodes`].
+    pub fn backup_policy_of(&self, node: &Node) -> Option<&BackupPolicy> {
+        let has_turn = self.backup_nodes().iter().any(|other| other.id == node.id);
+        has_turn.then_some(&self.backup.as_ref()?.policy)
+    }
+}

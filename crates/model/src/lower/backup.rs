@@ -1,0 +1,92 @@
+//! The `backup` table of a deployment that is not on a managed service.
+
+use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
+
+use super::Lowering;
+use crate::spec::{BackupSpec, Repository, Seconds};
+use crate::{AccessKey, Backup, BackupPolicy};
+
+/// `None` if the table lacks something. `deployment` is the name of its owner.
+pub(super) fn backup(
+    lowering: &mut Lowering<'_>,
+    deployment: &Spanned<String>,
+    table: &Spanned<BackupSpec>,
+) -> Option<Backup> {
+    let mut problems = check_times(table);
+    problems.extend(check_access_key(table));
+    let required = [
+        (
+            "to",
+            table.to.is_some(),
+            "add a directory, `to = \"/mnt/backups\"`, or a bucket, `to = \"s3:s3.amazonaws.com/BUCKET\"`",
+        ),
+        (
+            "password",
+            table.password.is_some(),
+            "add `password.env = \"BACKUP_PASSWORD\"`, and keep a copy of it elsewhere: nothing can be restored without it",
+        ),
+    ];
+    for (key, is_present, help) in required {
+        // A key that is written but could not be decoded has its error already.
+        if !is_present && !lowering.has_parse_errors && !lowering.has_raw_backup_key(deployment, key) {
+            let title = format!("the backups of `{}` need `{key}`", deployment.value);
+            problems.push(Diagnostic::new(builtin::MISSING_KEY, table.span, title).help(help));
+        }
+    }
+    lowering.diagnostics.extend(problems.into_iter().map(|problem| problem.owned_by(deployment)));
+
+    let policy = BackupPolicy {
+        repository: table.to.clone()?.value,
+        every: table.every.map_or(Backup::DEFAULT_EVERY, |every| every.value),
+        keep: table.keep.map_or(Backup::DEFAULT_KEEP, |keep| keep.value),
+    };
+    let both_parts = table.access_key_id.clone().zip(table.secret_access_key.clone());
+    let access_key = both_parts.map(|(id, secret)| AccessKey { id: id.value, secret: secret.value });
+    Some(Backup { policy, password: table.password.clone()?, access_key, span: table.span })
+}
+
+/// Whether systemd's calendar and cron can both repeat something at this interval.
+fn fits_calendar(Seconds(interval): Seconds) -> bool {
+    let divides = |unit: u64, whole: u64| interval.is_multiple_of(unit) && whole.is_multiple_of(interval);
+    divides(Seconds::MINUTE, Seconds::HOUR)
+        || divides(Seconds::HOUR, Seconds::DAY)
+        || interval == Seconds::WEEK
+}
+
+fn check_times(table: &BackupSpec) -> Vec<Diagnostic> {
+    let mut problems = Vec::new();
+    if let Some(every) = table.every.filter(|every| !fits_calendar(every.value)) {
+        let title = format!("a timer cannot make a backup every {}", every.value);
+        let help = "write minutes that divide an hour, such as `15m`; hours that divide a day, such as `6h`; `1d`; or `7d`";
+        problems.push(Diagnostic::new(builtin::INVALID_FIELD, every.span, title).help(help));
+    }
+    let Some(keep) = table.keep else { return problems };
+    let every = table.every.map_or(Backup::DEFAULT_EVERY, |every| every.value);
+    if !keep.0.is_multiple_of(Seconds::HOUR) {
+        let title = format!("backups cannot be kept for {}", keep.value);
+        let help = "write whole hours, days or weeks, such as `48h` or `14d`";
+        problems.push(Diagnostic::new(builtin::INVALID_FIELD, keep.span, title).help(help));
+    } else if keep.value < every {
+        let title = format!("backups are kept for {}, but only made every {every}", keep.value);
+        let help = "raise `keep`, or lower `every`";
+        problems.push(Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, keep.span, title).help(help));
+    }
+    problems
+}
+
+fn check_access_key(table: &BackupSpec) -> Option<Diagnostic> {
+    let given = table.access_key_id.as_ref().or(table.secret_access_key.as_ref())?;
+    if let Some(Spanned { value: Repository::Directory(_), span }) = &table.to {
+        let diagnostic =
+            Diagnostic::new(builtin::MISPLACED_KEY, given.span, "backups to a directory need no access key");
+        return Some(
+            diagnostic.related(*span, "they go here").help("remove `access-key-id` and `secret-access-key`"),
+        );
+    }
+    if table.access_key_id.is_some() && table.secret_access_key.is_some() {
+        return None;
+    }
+    let title = "an access key needs both `access-key-id` and `secret-access-key`";
+    let help = "add the other one; or remove both, if the machine has a role that may use the bucket";
+    Some(Diagnostic::new(builtin::MISSING_KEY, given.span, title).help(help))
+}

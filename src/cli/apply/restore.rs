@@ -1,0 +1,236 @@
+//! `cachewright restore`.
+
+use std::path::PathBuf;
+use std::time::{Instant, SystemTime};
+
+use anyhow::{Context, bail, ensure};
+use cachewright_apply::host::ssh::Ssh;
+use cachewright_apply::report::Invocation;
+use cachewright_apply::restore::{Repositories, RestoreError, RestoreOptions, Restored, Source, restore};
+use cachewright_diagnostic::escape::escape_controls_inline;
+use cachewright_diagnostic::output::HumanOptions;
+use cachewright_diagnostic::pluralize;
+use cachewright_live::{Protocol, select};
+use cachewright_model::{Deployment, ReadConfig};
+use cachewright_servers::names::MAXMEMORY;
+use cachewright_up::{Binaries, module_files};
+
+use super::console::Terminal;
+use super::{ExecuteArgs, HostArgs, Reach, fail, with_fleet};
+use crate::cli::drift::access::access;
+use crate::cli::exit::Exit;
+use crate::cli::output::Output;
+use crate::cli::spec::{LoadedSpec, Strictness};
+use crate::cli::url::{ServerUrl, seeds};
+
+#[derive(Debug, clap::Args)]
+#[command(override_usage = "cachewright restore [OPTIONS] [SPEC] <DEPLOYMENT>")]
+pub(in crate::cli) struct RestoreArgs {
+    /// The spec. Default: cachewright.toml
+    #[arg(value_name = "SPEC")]
+    spec: PathBuf,
+
+    /// The deployment that gets the keys. Its servers must be running
+    #[arg(value_name = "DEPLOYMENT")]
+    deployment: String,
+
+    /// Only list the backups in its repository
+    #[arg(long, conflicts_with_all = ["backup", "from"])]
+    list: bool,
+
+    /// The ID of a backup, from `--list`. Default: the newest one of this deployment
+    #[arg(long, value_name = "ID", conflicts_with = "from")]
+    backup: Option<String>,
+
+    /// Restore snapshot files instead, or running primaries: `redis://HOST:PORT`, or `rediss://` for TLS. Give one for each
+    /// shard. Only these servers get the password in `REDISCLI_AUTH`
+    #[arg(long, value_name = "FILE|URL", num_args = 1..)]
+    from: Vec<String>,
+
+    #[command(flatten)]
+    execute: ExecuteArgs,
+
+    #[command(flatten)]
+    hosts: HostArgs,
+}
+
+pub(in crate::cli) fn run(args: &RestoreArgs, output: &mut Output) -> Exit {
+    // A lint must not get in the way in an emergency.
+    match LoadedSpec::load(&args.spec, &args.hosts.file_access, Strictness::AllowLints, output) {
+        Ok(spec) => run_with_spec(args, spec, output).unwrap_or_else(|error| output.usage_error(&error)),
+        Err(exit) => exit,
+    }
+}
+
+fn run_with_spec(args: &RestoreArgs, spec: LoadedSpec, output: &mut Output) -> anyhow::Result<Exit> {
+    let deployment = find_deployment(args, &spec)?;
+    // Before the rewrite for `--local`, which takes the backups and most of the memory away.
+    let source = if args.from.is_empty() {
+        let repositories = match read_repositories(args, &spec, deployment, output)? {
+            Ok(repositories) => repositories,
+            Err(error) => return Ok(report(&error, output)),
+        };
+        if args.list {
+            return Ok(list(&repositories, deployment, output));
+        }
+        match repositories.choose(args.backup.as_deref()) {
+            Ok(source) => source,
+            Err(error) => return Ok(report(&error, output)),
+        }
+    } else {
+        given_source(args)?
+    };
+    if !args.hosts.local {
+        return Ok(spec.suggest_local(fill(args, &spec, &source, None, output)?, output));
+    }
+    let declared_memory =
+        deployment.nodes.iter().filter_map(|node| deployment.config_for(node).bytes(MAXMEMORY)).min();
+    match spec.into_running_local(output) {
+        Ok(spec) => fill(args, &spec, &source, declared_memory, output),
+        Err(exit) => Ok(exit),
+    }
+}
+
+fn find_deployment<'s>(args: &RestoreArgs, spec: &'s LoadedSpec) -> anyhow::Result<&'s Deployment> {
+    let name = &args.deployment;
+    let deployment = select::nodes(&spec.model, std::slice::from_ref(name))?[0].deployment;
+    ensure!(
+        deployment.dir_name() == *name,
+        "`restore` fills a whole deployment, such as `{}`",
+        deployment.dir_name()
+    );
+    ensure!(
+        deployment.is_server(),
+        "`{name}` has no keys to restore: only Redis and Valkey servers have snapshots"
+    );
+    let platform = deployment.platform();
+    if platform.is_managed() && !args.hosts.local {
+        bail!(
+            "{} restores `{name}` itself: create a cache from one of its snapshots there",
+            platform.title()
+        );
+    }
+    Ok(deployment)
+}
+
+/// The outer error is one of usage.
+fn read_repositories(
+    args: &RestoreArgs,
+    spec: &LoadedSpec,
+    deployment: &Deployment,
+    output: &mut Output,
+) -> anyhow::Result<Result<Repositories, RestoreError>> {
+    let backup = deployment.backup.as_ref().with_context(|| {
+        format!(
+            "`{}` has no backups of its own: give snapshot files or a running server with `--from`",
+            args.deployment
+        )
+    })?;
+    let ssh = Ssh { spec: &spec.model.name, config: args.hosts.ssh_config.as_deref(), takes_lock: false };
+    let ssh = (!args.hosts.no_ssh).then_some(&ssh);
+    let repositories = Repositories::read(&spec.model, deployment, backup, &spec.secrets()?, ssh);
+    for (host, error) in repositories.iter().flat_map(|repositories| &repositories.unread) {
+        output.eprint(format!("warning: {host} may have a newer backup, but could not be asked: {error}\n"));
+    }
+    Ok(repositories)
+}
+
+/// Exits like `drift`, so that it can watch a repository which only the hosts can read.
+fn list(repositories: &Repositories, deployment: &Deployment, output: &mut Output) -> Exit {
+    let now = SystemTime::now();
+    output.print(repositories.table(now, output.human_options()));
+    let name = &deployment.name.value;
+    let max_age = deployment.backup.as_ref().map(|backup| backup.policy.max_age());
+    match repositories.newest().map(|newest| newest.age(now)) {
+        Some(age) if Some(age) <= max_age => return Exit::Clean,
+        Some(age) => output.eprint(format!(
+            "warning: the newest backup of `{name}` is {} old, so one is overdue\n",
+            age.rounded()
+        )),
+        None => output.eprint(format!("warning: `{name}` has no backup yet\n")),
+    }
+    Exit::Findings
+}
+
+fn given_source(args: &RestoreArgs) -> anyhow::Result<Source> {
+    let (urls, files): (Vec<&String>, Vec<&String>) = args.from.iter().partition(|text| text.contains("://"));
+    if urls.is_empty() {
+        return Ok(Source::Files(files.into_iter().map(PathBuf::from).collect()));
+    }
+    ensure!(files.is_empty(), "`--from` takes either files or URLs, but not both");
+    let urls = urls
+        .iter()
+        .map(|url| url.parse())
+        .collect::<Result<Vec<ServerUrl>, String>>()
+        .map_err(anyhow::Error::msg)?;
+    ensure!(urls.iter().all(|url| url.address.protocol == Protocol::Redis), "memcached has no snapshots");
+    let seeds = seeds(&urls, None, &args.hosts.access.tls)?;
+    Ok(Source::Servers(seeds.into_iter().map(|seed| seed.options).collect()))
+}
+
+fn fill(
+    args: &RestoreArgs,
+    spec: &LoadedSpec,
+    source: &Source,
+    declared_memory: Option<u64>,
+    output: &mut Output,
+) -> anyhow::Result<Exit> {
+    let mut selected = select::nodes(&spec.model, std::slice::from_ref(&args.deployment))?;
+    args.hosts.remove_left_out(&spec.model, &mut selected)?;
+    let rendered = match spec.render(output) {
+        Ok(rendered) => rendered,
+        Err(exit) => return Ok(exit),
+    };
+    let secrets = spec.secrets()?;
+    let mut access = access(&args.hosts.access, spec, &selected, &secrets)?;
+    // That password is for the old servers.
+    if let (Source::Servers(_), Some(login)) = (source, &mut access.login) {
+        login.password = None;
+    }
+    let options = RestoreOptions {
+        accepted: &args.execute.accept,
+        wait: args.execute.wait,
+        binaries: &Binaries::find().0,
+        modules: &module_files(),
+        declared_memory,
+    };
+    let reach = Reach { hosts: &args.hosts, access, takes_lock: true };
+    with_fleet(spec, &selected, &rendered, reach, output, |fleet, invocation, output| {
+        let start = Instant::now();
+        output.print(format!("Checking {}\n", escape_controls_inline(&source.to_string())));
+        let mut terminal = Terminal::new(output, args.execute.yes);
+        let result = restore(fleet, &args.deployment, source, &options, &mut terminal);
+        terminal.end_line();
+        drop(terminal);
+        match result {
+            Ok(restored) => summarize(&restored, start, output),
+            Err(error) => stop(&error, invocation, output),
+        }
+    })
+}
+
+fn summarize(Restored { keys, caveats }: &Restored, start: Instant, output: &mut Output) -> Exit {
+    for caveat in caveats {
+        output.eprint(format!("warning: {}\n", escape_controls_inline(caveat)));
+    }
+    let keys = pluralize(usize::try_from(*keys).unwrap_or(usize::MAX), "key");
+    let end = if caveats.is_empty() { "" } else { ", but see the warnings" };
+    output.print(format!("\ndone: restored and compared {keys} in {}s{end}\n", start.elapsed().as_secs()));
+    if caveats.is_empty() { Exit::Clean } else { Exit::Findings }
+}
+
+fn stop(error: &RestoreError, invocation: &Invocation<'_>, output: &mut Output) -> Exit {
+    let exit = match error {
+        RestoreError::Run(error) => fail(error, invocation, output),
+        _ => report(error, output),
+    };
+    if !matches!(error, RestoreError::Unfinished(..)) {
+        output.eprint("nothing was changed\n");
+    }
+    exit
+}
+
+fn report(error: &RestoreError, output: &mut Output) -> Exit {
+    output.eprint(error.report(HumanOptions { color: output.stderr_uses_color(), ..output.human_options() }));
+    if error.is_about_source() { Exit::Usage } else { Exit::Findings }
+}

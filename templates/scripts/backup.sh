@@ -1,0 +1,341 @@
+#!/bin/sh
+# Makes a backup of a Redis or Valkey deployment with restic. This script is part of cachewright; see
+# `cachewright explain backup`. Run it as the user of the server.
+#
+#   backup.sh                        makes a backup now
+#   backup.sh --accept-fewer-keys    the same, even if most keys of the last backup are gone
+#   backup.sh --take-turn            the same, unless another host has just made one: for a timer
+#   backup.sh --loop                 makes one whenever it is due: for a container
+#   backup.sh --init                 only opens the repository, or creates it
+#   backup.sh restic ARGUMENT...     runs restic with the repository and its secrets
+#
+# Nothing is stored before a server has loaded the snapshots of all shards. Nothing expires before they are stored.
+# To use other programs, set CACHE_CLI and CACHE_RESTIC.
+#
+# Exit codes: 0 done, or not due · 1 no backup was made; the last line says why · 2 wrong usage
+
+set -u
+umask 077
+export LC_ALL=C
+case $0 in */*) here=$(cd "${0%/*}" && pwd) ;; *) here=$(pwd) ;; esac
+cd / || exit
+. "$here/backup.vars"
+: "${name:?}" "${runner:?}"                    # the name of these backups in the repository; who makes this one
+: "${repository:?}" "${every_seconds:?}" "${keep_hours:?}"
+: "${password_source:?}" "${key_id_source?}" "${key_secret_source?}" # each a variable or an absolute path
+: "${secrets_file=}"                           # NAME=value lines, for the variables that are not set
+: "${kind:?}" "${is_queue?}"                   # standalone, replicated or cluster; whether its keys come and go
+: "${members:?}"                               # a list of HOST PORT
+: "${client:?}" "${tls_options?}"              # the options are a list
+: "${server:?}" "${server_settings?}"          # the program and the settings of the temporary server
+
+newline='
+'
+work='' server_pid=''
+# A replica that needs more seconds than this to catch up is not used.
+sync_seconds=10
+# Fewer keys than this can vary by any factor.
+few_keys=100
+
+say() {
+    printf 'backup.sh: %s\n' "$*" >&2
+}
+
+fail() {
+    say "$name: $*"
+    exit 1
+}
+
+clean_up() {
+    [ -z "$server_pid" ] || kill -9 "$server_pid" 2>/dev/null
+    [ -z "$work" ] || rm -rf "$work"
+}
+
+# secret SOURCE: prints a secret, from where start.sh would take it.
+secret() {
+    case $1 in
+        /*) value=$(cat "$1") ;;
+        *) value=$(printenv "$1") || value=$(sed -n "s/^$1=//p" "$secrets_file" 2>/dev/null | tail -n 1) ;;
+    esac
+    [ -n "$value" ] || fail "the secret $1 is missing"
+    printf '%s' "$value"
+}
+
+read_secrets() {
+    [ ! -e "${CREDENTIALS_DIRECTORY-}/secrets.env" ] || secrets_file=$CREDENTIALS_DIRECTORY/secrets.env
+    secrets_file=${CACHEWRIGHT_SECRETS:-$secrets_file}
+    password=$(secret "$password_source") || exit
+    [ -n "$key_id_source" ] || return 0
+    key_id=$(secret "$key_id_source") && key_secret=$(secret "$key_secret_source") || exit
+}
+
+find_programs() {
+    restic=${CACHE_RESTIC:-restic}
+    command -v "$restic" >/dev/null || fail 'restic is missing: install it'
+    [ ! -x "${server%/*}/$client" ] || client=${server%/*}/$client
+    client=${CACHE_CLI:-$client}
+}
+
+# run_restic SECONDS ARGUMENT...: 0 is no time limit. restic itself would retry an unreachable server for 15 minutes.
+run_restic() (
+    limit=$1 && shift
+    export RESTIC_REPOSITORY="$repository" RESTIC_PASSWORD="$password" GOMAXPROCS=2
+    [ -z "$key_id_source" ] || export AWS_ACCESS_KEY_ID="$key_id" AWS_SECRET_ACCESS_KEY="$key_secret"
+    [ "$limit" != 0 ] || exec "$restic" --no-cache "$@"
+    timeout "$limit" "$restic" --no-cache "$@" </dev/null
+    status=$?
+    [ "$status" != 124 ] || echo "no answer within $limit seconds" >&2
+    exit "$status"
+)
+
+# with_lock ARGUMENT...: runs restic, and waits a while for other jobs that share the repository. Sets `output`.
+with_lock() {
+    for _ in 1 2 3 4 5 6 7 8 9 10 11 12; do
+        output=$(run_restic 0 --quiet "$@" 2>&1) && return
+        case $output in *'already locked'*) sleep 5 ;; *) return 1 ;; esac
+    done
+    return 1
+}
+
+open_repository() {
+    # It is not created, because a network file system may be missing.
+    case $repository in
+        /*) [ -d "$repository" ] && [ -w "$repository" ] || fail "the user $(id -u) cannot write to the directory $repository" ;;
+    esac
+    error=$(run_restic 30 --no-lock cat config 2>&1 >/dev/null) && return
+    case $error in *'wrong password'*) fail "$password_source is not the password of $repository" ;; esac
+    # This refuses a repository that exists.
+    error=$(run_restic 30 init 2>&1 >/dev/null) || fail "cannot open or create $repository: $error"
+}
+
+# Sets the `last_…` variables from the tags of the newest backup, or to 0 if there is none.
+read_last_backup() {
+    list=$(run_restic 300 --no-lock snapshots --json --host "$name") || fail "cannot list the backups in $repository"
+    read -r last_started last_keys last_smallest last_runner <<TAGS
+$(printf '%s' "$list" | grep -o '"tags":\[[^]]*' | awk -F '"' '
+    { for (i = 4; i <= NF; i += 2) if (split($i, pair, "=") == 2) tag[pair[1]] = pair[2] }
+    tag["started"] + 0 > newest { newest = tag["started"] + 0; line = tag["started"] " " tag["keys"] " " tag["smallest"] " " tag["by"] }
+    END { print line ? line : "0 0 0 -" }
+')
+TAGS
+}
+
+# is_recent TWELFTHS: whether the last backup is younger than this part of the interval.
+is_recent() {
+    age=$((started - last_started))
+    [ "$age" -ge 0 ] && [ "$age" -lt $((every_seconds * $1 / 12)) ]
+}
+
+# call SECONDS HOST PORT ARGUMENT...: runs the client.
+call() (
+    limit=$1 host=$2 port=$3 IFS=$newline
+    shift 3
+    set -f
+    export REDISCLI_AUTH="$password"
+    # shellcheck disable=SC2086 # one option per line
+    exec timeout "$limit" "$client" -h "$host" -p "$port" --user backup $tls_options "$@" </dev/null
+)
+
+# Prints `HOST PORT ROLE HISTORY OFFSET BYTES` for each server that has its data, and notes why the others are left out.
+# The role of a replica without a link to its primary is `cut-off`.
+survey() {
+    : >"$work/silent"
+    printf '%s\n' "$members" | while read -r host port; do
+        [ -n "$host" ] || continue
+        call 5 "$host" "$port" INFO 2>&1 | tr -d '\r' | awk -F : -v server="$host $port" -v silent="$work/silent" '
+            NR == 1 { first = $0 }
+            { info[$1] = $2 }
+            END {
+                if (info["master_link_status"] == "down") info["role"] = "cut-off"
+                if (info["loading"] == "0") print server, info["role"], info["master_replid"], info["master_repl_offset"], info["used_memory"]
+                else printf "; %s: %s", server, info["loading"] ? "loading its data" : first ? first : "no answer" >>silent
+            }
+        '
+    done
+}
+
+# with_slots: adds the slots to each line of a primary, with commas, and drops the primaries that have none. Only a node itself
+# knows which of its slots are moving.
+with_slots() {
+    while read -r host port rest; do
+        call 5 "$host" "$port" CLUSTER NODES 2>/dev/null | tr -d '\r' | awk -v line="$host $port $rest" '
+            $3 ~ /myself,master/ && NF > 8 { for (i = 10; i <= NF; i++) $9 = $9 "," $i; print line, $9 }
+        '
+    done
+}
+
+# Sets `primaries` to a line for each shard. Together, they have every key exactly once.
+find_primaries() {
+    primaries=$(survey | awk '$3 == "master"')
+    [ "$kind" != cluster ] || primaries=$(printf '%s\n' "$primaries" | with_slots)
+    count=$(printf '%s' "$primaries" | grep -c .)
+    case $kind in
+        standalone) [ "$count" = "$(printf '%s' "$members" | grep -c .)" ] || fail "not all servers answer$(cat "$work/silent")" ;;
+        replicated) [ "$count" = 1 ] || fail "it needs one primary, but $count answer$(cat "$work/silent")" ;;
+        cluster)
+            case $primaries in *\[*) fail 'slots are moving between shards' ;; esac
+            slots=$(printf '%s\n' "$primaries" | cut -d ' ' -f 7 | tr , '\n' | awk -F - 'NF { n += $NF - $1 + 1 } END { print n + 0 }')
+            [ "$slots" = 16384 ] || fail "the primaries that answer have $slots slots, not 16384$(cat "$work/silent")"
+            ;;
+    esac
+}
+
+# choose_source HISTORY OFFSET: prints `HOST PORT` of a replica that has got this far. A link that is up does not show that.
+choose_source() {
+    for _ in $(seq "$sync_seconds"); do
+        replicas=$(survey | awk -v history="$1" '$3 == "slave" && $4 == history')
+        [ -n "$replicas" ] || return 1
+        printf '%s\n' "$replicas" | awk -v offset="$2" '$5 >= offset { found = $1 " " $2 } END { if (found) print found; exit !found }' &&
+            return
+        sleep 1
+    done
+    return 1
+}
+
+# check_room BYTES: a server on this machine must keep its memory, and the disk space for its own next snapshot.
+check_room() {
+    free=$(awk '$1 == "MemAvailable:" { print $2 }' /proc/meminfo)
+    [ "$free" -gt $(($1 * 5 / 4 / 1024)) ] ||
+        fail "checking a snapshot needs $(($1 * 5 / 4 / 1048576)) MB of memory, but only $((free / 1024)) MB are available"
+    free=$(df -Pk "$work" | awk 'END { print $4 }')
+    [ "$free" -gt $(($1 * 2 / 1024)) ] ||
+        fail "a snapshot needs $(($1 * 2 / 1048576)) MB in ${work%/*}, but only $((free / 1024)) MB are free"
+}
+
+# Fetches a new file for each shard, into $work/set.
+fetch_snapshots() {
+    find_primaries
+    shards=0 before=$(printf '%s\n' "$primaries" | cut -d ' ' -f 1,2,7)
+    while read -r host port _ history offset bytes slots; do
+        shards=$((shards + 1))
+        check_room "$bytes"
+        from=$(choose_source "$history" "$offset") || from="$host $port"
+        call 14400 "${from% *}" "${from#* }" --rdb "$work/set/shard-$shards.rdb" >"$work/log" 2>&1 ||
+            fail "cannot fetch a snapshot from $from: $(tail -n 1 "$work/log")"
+        # `restore` takes only the keys of these slots from the file.
+        printf '%s\n' "${slots:-0-16383}" >>"$work/set/slots"
+        say "fetched shard $shards from $from"
+    done <<PRIMARIES
+$primaries
+PRIMARIES
+    # A key that has moved between two transfers is in neither file, or in both.
+    find_primaries
+    [ "$(printf '%s\n' "$primaries" | cut -d ' ' -f 1,2,7)" = "$before" ] || fail 'slots or primaries have changed during the backup'
+}
+
+# The path of a socket must be short, so it is relative.
+ask_temporary_server() (
+    unset -v REDISCLI_AUTH
+    cd "$work" && timeout 60 "$client" -s socket "$@" 2>/dev/null </dev/null | tr -d '\r'
+)
+
+# load FILE: sets `keys` to the number of keys that a server loads from it. `redis-check-rdb` would miss a missing module.
+load() {
+    printf '%s\n' "$server_settings" 'port 0' 'unixsocket ../socket' 'save ""' "dbfilename $1" >"$work/server.conf"
+    (cd "$work/set" && exec "$server" "$work/server.conf") >"$work/log" 2>&1 </dev/null &
+    server_pid=$!
+    until ask_temporary_server INFO persistence | grep -q '^loading:0'; do
+        kill -0 "$server_pid" 2>/dev/null || fail "a server cannot load $1, or has run out of memory: $(grep ' # ' "$work/log" | tail -n 2)"
+        sleep 0.1
+    done
+    keys=$(ask_temporary_server INFO keyspace | awk -F '[=,]' '/^# Keyspace/ { ok = 1 } /^db/ { n += $2 } END { print n + 0; exit !ok }') ||
+        fail "the temporary server has stopped after loading $1"
+    [ "$(ask_temporary_server EXISTS cachewright:restore-in-progress)" = 0 ] ||
+        fail 'a restore has not finished, so the servers have only a part of the keys: run cachewright restore again'
+    kill -9 "$server_pid"
+    wait "$server_pid" 2>/dev/null
+    server_pid=''
+}
+
+# has_collapsed NOW BEFORE: whether nine tenths of the keys are gone.
+has_collapsed() {
+    [ -z "$is_queue" ] && [ "$2" -ge "$few_keys" ] && [ $(($1 * 10)) -lt "$2" ]
+}
+
+# Loads every file, and sets `total` and `smallest`. Refuses what looks like servers that have come back empty.
+check_snapshots() {
+    total=0 smallest=''
+    for shard in $(seq "$shards"); do
+        load "shard-$shard.rdb"
+        total=$((total + keys))
+        [ "${smallest:-$keys}" -lt "$keys" ] || smallest=$keys
+    done
+    [ "$option" != --accept-fewer-keys ] || return 0
+    advice="The older backups stay. If keys were lost, run cachewright restore. If not, run: sh $here/backup.sh --accept-fewer-keys"
+    if { [ "$total" = 0 ] && [ "$last_keys" != 0 ]; } || has_collapsed "$total" "$last_keys"; then
+        fail "the servers have $total keys, but the last backup has $last_keys. $advice"
+    elif has_collapsed "$smallest" "$last_smallest"; then
+        fail "one shard has $smallest keys, but each had at least $last_smallest in the last backup. $advice"
+    fi
+}
+
+store_snapshots() {
+    # This only removes the locks of jobs that are gone.
+    run_restic 300 --quiet unlock >/dev/null
+    cd "$work/set" || exit
+    tags="started=$started,keys=$total,smallest=$smallest,shards=$shards,by=$runner"
+    with_lock backup --host "$name" --tag "$tags" . && return
+    error=$output
+    # restic keeps a snapshot even if it could not read all files. That one must not count as a backup.
+    for id in $(run_restic 300 --no-lock snapshots --json --host "$name" --tag "$tags" | grep -o '"short_id":"[0-9a-f]*' | cut -d '"' -f 4); do
+        with_lock forget "$id"
+    done
+    fail "cannot store the backup: $error"
+}
+
+# The age counts from the newest backup, so the older ones stay while no backup succeeds. The group is fixed, because restic
+# would otherwise keep some for each temporary directory.
+expire_old_backups() {
+    with_lock forget --host "$name" --group-by host --keep-within "${keep_hours}h" --keep-last 2 --prune ||
+        say "warning: could not remove old backups: $output"
+}
+
+back_up() {
+    started=$(date +%s)
+    open_repository
+    read_last_backup
+    if [ "$option" = --take-turn ] && [ "$last_runner" != "$runner" ] && is_recent 10; then
+        say "$last_runner has made a backup $age seconds ago. To make another one, run: sh $here/backup.sh"
+        return
+    fi
+    [ "$option" != --loop ] || ! is_recent 11 || return 0
+
+    trap clean_up EXIT
+    trap 'exit 1' HUP INT TERM
+    # If memory runs out, the kernel ends this job and not a server.
+    { echo 1000 >/proc/self/oom_score_adj; } 2>/dev/null
+    work=$(mktemp -d "${TMPDIR:-/var/tmp}/cachewright-backup.XXXXXX") && mkdir "$work/set" || exit
+    fetch_snapshots
+    check_snapshots
+    store_snapshots
+    expire_old_backups
+    say "$name: stored $total keys in $repository"
+}
+
+loop() {
+    trap 'exit 0' INT TERM
+    while :; do
+        # A job that was killed leaves its files in the volume.
+        rm -rf "${TMPDIR:-/var/tmp}"/cachewright-backup.*
+        # In the background, so that a signal ends the wait.
+        back_up &
+        if wait "$!"; then pause=$((every_seconds / 12)); else pause=$((every_seconds / 60 + 5)); fi
+        sleep "$pause" &
+        wait "$!"
+    done
+}
+
+option=${1-}
+case $option:$# in
+    :0 | --accept-fewer-keys:1 | --take-turn:1 | --loop:1 | --init:1 | restic:*) ;;
+    --help:1 | -h:1) awk 'NR == 1 { next } /^$/ { exit } { sub(/^# ?/, ""); print }' "$here/backup.sh"; exit ;;
+    *) say "wrong arguments; see $0 --help"; exit 2 ;;
+esac
+read_secrets
+find_programs
+case $option in
+    restic) shift && run_restic 0 "$@" ;;
+    --init) open_repository ;;
+    --loop) loop ;;
+    *) back_up ;;
+esac
