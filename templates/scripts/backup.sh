@@ -32,6 +32,8 @@ cd / || exit
 newline='
 '
 work='' server_pid=''
+# In a container or a hardened unit, /tmp is read-only.
+temp_dir=${TMPDIR:-/var/tmp}
 # A replica that needs more seconds than this to catch up is not used.
 sync_seconds=10
 # Fewer keys than this can vary by any factor.
@@ -79,7 +81,7 @@ find_programs() {
 # run_restic SECONDS ARGUMENT...: 0 is no time limit. restic itself would retry an unreachable server for 15 minutes.
 run_restic() (
     limit=$1 && shift
-    export RESTIC_REPOSITORY="$repository" RESTIC_PASSWORD="$password" GOMAXPROCS=2
+    export RESTIC_REPOSITORY="$repository" RESTIC_PASSWORD="$password" GOMAXPROCS=2 TMPDIR="${work:-$temp_dir}"
     [ -z "$key_id_source" ] || export AWS_ACCESS_KEY_ID="$key_id" AWS_SECRET_ACCESS_KEY="$key_secret"
     [ "$limit" != 0 ] || exec "$restic" --no-cache "$@"
     timeout "$limit" "$restic" --no-cache "$@" </dev/null
@@ -100,7 +102,7 @@ with_lock() {
 open_repository() {
     # It is not created, because a network file system may be missing.
     case $repository in
-        /*) [ -d "$repository" ] && [ -w "$repository" ] || fail "the user $(id -u) cannot write to the directory $repository" ;;
+        /*) [ -w "$repository/." ] || fail "the user $(id -u) cannot write to the directory $repository" ;;
     esac
     error=$(run_restic 30 --no-lock cat config 2>&1 >/dev/null) && return
     case $error in *'wrong password'*) fail "$password_source is not the password of $repository" ;; esac
@@ -304,7 +306,7 @@ back_up() {
     trap 'exit 1' HUP INT TERM
     # If memory runs out, the kernel ends this job and not a server.
     { echo 1000 >/proc/self/oom_score_adj; } 2>/dev/null
-    work=$(mktemp -d "${TMPDIR:-/var/tmp}/cachewright-backup.XXXXXX") && mkdir "$work/set" || exit
+    work=$(mktemp -d "$temp_dir/cachewright-backup.XXXXXX") && mkdir "$work/set" || exit
     fetch_snapshots
     check_snapshots
     store_snapshots
@@ -316,7 +318,7 @@ loop() {
     trap 'exit 0' INT TERM
     while :; do
         # A job that was killed leaves its files in the volume.
-        rm -rf "${TMPDIR:-/var/tmp}"/cachewright-backup.*
+        rm -rf "$temp_dir"/cachewright-backup.*
         # In the background, so that a signal ends the wait.
         back_up &
         if wait "$!"; then pause=$((every_seconds / 12)); else pause=$((every_seconds / 60 + 5)); fi

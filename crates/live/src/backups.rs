@@ -18,6 +18,8 @@ use crate::KnownSecrets;
 
 /// restic itself would retry an unreachable server for 15 minutes.
 const LIST_TIMEOUT: Duration = Duration::from_secs(30);
+/// The exit code of restic, from 0.17.1 on.
+const WRONG_PASSWORD_CODE: u8 = 12;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// These would take precedence over the repository and the password of the spec.
 const OTHER_SOURCES: [&str; 3] =
@@ -57,7 +59,7 @@ pub enum RepositoryError {
     NoRestic,
     #[error("this machine lacks the secret {0}")]
     MissingSecret(SecretRef),
-    #[error("this user cannot read a repository in {0} on this machine")]
+    #[error("{0} has no repository that you can read. The first backup creates one")]
     NotHere(String),
     #[error("the password does not open the repository")]
     WrongPassword,
@@ -76,9 +78,13 @@ impl RepositoryError {
         }
         let lines = output.lines().map(str::trim).filter(|line| !line.is_empty());
         let reason = lines.clone().rfind(|line| line.contains("Fatal")).or_else(|| lines.clone().next_back());
-        RepositoryError::Failed(
-            reason.unwrap_or("restic has failed without a message").replace(char::is_control, " "),
-        )
+        let reason = reason.unwrap_or("restic has failed without a message");
+        // With `--json`, its errors are JSON too.
+        let json: serde_json::Value = serde_json::from_str(reason).unwrap_or_default();
+        if json["code"] == WRONG_PASSWORD_CODE {
+            return RepositoryError::WrongPassword;
+        }
+        RepositoryError::Failed(json["message"].as_str().unwrap_or(reason).replace(char::is_control, " "))
     }
 
     /// Whether the repository may be fine, and readable from another machine.

@@ -196,7 +196,7 @@ pub enum Blocker {
     )]
     MigrationNeedsReplica { from: Release, to: Release },
     #[error(
-        "{from} and {to} cannot be in one cluster, because Valkey misreads the messages of Redis 8: set up a new deployment, and copy the keys"
+        "{from} and {to} cannot be in one cluster, because Valkey misreads the messages of Redis 8: set up a new deployment, and copy the keys with `cachewright restore --from`"
     )]
     MixedCluster { from: Release, to: Release },
     #[error(
@@ -217,7 +217,9 @@ pub enum Blocker {
          first move or delete its keys"
     )]
     DatabaseInUse(u32),
-    #[error("cluster mode cannot be turned on or off: set up a new deployment, and copy the keys")]
+    #[error(
+        "cluster mode cannot be turned on or off: set up a new deployment, and copy the keys with `cachewright restore --from`"
+    )]
     ClusterMode,
     #[error("{0}")]
     Certificate(CertificateFault),

@@ -38,12 +38,12 @@ pub(in crate::cli) struct RestoreArgs {
     #[arg(long, conflicts_with_all = ["backup", "from"])]
     list: bool,
 
-    /// The ID of a backup, from `--list`. Default: the newest one of this deployment
+    /// The ID of a backup, from `--list`. Default: the newest one of this deployment that has keys
     #[arg(long, value_name = "ID", conflicts_with = "from")]
     backup: Option<String>,
 
     /// Restore snapshot files instead, or running primaries: `redis://HOST:PORT`, or `rediss://` for TLS. Give one for each
-    /// shard. Only these servers get the password in `REDISCLI_AUTH`
+    /// shard. `--user` and the password in `REDISCLI_AUTH` are then only for these servers
     #[arg(long, value_name = "FILE|URL", num_args = 1..)]
     from: Vec<String>,
 
@@ -127,7 +127,8 @@ fn read_repositories(
         )
     })?;
     let ssh = Ssh { spec: &spec.model.name, config: args.hosts.ssh_config.as_deref(), takes_lock: false };
-    let ssh = (!args.hosts.no_ssh).then_some(&ssh);
+    // A drill must not depend on the hosts, whose loss it is about.
+    let ssh = (!args.hosts.no_ssh && !args.hosts.local).then_some(&ssh);
     let repositories = Repositories::read(&spec.model, deployment, backup, &spec.secrets()?, ssh);
     for (host, error) in repositories.iter().flat_map(|repositories| &repositories.unread) {
         output.eprint(format!("warning: {host} may have a newer backup, but could not be asked: {error}\n"));
@@ -158,13 +159,21 @@ fn given_source(args: &RestoreArgs) -> anyhow::Result<Source> {
         return Ok(Source::Files(files.into_iter().map(PathBuf::from).collect()));
     }
     ensure!(files.is_empty(), "`--from` takes either files or URLs, but not both");
+    // Other commands ignore it, but here it would look like a choice.
+    let names_database = |url: &&String| {
+        ::url::Url::parse(url).is_ok_and(|url| url.path().trim_start_matches('/').parse::<u32>().is_ok())
+    };
+    ensure!(
+        !urls.iter().any(names_database),
+        "`restore` copies all databases: remove the number from the end of the URL"
+    );
     let urls = urls
         .iter()
         .map(|url| url.parse())
         .collect::<Result<Vec<ServerUrl>, String>>()
         .map_err(anyhow::Error::msg)?;
     ensure!(urls.iter().all(|url| url.address.protocol == Protocol::Redis), "memcached has no snapshots");
-    let seeds = seeds(&urls, None, &args.hosts.access.tls)?;
+    let seeds = seeds(&urls, args.hosts.access.user.as_ref(), &args.hosts.access.tls)?;
     Ok(Source::Servers(seeds.into_iter().map(|seed| seed.options).collect()))
 }
 
@@ -183,9 +192,9 @@ fn fill(
     };
     let secrets = spec.secrets()?;
     let mut access = access(&args.hosts.access, spec, &selected, &secrets)?;
-    // That password is for the old servers.
-    if let (Source::Servers(_), Some(login)) = (source, &mut access.login) {
-        login.password = None;
+    if matches!(source, Source::Servers(_)) {
+        // The login from the command line is for the old servers.
+        access.login = None;
     }
     let options = RestoreOptions {
         accepted: &args.execute.accept,

@@ -29,6 +29,9 @@ pub enum RestoreError {
     NoBackup { repository: String, wanted: String },
     #[error("cannot read {label}: {reason}")]
     Unreadable { label: String, reason: String },
+    /// A running source has failed, and this is the reason.
+    #[error("cannot get a snapshot from {0}: {1}")]
+    Source(Address, String),
     #[error("{0} is part of an append-only file, and not a complete snapshot")]
     AppendOnlyFile(String),
     #[error("{0} is a sentinel")]
@@ -45,7 +48,7 @@ pub enum RestoreError {
     #[error("{loader} cannot load {label}")]
     CannotLoad { label: String, loader: Release, target: Release, reason: String },
     #[error("there is nothing to restore: the source has no keys")]
-    Empty,
+    Empty { omissions: Vec<String> },
     #[error("`{deployment}` is not ready for a restore: {reason}")]
     NotReady { deployment: String, reason: String },
     #[error("`{deployment}` cannot take these keys")]
@@ -127,6 +130,7 @@ impl RestoreError {
             }
             Self::CannotLoad { reason, .. } => vec![reason.clone()],
             Self::Obstacles { reasons, .. } => reasons.clone(),
+            Self::Empty { omissions } => omissions.clone(),
             Self::Unfinished(_, cause) => [vec![cause.to_string()], cause.details()].concat(),
             _ => Vec::new(),
         }
@@ -140,6 +144,10 @@ impl RestoreError {
             Self::AppendOnlyFile(_) => {
                 "start a server on a copy of its whole directory, with `--appendonly yes`, and restore `--from` the URL of that server"
             }
+            Self::Source(..) => {
+                "the password for the source goes into REDISCLI_AUTH, and its user into `--user`. A server also hangs up if its \
+                 data needs a newer version than the deployment has"
+            }
             Self::Sentinel(_) => "name the primary that it monitors: `SENTINEL MASTERS` shows its address",
             Self::Replica { primary, .. } => {
                 return Some(format!("name its primary, {}", primary.shell_word()));
@@ -150,11 +158,11 @@ impl RestoreError {
                 return Some(load_advice(*loader, *target, reason));
             }
             Self::NotReady { .. } => {
-                "start its servers with `cachewright apply`, or with the tool that runs its containers"
+                "start its servers, with `cachewright apply` on hosts. On Compose, also give the address of each container with `--via`"
             }
             Self::NewKeys(_) => "stop the clients, and run this again",
             Self::Unfinished(..) => {
-                "the deployment now has only a part of the keys, and no backup of it is made. Keep its clients stopped, and run this again"
+                "the deployment may have only a part of the keys, and no backup of it is made. Keep its clients stopped, fix the cause, and run this again"
             }
             _ => return None,
         };
@@ -209,6 +217,7 @@ fn load_advice(loader: Release, target: Release, log: &str) -> String {
         "the deployment must load this module, and CACHEWRIGHT_MODULES must list its file on this machine"
             .to_owned()
     } else {
-        "the file is damaged, or this machine lacks the memory for it. Try an older backup: `--list` shows them".to_owned()
+        "the file is damaged, or this machine lacks the memory for it. Try another copy, or an older backup"
+            .to_owned()
     }
 }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use cachewright_change::compatibility::DataFormat;
-use cachewright_live::{Protocol, TempServer};
+use cachewright_live::{ClientError, Protocol, TempServer};
 use cachewright_servers::catalog::module::canonical_name;
 use cachewright_servers::catalog::{Release, directive};
 use cachewright_servers::names::RDB_VERSION_CHECK;
@@ -85,8 +85,12 @@ impl Loader {
         let name = snapshot.path.file_name().unwrap_or_default().display().to_string();
         let file = ["--dir".to_owned(), dir, "--dbfilename".to_owned(), name];
         let mut server =
-            TempServer::new(&self.binary, &[&self.arguments[..], &file].concat(), Protocol::Redis)
-                .map_err(|error| error.to_string())?;
+            TempServer::new(&self.binary, &[&self.arguments[..], &file].concat(), Protocol::Redis).map_err(
+                |error| match error {
+                    ClientError::ConnectionLost(reason) => reason,
+                    error => error.to_string(),
+                },
+            )?;
         loop {
             // A server that loads one large key does not answer for a while.
             if let Ok(info) = server.connect().and_then(|mut client| client.info()) {

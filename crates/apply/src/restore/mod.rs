@@ -11,10 +11,12 @@
 //! | `target.rs` | the primaries, and which of them gets a key |
 //! | `pass.rs` | goes through all keys of a snapshot, on several threads |
 //! | `survey.rs` | measures the keys, and finds what is in the way. It changes nothing |
+//! | `functions.rs` | the same for function libraries |
 //! | `steps.rs` | plans the steps, and carries them out |
 //! | `error.rs` | why a restore has stopped, and the way out |
 
 mod error;
+mod functions;
 mod loader;
 mod pass;
 mod repository;
@@ -77,7 +79,7 @@ pub fn restore(
     let fetched = source.fetch(&target, loader.release(), console)?;
     let survey = Survey::take(fleet, &target, &fetched.snapshots, &mut loader, console)?;
     let steps = steps::plan(fleet, &target, &survey);
-    for omission in &survey.omissions {
+    for omission in survey.omissions.iter().chain(&survey.expiry_note()) {
         console.warn(omission);
     }
     if steps.iter().flat_map(|step| &step.risks).any(|warning| !options.accepted.contains(&warning.risk)) {
@@ -92,7 +94,7 @@ pub fn restore(
     if !survey.loses_keys && target.count_keys(fleet)? > survey.existing_keys {
         return Err(RestoreError::NewKeys(deployment.to_owned()));
     }
-    let result = Restored { keys: 0, caveats: Vec::new() };
+    let result = Restored { keys: 0, caveats: survey.omissions.clone() };
     let mut restore =
         Restore { fleet, target: &target, snapshots: &fetched.snapshots, loader, survey: &survey, result };
     for step in &steps {

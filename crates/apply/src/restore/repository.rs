@@ -98,9 +98,12 @@ impl Repositories {
         self.backups.iter().map(|(backup, _)| backup).rfind(|backup| backup.name == self.own_name)
     }
 
-    /// The backup with this ID, or without one the newest of the deployment.
+    /// The backup with this ID, or without one the newest of the deployment that has keys. A new deployment
+    /// stores an empty backup if it cannot see the older ones, as in the directory of another host.
     pub fn choose(&self, id: Option<&str>) -> Result<Source, RestoreError> {
-        let wanted = id.or_else(|| Some(&self.newest()?.id));
+        let mut backups = self.backups.iter().map(|(backup, _)| backup);
+        let with_keys = backups.rfind(|backup| backup.name == self.own_name && backup.keys > 0);
+        let wanted = id.or_else(|| Some(&with_keys.or(self.newest())?.id));
         // restic also prints whole IDs, which begin with the short one.
         let found =
             self.backups.iter().find(|(backup, _)| wanted.is_some_and(|id| id.starts_with(&backup.id)));
@@ -108,7 +111,7 @@ impl Repositories {
             let wanted = id.map_or_else(|| format!("of {}", self.own_name), |id| format!("with the ID {id}"));
             return Err(RestoreError::NoBackup { repository: self.location.clone(), wanted });
         };
-        Ok(Source::Backup { backup: backup.clone(), restic: Rc::clone(&restic) })
+        Ok(Source::Backup { backup: backup.clone(), restic: Rc::clone(restic) })
     }
 
     /// A row for each backup. Empty if there are none.

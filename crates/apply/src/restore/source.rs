@@ -153,7 +153,7 @@ impl Fetched {
         console: &mut dyn Console,
     ) -> Result<(), RestoreError> {
         let label = format!("the snapshot of {}", server.address);
-        let mut client = connect(server).map_err(|error| RestoreError::unreadable(&label, error))?;
+        let mut client = connect(server).map_err(|error| refused(server, &error))?;
         self.watched.push((server.clone(), activity(&mut client)));
         let size =
             client.info().ok().and_then(|info| info.counters.integer("used_memory_dataset")).unwrap_or(0);
@@ -164,7 +164,7 @@ impl Fetched {
             .fetch_snapshot(reader, &mut file, |bytes| {
                 console.progress(Job::Copying, Progress::from_bytes(bytes, size));
             })
-            .map_err(|error| RestoreError::unreadable(&label, error))
+            .map_err(|error| refused(server, &error))
     }
 
     /// A line for each running source that may have newer data than its snapshot.
@@ -197,6 +197,10 @@ impl Fetched {
         }
         lines
     }
+}
+
+fn refused(server: &ConnectOptions, error: &impl ToString) -> RestoreError {
+    RestoreError::Source(server.address.clone(), error.to_string())
 }
 
 fn connect(server: &ConnectOptions) -> Result<RedisClient, ClientError> {
@@ -249,7 +253,7 @@ fn slots_of_primaries(
 /// Checks that a server can be a source. `None` if it is not in a cluster.
 fn cluster_view(server: &ConnectOptions, target: &Target) -> Result<Option<ClusterNodes>, RestoreError> {
     let address = server.address.clone();
-    let unreadable = |error: ClientError| RestoreError::unreadable(&server.address, error);
+    let unreadable = |error: ClientError| refused(server, &error);
     let mut client = connect(server).map_err(unreadable)?;
     if client.identity().map_err(unreadable)?.is_sentinel {
         return Err(RestoreError::Sentinel(address));

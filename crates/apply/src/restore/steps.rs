@@ -73,8 +73,15 @@ pub(super) fn plan(fleet: &Fleet<'_>, target: &Target, survey: &Survey) -> Vec<S
     }
     copy.note = Some("stop the clients first. Until the last step, they would find only some of the keys");
     steps.push(copy);
-    if !survey.libraries.is_empty() {
-        steps.push(on_primaries(RestoreStep::LoadFunctions(survey.libraries.iter().cloned().collect())));
+    if !survey.functions.libraries.is_empty() {
+        let mut load =
+            on_primaries(RestoreStep::LoadFunctions(survey.functions.libraries.keys().cloned().collect()));
+        for name in &survey.functions.replaced {
+            let reason =
+                format!("the servers have other code for the library {name}, and that is gone afterwards");
+            load.risks.push(Warning { risk: Risk::DataLoss, reason });
+        }
+        steps.push(load);
     }
     steps.push(on_primaries(RestoreStep::CompareKeys));
     steps.push(on_all(RestoreStep::Persist));
@@ -179,9 +186,7 @@ impl Restore<'_, '_> {
 
     fn load_functions(&self) -> Result<(), RestoreError> {
         for mut client in self.target.connect(self.fleet)? {
-            for dump in &self.survey.function_dumps {
-                client.command(&[&b"FUNCTION"[..], b"RESTORE", dump, b"REPLACE"])?;
-            }
+            self.survey.functions.load_into(&mut client)?;
         }
         Ok(())
     }

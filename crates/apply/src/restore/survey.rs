@@ -12,6 +12,7 @@ use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, TempServer};
 use cachewright_plan::report::size;
 
+use super::functions::Functions;
 use super::loader::Loader;
 use super::pass::{Batch, KeyId, LargeKeys, Outcome, Pass, lock};
 use super::source::Snapshot;
@@ -30,11 +31,11 @@ pub(super) struct Survey {
     /// For each primary, the bytes that its keys take on the temporary server.
     pub(super) bytes: Vec<u64>,
     pub(super) large_keys: LargeKeys,
-    /// The names of the libraries, and for each snapshot that has any, its `FUNCTION DUMP`.
-    pub(super) libraries: BTreeSet<String>,
-    pub(super) function_dumps: Vec<Vec<u8>>,
-    /// What the snapshots have, and the deployment will not.
+    pub(super) functions: Functions,
+    /// What the deployment will lack, although its clients may expect it.
     pub(super) omissions: Vec<String>,
+    /// The keys of all snapshots whose TTL had ended when they were loaded.
+    expired_keys: u64,
     /// The keys that the deployment has now.
     pub(super) existing_keys: u64,
     /// Whether any of those is not in the snapshots, or has another value there. After a killed restore, none is.
@@ -97,17 +98,27 @@ impl Survey {
             }
         }
         survey.check_memory(target);
+        for (primary, mut client) in target.primaries.iter().zip(target.connect(fleet)?) {
+            survey.obstacles.extend(survey.functions.compare_with(&primary.name, &mut client)?);
+        }
         if !survey.obstacles.is_empty() {
             return Err(refuse(survey.obstacles.into_iter().collect()));
         }
-        if survey.keys == 0 && survey.libraries.is_empty() {
-            return Err(RestoreError::Empty);
+        if survey.keys == 0 && survey.functions.libraries.is_empty() {
+            return Err(RestoreError::Empty { omissions: survey.expiry_note().into_iter().collect() });
         }
         if survey.existing_keys > 0 && !survey.loses_keys {
             survey.loses_keys = survey.has_other_keys(target.connect(fleet)?)?;
         }
         survey.key_ids = Vec::new();
         Ok(survey)
+    }
+
+    /// `None` if no key has expired.
+    pub(super) fn expiry_note(&self) -> Option<String> {
+        let count = self.expired_keys;
+        (count > 0)
+            .then(|| format!("the TTL of {count} of the source's keys has ended, so they are not restored"))
     }
 
     /// What a snapshot has besides its keys.
@@ -117,20 +128,7 @@ impl Survey {
         source: &mut RedisClient,
     ) -> Result<(), ClientError> {
         let label = &snapshot.label;
-        // Only Redis 7.0 and later have functions.
-        if let Ok(Value::Array(libraries)) = source.command(&["FUNCTION", "LIST"])
-            && let Ok(Value::BulkString(dump)) = source.command(&["FUNCTION", "DUMP"])
-            && !libraries.is_empty()
-        {
-            // Each begins with `library_name` and that name.
-            let names = libraries.iter().filter_map(|library| library.as_sequence()?.get(1));
-            self.libraries
-                .extend(names.filter_map(|name| ::redis::from_redis_value_ref::<String>(name).ok()));
-            // The shards of a cluster all have the same.
-            if !self.function_dumps.contains(&dump) {
-                self.function_dumps.push(dump);
-            }
-        }
+        self.functions.add_from(source);
         if let Ok(indexes) = source.query_strings(&["FT._LIST"])
             && !indexes.is_empty()
         {
@@ -139,11 +137,7 @@ impl Survey {
                 indexes.join(", ")
             ));
         }
-        if let Some(count @ 1..) = source.info()?.counters.integer("rdb_last_load_keys_expired") {
-            self.omissions.push(format!(
-                "the TTL of {count} of the keys in {label} has ended, so they are not restored"
-            ));
-        }
+        self.expired_keys += source.info()?.counters.integer("rdb_last_load_keys_expired").unwrap_or(0);
         if source.query_strings(&["EXISTS", MARKER_KEY])? == ["1"] {
             self.omissions.push(format!(
                 "{label} was taken during a restore that had not finished, so it may lack keys"
@@ -293,13 +287,41 @@ fn replaces_values(pass: &Pass<'_, '_>, console: &mut dyn Console) -> Result<boo
             .filter(|(_, exists)| exists == "1")
             .map(|(key, _)| key.clone())
             .collect();
-        if differing_keys(source, target, &shared)?.is_empty() {
+        if differing_keys(source, target, &shared)?.is_empty() && !has_other_state(source, target, &shared)? {
             return Ok(ControlFlow::Continue(()));
         }
         has_found_one.store(true, Ordering::Relaxed);
         Ok(ControlFlow::Break(()))
     })?;
     Ok(has_found_one.into_inner())
+}
+
+/// Whether any key differs in what its digest leaves out: the consumer groups of a stream, or the value of a module.
+fn has_other_state(
+    source: &mut RedisClient,
+    target: &mut RedisClient,
+    keys: &[Vec<u8>],
+) -> Result<bool, ClientError> {
+    for (key, key_type) in keys.iter().zip(ask_each(source, &["TYPE"], keys)?) {
+        let differs = match key_type.as_str() {
+            "none" | "string" | "list" | "set" | "zset" | "hash" | "ReJSON-RL" => false,
+            "stream" => consumer_groups(source, key)? != consumer_groups(target, key)?,
+            // Equal values can have different payloads. The plan then only asks without need.
+            _ => source.command(&[&b"DUMP"[..], key])? != target.command(&[&b"DUMP"[..], key])?,
+        };
+        if differs {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// For each group, the fields that all versions have: its name, consumers, pending entries and position.
+fn consumer_groups(client: &mut RedisClient, key: &[u8]) -> Result<Vec<Vec<Value>>, ClientError> {
+    const WORDS: usize = 8;
+    let reply = client.command(&[&b"XINFO"[..], b"GROUPS", key])?;
+    let groups = reply.as_sequence().unwrap_or_default().iter().filter_map(Value::as_sequence);
+    Ok(groups.map(|fields| fields.iter().take(WORDS).cloned().collect()).collect())
 }
 
 /// Asks the primaries whether they have the databases of a snapshot, and whether they take a `RESTORE` from its server.

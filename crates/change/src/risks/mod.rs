@@ -398,7 +398,7 @@ pub fn foreign_data(old_name: &str, new_name: &str) -> Hazard {
 pub fn mixed_cluster(old_name: &str, new_name: &str) -> Hazard {
     let warning = format!(
         "{old_name} and {new_name} cannot be in one cluster: Valkey then gives clients wrong addresses, and damages its cluster \
-         file. Set up a new cluster beside this one, and copy the keys with a migration tool"
+         file. Set up a new cluster beside this one, and copy the keys with `cachewright restore --from`"
     );
     Hazard::new([Risk::Downtime], warning)
 }

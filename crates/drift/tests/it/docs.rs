@@ -132,6 +132,7 @@ fn the_page_lists_every_class_and_kind() {
         Subject::Slots(name()),
         Subject::UnknownNode(name()),
         Subject::Certificate,
+        Subject::Backup,
         Subject::Watch { primary: name(), part: None },
         Subject::Setting(name()),
         Subject::User(name()),

@@ -47,7 +47,7 @@ impl Decode for Seconds {
         match parse_duration(text) {
             Ok(time) if !time.is_zero() && time.subsec_nanos() == 0 => Some(Seconds(time.as_secs())),
             _ => {
-                let title = format!("`{}` is not a time in whole seconds", text.escape_debug());
+                let title = format!("`{}` is not a time in whole seconds above 0", text.escape_debug());
                 let help = "write a whole number above 0 with `s`, `m`, `h`, `d` or `w`";
                 report_invalid(node.span, title, help, decoder)
             }

@@ -25,7 +25,8 @@ use super::shape::{Field, Shape};
 /// An unknown key that contains one of these is treated as a misspelled secret key.
 const SECRET_KEY_FRAGMENTS: [&str; 6] = ["pas", "auth", "secret", "pwd", "pw", "credential"];
 /// The name of every secret key and directive contains one of these.
-const SECRET_WORDS: [&str; 7] = ["pass", "pasw", MASTERAUTH, PRIMARYAUTH, "secret", "pwd", "setuser"];
+const SECRET_WORDS: [&str; 8] =
+    ["access-key", "pass", "pasw", MASTERAUTH, PRIMARYAUTH, "secret", "pwd", "setuser"];
 /// Keys that are expected in a reference to a secret. Any other key may be the secret itself.
 const REFERENCE_KEYS: [&str; 6] = ["env", "file", "hashed", "override", "unset", "value"];
 /// Keys whose strings may have a secret directive in them: prose, a server's own report, and ACL rules, which no
@@ -220,6 +221,7 @@ impl SecretFinder<'_> {
                         || matches!(key, LOADMODULE | "args") && is_password_option(word)
                 });
                 self.add_acl_passwords(node.span.range());
+                self.add_url_login(node.span.range());
                 if matches!(key, "rules" | "user") {
                     self.add_malformed_acl_passwords(node.span.range());
                     // With escapes, the text in the file does not show where the password is.
@@ -228,6 +230,18 @@ impl SecretFinder<'_> {
                     }
                 }
             }
+        }
+    }
+
+    /// Marks `USER:PASSWORD` in a URL, such as that of an S3 server.
+    fn add_url_login(&mut self, range: Range<usize>) {
+        let text = &self.text[range.clone()];
+        if let Some((before, rest)) = text.split_once("://")
+            && let Some((login, _)) = rest.rsplit_once('@')
+            && login.contains(':')
+        {
+            let start = range.start + before.len() + "://".len();
+            self.ranges.push(start..start + login.len());
         }
     }
 

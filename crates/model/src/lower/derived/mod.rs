@@ -9,8 +9,9 @@ use cachewright_servers::catalog;
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{
     ACLFILE, BIND, CLUSTER_ANNOUNCE_IP, CLUSTER_ENABLED, DIR, LOADMODULE, MASTERAUTH, MASTERUSER, PORT,
-    PROTECTED_MODE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCE_IP, REQUIREPASS, TLS_AUTH_CLIENTS, TLS_CA_CERT_DIR,
-    TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE, TLS_KEY_FILE_PASS, TLS_PORT, TLS_REPLICATION,
+    PROTECTED_MODE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCE_IP, REQUIREPASS, SAVE, TLS_AUTH_CLIENTS,
+    TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE, TLS_KEY_FILE_PASS, TLS_PORT,
+    TLS_REPLICATION,
 };
 use cachewright_servers::value::{Value, combine_lines};
 
@@ -143,13 +144,18 @@ pub(super) fn defaults(
                 platform.span,
             ));
         }
-        (_, Some(backup)) => {
+        (_, Some(backup)) if saves_nothing(explicit) => {
             settings.push(setting_from_args(RDB_DEL_SYNC_FILES, ["yes"], Derivation::Backup, backup.span));
         }
         _ => {}
     }
     settings.retain(|setting| explicit.settings.get(setting.name).is_none());
     settings
+}
+
+fn saves_nothing(explicit: &MergedConfig) -> bool {
+    let is_empty = |setting: &Setting| matches!(&setting.value, SettingValue::Value(Value::Save(points)) if points.is_empty());
+    explicit.settings.get(SAVE).is_some_and(is_empty) && !super::redis::has_aof(&explicit.settings)
 }
 
 pub(super) fn tls_replication(tls: &Tls) -> DerivedSetting {

@@ -83,7 +83,7 @@ impl Decode for Repository {
         Repository::parse(text).or_else(|| {
             // The text is not repeated, because it may be a URL with a password.
             let title = "backups can only go to a directory or to an S3 bucket".to_owned();
-            let help = "write an absolute path, `s3:s3.amazonaws.com/BUCKET` or `s3:https://SERVER:PORT/BUCKET`. The keys \
+            let help = "write an absolute path without spaces or special characters, `s3:s3.amazonaws.com/BUCKET` or `s3:https://SERVER:PORT/BUCKET`. The keys \
                         for S3 go into `access-key-id` and `secret-access-key`";
             report_invalid(node.span, title, help, decoder)
         })
