@@ -1,12 +1,12 @@
 //! `cachewright import`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use cachewright_analyze::keyspaces;
 use cachewright_diagnostic::output::table::TextTable;
 use cachewright_diagnostic::pluralize;
 use cachewright_files::{check_can_create, write_atomic, write_secrets};
-use cachewright_import::{Note, Severity, import, import_caches};
+use cachewright_import::{Note, Paths, Severity, import, import_caches};
 use cachewright_live::api::ApiClient;
 use cachewright_live::{DiscoverOptions, Discovery, FoundServer, PeerSearch, Protocol, Timeouts, discover};
 use cachewright_scan::input::read_stack;
@@ -24,6 +24,8 @@ use crate::cli::clock::today;
 
 /// How many servers are read at the same time.
 const CONCURRENCY: usize = 64;
+/// What a spec on standard output is called, in its `name` and in commands.
+const DEFAULT_SPEC: &str = "imported.toml";
 
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "they are flags")]
@@ -123,17 +125,17 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> anyhow::Result<Exit> {
             }
         }
     }
-    let name = args.out.as_deref().and_then(|path| path.file_stem()).map(|name| name.to_string_lossy());
-    let name = name.as_deref().unwrap_or("imported");
+    let spec = args.out.as_deref().unwrap_or(Path::new(DEFAULT_SPEC));
+    let paths = Paths { secrets: args.secrets.as_deref(), ..Paths::of_spec(spec) };
     if stack.servers.is_empty() {
         if !stack.caches.iter().any(|cache| cache.is_server) {
             anyhow::bail!("no server could be read");
         }
-        let imported = import_caches(name, &stack, today());
+        let imported = import_caches(&paths.spec_name(), &stack, today());
         let exit = exit.most_severe(print_notes(&imported.notes, output));
         return write_spec(args, &imported.text, imported.variables.iter().map(String::as_str), exit, output);
     }
-    let imported = import(name, &stack, args.release, today())?;
+    let imported = import(paths, &stack, args.release, today())?;
     if args.report {
         let mut table = TextTable::with_header(["LINE", "SETTING", "OUTCOME"]);
         for line in &imported.lines {
@@ -155,7 +157,14 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> anyhow::Result<Exit> {
         output.eprint(format!("{failure}\n"));
     }
     let exit = if failures.is_empty() { exit } else { exit.most_severe(Exit::Unchecked) };
-    write_spec(args, &format!("{}{keyspaces}", imported.text), missing_variables.into_iter(), exit, output)
+    let text = format!("{}{keyspaces}", imported.text);
+    let exit = write_spec(args, &text, missing_variables.into_iter(), exit, output)?;
+    if !imported.switch_steps.is_empty() {
+        let save =
+            if args.out.is_none() { format!("Save the spec as {DEFAULT_SPEC}.\n") } else { String::new() };
+        output.eprint(format!("\n{save}{}", imported.switch_steps));
+    }
+    Ok(exit)
 }
 
 fn print_notes(notes: &[Note], output: &mut Output) -> Exit {

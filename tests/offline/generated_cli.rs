@@ -12,6 +12,7 @@ pub(crate) const COMMANDS: &[&str] = &[
     "plan",
     "apply",
     "failover",
+    "restore",
     "up",
     "down",
     "drift",

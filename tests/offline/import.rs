@@ -15,7 +15,7 @@ services:
 fn only_the_services_of_active_profiles_are_one_fleet() {
     let deployments = |files: &[(&str, &str)]| -> Vec<String> {
         let spec = run_in(temp_dir_with(files).path(), &["import", "compose.yaml"]).out;
-        let is_shown = |line: &&str| line.starts_with("topology") || line.contains("profile");
+        let is_shown = |line: &&str| line.starts_with("topology") || line.contains("profile is");
         spec.lines().filter(is_shown).map(str::to_owned).collect()
     };
     insta::assert_snapshot!(deployments(&[("compose.yaml", WITH_PROFILES)]).join("\n"), @r#"
@@ -57,4 +57,48 @@ services:
     assert_eq!(run_in(dir.path(), &["render", "shop.toml", "-o", "pods"]).code, Some(0));
     let rendered = std::fs::read_to_string(dir.path().join("pods/kv/kubernetes.yaml")).unwrap();
     assert!(rendered.contains("limits: { memory: 512Mi }"), "{rendered}");
+}
+
+const CHART: &str = "\
+apiVersion: argoproj.io/v1alpha1
+kind: Application
+metadata: { name: jobs }
+spec:
+  destination: { namespace: shop }
+  source:
+    repoURL: registry.invalid/bitnamicharts
+    chart: valkey
+    targetRevision: 3.0.31
+    helm:
+      valuesObject:
+        architecture: standalone
+        metrics: { enabled: true }
+        primary: { configuration: maxmemory 6gb, persistence: { size: 8Gi }, resources: { limits: { memory: 12Gi } } }
+";
+
+const PUBLISHED_SERVICE: &str = "\
+services:
+  jobs:
+    image: bitnamilegacy/redis:7.4
+    environment: { REDIS_PASSWORD: '${JOBS_PASSWORD}' }
+    ports: ['127.0.0.1:6380:6379']
+    logging: { driver: journald }
+    volumes: ['./data:/bitnami/redis/data']
+";
+
+const UNKNOWN_NAME: &str = r#"
+resource "aws_elasticache_replication_group" "job_queue" {
+  replication_group_id = "jobs-${var.stage}"
+  engine_version       = "7.1"
+  node_type            = "cache.t4g.small"
+}
+"#;
+
+/// The tests in `platforms::switch` run such steps.
+#[test]
+fn containers_get_steps_and_what_is_left_out_is_named() {
+    let inputs = [("chart.yaml", CHART), ("compose.yaml", PUBLISHED_SERVICE), ("main.tf", UNKNOWN_NAME)];
+    let imports = inputs
+        .map(|input| transcript(temp_dir_with(&[input]).path(), &["import", input.0, "-o", "shop.toml"]));
+    insta::assert_snapshot!(imports.concat());
 }

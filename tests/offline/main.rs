@@ -10,6 +10,7 @@ use cachewright as _;
 #[path = "../support/mod.rs"]
 mod support;
 
+mod backup;
 mod cases;
 mod catalog_cli;
 mod check_formats;

@@ -6,6 +6,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
 use cachewright_compile::example::compile_example;
+use cachewright_import::Paths;
 use cachewright_import::import;
 use cachewright_model::spec::{Date, SecretRef};
 use cachewright_model::{Secret, SecretSource};
@@ -133,8 +134,8 @@ fn imported(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>, String),
     let text = std::fs::read_to_string(path).unwrap();
     ConfigKind::detect(path, &text).ok_or("not the configuration of a server")?;
     let files = Stack::from_memory(&[(&path.to_string_lossy(), &text)]);
-    let imported =
-        import("corpus", &files, Some(version.parse().unwrap()), TODAY).map_err(|error| error.to_string())?;
+    let imported = import(Paths::of_spec("corpus.toml"), &files, Some(version.parse().unwrap()), TODAY)
+        .map_err(|error| error.to_string())?;
     let mut compiled = compile_example(&imported.text, &[]);
     let Some(checked) = compiled.take_checked_model() else {
         let titles: Vec<_> = compiled.diagnostics.iter().map(|finding| &finding.title).collect();

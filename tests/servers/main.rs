@@ -9,6 +9,7 @@ mod support;
 
 mod analyze;
 mod apply;
+mod backup;
 mod catalog;
 mod containers;
 mod drift;

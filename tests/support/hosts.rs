@@ -2,6 +2,7 @@
 //! They see the test servers at the same path as the tests.
 
 use std::io::Write as _;
+use std::path::Path;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
@@ -175,6 +176,16 @@ impl TestHost {
             super::cli::stdout_and_stderr(&output)
         );
         String::from_utf8_lossy(&output.stdout).trim_end().to_owned()
+    }
+
+    /// Copies a program of this machine to /usr/local/bin, and hides what was there. All hosts share a read-only /usr.
+    pub(crate) fn install_program(&self, program: &Path) {
+        let target = format!("/usr/local/bin/{}", program.file_name().unwrap().display());
+        let script =
+            format!("mount -t tmpfs -o mode=755 tmpfs /usr/local/bin && cat >{target} && chmod 755 {target}");
+        let mut docker = Command::new("docker");
+        docker.args(["exec", "--interactive", &self.container, "sh", "-c", &script]);
+        run_successfully(docker.stdin(std::fs::File::open(program).unwrap()));
     }
 
     pub(crate) fn write(&self, path: &str, text: &str) {

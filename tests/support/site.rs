@@ -2,10 +2,12 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::{Arc, RwLock};
 
+use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::servers::Server;
 use cachewright_test_servers::tls::Certificates;
 use cachewright_test_servers::tools::run_successfully;
@@ -262,8 +264,13 @@ impl Site {
         command.env("CACHEWRIGHT_MODULES", std::env::join_paths(&self.spec.modules).unwrap());
         let names = ["ADMIN", "REPLICA", "SENTINEL"].map(|name| format!("{name}_{}", self.spec.secrets));
         command.envs(
-            names.iter().map(String::as_str).chain(["APP"]).map(|name| (name, password_on_hosts(name))),
+            names
+                .iter()
+                .map(String::as_str)
+                .chain(["APP", "BACKUP"])
+                .map(|name| (name, password_on_hosts(name))),
         );
+        command.env("PATH", path_with_restic());
         command
     }
 
@@ -296,8 +303,8 @@ impl Site {
         let mut command = self.binary();
         command.args([args[0], "site.toml"]).args(&args[1..]);
         match (&self.hosts, args[0]) {
-            (None, "plan" | "apply" | "failover" | "drift") => _ = command.arg("--local"),
-            (Some(hosts), "plan" | "apply" | "failover") if !args.contains(&"--no-ssh") => {
+            (None, "plan" | "apply" | "failover" | "drift" | "restore") => _ = command.arg("--local"),
+            (Some(hosts), "plan" | "apply" | "failover" | "restore") if !args.contains(&"--no-ssh") => {
                 _ = command.arg("--ssh-config").arg(hosts.ssh_config());
             }
             (Some(all), "drift") => {
@@ -611,4 +618,11 @@ pub(crate) fn suggested_failover(output: &str) -> Option<&str> {
 
 pub(crate) fn password_on_hosts(secret: &str) -> String {
     format!("password-of-{secret}-on-hosts")
+}
+
+/// `PATH`, with the restic of `scripts/fetch` first.
+pub(crate) fn path_with_restic() -> OsString {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    std::env::join_paths(std::iter::once(repo_path(".tools/restic/bin")).chain(std::env::split_paths(&path)))
+        .unwrap()
 }

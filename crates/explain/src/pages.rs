@@ -9,8 +9,8 @@ use super::rules::rule_table;
 use crate::LookupError;
 
 const GUIDES: &[(&str, &str)] = pages! { "":
-    "analyze" "apply" "check" "cluster" "commands" "diff" "drift" "drift-reference" "editor" "guide" "hit-rate" "hosts" "import" "install"
-    "integrations" "json" "keyspaces" "language" "leaving-bitnami" "libraries" "memcached" "memory" "modules" "performance" "platforms" "rollout" "secrets"
+    "analyze" "apply" "backup" "check" "cluster" "commands" "diff" "drift" "drift-reference" "editor" "guide" "hit-rate" "hosts" "import" "install"
+    "integrations" "json" "keyspaces" "language" "leaving-bitnami" "libraries" "memcached" "memory" "modules" "performance" "platforms" "restore" "rollout" "secrets"
     "templates" "tls" "tutorial" "upgrade" "versions"
 };
 

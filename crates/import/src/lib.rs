@@ -11,6 +11,7 @@
 //! | the platform; the settings and users | `platform.rs`; `settings.rs` |
 //! | the spec for a managed service | `managed.rs` |
 //! | what the user has to review | `notes.rs` |
+//! | the steps that replace containers | `switch/` |
 //! | the proof | `verify.rs` |
 
 mod addresses;
@@ -24,6 +25,7 @@ mod rendered;
 mod repair;
 mod scale;
 mod settings;
+mod switch;
 mod to_spec;
 mod verify;
 
@@ -47,6 +49,7 @@ pub use self::managed::import_caches;
 pub use self::notes::{Note, Severity};
 use self::platform::Obstacles;
 use self::rendered::rendered_nodes;
+pub use self::switch::Paths;
 use crate::to_spec::{ImportedInstance, build_skeleton};
 
 /// Why no spec can be generated for the server in a file.
@@ -67,6 +70,8 @@ pub struct ImportedSpec {
     pub lines: Vec<LineReport>,
     /// What was guessed, changed, lost or unreadable, the most severe last. The spec begins with the same notes.
     pub notes: Vec<Note>,
+    /// How to replace the imported containers with those of the spec, as text to print. Empty for other servers.
+    pub switch_steps: String,
     pub compiled: Compiled,
     /// The index of each server in the stack, by the name of its node.
     pub nodes: BTreeMap<String, usize>,
@@ -93,7 +98,7 @@ impl ImportedSpec {
 /// # Errors
 /// A version that is not supported, or only servers of other engines.
 pub fn import(
-    name: &str,
+    paths: Paths<'_>,
     stack: &Stack,
     release: Option<Release>,
     today: Date,
@@ -102,7 +107,7 @@ pub fn import(
     let mut obstacles = Obstacles::new();
     let input = check_stack(stack, release, today);
     loop {
-        let mut imported = generate(name, stack, &input.diagnostics, &obstacles, release, today)?;
+        let mut imported = generate(paths, stack, &input.diagnostics, &obstacles, release, today)?;
         if !platform::add_unsupported(&imported, &mut obstacles) {
             let repaired = notes::only_in_input(&input, &imported);
             imported.notes.extend(repaired);
@@ -113,7 +118,7 @@ pub fn import(
 
 /// `obstacles` has indexes in the stack. The text has no notes yet.
 fn generate(
-    name: &str,
+    paths: Paths<'_>,
     stack: &Stack,
     findings: &Diagnostics,
     obstacles: &Obstacles,
@@ -161,20 +166,10 @@ fn generate(
     if servers.iter().any(|server| server.live.is_none() && stated_release(server, release).is_none()) {
         notes.push(Note::warning("`version` is a guess: correct it, or import again with `--version`"));
     }
-    for service in &stack.inactive_services {
-        let message = "this service is left out, because its profile is not active: to import it, set `COMPOSE_PROFILES` in .env";
-        notes.push(Note::at(Severity::Warning, sources, *service, message));
-    }
-    for path in &stack.alternatives {
-        let message = format!(
-            "{} is an alternative to the Compose project that was read: import it separately",
-            path.display()
-        );
-        notes.push(Note::warning(message));
-    }
+    notes.extend(notes::left_out_services(stack));
 
     // The compiled skeleton shows what a spec derives by itself. Only the rest has to be written.
-    let mut draft = build_skeleton(name, &instances, &stack.unreachable, &resolver);
+    let mut draft = build_skeleton(&paths.spec_name(), &instances, &stack.unreachable, &resolver);
     if let Some(model) = compile_table(&draft.root, sources, today).model {
         let skeleton = rendered_nodes(&model, &draft, &secrets);
         settings::add_settings(&mut draft, &instances, &skeleton);
@@ -198,10 +193,15 @@ fn generate(
     }
     notes.extend(notes::shared_variables(&instances, &nodes, &secrets));
     notes.extend(notes::differences(&lines).chain(notes::from_check(&compiled)));
+    let (switch_steps, switch_notes) = match &compiled.model {
+        Some(model) => switch::steps(model, &instances, &nodes, &secrets, paths),
+        None => Default::default(),
+    };
+    notes.extend(switch_notes);
 
     let nodes =
         nodes.into_iter().map(|(index, rendered)| (rendered.node.name(), stack_indexes[index])).collect();
-    Ok(ImportedSpec { text: body, secrets, lines, notes, compiled, nodes })
+    Ok(ImportedSpec { text: body, secrets, lines, notes, switch_steps, compiled, nodes })
 }
 
 /// Resolves the links between servers, and gives each primary the address that it is assumed to have.

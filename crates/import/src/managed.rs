@@ -34,10 +34,12 @@ pub fn import_caches(name: &str, stack: &Stack, today: Date) -> ImportedCaches {
     set_path(&mut root, &["name"], RawValue::Text(if is_name(name) { name } else { "imported" }.to_owned()));
     let mut to_do = Vec::new();
     for cache in stack.caches.iter().filter(|cache| cache.is_server) {
-        let name = &cache.name.value;
+        // No service allows `_` in a name, but most labels have one.
+        let name =
+            if cache.is_name_a_label { cache.name.replace('_', "-") } else { cache.name.value.clone() };
         let mut note =
             |severity, message: &str| notes.push(Note { severity, message: format!("`{name}`: {message}") });
-        if !names.insert(name) {
+        if !names.insert(name.clone()) {
             note(Severity::Error, "another cache has the same name, and only the first is in the spec");
             continue;
         }
@@ -54,7 +56,7 @@ pub fn import_caches(name: &str, stack: &Stack, today: Date) -> ImportedCaches {
             note(Severity::Error, &format!("its status is `{status}`; `drift` will report that"));
         }
         // A default in its place would change the cache, so the spec must not pass `check` as it is.
-        let missing: BTreeSet<&str> = cache
+        let mut missing: BTreeSet<&str> = cache
             .unknowns
             .iter()
             .filter_map(|unknown| match &unknown.scope {
@@ -64,10 +66,17 @@ pub fn import_caches(name: &str, stack: &Stack, today: Date) -> ImportedCaches {
                 _ => None,
             })
             .collect();
+        if cache.is_name_a_label {
+            note(
+                Severity::Unknown,
+                "this is only the label in Terraform: rename the table to the name in the service",
+            );
+            missing.insert("name");
+        }
         if !missing.is_empty() {
             note(Severity::Unknown, &format!("fill in what `{TO_DO}` lists, and then remove that key"));
             let missing = RawValue::Text(missing.into_iter().collect::<Vec<_>>().join(", "));
-            to_do.push(([cache.version.engine.name(), name, TO_DO], missing));
+            to_do.push((cache.version.engine.name(), name.clone(), missing));
         }
         if let Some(message) = left_out(cache) {
             note(Severity::Warning, &message);
@@ -77,7 +86,7 @@ pub fn import_caches(name: &str, stack: &Stack, today: Date) -> ImportedCaches {
         }
         set_path(
             &mut root,
-            &[cache.version.engine.name(), name],
+            &[cache.version.engine.name(), &name],
             RawValue::Table(table(cache, &stack.sources)),
         );
     }
@@ -90,8 +99,8 @@ pub fn import_caches(name: &str, stack: &Stack, today: Date) -> ImportedCaches {
     let variables = passwords.map(|(SecretRef::Env(name) | SecretRef::File(name))| name.clone()).collect();
     let comments: String =
         notes.iter().flat_map(|note| ["# ".to_owned(), note.to_string(), "\n".to_owned()]).collect();
-    for (path, missing) in to_do {
-        set_path(&mut root, &path, missing);
+    for (engine, name, missing) in to_do {
+        set_path(&mut root, &[engine, &name, TO_DO], missing);
     }
     ImportedCaches { text: comments + &format::to_toml(&root), notes, variables }
 }

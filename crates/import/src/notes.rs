@@ -112,6 +112,23 @@ pub(super) fn from_readers(stack: &Stack) -> Vec<Note> {
     notes
 }
 
+/// The Compose services that do not run together with the imported ones.
+pub(super) fn left_out_services(stack: &Stack) -> Vec<Note> {
+    let mut notes = Vec::new();
+    for service in &stack.inactive_services {
+        let message = "this service is left out, because its profile is not active: to import it, set `COMPOSE_PROFILES` in .env";
+        notes.push(Note::at(Severity::Warning, &stack.sources, *service, message));
+    }
+    for path in &stack.alternatives {
+        let message = format!(
+            "{} is an alternative to the Compose project that was read: import it separately",
+            path.display()
+        );
+        notes.push(Note::warning(message));
+    }
+    notes
+}
+
 /// What `check` reports for the spec.
 pub(super) fn from_check(compiled: &Compiled) -> impl Iterator<Item = Note> {
     compiled.diagnostics.iter().map(|diagnostic| Note {

@@ -1,14 +1,15 @@
 //! Chooses the platform of each server in the spec: the one that it runs on, unless a spec cannot describe it there.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use cachewright_diagnostic::{Sources, Tag};
+use cachewright_diagnostic::{Sources, Span, Tag, quoted_list};
 use cachewright_model::peers::{Endpoint, Resolver};
-use cachewright_model::runtime::{NetworkMode, PortScope};
+use cachewright_model::runtime::{NetworkMode, PortScope, Runtime, Values};
 use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, LineKey, is_loopback};
 use cachewright_scan::{ConfigKind, ExistingServer};
+use cachewright_servers::catalog::image::{ImageReference, official_image};
 use cachewright_servers::names::{
     ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, ANNOUNCE_PORT, BIND, CLUSTER_ANNOUNCE_BUS_PORT,
     CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT, CLUSTER_ANNOUNCE_TLS_PORT, DAEMON,
@@ -57,6 +58,28 @@ const POD_KEYS: [(&str, &str); 8] = [
     ("topologySpreadConstraints", "set `survives = \"zone\"`, or add it in an overlay"),
 ];
 
+/// The keys of a service, a pod or a container that the spec or the steps for the switch replace with their own.
+const REPLACED_KEYS: [&str; 18] = [
+    "build",
+    "containers",
+    "env_file",
+    "expose",
+    "hostname",
+    "imagePullPolicy",
+    "livenessProbe",
+    "name",
+    "networks",
+    "ports",
+    "readinessProbe",
+    "resources",
+    "restart",
+    "restartPolicy",
+    "startupProbe",
+    Runtime::COMMAND,
+    Runtime::ENVIRONMENT,
+    Runtime::PROGRAM,
+];
+
 /// Why a server is imported for hosts although it runs in a container, by its index.
 pub(super) type Obstacles = BTreeMap<usize, String>;
 
@@ -68,6 +91,11 @@ pub(super) fn add_unsupported(imported: &ImportedSpec, obstacles: &mut Obstacles
         for node in AnyNode::all(model)
             .filter(|node| error.owner.as_ref().is_some_and(|owner| owner.as_deref() == node.owner()))
         {
+            // The user can raise the size of a volume, and that is no reason to leave the platform.
+            let volume = node.container().and_then(|container| container.volume_size);
+            if volume.is_some_and(|volume| error.span() == Some(volume.span)) {
+                continue;
+            }
             if let Some(index) = imported.nodes.get(&node.name()) {
                 obstacles.entry(*index).or_insert_with(|| error.title.clone());
             }
@@ -169,17 +197,14 @@ pub(super) fn notes(instances: &[ImportedInstance<'_>], draft: &SpecDraft, sourc
     for (index, instance) in
         instances.iter().enumerate().filter(|(_, instance)| instance.platform.has_containers())
     {
-        if instance.server.kind == ConfigKind::Memcached {
-            notes.push(Note::warning("the containers of the spec have new names: point the clients at them"));
-        } else {
-            notes.push(Note::warning(
-                "the containers of the spec have new names and empty volumes: move the clients and the data",
-            ));
-        }
         let Some(runtime) = &instance.server.runtime else { continue };
+        notes.extend(left_out_keys(runtime, sources));
+        notes.extend(other_image(instance, runtime, sources));
         let mut add = |span, message: &str| notes.push(Note::at(Severity::Warning, sources, span, message));
         if let Some(port) = runtime.ports.iter().find(|port| port.scope != PortScope::Cluster)
             && !draft.published.contains(&index)
+            && instance.loopback_port().is_none()
+            && !instance.platform.has_pods()
         {
             add(
                 port.span,
@@ -209,9 +234,59 @@ pub(super) fn notes(instances: &[ImportedInstance<'_>], draft: &SpecDraft, sourc
         }
         if !runtime.secret_references.is_empty() {
             notes.push(Note::warning(
-                "the pods of the spec read passwords from a Secret with the spec's `name`: `apply` prints how to create it",
+                "the pods of the spec read passwords from a new Secret with the spec's `name`, and not from the old ones",
             ));
         }
     }
     notes
+}
+
+/// One note for all keys around a server that have no note of their own.
+fn left_out_keys(runtime: &Runtime, sources: &Sources) -> Option<Note> {
+    let has_own_note = |key: &str| POD_KEYS.iter().any(|(own, _)| *own == key);
+    let mut keys: Vec<(String, Span)> = Vec::new();
+    if let Some(values) = &runtime.values {
+        // Two levels say what it is about, such as `master.nodeSelector`.
+        let shorten = |path: &str| path.split('.').take(2).collect::<Vec<_>>().join(".");
+        keys.extend(
+            values
+                .unread
+                .paths()
+                .filter(|(path, _)| !Values::CHART_KEYS.contains(path))
+                .map(|(path, span)| (shorten(path), span)),
+        );
+    } else {
+        for (path, span) in runtime.other_keys.paths() {
+            let key = path.split('.').next().unwrap_or(path);
+            if !REPLACED_KEYS.contains(&key) && !Runtime::FIXED_KEYS.contains(&key) && !has_own_note(key) {
+                keys.push((key.to_owned(), span));
+            }
+        }
+    }
+    let first = keys.iter().map(|(_, span)| *span).min()?;
+    let names: BTreeSet<&str> = keys.iter().map(|(key, _)| key.as_str()).collect();
+    let place = if runtime.platform.has_pods() {
+        "under `container` or in an overlay"
+    } else {
+        "in an override file"
+    };
+    let message =
+        format!("the spec leaves out {}: add what you need {place}", quoted_list(&Vec::from_iter(names)));
+    Some(Note::at(Severity::Warning, sources, first, &message))
+}
+
+/// A spec runs the official image, unless it needs another for its modules.
+fn other_image(instance: &ImportedInstance<'_>, runtime: &Runtime, sources: &Sources) -> Option<Note> {
+    let name = runtime.image_name.as_ref()?;
+    let official = official_image(instance.target.release(), false);
+    let is_official = runtime
+        .image
+        .zip(ImageReference::parse(&official).image())
+        .is_some_and(|(own, official)| std::ptr::eq(own.value, official));
+    if is_official || instance.server.has_modules() {
+        return None;
+    }
+    let message =
+        "the spec runs the official image instead of this one: to use your own, set `container.image`";
+    Some(Note::at(Severity::Warning, sources, name.span(), message))
 }

@@ -66,6 +66,11 @@ impl Fingerprints {
             .any(|own| own.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('.')))
     }
 
+    /// The dotted paths, with where each is written.
+    pub fn paths(&self) -> impl Iterator<Item = (&str, Span)> {
+        self.0.iter().map(|(path, fingerprint)| (path.as_str(), fingerprint.span))
+    }
+
     pub fn spans(&self) -> impl Iterator<Item = Span> {
         self.0.values().map(|fingerprint| fingerprint.span)
     }

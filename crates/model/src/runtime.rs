@@ -104,6 +104,10 @@ pub struct Runtime {
     pub missing_dirs: Vec<(&'static str, PathBuf)>,
     /// Whether a `user` line or an ACL file declares the default user. The model of a sentinel does not show that.
     pub declares_default_user: bool,
+    /// The files that a mount, its image or an earlier step puts where the server saves its data, or below.
+    pub placed_files: Vec<Spanned<PathBuf>>,
+    /// `None` if no command can name its container.
+    pub handle: Option<Handle>,
     /// Set if one of its volumes is named after its Compose project.
     pub project: Option<ProjectName>,
     /// The keys that no other field covers, such as `user`.
@@ -112,12 +116,55 @@ pub struct Runtime {
     pub values: Option<Arc<Values>>,
 }
 
+/// How the commands of its platform name a container. The names may be confidential or unknown.
+#[derive(Debug, Clone)]
+pub enum Handle {
+    Service(Box<ComposeService>),
+    Pod(Box<PodHandle>),
+}
+
+#[derive(Debug, Clone)]
+pub struct ComposeService {
+    /// Those of its project, as for `docker compose -f`. Never empty.
+    pub files: Arc<[PathBuf]>,
+    pub name: String,
+    /// The keys of its `networks`.
+    pub networks: Vec<String>,
+    /// (Path in the container, volume or path on the machine), for the mounts that an override file can repeat.
+    pub volumes: Vec<(PathBuf, String)>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct PodHandle {
+    /// For `kubectl exec`, such as `pod/cache-0` or `deployment/cache`.
+    pub exec_target: String,
+    /// `None` for the first one.
+    pub container: Option<String>,
+    /// Those that select the pod.
+    pub services: Vec<PodService>,
+    /// False if its namespace is chosen at installation.
+    pub has_stated_namespace: bool,
+}
+
+#[derive(Debug, Clone)]
+pub struct PodService {
+    pub name: String,
+    pub is_headless: bool,
+    /// For each entry of its `ports`, the number of the `targetPort`. `None` for a name that this container does not have.
+    pub target_ports: Vec<Option<u16>>,
+}
+
 /// What a chart or an operator gets. All of its servers share this.
 #[derive(Debug, Clone, Default)]
 pub struct Values {
     /// Those that cachewright follows. An edit of them mostly shows as a change of the servers.
     pub read: Fingerprints,
     pub unread: Fingerprints,
+}
+
+impl Values {
+    /// In [`Values::unread`], these say which chart it is: its name, its repository and its version.
+    pub const CHART_KEYS: [&'static str; 3] = ["chart", "chart repository", "chart version"];
 }
 
 /// What a Compose project is named after.

@@ -10,6 +10,7 @@ use cachewright_compile::Compiled;
 use cachewright_compile::example::{EXAMPLE_DAY, compile_example};
 use cachewright_diagnostic::{Fact, Facts, Level, Rule, Tag};
 use cachewright_files::AccessPolicy;
+use cachewright_import::Paths;
 use cachewright_import::{ImportedSpec, Severity, import};
 use cachewright_model::AnyNode;
 use cachewright_model::runtime::Runtime;
@@ -50,7 +51,7 @@ fn read(path: &Path) -> Option<Stack> {
 
 /// `None` if the spec is not meant to have the same findings.
 fn violations(stack: &Stack) -> Option<Vec<String>> {
-    let imported = import("imported", stack, None, EXAMPLE_DAY).ok()?;
+    let imported = import(Paths::of_spec("imported.toml"), stack, None, EXAMPLE_DAY).ok()?;
     let files = check_stack(stack, None, EXAMPLE_DAY);
     // The spec allows the warnings that the servers already run with, but they must be there.
     let spec = compile_example(&imported.text.replace("level = \"allow\"", "level = \"warn\""), &[]);
@@ -297,7 +298,7 @@ fn the_laws_hold_for_generated_containers() {
         let stack = Stack::from_memory(&[(name, &text)]);
         assert_eq!(violations(&stack), Some(Vec::new()), "{text}");
         // None of these may pass because something is unknown, or because it has moved to hosts.
-        let imported = import("imported", &stack, None, EXAMPLE_DAY).unwrap();
+        let imported = import(Paths::of_spec("imported.toml"), &stack, None, EXAMPLE_DAY).unwrap();
         let platform = if containers.in_pods { "kubernetes" } else { "compose" };
         for line in [format!("platform = \"{platform}\""), format!("topology = \"{}\"", containers.topology)]
         {

@@ -6,6 +6,7 @@ use std::path::Path;
 use cachewright_compile::Compiled;
 use cachewright_compile::example::{EXAMPLE_DAY, compile_example};
 use cachewright_diagnostic::output::{PrintOptions, human, json};
+use cachewright_import::Paths;
 use cachewright_import::import;
 use cachewright_scan::existing::check_stack;
 use cachewright_scan::{ConfigKind, Stack};
@@ -57,7 +58,7 @@ fn services() -> Vec<String> {
 fn another_secret_gives_the_same_output() {
     let printed = |service: &str, value: &str| {
         let stack = compose_stack(service, value);
-        let spec = import("shop", &stack, None, EXAMPLE_DAY).unwrap().text;
+        let spec = import(Paths::of_spec("shop.toml"), &stack, None, EXAMPLE_DAY).unwrap().text;
         findings(&check(&stack)) + &spec
     };
     let mut services = sample(services(), 8);
@@ -177,7 +178,7 @@ fn a_numeric_password_is_not_shown_as_a_fact_about_a_container() {
             );
             let stack = Stack::from_memory(&[("compose.yaml", &compose), (".env", &format!("KV_PASSWORD={number}\n"))]);
             let addresses = format!("{:?}", stack.servers.iter().map(|server| &server.addresses).collect::<Vec<_>>());
-            findings(&check(&stack)) + &import("shop", &stack, None, EXAMPLE_DAY).unwrap().text + &addresses
+            findings(&check(&stack)) + &import(Paths::of_spec("shop.toml"), &stack, None, EXAMPLE_DAY).unwrap().text + &addresses
         });
         assert_eq!(one, other, "{key}");
     }

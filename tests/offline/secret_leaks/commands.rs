@@ -66,6 +66,7 @@ const INVOCATIONS: &[(&[&str], i32)] = &[
     (&["plan", "spec.toml", "--no-ssh", "--connect-timeout", "50ms"], 3),
     (&["apply", "spec.toml", "--no-ssh", "--connect-timeout", "50ms", "--wait", "1ms"], 3),
     (&["failover", "spec.toml", "whole", "--no-ssh", "--connect-timeout", "50ms"], 3),
+    (&["restore", "spec.toml", "whole", "--from", "dump.rdb", "--no-ssh", "--connect-timeout", "50ms"], 1),
     (&["upgrade", "spec.toml", "--to", "8.0"], 1),
     (&["design", "session"], 0),
     (&["graph", "spec.toml"], 0),

@@ -213,6 +213,11 @@ impl CanarySpec {
         }
         text += &monitored_deployment("third", "noded", 6006);
         text += &format!("replication.password = {}\n", self.new_secret_ref());
+        // Of these, only the password is rendered, as that of a user.
+        text += &format!(
+            "backup = {{ to = \"s3:s3.invalid/bucket\", password = {0}, access-key-id = {0}, secret-access-key = {0} }}\n",
+            self.new_secret_ref()
+        );
         text
     }
 

@@ -26,7 +26,7 @@ else
     add "$redis/bin/redis-server" opt
     add "$redis/bin/redis-cli" bin
 fi
-for tool in awk bash cat chmod cp cut date df find getent grep head id ln ls mkdir mktemp mv od printenv rm sed seq sh \
+for tool in awk bash cat chmod chown cp cut date df find getent grep head id ln ls mkdir mktemp mv od printenv rm sed seq sh \
     sha256sum sleep sort sync tail timeout touch tr true uname wc; do
     add "$(PATH=/usr/bin:/bin which $tool)" bin
 done

@@ -44,6 +44,26 @@ impl Image {
         Self::from_dirs(&[server.binary.ancestors().nth(2).unwrap(), &memcached])
     }
 
+    /// The same image with restic and a file of authorities, where the official image of restic has them.
+    pub(crate) fn with_restic(&self) -> Self {
+        let docker = |args: &[&str]| run_successfully(Command::new("docker").args(args));
+        let files = TempDir::new().unwrap();
+        write(
+            &files.path().join("usr/bin/restic"),
+            &std::fs::read(tool_path("restic/bin/restic")).unwrap(),
+            0o755,
+        );
+        write(&files.path().join("etc/ssl/certs/ca-certificates.crt"), b"", 0o644);
+        let container = docker(&["create", &self.tag]).trim().to_owned();
+        for dir in ["usr", "etc"] {
+            docker(&["cp", files.path().join(dir).to_str().unwrap(), &format!("{container}:/")]);
+        }
+        let tag = format!("{}-restic", self.tag);
+        docker(&["commit", &container, &tag]);
+        docker(&["rm", "--volumes", &container]);
+        Image { tag }
+    }
+
     fn from_dirs(dirs: &[&Path]) -> Self {
         let tag = format!("cachewright-test:{}-{}", std::process::id(), fastrand::u32(..));
         let script = repo_path("tests/servers/containers/build-image.sh");

@@ -11,12 +11,12 @@ use cachewright_test_servers::wait::{TIMEOUT, try_until, until};
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::{Network, PASSWORD, Topology, VARIABLES, render, spec};
+use super::{Network, PASSWORD, Topology, VARIABLES, render, spec, use_restic_image};
 use crate::apply::dead_primary::pause_writes;
 use crate::containers::Image;
 use crate::memcached::{Feature, PASSWORD_VARIABLE, USER, expect_drift_and_analyze};
 use crate::support::cli::{cachewright, capture, stdout_and_stderr};
-use crate::support::site::SENTINEL_ELECTED;
+use crate::support::site::{SENTINEL_ELECTED, path_with_restic};
 use crate::support::writer::{Route, Writer};
 
 struct Project {
@@ -282,4 +282,44 @@ fn memcached_runs_with_each_feature_as_root() {
             capture(command.env(PASSWORD_VARIABLE, PASSWORD).current_dir(&project.dir))
         },
     );
+}
+
+/// The backup is made as soon as the service starts. Then all containers and volumes are destroyed.
+#[test]
+#[ignore = "needs Docker: run scripts/test --faults"]
+fn a_backup_service_saves_a_cluster_that_is_then_destroyed_as_root() {
+    let server = Servers::get(Engine::Valkey, "9.1.0");
+    let repository = TempDir::with_prefix("cachewright-").unwrap();
+    set_mode(repository.path(), 0o777);
+    let image = Image::build(server);
+    let restic = image.with_restic();
+    let keys = format!(
+        "backup = {{ to = {:?}, password.env = 'OBSERVER_PASSWORD' }}\nusers.app =",
+        repository.path().display()
+    );
+    let project = Project::new(image, |image| {
+        spec("compose", Topology::Cluster, server, image).replace("users.app =", &keys)
+    });
+    use_restic_image(&project.dir.path().join("out/compose.yaml"), &restic.tag);
+    let network = &project.network;
+    let nodes = Topology::Cluster.nodes();
+    nodes.iter().zip(10..).for_each(|(node, number)| drop(network.assign(node, number)));
+    let servers: Vec<&str> = nodes.iter().map(String::as_str).collect();
+    let route = || Topology::Cluster.route(str::to_owned);
+    project.up(&servers);
+    let mut written = Writer::start(route(), network.access.clone()).stop();
+    project.run(&["up", "--detach", "cache-backup"]);
+    let has_stored = || project.run(&["logs", "cache-backup"]).contains("cache: stored").then_some(());
+    assert!(try_until(TIMEOUT, has_stored).is_some(), "{}", project.run(&["logs", "cache-backup"]));
+
+    project.run(&["down", "--volumes", "--timeout=0"]);
+    project.up(&servers);
+    let mut command = cachewright();
+    command.args(["restore", "cache", "--yes"]).envs(VARIABLES.map(|name| (name, PASSWORD)));
+    command
+        .args(network.addresses().iter().map(|(name, address)| format!("--via={name}:6379={address}:6379")));
+    command.env("PATH", path_with_restic()).env("CACHEWRIGHT_SERVERS", server.binary.parent().unwrap());
+    let run = capture(command.current_dir(&project.dir));
+    assert_eq!(run.code, Some(0), "{}", run.combined_output());
+    written.assert_on(route(), network.access.clone());
 }

@@ -3,8 +3,10 @@
 mod compose;
 mod hidden_settings;
 mod kubernetes;
+mod object_store;
 mod redis_cloud;
 mod redis_enterprise;
+mod switch;
 mod terraform;
 
 use std::collections::BTreeMap;
@@ -35,6 +37,13 @@ fn render(dir: &Path, spec: &str) {
 
 fn render_example(dir: &Path, platform: &str) {
     render(dir, repo_path(&format!("examples/platforms/{platform}.toml")).to_str().unwrap());
+}
+
+/// Replaces the official image of restic in a rendered file.
+fn use_restic_image(file: &Path, image: &str) {
+    let text = std::fs::read_to_string(file).unwrap();
+    let official = regex::Regex::new("restic/restic:[0-9.]+").unwrap();
+    std::fs::write(file, official.replace_all(&text, image).as_bytes()).unwrap();
 }
 
 /// A deployment `cache` that saves its data, with a user `app`.

@@ -53,6 +53,7 @@ pub(crate) enum Damage {
     Corrupt,
 }
 
+#[derive(Clone)]
 pub(super) struct Key {
     name: Vec<u8>,
     pub(super) database: u8,

@@ -187,6 +187,14 @@ impl Writer {
         }
     }
 
+    /// Stops writing, and keeps what the servers must hold from now on.
+    #[track_caller]
+    pub(crate) fn stop(mut self) -> Written {
+        self.wait_for_round();
+        self.progress.must_stop.store(true, Ordering::Relaxed);
+        Written(self.thread.take().unwrap().join().unwrap())
+    }
+
     /// Panics if an acknowledged write was lost, or a listener was left behind.
     #[track_caller]
     pub(crate) fn finish(self) -> Outcome {
@@ -196,6 +204,22 @@ impl Writer {
         assert!(lost.is_empty(), "lost {} of {acknowledged} acknowledged writes: {damage:?}", lost.len());
         assert!(!symptoms.keys().any(|symptom| matches!(symptom, Symptom::LeftBehind(_))), "{symptoms:?}");
         outcome
+    }
+}
+
+/// The writes of a [`Writer`] that has stopped.
+pub(crate) struct Written(Worker);
+
+impl Written {
+    /// Panics unless these servers, which may be other ones, have the effect of every acknowledged write.
+    #[track_caller]
+    pub(crate) fn assert_on(&mut self, route: Route, access: Access) {
+        self.0.client = Client::new(route, access);
+        // The check itself writes, and other servers will not have that.
+        let keys = self.0.keys.clone();
+        let lost = self.0.check();
+        self.0.keys = keys;
+        assert!(lost.is_empty(), "{} writes are missing, such as {:?}", lost.len(), lost[0]);
     }
 }
 

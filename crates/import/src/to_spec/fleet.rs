@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::Span;
 use cachewright_live::{Instance, Monitored};
 use cachewright_model::peers::{Address, Resolver, same_host};
-use cachewright_model::sentinels_dir;
+use cachewright_model::runtime::Handle;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 use cachewright_model::spec::{Platform, TopologyKind, is_name, sanitize_name};
+use cachewright_model::{ReadConfig, sentinels_dir};
 use cachewright_scan::ConfigKind;
 use cachewright_scan::server::names::deployment_name;
 use cachewright_servers::catalog::{Engine, Modules, Target, minor};
 use cachewright_servers::names::{AUTH_PASS, AUTH_USER, MAXMEMORY};
-use cachewright_servers::value::{Value, format_size};
+use cachewright_servers::value::format_size;
 
 use super::groups::{ServerGroup, group_sentinels, group_servers};
 use super::hosts::Hosts;
@@ -28,6 +29,8 @@ const MAX_SENTINELS: i64 = 15;
 const MIN_NODES_WITH_REPLICAS: usize = 6;
 
 const DEFAULT_NAMESPACE: &str = "default";
+/// For a server whose volume has no known size. It is the default of a spec.
+const MIN_VOLUME_BYTES: u64 = 10 << 30;
 
 /// A spec without settings, and which file each of its nodes comes from.
 #[derive(Debug, Default)]
@@ -157,6 +160,13 @@ impl<'i> SkeletonBuilder<'i, '_> {
             .collect();
         let Some(first) = namespaces.first() else { return };
         self.draft.root.set("namespace", text(first), Span::default());
+        let mut handles =
+            self.instances.iter().filter_map(|pod| pod.server.runtime.as_ref()?.handle.as_ref());
+        if handles.any(|handle| matches!(handle, Handle::Pod(pod) if !pod.has_stated_namespace)) {
+            self.draft.assumptions.push(format!(
+                "the input names no namespace, so the spec and the steps have `{first}`: replace that if the pods run elsewhere"
+            ));
+        }
         if namespaces.len() > 1 {
             self.draft.deviations.push(format!("a spec has one namespace: all pods are in `{first}`"));
         }
@@ -190,24 +200,38 @@ impl<'i> SkeletonBuilder<'i, '_> {
         if let Some(request) = runtimes().filter_map(|runtime| runtime.cpu_request).max() {
             self.set(record, &["container", "cpu"], text(&format!("{request}m")));
         }
-        if record.0 == Engine::Memcached.name() {
-            return;
+        if record.0 != Engine::Memcached.name() {
+            self.add_volume(record, &pods.collect::<Vec<_>>());
         }
+    }
+
+    fn add_volume(&mut self, record: RecordPath<'_>, pods: &[&ImportedInstance<'_>]) {
+        let runtimes = || pods.iter().filter_map(|pod| pod.server.runtime.as_ref());
         let claims = runtimes().flat_map(|runtime| &runtime.mounts).filter_map(|mount| mount.claim.as_ref());
-        let Some(claim) = claims.max_by_key(|claim| claim.bytes) else { return };
-        if let Some(class) = claim.storage_class.as_ref().filter(|class| is_name(class.as_str())) {
+        let claim = claims.max_by_key(|claim| claim.bytes);
+        let class = claim.and_then(|claim| claim.storage_class.as_ref());
+        if let Some(class) = class.filter(|class| is_name(class.as_str())) {
             self.set(record, &["container", "storage-class"], text(class.as_str()));
         }
-        let Some(bytes) = claim.bytes else { return };
-        // A save writes the new file before it removes the old one, so `check` refuses a smaller volume.
-        let is_too_small = |pod: &ImportedInstance<'_>| matches!(pod.value(MAXMEMORY), Some(Value::Bytes(limit)) if bytes < limit.saturating_mul(2));
-        if pods.clone().any(is_too_small) {
+        let [first, ..] = pods else { return };
+        let size_key = ["container", "volume-size"];
+        if let Some(bytes) = claim.and_then(|claim| claim.bytes) {
+            // If that is too small, `check` says so.
+            self.set(record, &size_key, text(&format_size(bytes)));
+        } else if pods.len() == 1
+            && first.server.kind == ConfigKind::Server
+            && first.config.persists() == Some(false)
+        {
+            self.set(record, &size_key, RawValue::Integer(0));
+        } else if first.server.kind == ConfigKind::Server {
+            // A save writes the new file before it removes the old one.
+            let needed = first.config.bytes(MAXMEMORY).unwrap_or(0).saturating_mul(2);
+            let size = format_size(needed.max(MIN_VOLUME_BYTES));
+            self.set(record, &size_key, text(&size));
             self.draft.assumptions.push(format!(
-                "the volumes of `{}` cannot hold two copies of its data: the spec has the default size",
+                "each pod of `{}` claims a new volume of {size}: check `volume-size` and `storage-class` under `container`",
                 record.1
             ));
-        } else {
-            self.set(record, &["container", "volume-size"], text(&format_size(bytes)));
         }
     }
 
@@ -612,7 +636,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
         }
         for ((_, port), members) in deployments {
             let first = &instances[members[0]];
-            let name = name_on(first.platform, &deployment_name(first.server, "memcached"));
+            let name = name_on(first.platform, &deployment_name(first.server, "memcached"), instances);
             let name = unique_name(&name, |name| taken.contains(name));
             let record = ("memcached", name.as_str());
             let hosts = self.place(record, &name, &members);

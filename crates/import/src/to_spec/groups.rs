@@ -106,8 +106,9 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>], resolver: &Resol
         if group.topology != TopologyKind::Cluster && group.unimported_primary.is_none() {
             sort_by_port(instances, &mut group.members);
         }
-        group.name =
-            unique_name(&name_on(group.platform(instances), &group.name), |name| taken.contains(name));
+        group.name = unique_name(&name_on(group.platform(instances), &group.name, instances), |name| {
+            taken.contains(name)
+        });
         taken.insert(group.name.clone());
     }
     groups

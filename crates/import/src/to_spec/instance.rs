@@ -35,7 +35,7 @@ pub(crate) struct ImportedInstance<'s> {
     pub platform: Platform,
     /// The address of its host. `None` if the input neither states nor suggests one.
     pub address: Option<String>,
-    pub(super) port: u16,
+    pub port: u16,
     /// What the spec is written from, and what it must reproduce.
     pub config: ServerConfig,
     pub lines: ReadLines,
@@ -240,6 +240,21 @@ impl<'s> ImportedInstance<'s> {
         let port = runtime.ports.iter().filter(is_public).find(|port| port.target == self.port)?;
         // Docker may choose the number, but a spec has to name one.
         Some(port.published.unwrap_or(port.target))
+    }
+
+    /// The port of its machine's loopback address that leads to it, if the new container can have that too.
+    pub(crate) fn loopback_port(&self) -> Option<u16> {
+        let runtime = self.server.runtime.as_ref()?;
+        // Peers would send its clients on to names that only containers can resolve.
+        let is_alone = self.server.kind != ConfigKind::Sentinel && self.endpoint.cluster.is_none();
+        if !self.platform.is_one_machine()
+            || !is_alone
+            || runtime.replicas.is_some_and(|count| count.value > 1)
+        {
+            return None;
+        }
+        let mut ports = runtime.ports.iter().filter(|port| !port.is_udp && port.scope == PortScope::Loopback);
+        ports.find(|port| port.target == self.port)?.published
     }
 
     /// The password that a running sentinel must be sending: it reaches a primary that accepts no other login.

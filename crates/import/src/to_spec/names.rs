@@ -2,6 +2,8 @@
 
 use cachewright_model::spec::Platform;
 
+use super::ImportedInstance;
+
 /// `base`, or else the first of `base-2`, `base-3`, … that is free.
 pub(super) fn unique_name(base: &str, is_taken: impl Fn(&str) -> bool) -> String {
     let numbered = (2..usize::MAX).map(|number| format!("{base}-{number}"));
@@ -39,9 +41,25 @@ pub(super) fn node_names(
     own.into_iter().map(name).collect()
 }
 
-/// Kubernetes only takes DNS labels as names.
-pub(super) fn name_on(platform: Platform, name: &str) -> String {
-    if platform.has_pods() { name.to_ascii_lowercase().replace(['_', '.'], "-") } else { name.to_owned() }
+/// A name for a deployment that its platform accepts, and under which it can run beside the old containers.
+pub(super) fn name_on(platform: Platform, name: &str, instances: &[ImportedInstance<'_>]) -> String {
+    // Kubernetes only takes DNS labels as names.
+    let name = if platform.has_pods() {
+        name.to_ascii_lowercase().replace(['_', '.'], "-")
+    } else {
+        name.to_owned()
+    };
+    let mut old_names = instances.iter().flat_map(|instance| &instance.server.addresses);
+    let clashes = |old: &String| match old.strip_prefix(&name) {
+        // Only on Kubernetes does the deployment itself get a Service. That one is headless, which cannot change.
+        Some("") => platform.has_pods(),
+        // Its nodes have numbers.
+        Some(rest) => {
+            rest.strip_prefix('-').is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
+        }
+        None => false,
+    };
+    if platform.has_containers() && old_names.any(clashes) { format!("{name}-server") } else { name }
 }
 
 #[cfg(test)]

@@ -111,6 +111,7 @@ mod replica_buffer_too_small;
 mod replica_lacks_module;
 mod replica_placement;
 mod replicas_sync_at_once;
+mod restored_snapshot_ignored;
 mod rights_beyond_keys;
 mod same_password;
 mod sentinels_disagree;

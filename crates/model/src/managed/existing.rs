@@ -20,6 +20,8 @@ use crate::{Secret, SecretSource, Unknown, UnknownScope};
 pub struct ExistingCache {
     /// Valid as a name in a spec.
     pub name: Spanned<String>,
+    /// Whether [`Self::name`] is only the label of its declaration, because the real one is unknown.
+    pub is_name_a_label: bool,
     pub platform: Platform,
     pub service: &'static ManagedService,
     /// A guess if it is unknown.
@@ -130,6 +132,7 @@ impl ExistingCache {
             literals: BTreeMap::new(),
             resource: None,
             is_server: true,
+            is_name_a_label: false,
             unknowns: Vec::new(),
             parameters: Vec::new(),
         }

@@ -1,6 +1,6 @@
 //! The `kubectl` commands that create the Secret and apply the manifests.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_model::{AnyNode, Model};
 use cachewright_render::Artifact;
@@ -8,30 +8,71 @@ use cachewright_render::Artifact;
 use crate::commands::word;
 use crate::containers::{Workload, project_name, workloads};
 
-/// `nodes` are all that run on Kubernetes, because they share one Secret.
-pub(super) fn kubectl(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]) -> Vec<String> {
-    let workloads = workloads(model, nodes, files);
-    let namespace = model.namespace.as_ref().map_or("", |name| &name.value);
-    let secrets: Vec<_> = workloads.iter().flat_map(Workload::all_secrets).collect();
-    let variables: BTreeSet<&String> = secrets.iter().flat_map(|secrets| &secrets.variables).collect();
-    let paths = secrets
-        .iter()
-        .flat_map(|secrets| &secrets.host_files)
+/// The labels that the pods of a deployment have in `templates/kubernetes.yaml.j2`, and no others.
+pub fn group_selector(node: &AnyNode<'_>) -> BTreeMap<&'static str, String> {
+    [
+        ("app.kubernetes.io/instance", node.group_dir()),
+        ("app.kubernetes.io/managed-by", "cachewright".to_owned()),
+    ]
+    .into()
+}
+
+/// The label that only this pod has.
+pub fn pod_selector(node: &AnyNode<'_>) -> BTreeMap<&'static str, String> {
+    [("statefulset.kubernetes.io/pod-name", node.id().to_string())].into()
+}
+
+/// The Secret with all passwords and files of a spec.
+pub fn secret_name(model: &Model) -> String {
+    project_name(model)
+}
+
+/// The command that creates that Secret from these variables, and from the files that the spec names. `None` if it would be empty.
+pub fn create_secret(model: &Model, variables: BTreeSet<&str>) -> Option<String> {
+    secret_command(model, &workloads(model, &pods(model), &[]), variables)
+}
+
+fn secret_command(model: &Model, workloads: &[Workload], variables: BTreeSet<&str>) -> Option<String> {
+    let files = workloads.iter().flat_map(Workload::all_secrets).flat_map(|secrets| &secrets.host_files);
+    let paths: BTreeSet<String> = files
         .filter(|file| !file.is_in_tls_secret)
-        .map(|file| word(&format!("--from-file={}={}", file.key, file.path)));
-    // Process substitution keeps the passwords out of the arguments. A failure in it would not stop kubectl.
+        .map(|file| word(&format!("--from-file={}={}", file.key, file.path)))
+        .collect();
+    // Process substitution keeps the passwords out of the arguments.
+    let variables = variables.into_iter().map(|name| format!("--from-file={name}=<(printf %s \"${name}\")"));
+    let sources: Vec<String> = variables.chain(paths).collect();
+    if sources.is_empty() {
+        return None;
+    }
+    let sources = sources.join(" \\\n      ");
+    Some(format!(
+        "kubectl -n {} create secret generic {} \\\n      {sources}",
+        namespace(model),
+        secret_name(model)
+    ))
+}
+
+fn pods(model: &Model) -> Vec<AnyNode<'_>> {
+    AnyNode::all(model).filter(|node| node.platform() == super::platform()).collect()
+}
+
+fn namespace(model: &Model) -> &str {
+    model.namespace.as_ref().map_or("", |name| &name.value)
+}
+
+/// For all nodes that run on Kubernetes, because they share one Secret.
+pub(super) fn kubectl(model: &Model, files: &[Artifact]) -> Vec<String> {
+    let nodes = pods(model);
+    let workloads = workloads(model, &nodes, files);
+    let secrets = workloads.iter().flat_map(Workload::all_secrets);
+    let variables: BTreeSet<&str> =
+        secrets.flat_map(|secrets| &secrets.variables).map(String::as_str).collect();
+    // A failure in a process substitution would not stop kubectl.
     let required: Vec<String> = variables.iter().map(|name| format!("\"${{{name}:?}}\"")).collect();
     let guard = if required.is_empty() { String::new() } else { format!(": {} &&\n  ", required.join(" ")) };
-    let variables = variables.into_iter().map(|name| format!("--from-file={name}=<(printf %s \"${name}\")"));
-    let sources: Vec<String> = variables.chain(paths.collect::<BTreeSet<_>>()).collect();
-    let mut lines = vec!["# The first time:".to_owned(), format!("kubectl create namespace {namespace}")];
-    if !sources.is_empty() {
-        lines.push(format!(
-            "{guard}kubectl -n {namespace} create secret generic {} \\\n      {}",
-            project_name(model),
-            sources.join(" \\\n      ")
-        ));
-    }
+    let mut lines =
+        vec!["# The first time:".to_owned(), format!("kubectl create namespace {}", namespace(model))];
+    lines.extend(secret_command(model, &workloads, variables).map(|command| guard + &command));
     lines.extend(["# Every time:".to_owned(), "kubectl apply -k out".to_owned()]);
     if nodes.iter().any(|node| node.deployment.in_cluster()) {
         lines.push(

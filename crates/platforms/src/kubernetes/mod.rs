@@ -9,6 +9,7 @@ use cachewright_model::{AnyNode, Deployment, Model};
 use cachewright_render::{Artifact, FileLocation, InstallPolicy, Renderer, Template, WORLD_READABLE_MODE};
 use cachewright_servers::value::format_size_rounded;
 
+pub use self::commands::{create_secret, group_selector, pod_selector, secret_name};
 use crate::backend::{Backend, ManualChange, row};
 use crate::containers::{add_variables, render_manifest, volume_size};
 
@@ -55,8 +56,7 @@ impl Backend for Kubernetes {
     }
 
     fn commands(&self, model: &Model, _: &[AnyNode<'_>], files: &[Artifact]) -> Vec<String> {
-        let nodes: Vec<_> = AnyNode::all(model).filter(|node| node.platform() == platform()).collect();
-        commands::kubectl(model, &nodes, files)
+        commands::kubectl(model, files)
     }
 
     fn replacement_reason(&self, old: &Model, new: &Model) -> Option<&'static str> {

@@ -127,6 +127,9 @@ impl StandIns {
             unused_variables,
             unused_config_files,
             missing_dirs,
+            placed_files,
+            // No rule reads this, and `import` asks which of its names are public.
+            handle: _,
             // These keep their marks.
             image_name: _,
             secret_references: _,
@@ -181,7 +184,9 @@ impl StandIns {
         }
         let mut paths: Vec<&mut PathBuf> = mounts.iter_mut().map(|mount| &mut mount.path).collect();
         paths.extend(working_dir);
-        paths.extend(config_file.iter_mut().chain(unused_config_files).map(|file| &mut file.value));
+        paths.extend(
+            config_file.iter_mut().chain(unused_config_files).chain(placed_files).map(|file| &mut file.value),
+        );
         paths.extend(missing_dirs.iter_mut().map(|(_, dir)| dir));
         for path in paths {
             *path = self.conceal_text(&path.to_string_lossy(), words).into();

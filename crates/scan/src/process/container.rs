@@ -239,6 +239,7 @@ impl Container {
         }
         runtime.is_last_command = call.is_last_command;
         runtime.shell_parent = call.shell_parent.filter(|command| !self.execs_implicitly(*command));
+        runtime.placed_files = inspect::placed_files(&server, &call.process);
         runtime.declares_default_user = server.declares_default_user();
         runtime.image_directives = inspect::image_directives(&server, image.span, &loader.sources);
         let probes = self.exec_probes.iter();

@@ -3,14 +3,18 @@
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
+use cachewright_diagnostic::Spanned;
 use cachewright_diagnostic::{Provenance, Sources, Span};
 use cachewright_servers::names::{DIR, LOGFILE, MASTERAUTH, PRIMARYAUTH, REQUIREPASS, UNIXSOCKET, USER};
 use regex::bytes::Regex;
 
+use super::Process;
 use super::{Container, FileSystem, LookupError};
 use crate::ExistingServer;
 use crate::server::server_binary;
 
+/// A data directory has a handful. The limit is for a server whose directory is the root.
+const MAX_PLACED_FILES: usize = 32;
 /// Where Linux packages create a directory named after the server. The official images do not.
 const PACKAGE_PARENTS: [&str; 4] = ["/var/lib", "/var/log", "/var/run", "/run"];
 
@@ -35,6 +39,14 @@ pub(super) fn unexpanded_passwords(server: &ExistingServer, sources: &Sources) -
         // A Secret with such a value is a template for the deployment pipeline.
         .filter(|span| sources.mapped(*span).provenance() < Provenance::Confidential)
         .collect()
+}
+
+/// What is in the data directory before the server starts.
+pub(super) fn placed_files(server: &ExistingServer, process: &Process) -> Vec<Spanned<PathBuf>> {
+    let setting = server.last_line(&[DIR]).and_then(|(_, line)| line.args.first());
+    let dir = process.working_dir.join(setting.map(|dir| dir.to_string_lossy()).unwrap_or_default().as_ref());
+    let entries = process.files.entries_below(&dir).filter(|(name, _)| !name.as_os_str().is_empty());
+    entries.take(MAX_PLACED_FILES).map(|(name, entry)| Spanned::new(dir.join(name), entry.span)).collect()
 }
 
 /// Only valid for an unchanged official image.

@@ -14,6 +14,9 @@ use crate::platforms::docker;
 /// Set for the commands of cluster.sh, and so also for a test that runs inside.
 const STATE_VARIABLE: &str = "KUBE_STATE";
 pub(super) const EXPORTER_IMAGE: &str = "exporter:test";
+pub(super) const RESTIC_IMAGE: &str = "restic:test";
+/// Of the process that [`in_cluster`] runs, as pods see it.
+pub(super) const OWN_ADDRESS: &str = "198.18.0.1";
 
 pub(super) fn server(engine: Engine) -> &'static Server {
     Servers::get(engine, if engine == Engine::Valkey { "9.1.0" } else { "7.4" })
@@ -43,7 +46,9 @@ impl Cluster {
     fn save_images(&self) {
         let redis = Image::with_memcached(server(Engine::Redis));
         let valkey = Image::build(server(Engine::Valkey));
-        let tags = [&image(Engine::Redis), &image(Engine::Valkey), "pause:test", EXPORTER_IMAGE];
+        let tags =
+            [&image(Engine::Redis), &image(Engine::Valkey), "pause:test", EXPORTER_IMAGE, RESTIC_IMAGE];
+        docker(&["tag", &redis.with_restic().tag, RESTIC_IMAGE]);
         docker(&["tag", &redis.tag, tags[0]]);
         docker(&["tag", &valkey.tag, tags[1]]);
         let container = docker(&["create", &redis.tag]).trim().to_owned();

@@ -1,6 +1,7 @@
 //! Runs the manifests on a real cluster with three nodes in three zones, under a client that writes all the time.
 
 mod cluster;
+mod moving_data;
 mod release;
 
 use std::io::{Read as _, Write as _};

@@ -110,6 +110,7 @@ impl Release {
         let mut words = line.split(' ');
         let mut command = cluster_script();
         command.args(["outside", BINARY, words.next().unwrap(), SPEC_FILE]).args(words);
+        command.env("CACHEWRIGHT_SERVERS", server(Engine::Redis).binary.parent().unwrap());
         capture(command.envs(VARIABLES.map(|name| (name, PASSWORD))).current_dir(&self.dir))
     }
 

@@ -173,6 +173,7 @@ impl<'a> Module<'a> {
         let mut cache = description.cache(self.diagnostics)?;
         cache.resource = Some(declaration(resource, self.resources, &KEYS));
         cache.is_server = is_created(resource);
+        cache.is_name_a_label = id.is_none();
         if let Some(shards) = layout.shards.known().filter(|shards| shards.value > 1)
             && group.and_then(ParameterGroup::enables_cluster) == Some(false)
             && body["cluster_mode"].as_str().is_none()

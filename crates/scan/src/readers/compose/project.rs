@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, MappedText, SourceId, Span, builtin};
 use cachewright_model::runtime::ProjectName;
@@ -23,6 +24,8 @@ const RESOURCE_SECTIONS: [&str; 4] = ["volumes", "configs", "secrets", "networks
 #[derive(Default)]
 pub(super) struct Project {
     pub name: ProjectName,
+    /// Those that were given, without the ones that they refer to.
+    pub files: Arc<[PathBuf]>,
     pub services: BTreeMap<String, Service>,
     pub budget: Budget,
     /// Top-level volumes, configs, secrets and networks, by section and name.
@@ -82,6 +85,7 @@ impl Project {
     pub(super) fn load(files: &[InputFile], loader: &mut Loader<'_>) -> Result<Self, LimitExceeded> {
         let mut project = Project::default();
         let Some(first) = files.first() else { return Ok(project) };
+        project.files = files.iter().map(|file| file.path.clone()).collect();
         project.name.directory = loader.files.dir_name(first.dir());
         let start = first.text.span().shrink_to_start();
         let mut variables = Variables::default();

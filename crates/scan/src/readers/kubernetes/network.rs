@@ -3,7 +3,9 @@
 use std::net::IpAddr;
 
 use cachewright_diagnostic::Spanned;
-use cachewright_model::runtime::{NetworkMode, PortScope, PublishedPort, ServiceAddress};
+use cachewright_model::runtime::{
+    Handle, NetworkMode, PodHandle, PodService, PortScope, PublishedPort, ServiceAddress,
+};
 
 use super::manifests::Resource;
 use super::pod::{Pod, expanded_size};
@@ -78,21 +80,47 @@ impl<'a> Pod<'a> {
 
     /// Leaves out the headless Services, and those with a port that cannot be read.
     pub(super) fn service_addresses(&self, container: &Yaml, services: &[&Resource]) -> Vec<ServiceAddress> {
-        let forwarded = |entry: &Yaml| {
-            let target = if entry["targetPort"].is_null() { &entry["port"] } else { &entry["targetPort"] };
-            Some((number(&entry["port"])?, container_port(target, container)?))
-        };
+        let forwarded =
+            |entry: &Yaml| Some((number(&entry["port"])?, container_port(target_port(entry), container)?));
         let address = |service: &&Resource| {
             let entries = service.spec()["ports"].items();
-            if service.spec()["clusterIP"].as_str() == Some("None")
-                || !(1..=MAX_SERVICE_PORTS).contains(&entries.len())
-            {
+            if is_headless(service) || !(1..=MAX_SERVICE_PORTS).contains(&entries.len()) {
                 return None;
             }
             let ports = entries.iter().map(forwarded).collect::<Option<_>>()?;
             Some(ServiceAddress { names: dns_names(service.name.as_str(), self.workload).into(), ports })
         };
         services.iter().filter_map(address).collect()
+    }
+
+    /// `None` if `kubectl exec` cannot name this pod.
+    pub(super) fn handle(&self, container: &Yaml, services: &[&Resource]) -> Option<Handle> {
+        let exec_target = match &self.name {
+            Some(name) => format!("pod/{name}"),
+            None if self.workload.kind == "Deployment" => {
+                format!("deployment/{}", self.workload.name.as_str())
+            }
+            None => return None,
+        };
+        let describe = |service: &&Resource| {
+            let entries = service.spec()["ports"].items().iter().take(MAX_SERVICE_PORTS);
+            PodService {
+                name: service.name.to_string(),
+                is_headless: is_headless(service),
+                target_ports: entries.map(|entry| container_port(target_port(entry), container)).collect(),
+            }
+        };
+        Some(Handle::Pod(Box::new(PodHandle {
+            exec_target,
+            // Our copy of a chart may call its containers otherwise.
+            container: if self.workload.chart_origin.is_some() {
+                None
+            } else {
+                container["name"].as_str().map(str::to_owned)
+            },
+            services: services.iter().map(describe).collect(),
+            has_stated_namespace: self.workload.namespace.is_some(),
+        })))
     }
 
     pub(super) fn published_ports(&self, container: &Yaml, services: &[&Resource]) -> Vec<PublishedPort> {
@@ -110,6 +138,15 @@ impl<'a> Pod<'a> {
 pub(super) fn dns_names(name: &str, owner: &Resource) -> [String; 4] {
     let qualified = format!("{name}.{}", owner.namespace_or_default());
     [format!("{qualified}.svc.cluster.local"), format!("{qualified}.svc"), qualified, name.to_owned()]
+}
+
+fn is_headless(service: &Resource) -> bool {
+    service.spec()["clusterIP"].as_str() == Some("None")
+}
+
+/// Of an entry in the `ports` of a Service.
+fn target_port(entry: &Yaml) -> &Yaml {
+    if entry["targetPort"].is_null() { &entry["port"] } else { &entry["targetPort"] }
 }
 
 /// Resolves the number or name of a port.
@@ -137,7 +174,7 @@ fn host_port(port: &Yaml) -> Option<PublishedPort> {
 
 fn service_port(port: &Yaml, service: &Resource, container: &Yaml) -> Option<PublishedPort> {
     let spec = service.spec();
-    let target = if port["targetPort"].is_null() { &port["port"] } else { &port["targetPort"] };
+    let target = target_port(port);
     let scope = service_scope(&spec["type"], &service.yaml["metadata"]["annotations"], spec);
     let entry = PublishedPort {
         target: container_port(target, container)?,

@@ -117,6 +117,7 @@ impl<'a> Pod<'a> {
             container.runtime.namespace = Some(self.workload.namespace_or_default().to_owned());
             container.runtime.services = self.service_addresses(yaml, &services);
             container.runtime.has_only_shared_addresses = self.has_only_shared_addresses(&services);
+            container.runtime.handle = self.handle(yaml, &services);
             container.runtime.ports = self.published_ports(yaml, &services);
             let hook = yaml["lifecycle"]["postStart"]["exec"]["command"].items();
             container.run_hook(hook.iter().filter_map(Yaml::text).cloned().collect(), loader);

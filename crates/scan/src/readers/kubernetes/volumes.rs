@@ -74,7 +74,13 @@ impl<'a> Volumes<'a> {
                 if !self.pod.manifests.budget.add_items(1) {
                     break;
                 }
-                container.files.insert(&path.join(name), entry.value.clone(), span);
+                // On a data volume, an init container has written it.
+                let is_written = volume.storage == Storage::Persistent && !name.as_os_str().is_empty();
+                container.files.insert(
+                    &path.join(name),
+                    entry.value.clone(),
+                    if is_written { entry.span } else { span },
+                );
             }
             let mut source = Vec::new();
             if let Some(backing) = volume.backing {

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use cachewright_diagnostic::{MappedText, Spanned, Syntax};
-use cachewright_model::runtime::{NetworkMode, Runtime};
+use cachewright_model::runtime::{Handle, NetworkMode, PodHandle, Runtime};
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::names::CLIENT_OUTPUT_BUFFER_LIMIT;
 
@@ -190,7 +190,14 @@ impl<'a> PodSet<'a> {
         self.container.runtime.namespace = Some(self.resource.namespace_or_default().to_owned());
         self.container.runtime.replicas = Some(Spanned::new(self.count, name.span()));
         let pod = |ordinal| {
-            let container = Container { addresses: self.addresses(ordinal).into(), ..self.container.clone() };
+            let mut container =
+                Container { addresses: self.addresses(ordinal).into(), ..self.container.clone() };
+            // It lists no Services, because the operator would undo any change of them.
+            container.runtime.handle = Some(Handle::Pod(Box::new(PodHandle {
+                exec_target: format!("pod/{}-{ordinal}", self.workload),
+                has_stated_namespace: self.resource.namespace.is_some(),
+                ..PodHandle::default()
+            })));
             let mut server = container.servers(loader).pop()?;
             if self.is_replicated && ordinal > 0 {
                 server.add_config(&self.render("replica"), Syntax::RedisConf, &Process::default(), loader);

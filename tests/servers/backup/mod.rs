@@ -1,0 +1,101 @@
+//! backup.sh and `restore` on real servers, with a real restic. The tests of containers are in `platforms`.
+
+mod restore;
+mod timer;
+mod traps;
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use cachewright_test_servers::files::{tree, write};
+use cachewright_test_servers::tools::tool_path;
+use serde_json::Value;
+
+use crate::support::cli::{Run, capture};
+use crate::support::site::{Site, Spec, password_on_hosts};
+
+fn with_backups(spec: Spec, repository: &Path) -> Spec {
+    let extra =
+        format!("backup = {{ to = {:?}, password.env = \"BACKUP\", keep = \"2d\" }}", repository.display());
+    Spec { extra, ..spec }
+}
+
+/// The rendered backup.sh of a site on this machine.
+struct Job {
+    script: PathBuf,
+    client: PathBuf,
+}
+
+impl Job {
+    /// `up` makes no backups. So this gives its servers the rendered user, and the script their addresses.
+    fn install(site: &Site) -> Self {
+        site.succeed(&["render", "-o", "out"]);
+        let files = tree(&site.path("out"));
+        let file = |name: &str| {
+            let (_, bytes) = files.iter().find(|(path, _)| Path::new(path).ends_with(name)).unwrap();
+            String::from_utf8(bytes.clone()).unwrap()
+        };
+        let users = file("users.acl");
+        let user = users.lines().find_map(|line| line.strip_prefix("user backup ")).unwrap();
+        let rules: Vec<&str> = user.split(' ').filter(|rule| !rule.starts_with(['>', '#'])).collect();
+        let addresses = site.addresses("cache");
+        for node in addresses.keys() {
+            let password = password_on_hosts("BACKUP");
+            site.query::<()>(node, &format!("ACL SETUSER backup {} >{password}", rules.join(" ")));
+        }
+        let members: Vec<String> = addresses.values().map(|address| address.replace(':', " ")).collect();
+        let variables = format!("{}members='{}'\n", file("backup.vars"), members.join("\n"))
+            .replace("/etc/tls/cert.pem", site.path("site/tls/server.pem").to_str().unwrap())
+            .replace("/etc/tls/key.pem", site.path("site/tls/server.key").to_str().unwrap())
+            .replace("/etc/tls/ca.pem", site.path("site/tls/ca.pem").to_str().unwrap());
+        let script = site.path("job/backup.sh");
+        write(&script, file("backup.sh").as_bytes(), 0o755);
+        write(&site.path("job/backup.vars"), variables.as_bytes(), 0o644);
+        Job { script, client: site.spec.server.client.clone().unwrap() }
+    }
+
+    fn command(&self, args: &[&str]) -> Command {
+        let mut command = Command::new("sh");
+        command.arg(&self.script).args(args).env("BACKUP", password_on_hosts("BACKUP"));
+        command.env("CACHE_RESTIC", tool_path("restic/bin/restic"));
+        command
+    }
+
+    fn run(&self, args: &[&str]) -> Run {
+        capture(&mut self.command(args))
+    }
+
+    /// Returns its log.
+    #[track_caller]
+    fn back_up(&self) -> String {
+        let run = self.run(&[]);
+        assert_eq!(run.code, Some(0), "{}", run.combined_output());
+        run.err
+    }
+
+    /// The IDs in the repository, as restic itself lists them.
+    fn stored(&self) -> Vec<String> {
+        let snapshots: Vec<Value> =
+            serde_json::from_str(&self.run(&["restic", "snapshots", "--json"]).out).unwrap();
+        snapshots.iter().map(|snapshot| snapshot["short_id"].as_str().unwrap().to_owned()).collect()
+    }
+
+    /// Runs a backup that must fail with this reason, and leave the repository as it is.
+    #[track_caller]
+    fn expect_refusal(&self, command: &mut Command, reason: &str) {
+        let before = self.stored();
+        let run = capture(command);
+        assert!(run.code == Some(1) && run.err.contains(reason), "{reason}: {}", run.combined_output());
+        assert_eq!(self.stored(), before);
+    }
+
+    /// The command for a backup in which a shell script stands in for `CACHE_CLI` or `CACHE_RESTIC`. `$REAL` is the program.
+    fn with_wrapper(&self, variable: &str, script: &str) -> Command {
+        let wrapper = self.script.with_file_name("wrapper");
+        write(&wrapper, format!("#!/bin/sh\n{script}\n").as_bytes(), 0o755);
+        let real = if variable == "CACHE_CLI" { self.client.clone() } else { tool_path("restic/bin/restic") };
+        let mut command = self.command(&[]);
+        command.env(variable, wrapper).env("REAL", real);
+        command
+    }
+}

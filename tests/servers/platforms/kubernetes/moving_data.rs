@@ -1,0 +1,110 @@
+//! Backups by a `CronJob`, and the switch from imported manifests.
+
+use std::process::Command;
+
+use cachewright_test_servers::servers::Engine;
+use cachewright_test_servers::wait::until;
+
+use super::cluster::{OWN_ADDRESS, RESTIC_IMAGE, image, in_cluster, server};
+use super::release::{Release, access, spread_spec};
+use crate::platforms::object_store::ObjectStore;
+use crate::platforms::switch::{import, paste};
+use crate::platforms::{PASSWORD, Topology, VARIABLES, use_restic_image};
+use crate::support::cli::{cachewright, capture};
+use crate::support::site::path_with_restic;
+use crate::support::writer::{Access, Route, Writer};
+
+/// A server in a Deployment, whose Service has another port and refers to that of the pod by name.
+const MANIFESTS: &str = r#"
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: store, namespace: moving }
+spec:
+  selector: { matchLabels: { app: store } }
+  template:
+    metadata: { labels: { app: store } }
+    spec:
+      containers:
+        - name: main
+          image: redis:7.4
+          args: [--requirepass, "$(STORE_PASSWORD)", --save, "", --maxmemory, 64mb]
+          env: [{ name: STORE_PASSWORD, valueFrom: { secretKeyRef: { name: test, key: APP_PASSWORD } } }]
+          ports: [{ name: db, containerPort: 6379 }]
+---
+apiVersion: v1
+kind: Service
+metadata: { name: store, namespace: moving }
+spec:
+  selector: { app: store }
+  ports: [{ port: 7000, targetPort: db }]
+"#;
+
+/// On this side of the cluster, where the S3 server is.
+fn run_inside(release: &Release, args: &[&str]) -> String {
+    let mut command: Command = cachewright();
+    command.args([args[0], "spec.toml"]).args(&args[1..]).envs(VARIABLES.map(|name| (name, PASSWORD)));
+    command
+        .env("PATH", path_with_restic())
+        .env("CACHEWRIGHT_SERVERS", server(Engine::Redis).binary.parent().unwrap());
+    let run = capture(command.current_dir(&release.dir));
+    assert_eq!(run.code, Some(0), "{}", run.combined_output());
+    run.out
+}
+
+fn back_up_destroy_and_restore() {
+    let store = ObjectStore::start(OWN_ADDRESS, PASSWORD);
+    let spec = spread_spec(Topology::Sentinel, Engine::Redis);
+    let release = Release::install("saved", &spec);
+    let route = || Topology::Sentinel.route(|pod| release.host(pod));
+    let mut written = Writer::start(route(), access()).stop();
+
+    let secret = "{ env = 'OBSERVER_PASSWORD' }";
+    release.write_spec(&spec.replace(
+        "users.app =",
+        &format!(
+            "backup = {{ to = '{}', password = {secret}, access-key-id = {secret}, secret-access-key = {secret}, every = '1m' }}\nusers.app =",
+            store.repository
+        ),
+    ));
+    use_restic_image(&release.dir.path().join("out/cache/kubernetes.yaml"), RESTIC_IMAGE);
+    release.kubectl("apply --kustomize=out");
+    release.settle();
+    release.wait_for_output("logs --selector=app.kubernetes.io/component=backup", "cache: stored");
+
+    release.kubectl("delete cronjob,statefulset,pod,persistentvolumeclaim --all --force --grace-period=0");
+    release.kubectl("apply --kustomize=out");
+    release.settle();
+    // The CronJob runs again, and must not store the empty servers.
+    release.wait_for_output("logs --selector=app.kubernetes.io/component=backup", "the servers have 0 keys");
+    run_inside(&release, &["restore", "cache", "--yes"]);
+    written.assert_on(route(), access());
+}
+
+fn switch_from_a_deployment() {
+    let release = Release::new("moving");
+    let dir = release.dir.path();
+    release.kubectl("label namespace moving pod-security.kubernetes.io/enforce-");
+    std::fs::write(dir.join("store.yaml"), MANIFESTS).unwrap();
+    std::fs::write(dir.join("running.yaml"), MANIFESTS.replace("redis:7.4", &image(Engine::Redis))).unwrap();
+    release.kubectl("apply --filename=running.yaml");
+    let route = || Route::Servers(vec!["store.moving.svc:7000".to_owned()]);
+    let login = || Access { user: "default".to_owned(), ..access() };
+    let mut written = Writer::start(route(), login()).stop();
+
+    let steps = import(dir, "store.yaml", &image(Engine::Redis));
+    paste(dir, &steps, server(Engine::Redis), &[]);
+    release.kubectl("delete deployment store --cascade=foreground");
+    until("the Service leads to the new pod", || login().connect("store.moving.svc:7000", true).is_ok());
+    written.assert_on(route(), login());
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn a_cron_job_saves_to_s3_and_an_imported_server_is_switched_as_root() {
+    in_cluster(6, || {
+        std::thread::scope(|scope| {
+            scope.spawn(switch_from_a_deployment);
+            back_up_destroy_and_restore();
+        });
+    });
+}
