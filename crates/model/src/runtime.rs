@@ -130,7 +130,7 @@ pub struct ComposeService {
     pub name: String,
     /// The keys of its `networks`.
     pub networks: Vec<String>,
-    /// (Path in the container, volume or path on the machine), for the mounts that an override file can repeat.
+    /// (Path in the container, key of the volume), for the named volumes that an override file can repeat.
     pub volumes: Vec<(PathBuf, String)>,
 }
 

@@ -63,6 +63,7 @@ fn source(server: &Server, lines: &[&str]) -> (RunningServer, String) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn what_cannot_be_restored_changes_nothing() {
     let server = Servers::get(Engine::Redis, "7.4");
     let mut spec = Spec::new(server, Topology::Standalone);
@@ -150,6 +151,7 @@ fn heavy_a_killed_restore_is_not_backed_up_and_can_be_run_again() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_running_source_is_copied_and_its_later_writes_are_reported() {
     let library = "#!lua\tname=tools\nredis.register_function('one',function()return(1)end)";
     let (running, _) =

@@ -122,6 +122,7 @@ fn heavy_a_cluster_is_not_saved_while_slots_move() {
 
 /// What the rule `restored-snapshot-ignored` and the page `empty-aof` say.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_server_with_an_append_only_file_ignores_a_snapshot() {
     let server = Servers::get(Engine::Redis, "7.4");
     let source = server.launch().start();

@@ -113,6 +113,9 @@ fn an_imported_compose_project_keeps_its_keys_names_and_logins_as_root() {
     for (host, password) in logins {
         until("the old server answers", || ask(host, password, &format!("GET {host}")) == "kept\n");
     }
+    // A wrong password must not become that of the server that keeps its volume.
+    let failed = shell(&format!("export SESSIONS_PASSWORD=another\n{steps}\necho $?"));
+    assert!(failed.ends_with("1\n"), "{failed}");
     shell(&steps);
     // As on any later day.
     shell("docker compose up --wait");

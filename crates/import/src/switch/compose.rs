@@ -13,7 +13,7 @@ use cachewright_model::{AnyNode, Deployment};
 use cachewright_platforms::command_line;
 use cachewright_servers::names::DIR;
 
-use super::{Move, OUT_DIR, Steps, Switch};
+use super::{KEYS_DIR, Move, OUT_DIR, Steps, Switch};
 use crate::Note;
 
 const OVERRIDE_FILE: &str = "compose.caches.yaml";
@@ -46,34 +46,45 @@ pub(super) fn steps(switch: &Switch<'_>) -> Result<Steps, String> {
     commands.extend(override_file(switch, &services, &mut notes));
     commands.push("END".to_owned());
     commands.push(format!("{new_project} config --quiet"));
+    commands.extend(switch.secrets.names().into_iter().map(|name| check_env_file(name, &old_project)));
+    let kept: Vec<(usize, &Move<'_>)> =
+        in_place.iter().flat_map(|deployment| switch.moves_of(deployment)).collect();
+    for (index, each) in &kept {
+        // Otherwise a wrong password, or the name of another project, would only show to the clients.
+        let ping =
+            format!("[ \"$({} PING)\" = PONG ] || {{ echo cannot log in >&2; exit 1; }}", each.client());
+        commands.push(each.run_logged_in(&exec_commands[*index], &ping));
+    }
     for deployment in &copied {
         commands.extend(switch.snapshot_commands(deployment, &exec_commands));
     }
 
-    // The old servers run for as long as they can, because one that saves nothing loses its keys when it stops.
     commands.push(format!(
-        "trap 'set +e\n    {new_project} stop {new_names}\n    {old_project} start {old_names}\n    echo The switch has failed. The old servers are running.' EXIT"
+        "trap 'set +e\n    {new_project} stop {new_names}\n    {old_project} start {old_names}\n    echo The switch has failed, and \
+         the old servers are running. If one that saves nothing had to stop, its keys are only in {KEYS_DIR}.' EXIT"
     ));
-    let in_the_way = switch.moves.iter().zip(&services).filter(|(each, _)| is_in_the_way(each));
-    let in_the_way = service_names(in_the_way.map(|(_, service)| *service));
-    if !in_the_way.is_empty() {
-        commands.push(format!("{old_project} stop --timeout {STOP_SECONDS} {in_the_way}"));
-    }
-    for (index, _) in in_place.iter().flat_map(|deployment| switch.moves_of(deployment)) {
-        // A server that a shell has started has written its files as root.
+    for (index, _) in kept {
         let name = &services[index].name;
+        commands.push(format!("{old_project} stop --timeout {STOP_SECONDS} {name}"));
+        // A server that a shell has started has written its files as root.
         commands.push(format!(
             "{old_project} run -T --rm --no-deps --user 0 --entrypoint chown {name} -R {SERVER_USER} {DATA_DIR} </dev/null"
         ));
+    }
+    // The others run for as long as they can, because one that saves nothing loses its keys when it stops.
+    let in_the_way = switch.moves.iter().zip(&services).filter(|(each, _)| is_in_the_way(each));
+    let in_the_way = service_names(in_the_way.map(|(_, service)| *service));
+    if !in_the_way.is_empty() {
+        commands.push(format!("{old_project} stop {in_the_way}"));
     }
     commands.push(format!("{new_project} up --wait --no-deps {new_names}"));
     for deployment in &copied {
         commands.push(switch.restore_command(deployment) + " \\");
         commands.push(via_options(switch, deployment, &new_project).join(" \\\n"));
     }
-    commands.push(format!("{old_project} stop --timeout {STOP_SECONDS} {old_names}"));
+    commands.push(format!("{old_project} stop {old_names}"));
     commands.push("trap - EXIT".to_owned());
-    commands.extend(env_file_commands(switch, services[0], dir));
+    commands.extend(env_file_commands(switch, services[0], dir, &mut notes));
 
     let afterwards = vec![
         format!(
@@ -96,13 +107,19 @@ fn service_names<'s>(services: impl Iterator<Item = &'s ComposeService>) -> Stri
     Vec::from_iter(names).join(" ")
 }
 
-/// Whether the new container needs the volume or the published port of the old one, or the old one connects to peers whose
-/// names the new ones get.
+/// Whether the new container needs the published port of the old one, or the old one connects to peers whose names the new
+/// ones get.
 fn is_in_the_way(each: &Move<'_>) -> bool {
-    each.new.deployment.nodes.len() > 1
-        || reusable_volume(each).is_some()
-        || each.new.deployment.published_port().is_some()
-        || each.old.loopback_port().is_some()
+    let has_port = each.new.deployment.published_port().is_some() || each.old.loopback_port().is_some();
+    has_port || each.new.deployment.nodes.len() > 1
+}
+
+/// Fails if `.env` gives a variable another value, which the next `docker compose up` would then make the password.
+fn check_env_file(name: &str, project: &str) -> String {
+    format!(
+        "in_file=$(unset {name}; {project} config --environment 2>/dev/null | sed -n 's/^{name}=//p')\n\
+         [ \"${{in_file:-${name}}}\" = \"${name}\" ] || {{ echo {name} has another value in .env >&2; exit 1; }}"
+    )
 }
 
 /// The service of each move. Fails unless all are in one project, and can be named in commands.
@@ -142,7 +159,9 @@ fn reusable_volume<'a>(each: &Move<'a>) -> Option<&'a str> {
     let mount = runtime.mount_containing(Path::new(DATA_DIR))?;
     let (_, source) = service.volumes.iter().find(|(target, _)| target == Path::new(DATA_DIR))?;
 
-    let dir = each.old.data_dir().map(Into::into).or_else(|| runtime.working_dir.clone())?;
+    let own_dir =
+        if server.last_line(&[DIR]).is_some() { each.old.config.text(DIR)? } else { ".".to_owned() };
+    let dir = runtime.working_dir.as_ref()?.join(own_dir);
     let is_own_volume =
         mount.storage == Storage::Persistent && mount.shared_with.is_none() && !mount.is_read_only;
     // It must have written all keys to that volume once it has stopped. Below a shell, it never gets the signal to do so.
@@ -152,8 +171,10 @@ fn reusable_volume<'a>(each: &Move<'a>) -> Option<&'a str> {
     // The new server writes its own configuration and users into that directory.
     let has_only_data =
         runtime.config_file.iter().all(|file| !file.starts_with(DATA_DIR)) && server.acl_file.is_none();
+    // Going back would need the old owner of the files.
+    let has_usual_user = !runtime.other_keys.contains("user");
     let is_single = each.new.deployment.is_server() && each.new.deployment.nodes.len() == 1;
-    let is_safe = is_single && is_own_volume && has_only_data && saves_there && is_known;
+    let is_safe = is_single && is_own_volume && has_only_data && has_usual_user && saves_there && is_known;
     (is_safe && each.is_plain(source)).then_some(source)
 }
 
@@ -239,20 +260,30 @@ fn left_out_mounts(each: &Move<'_>, name: &str) -> Vec<Note> {
 }
 
 /// Without these lines in `.env`, the next `docker compose up` would start the old servers again, beside the new ones.
-fn env_file_commands(switch: &Switch<'_>, service: &ComposeService, dir: &Path) -> Vec<String> {
+fn env_file_commands(
+    switch: &Switch<'_>,
+    service: &ComposeService,
+    dir: &Path,
+    notes: &mut Vec<Note>,
+) -> Vec<String> {
     let env_file = dir.join(".env").display().to_string();
     let mut files: Vec<String> = Vec::new();
     for file in service.files.iter() {
         files.push(file.strip_prefix(dir).unwrap_or(file).display().to_string());
     }
     files.push(OVERRIDE_FILE.to_owned());
-    let mut commands =
-        vec![format!("umask 077 && printf '\\n%s\\n' COMPOSE_FILE={} >>{env_file}", files.join(":"))];
-    // The others come from the environment, as they did before.
-    for name in switch.secrets.names().into_iter().filter(|name| switch.is_known(name)) {
-        commands.push(format!(
-            "grep -q '^{name}=' {env_file} || printf \"{name}='%s'\\n\" \"${name}\" >>{env_file}"
-        ));
+    let mut commands = vec![format!("printf '\\n%s\\n' COMPOSE_FILE={} >>{env_file}", files.join(":"))];
+    // The other passwords come from the environment, as they did before.
+    for (name, password) in switch.secrets.variables() {
+        if password.iter().any(|byte| b"'\\\n".contains(byte)) {
+            notes.push(Note::warning(format!(
+                "the password in `{name}` needs escapes in {env_file}: add it there yourself"
+            )));
+        } else {
+            commands.push(format!(
+                "grep -q '^{name}=' {env_file} || {{ chmod o-r {env_file} && printf \"{name}='%s'\\n\" \"${name}\" >>{env_file}; }}"
+            ));
+        }
     }
     commands
 }

@@ -58,6 +58,12 @@ pub(super) fn steps(switch: &Switch<'_>) -> Result<Steps, String> {
         ));
         patched.push(format!("`{name}`"));
         reached.push(each.new.deployment.owner());
+        if service.target_ports.iter().any(|target| *target != Some(each.old.port)) {
+            let message = format!(
+                "after the switch, only the server's own port of the Service `{name}` leads to a pod"
+            );
+            steps.notes.push(Note::warning(message));
+        }
         if service.is_headless {
             steps.notes.push(Note::warning(format!(
                 "clients that name a single pod of the Service `{name}` must use the new ones, such as `{}`",
@@ -102,6 +108,18 @@ fn pods<'a>(switch: &Switch<'a>) -> Result<Vec<&'a PodHandle>, String> {
         };
         if each.old.server.runtime.iter().any(|runtime| runtime.namespace.as_ref() != namespace) {
             return Err(format!("`{name}` moves to another namespace"));
+        }
+        // An exporter alone does not make its network a shared one.
+        if each
+            .old
+            .server
+            .runtime
+            .iter()
+            .any(|runtime| !runtime.sidecars.is_empty() && runtime.network.is_some())
+        {
+            return Err(format!(
+                "`{name}` shares its pod with another program, which may reach it on localhost"
+            ));
         }
         let services = pod.services.iter().map(|service| &service.name);
         if !services.chain(&pod.container).chain([&pod.exec_target]).all(|name| each.is_plain(name)) {

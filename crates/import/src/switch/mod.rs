@@ -121,30 +121,52 @@ impl<'a> Move<'a> {
             && self.old.server.is_public(name)
     }
 
-    /// The variable with the password of the default user.
-    fn password_variable(&self) -> Option<&'a str> {
-        let of_user = || default_user(self.new.deployment)?.plain_password();
-        match self.new.setting(REQUIREPASS).and_then(Setting::secret).or_else(of_user)? {
-            SecretRef::Env(name) => Some(name),
+    /// A user who may do everything, unless that is the default one, and the variable with its password.
+    fn login(&self) -> Option<(Option<&'a str>, &'a str)> {
+        let deployment = self.new.deployment;
+        let of_default_user = || default_user(deployment)?.plain_password();
+        let (user, password) =
+            match self.new.setting(REQUIREPASS).and_then(Setting::secret).or_else(of_default_user) {
+                Some(password) => (None, password),
+                None => {
+                    let admin = deployment.admin().filter(|admin| self.is_plain(&admin.name))?;
+                    (Some(admin.name.as_str()), admin.plain_password()?)
+                }
+            };
+        match password {
+            SecretRef::Env(name) => Some((user, name)),
             SecretRef::File(_) => None,
         }
     }
 
-    /// A script for the old container that prints a snapshot. It reads the password from its input, to keep it out of arguments.
+    /// The command for the client in the old container.
+    fn client(&self) -> String {
+        let user = self.login().and_then(|(user, _)| user).map(|user| format!(" --user {user}"));
+        format!("{}-cli -p {}{}", self.old.target.engine.name(), self.old.port, user.unwrap_or_default())
+    }
+
+    /// Runs a script in the old container. It gets the password on its input, to keep it out of arguments.
+    fn run_logged_in(&self, exec: &str, script: &str) -> String {
+        match self.login() {
+            Some((_, name)) => format!(
+                "printf '%s\\n' \"${name}\" | {exec} sh -c \\\n    'IFS= read -r REDISCLI_AUTH; export REDISCLI_AUTH; {script}'"
+            ),
+            None => format!("true | {exec} sh -c \\\n    '{script}'"),
+        }
+    }
+
+    /// Prints a snapshot. In a cluster, a replica prints nothing.
     fn snapshot_script(&self) -> String {
-        let client = format!("{}-cli -p {}", self.old.target.engine.name(), self.old.port);
+        let client = self.client();
         let is_read_only = self.old.server.runtime.iter().any(|runtime| runtime.read_only_root.is_some());
         // The working directory of the images is their volume.
         let file = if is_read_only { "old-keys.rdb" } else { "/tmp/old-keys.rdb" };
-        let mut commands = Vec::new();
-        if self.password_variable().is_some() {
-            commands.push("IFS= read -r REDISCLI_AUTH; export REDISCLI_AUTH".to_owned());
-        }
+        let script = format!("{client} --rdb {file} >&2 && cat {file} && rm {file}");
         if self.new.deployment.in_cluster() {
-            commands.push(format!("[ \"$({client} ROLE | head -n 1)\" != slave ] || exit 0"));
+            format!("[ \"$({client} ROLE | head -n 1)\" != slave ] || exit 0; {script}")
+        } else {
+            script
         }
-        commands.push(format!("{client} --rdb {file} >&2 && cat {file} && rm {file}"));
-        commands.join("; ")
     }
 }
 
@@ -178,20 +200,19 @@ impl<'a> Switch<'a> {
         self.moves.iter().enumerate().filter(move |(_, each)| std::ptr::eq(each.new.deployment, deployment))
     }
 
-    /// Fetches a snapshot of each shard. A command that fails leaves the file of an earlier run as it is.
+    /// Fetches a snapshot of each shard.
     fn snapshot_commands(&self, deployment: &Deployment, exec_commands: &[String]) -> Vec<String> {
         let dir = format!("{KEYS_DIR}/{}", deployment.name.value);
-        let mut commands = vec![format!("mkdir -p -m 700 {KEYS_DIR} {dir}")];
+        let mut commands = vec![
+            // After a failed switch, the files of that run may be the only copy.
+            format!("[ ! -e {dir} ] || mv {dir} \"{dir}.$(date +%s)\""),
+            format!("mkdir -p -m 700 {KEYS_DIR} {dir}"),
+        ];
         // While no client writes, any server of a replicated set has all keys.
         let count = if deployment.in_cluster() { usize::MAX } else { 1 };
         for (index, each) in self.moves_of(deployment).take(count) {
-            let input = match each.password_variable() {
-                Some(name) => format!("printf '%s\\n' \"${name}\""),
-                None => "true".to_owned(),
-            };
-            commands.push(format!("{input} | {} sh -c \\", exec_commands[index]));
-            commands.push(format!("    '{}' >{dir}/part", each.snapshot_script()));
-            commands.push(format!("mv {dir}/part {dir}/{}.rdb", each.new.id()));
+            let command = each.run_logged_in(&exec_commands[index], &each.snapshot_script());
+            commands.push(format!("{command} >{dir}/{}.rdb", each.new.id()));
         }
         if deployment.in_cluster() {
             commands.push(format!("find {dir} -type f -empty -delete"));

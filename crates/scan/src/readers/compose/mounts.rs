@@ -107,24 +107,19 @@ impl<'p> Mounts<'p> {
         }
     }
 
-    /// The volumes and paths of a service that mean the same in any other file of its project, by their targets. A variable may
-    /// have another value on the user's machine, and an included file has its own directory.
-    pub(super) fn literal_sources(&self, service: &Service, loader: &Loader<'_>) -> Vec<(PathBuf, String)> {
-        let project_dir = self.project.files.first().and_then(|file| file.parent()).unwrap_or(Path::new(""));
-        let mut sources = Vec::new();
+    /// The named volumes of a service, by their targets. Leaves out those with a variable, which may have another value on the
+    /// user's machine.
+    pub(super) fn literal_volumes(&self, service: &Service, loader: &Loader<'_>) -> Vec<(PathBuf, String)> {
+        let mut volumes = Vec::new();
         for (target, spec) in &self.specs[service.name.as_str()] {
-            let (MountSource::Bind(source) | MountSource::Volume(source)) = &spec.source else { continue };
+            let MountSource::Volume(name) = &spec.source else { continue };
             // The short syntax is the only one that cannot have options such as `subpath`.
             let written = loader.sources.slice(loader.sources.resolve(spec.span)).trim_matches(['"', '\'']);
-            let is_literal = written.strip_prefix(source.as_str()).is_some_and(|rest| rest.starts_with(':'));
-            let is_elsewhere = source.starts_with('.')
-                && self.project.resolve_path(source).ok()
-                    != Some(crate::normalize(&project_dir.join(source.as_str())));
-            if is_literal && !is_elsewhere {
-                sources.push((target.clone(), source.to_string()));
+            if written.strip_prefix(name.as_str()).is_some_and(|rest| rest.starts_with(':')) {
+                volumes.push((target.clone(), name.to_string()));
             }
         }
-        sources
+        volumes
     }
 
     fn content(

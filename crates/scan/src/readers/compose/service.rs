@@ -97,7 +97,7 @@ impl Service {
                 files: project.files.clone(),
                 name: self.name.to_string(),
                 networks: self.network_keys(),
-                volumes: mounts.literal_sources(self, loader),
+                volumes: mounts.literal_volumes(self, loader),
             })));
         }
         for hook in self.definition["post_start"].items() {
