@@ -30,16 +30,6 @@ impl Example {
         !self.spec.is_empty()
     }
 
-    /// The spec with the rule as a warning, so that it can be rendered.
-    pub fn spec_with_warning(&self, rule: &Rule) -> String {
-        let line = format!("[lints]\n{} = \"warn\"\n", rule.name);
-        if self.spec.contains("[lints]\n") {
-            self.spec.replace("[lints]\n", &line)
-        } else {
-            format!("{}\n{line}", self.spec)
-        }
-    }
-
     /// The files other than the spec, as `(path, text)`.
     pub fn files(&self) -> Vec<(&str, &str)> {
         self.layers.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect()

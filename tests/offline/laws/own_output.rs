@@ -19,6 +19,7 @@ use cachewright_test_servers::files::write;
 
 use super::inputs::{Input, sample, specs};
 use super::{Exception, assert_partial_law};
+use crate::support::examples::spec_with_warning;
 
 const EXCEPTIONS: &[Exception] = &[
     Exception { input: "rules/crashing-statistics", why: "no file of memcached on a host has its version" },
@@ -137,7 +138,7 @@ fn the_output_of_a_rule_s_example_has_its_finding() {
     for rule in Rule::offline().filter(|rule| rule.enabled == Enabled::ByDefault) {
         let example = Example::failing(rule);
         if example.is_spec() && example.layers.is_empty() {
-            let spec = example.spec_with_warning(rule);
+            let spec = spec_with_warning(&example, rule);
             inputs.push(Input::generated(format!("rules/{}", rule.name), "shop.toml", &spec));
         }
     }

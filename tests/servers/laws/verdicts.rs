@@ -18,6 +18,7 @@ use cachewright_test_servers::servers::{Engine, Servers};
 use serde_json::Value;
 
 use crate::support::cli::capture;
+use crate::support::examples::spec_with_warning;
 use crate::support::local_dir::LocalDir;
 
 /// The facts that running servers show. A rule that needs other facts does not apply to them.
@@ -182,7 +183,7 @@ fn heavy_long_run_the_servers_of_a_rule_s_example_have_its_finding() {
         if !example.is_spec() || !example.layers.is_empty() || exception_reason(NOT_STARTED, rule).is_some() {
             continue;
         }
-        let found = findings(&example.spec_with_warning(rule));
+        let found = findings(&spec_with_warning(&example, rule));
         let is_found_with_spec = found.with_spec.contains(rule.name);
         let is_found_with_urls = found.with_urls.contains(rule.name);
         println!("{}: with the spec {is_found_with_spec}, with URLs {is_found_with_urls}", rule.name);

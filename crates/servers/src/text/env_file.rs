@@ -6,7 +6,6 @@
 
 use std::fmt;
 
-use super::lines::lines;
 use super::mapped::MappedBytes;
 use super::systemd::split_variable_value;
 use super::{ByteRange, SyntaxError, SyntaxErrorKind, TextFormat, Unrepresentable, Word};
@@ -254,24 +253,6 @@ fn quote_word(arg: &str) -> String {
     word
 }
 
-/// Whether the text has at least one assignment, and otherwise only blank lines and comments. The corpus tests use
-/// it to choose the reader for a file.
-pub fn looks_like_env_file(text: &[u8]) -> bool {
-    let mut has_assignment = false;
-    for line in lines(text).iter().map(|span| span.slice(text).trim_ascii()) {
-        if matches!(line.first(), None | Some(b'#' | b';')) {
-            continue;
-        }
-        has_assignment = true;
-        let name = line.split(|&byte| byte == b'=').next().unwrap_or_default();
-        let lacks_equals_sign = name.len() == line.len();
-        if lacks_equals_sign || !is_name(name) {
-            return false;
-        }
-    }
-    has_assignment
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -295,8 +276,6 @@ mod tests {
         assert_eq!(words, ["-l", "127.0.0.1", "-o", "a b"]);
         assert_eq!(options.words[1].span.slice(text.as_bytes()), b"127.0.0.1");
         assert_eq!(options.value.span.slice(text.as_bytes()), b"\"-l 127.0.0.1 -o 'a b'\"");
-        assert!(looks_like_env_file(text.replace("USER ", "USER").as_bytes()));
-        assert!(!looks_like_env_file(b"-m 64\n"));
     }
 
     #[test]

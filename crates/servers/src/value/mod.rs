@@ -31,7 +31,6 @@ mod renames;
 mod resplit;
 mod save;
 mod sentinel;
-mod server_errors;
 mod spec_value;
 mod text_rules;
 mod units;

@@ -8,7 +8,7 @@ use std::fs;
 use cachewright_servers::text::acl::{AclFile, AclLineKind, write_acl_line};
 use cachewright_servers::text::argv::{ArgvItem, OptionSpec, TakesValue, read_argv};
 use cachewright_servers::text::conf::{ConfDoc, ConfLineKind, split_args, write_directive};
-use cachewright_servers::text::env_file::{EnvFile, looks_like_env_file};
+use cachewright_servers::text::env_file::EnvFile;
 use cachewright_servers::text::memcached_conf::MemcachedConfFile;
 use cachewright_test_servers::corpus::Corpus;
 use serde_json::Value;
@@ -69,6 +69,14 @@ fn acl_files_round_trip_and_redis_7_0_15_agrees(corpus: &Corpus) {
             assert_eq!(again.users().next().unwrap().1.rules.without_spans(), rules, "{name}");
         }
     }
+}
+
+/// Whether a file starts with an assignment, as /etc/sysconfig/memcached does. memcached.conf starts with an option.
+fn looks_like_env_file(bytes: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(bytes);
+    let first = text.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with(['#', ';']));
+    let name = first.and_then(|line| line.split_once('=')).map(|(name, _)| name);
+    name.is_some_and(|name| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'))
 }
 
 fn memcached_files_round_trip(corpus: &Corpus) {

@@ -13,6 +13,7 @@ use cachewright_test_servers::probe::ParseResult;
 use cachewright_test_servers::sampling::is_sampled;
 use cachewright_test_servers::servers::Server;
 
+use super::messages::server_message;
 use super::values::{GENERIC_VALUES, values_for_kind};
 
 /// One line of a file.
@@ -157,7 +158,7 @@ fn line_case(text: String, target: &Target) -> LineCase {
     let is_module_value =
         !args.is_empty() && directive.group == DirectiveGroup::Modules && directive.name != "loadmodule";
     let reason = if is_module_value { None } else { reason };
-    let expected_error = reason.and_then(|reason| reason.server_message(target));
+    let expected_error = reason.and_then(|reason| server_message(reason, target));
     let parse_error = reason.map(|reason| format!("{reason:?}"));
     LineCase { text, validated: Some((directive, validation)), parse_error, expected_error }
 }

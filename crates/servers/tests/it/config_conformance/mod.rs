@@ -4,6 +4,7 @@
 
 mod files;
 mod lines;
+mod messages;
 mod start;
 mod values;
 
