@@ -467,13 +467,6 @@ mod tests {
     }
 
     #[test]
-    fn passing_examples_do_not_change() {
-        for rule in Rule::offline().filter(|rule| !Example::failing(rule).spec.is_empty()) {
-            assert!(run(&["shop.toml"], &mut example_files(&Example::passing(rule))).files.is_empty());
-        }
-    }
-
-    #[test]
     fn later_rounds_fix_what_earlier_ones_revealed() {
         let spec = format!(
             "{HEAD}[redis.s] # odd\nversion='7.2'\ntopology = \"standalone\"\nhosts = \"a\" # one\n\

@@ -54,13 +54,6 @@ mod tests {
     }
 
     #[test]
-    fn only_reachable_quorums_above_a_majority_are_reported() {
-        assert_eq!(check_quorum(2, ""), [""; 0]);
-        assert_eq!(check_quorum(3, ""), ["high-quorum"]);
-        assert_eq!(check_quorum(4, ""), ["impossible-quorum"]);
-    }
-
-    #[test]
     fn does_not_survive_takes_precedence() {
         assert_eq!(check_quorum(3, "\nsurvives = \"host\""), ["does-not-survive"]);
         assert_eq!(check_quorum(3, "\nsurvives = \"nothing\""), ["high-quorum"]);

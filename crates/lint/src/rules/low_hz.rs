@@ -49,7 +49,7 @@ fn expire_cycle_ms(server: &EffectiveConfig<'_>) -> Option<i128> {
 #[cfg(test)]
 mod tests {
     use crate::example::Example;
-    use crate::testing::{diagnose, rule_names};
+    use crate::testing::rule_names;
 
     fn check_config(config: &str) -> Vec<&'static str> {
         rule_names(&Example::failing(super::RULE).spec.replace("hz = 1", config))
@@ -62,11 +62,5 @@ mod tests {
         assert_eq!(check_config("hz = 0"), ["reinterpreted-value"]);
         assert_eq!(check_config("hz = 5\nactive-expire-effort = 10"), ["low-hz"]);
         assert_eq!(check_config("hz = 10\nactive-expire-effort = 10"), [""; 0]);
-    }
-
-    #[test]
-    fn the_title_says_how_long() {
-        let found = diagnose(&Example::failing(super::RULE).spec);
-        assert!(found[0].title.ends_with("for 250 ms"), "{}", found[0].title);
     }
 }

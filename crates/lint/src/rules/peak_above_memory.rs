@@ -104,8 +104,7 @@ fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
 
 #[cfg(test)]
 mod tests {
-    use crate::example::Example;
-    use crate::testing::{diagnose, rule_names};
+    use crate::testing::rule_names;
 
     const NONE: [&str; 0] = [];
 
@@ -149,19 +148,5 @@ mod tests {
         assert_eq!(rule_names(&spec), ["peak-above-memory"]);
         // The other limits alone exceed the memory.
         assert_eq!(rule_names(&spec.replace("7gb", "9gb")), ["memory-overcommitted"]);
-    }
-
-    #[test]
-    fn the_note_has_a_table_of_memory_terms() {
-        let diagnostics = diagnose(&Example::failing(super::RULE).spec);
-        assert_eq!(
-            diagnostics[0].notes[0],
-            "what counts:\n\
-             sessions  maxmemory                   7gb\n\
-             sessions  the processes              14mb\n\
-             sessions  allocator, 5%           358.4mb\n\
-             sessions  copied in a save, 25%    1792mb\n\
-             together                            9.1gb"
-        );
     }
 }

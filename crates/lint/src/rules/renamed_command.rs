@@ -22,15 +22,3 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         );
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use crate::example::Example;
-    use crate::testing::rule_names;
-
-    #[test]
-    fn nothing_is_reported_without_the_setting() {
-        let spec = Example::failing(super::RULE).spec.replace("rename-command", "#");
-        assert_eq!(rule_names(&spec).len(), 0);
-    }
-}

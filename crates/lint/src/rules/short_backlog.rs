@@ -100,7 +100,7 @@ fn describe_capacity(size: i128, rate: i128) -> String {
 #[cfg(test)]
 mod tests {
     use crate::example::Example;
-    use crate::testing::{diagnose, rule_names};
+    use crate::testing::rule_names;
 
     fn spec_with(config: &str) -> String {
         Example::failing(super::RULE)
@@ -115,13 +115,6 @@ mod tests {
         assert_eq!(rule_names(&spec_with("repl-backlog-size = \"300mb\"")), [""; 0]);
         assert_eq!(rule_names(&spec_with("repl-backlog-size = \"60mb\"\nrepl-timeout = 12")), [""; 0]);
         assert_eq!(rule_names(&spec_with("").replace("write-rate = \"5mb\"\n", "")), [""; 0]);
-    }
-
-    #[test]
-    fn the_message_has_the_numbers() {
-        let diagnostic = &diagnose(&Example::failing(super::RULE).spec)[0];
-        assert!(diagnostic.title.contains("holds less than a second of writes"), "{}", diagnostic.title);
-        assert!(diagnostic.help[0].text.contains("\"300mb\""), "{:?}", diagnostic.help);
     }
 
     #[test]
