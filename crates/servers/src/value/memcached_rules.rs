@@ -42,9 +42,14 @@ impl OptionSet<'_> {
         self.options.iter().any(|(other, _)| *other == name)
     }
 
+    /// Each value of an option, in order.
+    fn values(&self, name: &str) -> impl Iterator<Item = &str> {
+        self.options.iter().filter(move |(other, _)| *other == name).map(|(_, value)| *value)
+    }
+
     /// The value of an option. If it is repeated, the last one wins.
     fn value(&self, name: &str) -> Option<&str> {
-        self.options.iter().rev().find(|(other, _)| *other == name).map(|(_, value)| *value)
+        self.values(name).last()
     }
 
     fn facts(&self, name: &str) -> Option<&'static OptionFacts> {
@@ -221,7 +226,6 @@ fn check_slab_sizes(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
     // Before 1.6.40, the `worker_logbuf_size` case in memcached.c falls through to `slab_sizes`, so its value must be a
     // valid list of slab sizes too.
     let fallthrough = if set.version < LOGBUF_FIXED_SINCE { set.value(WORKER_LOGBUF_SIZE) } else { None };
-    let name = if set.has(SLAB_SIZES) { SLAB_SIZES } else { WORKER_LOGBUF_SIZE };
     let Some(text) = set.value(SLAB_SIZES).or(fallthrough) else { return };
     let item_bytes = set.max_item_bytes();
     let min = set.number(SLAB_MIN_SIZE);
@@ -233,11 +237,19 @@ fn check_slab_sizes(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
             && sizes.iter().all(|size| (min..=max).contains(size) && *size > MIN_GAP)
             && sizes.windows(2).all(|pair| pair[1] > pair[0] + MIN_GAP)
     });
-    if !is_valid {
+    if is_valid {
+        return;
+    }
+    if set.has(SLAB_SIZES) {
         let message = format!(
-            "`{name}` must be a list of at most {MAX_SIZES} sizes between {min} and {max} bytes, each more than {MIN_GAP} bytes larger than the one before"
+            "`slab_sizes` must be a list of at most {MAX_SIZES} sizes between {min} and {max} bytes, each more than {MIN_GAP} bytes larger than the one before"
         );
-        conflicts.push(conflict(&[name], message));
+        conflicts.push(conflict(&[SLAB_SIZES], message));
+    } else {
+        let message = format!(
+            "`worker_logbuf_size` must be between {min} and {max}, because memcached before {LOGBUF_FIXED_SINCE} also reads it as `slab_sizes`"
+        );
+        conflicts.push(conflict(&[WORKER_LOGBUF_SIZE], message));
     }
 }
 
@@ -256,7 +268,9 @@ fn parse_slab_sizes(text: &str) -> Option<Vec<i64>> {
 
 /// Checks the sizes of extstore, memcached's storage on disk.
 fn check_extstore(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
-    let Some(text) = set.value(EXT_PATH) else { return };
+    if !set.has(EXT_PATH) {
+        return;
+    }
     let item_bytes = set.max_item_bytes();
     let buffer = set.number(EXT_WBUF_SIZE) * 1024 * 1024;
     if item_bytes > buffer {
@@ -265,7 +279,8 @@ fn check_extstore(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
         conflicts.push(conflict(&[MAX_ITEM_SIZE, EXT_WBUF_SIZE], message));
     }
     let page = u64::try_from(set.number(EXT_PAGE_SIZE)).unwrap_or(0) * 1024 * 1024;
-    if set.version >= CHECKS_EXTSTORE_SIZE_SINCE && (page == 0 || extstore_file_bytes(text) < page) {
+    let has_small_file = set.values(EXT_PATH).any(|file| extstore_file_bytes(file) < page);
+    if set.version >= CHECKS_EXTSTORE_SIZE_SINCE && (page == 0 || has_small_file) {
         let message = "each file in `ext_path` needs room for at least one page (`ext_page_size`)".to_owned();
         conflicts.push(conflict(&[EXT_PATH, EXT_PAGE_SIZE], message));
     }
@@ -284,6 +299,12 @@ mod tests {
     fn invalid_options(options: &[(&str, &str)], version: &str) -> Vec<&'static str> {
         let conflicts = option_conflicts(options, version.parse().unwrap());
         conflicts.iter().map(|conflict| conflict.options[0]).collect()
+    }
+
+    #[test]
+    fn each_extstore_file_needs_room_for_a_page() {
+        let files = [("ext_path", "/a:8m"), ("ext_path", "/b:1g")];
+        assert_eq!(invalid_options(&files, "1.6.38"), ["ext_path"]);
     }
 
     #[test]
