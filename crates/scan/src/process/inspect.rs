@@ -19,6 +19,8 @@ use crate::server::server_binary;
 const MAX_PLACED_FILES: usize = 32;
 /// Where Linux packages create a directory named after the server. The official images do not.
 const PACKAGE_PARENTS: [&str; 4] = ["/var/lib", "/var/log", "/var/run", "/run"];
+/// One is a link to the other, so a mount under either name provides a directory.
+const RUN_DIRS: [&str; 2] = ["/var/run", "/run"];
 
 /// A whole argument that looks like a variable or a command substitution:
 ///
@@ -79,13 +81,12 @@ fn missing_dir(server: &ExistingServer, directive: &str, files: &FileSystem) -> 
     let dir = if directive == DIR { path.as_path() } else { path.parent()? };
     let name = PACKAGE_PARENTS.iter().find_map(|parent| dir.strip_prefix(parent).ok())?;
     let is_from_package = name.starts_with("redis") || name.starts_with("valkey");
-    // /var/run is a link to /run, so a mount under either name provides the directory. The first arm also turns /var/lib/redis
-    // into /lib/redis, which is no real alias. That only matters if something is mounted there: then nothing is reported.
-    let alias = match dir.strip_prefix("/var") {
-        Ok(below_var) => Path::new("/").join(below_var),
-        Err(_) => Path::new("/var/run").join(name),
+    let is_missing = if RUN_DIRS.iter().any(|run_dir| dir.starts_with(run_dir)) {
+        RUN_DIRS.iter().all(|run_dir| is_absent(&Path::new(run_dir).join(name), files))
+    } else {
+        is_absent(dir, files)
     };
-    (is_from_package && is_absent(dir, files) && is_absent(&alias, files)).then(|| dir.to_owned())
+    (is_from_package && is_missing).then(|| dir.to_owned())
 }
 
 /// Whether nothing is mounted at, above or below a directory.
