@@ -64,6 +64,9 @@ pub(super) enum StepError {
         /// How long it takes until it can try again.
         delay: Duration,
     },
+    /// A wait has run out. The string says which condition is still not met.
+    #[error("{0}")]
+    TimedOut(String),
     #[error("the secret {0} is missing")]
     MissingSecret(String),
     #[error("{0} does not report where its data files are")]

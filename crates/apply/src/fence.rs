@@ -178,20 +178,21 @@ impl Fleet<'_> {
     /// Why a step has to do without a lease. `None` if it gets one, or needs none.
     pub(super) fn lease_refusal(&self, step: &Step) -> Option<String> {
         let group = self.group(&step.group)?;
-        let from = match &step.operation {
-            Operation::MoveSlots { from, .. } | Operation::ReturnSlots { from, .. } => from,
+        let leased = match &step.operation {
+            Operation::MoveSlots { from, .. } | Operation::ReturnSlots { from, .. } => {
+                vec![from, step.nodes.first()?]
+            }
             // Of the switchovers, only those with Sentinel use a lease.
-            Operation::SwitchOver { from, .. } if !group.watchers.is_empty() => from,
+            Operation::SwitchOver { from, .. } if !group.watchers.is_empty() => vec![from],
             _ => return None,
         };
-        match id_for_lease(&mut self.connect(&group.name, from).ok()?) {
+        leased.into_iter().find_map(|name| match id_for_lease(&mut self.connect(&group.name, name).ok()?) {
             Err(ClientError::Rejected(reply)) => Some(format!(
-                "{}/{from} refuses `CLIENT ID` or `WAIT`, which \
-                `apply` needs to guard against that: {reply}",
+                "{}/{name} refuses `CLIENT ID` or `WAIT`, which `apply` needs to guard against that: {reply}",
                 group.name
             )),
             _ => None,
-        }
+        })
     }
 
     fn connect_for_lease(&self, group: &Group, name: &str, count: usize) -> Result<Leased, StepError> {

@@ -449,9 +449,8 @@ impl Run<'_, Fleet<'_>> {
 
         self.begin_wait();
         self.fleet.refresh();
-        let not_connected = || StepError::NotConnected(name.to_owned());
         loop {
-            let members = self.group(group).ok_or_else(not_connected)?;
+            let members = self.group(group).ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
             let link = members.member(name).and_then(|member| member.role.link());
             let problem = match (members.check(&[Condition::Responds], &[name.to_owned()]), link) {
                 (Err(reason), _) => reason.problem,
@@ -460,7 +459,11 @@ impl Run<'_, Fleet<'_>> {
                 (Ok(()), Some(Link::Lagging)) => Problem::Lagging,
                 (Ok(()), Some(Link::Down) | None) => Problem::LinkDown,
             };
-            self.pause(group, Unmet { node: name.to_owned(), problem }).map_err(|_| not_connected())?;
+            match self.pause(group, Unmet { node: name.to_owned(), problem }) {
+                Ok(()) => {}
+                Err(Error::TimedOut { reason, .. }) => return Err(StepError::TimedOut(reason.to_string())),
+                Err(_) => return Err(StepError::NotConnected(name.to_owned())),
+            }
         }
     }
 }
