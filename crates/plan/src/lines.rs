@@ -77,8 +77,8 @@ fn can_share_line(a: &Step, b: &Step) -> bool {
 /// Whether two steps differ only in their nodes, peers and slots. Folding thus never hides a risk or a note.
 fn is_same_kind(a: &Step, b: &Step) -> bool {
     let is_same_operation = match (&a.operation, &b.operation) {
-        // Each of these has advice or numbers of its own.
-        (Operation::Manual(_) | Operation::Restore(_) | Operation::MoveSlots { .. }, _) => false,
+        // Each of these has numbers of its own.
+        (Operation::Restore(_) | Operation::MoveSlots { .. }, _) => false,
         (Operation::SwitchOver { .. }, Operation::SwitchOver { .. })
         | (Operation::Replicate { .. }, Operation::Replicate { .. })
         | (Operation::Verify { .. }, Operation::Verify { .. })
