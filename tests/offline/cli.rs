@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use cachewright_test_servers::files::{repo_path, temp_dir_with, tree};
 use tempfile::TempDir;
 
-use crate::support::cli::{Run, cachewright, capture, run_in};
+use crate::support::cli::{Run, cachewright, capture, run_in, transcript};
 
 const VALID_SPEC: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
                      topology = \"standalone\"\nhosts = [\"a\"]\n";
@@ -55,9 +55,7 @@ fn files_that_are_not_specs_are_recognized() {
     assert_eq!(dir.code, Some(0));
     assert!(dir.out.contains("no Redis, Valkey or memcached servers found"), "{}", dir.out);
     std::fs::write(&path, b"name = \"\xff\"\n").unwrap();
-    let bytes = capture(cachewright().arg("check").arg(&path));
-    assert_eq!(bytes.code, Some(2));
-    assert!(bytes.out.contains("not UTF-8") && bytes.out.contains("byte 8"), "{}", bytes.out);
+    insta::assert_snapshot!(transcript(temp.path(), &["check", "spec.toml"]));
     std::fs::write(&path, b"").unwrap();
     assert_eq!(capture(cachewright().arg("check").arg(&path)).code, Some(1), "nothing read is never clean");
 }
@@ -163,44 +161,26 @@ fn run_explain(spec: &Path, node: &str, setting: &str) -> Run {
     capture(cachewright().arg("explain").arg(spec).args([node, setting]))
 }
 
-/// What `explain` prints about a setting of a node in `examples/shop`.
-fn explain(node: &str, setting: &str) -> String {
-    let run = run_explain(&repo_path("examples/shop/production.toml"), node, setting);
-    assert_eq!(run.code, Some(0), "{node} {setting}: {}", run.err);
-    run.out
-}
-
-/// The line of `examples/shop` that `explain` gives as the origin of a setting.
-fn line_of(setting: &str) -> String {
-    let output = explain("sessions/cache-a1", setting);
-    let location = output.split("set by     ").nth(1).unwrap().split_whitespace().next().unwrap();
-    let (file_and_line, _column) = location.rsplit_once(':').unwrap();
-    let (file, line) = file_and_line.rsplit_once(':').unwrap();
-    let text = std::fs::read_to_string(file).unwrap();
-    text.lines().nth(line.parse::<usize>().unwrap() - 1).unwrap().to_owned()
-}
-
 #[test]
 fn explain_shows_every_kind_of_origin() {
-    let profile = explain("sessions/cache-a1", "appendfsync");
-    assert!(profile.contains("(a profile)") && profile.contains("base.toml:"), "{profile}");
-    let deployment = explain("sessions/cache-a1", "maxmemory");
-    assert!(
-        deployment.contains("production.toml") && deployment.contains("(the deployment)"),
-        "{deployment}"
-    );
-    assert!(deployment.contains("overrides") && deployment.contains("base.toml"), "{deployment}");
-    let node = explain("sessions/cache-c1", "replica-priority");
-    assert!(node.contains("(the node)") && node.contains("default    100"), "{node}");
-    assert!(explain("sessions/cache-a1", "bind").contains("derived from"));
-
-    // A derived setting points at the table that it is derived from.
-    assert_eq!(line_of("dir"), "[redis.sessions]");
-    assert!(line_of("aclfile").starts_with("[redis.sessions.users."), "{}", line_of("aclfile"));
-    assert!(explain("sessions/cache-a1", "hz").contains("not set: this is the default"));
-    let secret = explain("sessions/cache-a1", "masterauth");
-    assert!(secret.contains("env:REPLICA_PASSWORD"), "{secret}");
-    assert!(explain("fragments/cache-a1", "threads").contains("= 4"));
+    let origins = [
+        ("a profile", "sessions/cache-a1", "appendfsync"),
+        ("the deployment, over another layer", "sessions/cache-a1", "maxmemory"),
+        ("the node", "sessions/cache-c1", "replica-priority"),
+        ("derived from the host", "sessions/cache-a1", "bind"),
+        ("derived from the deployment", "sessions/cache-a1", "dir"),
+        ("derived from the users", "sessions/cache-a1", "aclfile"),
+        ("a default", "sessions/cache-a1", "hz"),
+        ("a secret", "sessions/cache-a1", "masterauth"),
+        ("an option of memcached", "fragments/cache-a1", "threads"),
+    ];
+    let dir = repo_path("examples/shop");
+    let mut text = String::new();
+    for (origin, node, setting) in origins {
+        text +=
+            &format!("# {origin}\n{}\n", transcript(&dir, &["explain", "production.toml", node, setting]));
+    }
+    insta::assert_snapshot!(text);
 
     // An unknown node, an unknown setting, and an ambiguous node.
     let shop = repo_path("examples/shop/production.toml");
@@ -584,40 +564,35 @@ const REPLICATED_SPEC: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address 
 
 #[test]
 fn explain_does_not_report_an_invalid_value_as_the_default() {
-    let (_dir, path) = spec_dir(&format!("{REPLICATED_SPEC}config = {{ maxmemory-policy = \"lru\" }}\n"));
-    let wrong = run_explain(&path, "u/a", "maxmemory-policy");
-    assert_eq!(wrong.code, Some(2));
-    assert!(!wrong.out.contains("default") && wrong.out.contains("is invalid"), "{}", wrong.out);
-    assert!(wrong.out.contains("spec.toml:12:") && wrong.out.contains("\"lru\""), "{}", wrong.out);
+    let (dir, _) = spec_dir(&format!(
+        "{REPLICATED_SPEC}config = {{ maxmemory-policy = \"lru\" }}\n\
+         [sentinels.s]\nversion = \"7.2\"\nhosts = [\"a\", \"a\", \"a\"]\n\
+         config = {{ loglevel = \"loud\", resolve-hostnames = \"perhaps\" }}\n\
+         [memcached.m]\nversion = \"1.6.18\"\nhosts = [\"a\"]\nconfig = {{ threads = true }}\n"
+    ));
+    let explain = |(node, setting)| run_in(dir.path(), &["explain", "spec.toml", node, setting]);
 
-    // The same for sentinels and memcached.
-    let sentinels = "[sentinels.s]\nversion = \"7.2\"\nhosts = [\"a\", \"a\", \"a\"]\n\
-                     config = { loglevel = \"loud\", resolve-hostnames = \"perhaps\" }\n\
-                     [memcached.m]\nversion = \"1.6.18\"\nhosts = [\"a\"]\nconfig = { threads = true }\n";
-    let (_dir, other) = spec_dir(&format!("{REPLICATED_SPEC}{sentinels}"));
-    for (node, name) in [("m/a", "threads"), ("a-26379", "loglevel"), ("a-26379", "resolve-hostnames")] {
-        let wrong = run_explain(&other, node, name);
-        assert!(!wrong.out.contains("default") && wrong.out.contains("is invalid"), "{}", wrong.out);
-        assert!(wrong.out.contains("spec.toml:"), "{}", wrong.out);
-    }
+    let invalid = [
+        ("u/a", "maxmemory-policy"),
+        ("m/a", "threads"),
+        ("a-26379", "loglevel"),
+        ("a-26379", "resolve-hostnames"),
+    ]
+    .map(explain);
+    assert!(invalid.iter().all(|run| run.code == Some(2)), "{invalid:?}");
+    insta::assert_snapshot!("invalid_settings", invalid.map(|run| run.out).join("\n"));
 
-    // The invalid value does not affect other settings.
-    let role = run_explain(&path, "u/b", "replicaof").out;
-    assert!(role.contains("managed by the servers") && role.contains("`replicaof 10.0.0.1 6379`"), "{role}");
-    assert!(run_explain(&path, "u/a", "replicaof").out.contains("is not a replica"));
-    assert_eq!(run_explain(&path, "u/a", "user").out, "user  (u/a)\n  not set, and without a default\n");
-    assert!(run_explain(&path, "u/a", "timeout").out.contains("not set: this is the default"));
+    let others =
+        [("u/b", "replicaof"), ("u/a", "replicaof"), ("u/a", "user"), ("u/a", "timeout")].map(explain);
+    insta::assert_snapshot!("settings_beside_invalid_ones", others.map(|run| run.out).join("\n"));
 }
 
 #[test]
 fn explain_suggests_nodes_of_the_deployment_that_was_named() {
     let two = VALID_SPEC.replace("[\"a\"]", "[\"a\", \"a\"]").replace("redis.s]", "redis.carts]");
     let other = "[redis.cart]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = 7000\n";
-    let (_dir, path) = spec_dir(&format!("{two}{other}"));
-    let run = capture(cachewright().arg("explain").arg(&path).arg("carts/a"));
-    assert_eq!(run.code, Some(2));
-    assert!(run.err.contains("carts/a-6379") && run.err.contains("carts/a-6380"), "{}", run.err);
-    assert!(!run.err.contains("cart/"), "{}", run.err);
+    let (dir, _) = spec_dir(&format!("{two}{other}"));
+    insta::assert_snapshot!(transcript(dir.path(), &["explain", "spec.toml", "carts/a"]));
 }
 
 /// The output of `check` for a spec that must have errors.

@@ -620,8 +620,5 @@ fn a_finding_points_into_the_response_of_aws() {
     for (name, response) in responses.as_object().unwrap() {
         write(&dir.path().join(format!("aws/{name}.json")), format!("{response:#}").as_bytes(), 0o644);
     }
-    let check = run_in(dir.path(), &["check", "aws"]);
-    let shows_line =
-        check.out.contains("--> aws/tuned.json:") && check.out.contains(r#""ParameterValue": "soon""#);
-    assert!(check.code == Some(1) && shows_line, "{check:?}");
+    insta::assert_snapshot!(transcript(dir.path(), &["check", "aws"]));
 }

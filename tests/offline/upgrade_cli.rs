@@ -129,6 +129,6 @@ fn a_downgrade_suggests_no_permissions_that_a_user_did_not_have() {
     let users = "users.default = { passwords = { env = \"PASSWORD\" }, rules = \"~* +@all -@dangerous\" }\n";
     let text = transcript(spec_dir(&format!("{SPEC}{users}")).path(), &["catalog", "--to", "6.2"]);
     // The user may run `ACL WHOAMI`, but no dangerous command. So the advice must not add all of `ACL` or `CONFIG`.
-    assert!(text.contains("+acl|whoami") && !text.contains("+acl ") && !text.contains("+config"), "{text}");
-    assert!(text.contains("the data of 6 nodes must be migrated"), "{text}");
+    assert!(!text.contains("+acl ") && !text.contains("+config"), "{text}");
+    insta::assert_snapshot!(text);
 }
