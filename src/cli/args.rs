@@ -18,6 +18,7 @@ use clap::parser::ValueSource;
 use clap::{Args, ColorChoice, Command, CommandFactory, Parser, Subcommand, ValueEnum};
 
 use super::exit::Exit;
+use super::given::GivenOptions;
 use crate::cli::clock::today;
 
 /// The spec that a command uses if its arguments name none.
@@ -290,6 +291,11 @@ impl FileAccessArgs {
         Input::spec(path, self.policy()).compile(today())
     }
 
+    /// The options that another command needs to read the same files.
+    pub(super) fn options(&self) -> Vec<String> {
+        self.allow_path.iter().map(|path| format!("--allow-path={}", path.display())).collect()
+    }
+
     pub(super) fn policy(&self) -> AccessPolicy<'_> {
         if self.confined {
             AccessPolicy::CurrentDir
@@ -345,6 +351,9 @@ pub(super) struct TlsArgs {
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Connections")]
 pub(super) struct ConnectionArgs {
+    #[command(flatten)]
+    pub(super) given: GivenOptions<ConnectionArgs>,
+
     /// Log in as this user. The password comes from `REDISCLI_AUTH`, or else from the spec. Default: the spec's login
     #[arg(long, value_name = "USER")]
     pub(super) user: Option<String>,

@@ -16,6 +16,7 @@ mod diff;
 mod drift;
 mod exit;
 mod explain;
+mod given;
 mod graph;
 mod help;
 mod import;

@@ -39,6 +39,8 @@ pub(super) struct LoadedSpec {
     pub(super) local: Option<LocalFleet>,
     /// What the rewrite has changed.
     pub(super) deviations: Vec<Deviation>,
+    /// The options with which another command loads the spec in the same way: `--allow-path` and `--local`.
+    pub(super) options: Vec<String>,
     /// The findings from before the rewrite.
     original: Option<Compiled>,
     input: Input,
@@ -54,7 +56,8 @@ impl LoadedSpec {
     ) -> Result<Self, Exit> {
         let input = Input::spec(path, file_access.policy());
         let compiled = input.compile(today());
-        Self::new(input, compiled, strictness, output)
+        let spec = Self::new(input, compiled, strictness, output)?;
+        Ok(LoadedSpec { options: file_access.options(), ..spec })
     }
 
     /// Loads a spec for a command that changes nothing, and so ignores lints. `is_local` is its `--local` flag.
@@ -88,6 +91,7 @@ impl LoadedSpec {
                 compiled,
                 local: None,
                 deviations: Vec::new(),
+                options: Vec::new(),
                 original: None,
                 input,
             });
@@ -127,6 +131,7 @@ impl LoadedSpec {
         Ok(LoadedSpec {
             local: Some(fleet),
             deviations: rewritten.deviations,
+            options: [self.options, vec!["--local".to_owned()]].concat(),
             original: Some(self.compiled),
             ..Self::new(self.input, rewritten.compiled, Strictness::AllowLints, output)?
         })

@@ -83,7 +83,8 @@ pub(super) fn down(args: &LocalArgs, output: &mut Output) -> Exit {
     let _lock = match fleet.lock() {
         Ok(lock) => lock,
         Err(error) => {
-            let invocation = Invocation { spec: &args.spec, options: vec!["--local".to_owned()] };
+            let options = vec!["--local".to_owned()];
+            let invocation = Invocation { spec: &args.spec, drift_options: options.clone(), options };
             return apply::fail(&error, &invocation, output);
         }
     };

@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 
-use cachewright_diagnostic::{Diagnostic, Location, Rule, Syntax};
+use cachewright_diagnostic::{Diagnostic, Help, Location, Rule, Syntax};
 use cachewright_lint::failover::Doubt;
 use cachewright_live::shell::{CommandLogin, renamed};
 use cachewright_live::{
@@ -244,6 +244,11 @@ impl MeasuredNode<'_> {
             None => Location::Server { address: self.name.clone(), syntax },
         };
         Diagnostic::at(rule, location, title).on_nodes([self.full_name()])
+    }
+
+    /// Advice that ends with a command of cachewright for this run's spec and options. Only for a node of a spec.
+    pub(super) fn help_to_run(&self, text: impl Into<String>, command: &str) -> Help {
+        Help::with_commands(text, [self.connection.shell.cachewright(command, &[])])
     }
 
     /// A line for a shell that sends this node a command, or runs the client with these arguments.

@@ -78,7 +78,7 @@ pub fn error(error: &Error, invocation: &Invocation<'_>, options: HumanOptions) 
         Error::TimedOut { group, reason } => (
             format!("`{group}` is not healthy: {reason}"),
             Vec::new(),
-            timeout_help(&reason.problem).to_owned(),
+            timeout_help(&reason.problem).unwrap_or_default().to_owned(),
         ),
         Error::Failed { step, reason } => {
             (format!("{}: could not {}", step.group, describe(step)), vec![reason.clone()], String::new())
@@ -110,6 +110,7 @@ pub fn error(error: &Error, invocation: &Invocation<'_>, options: HumanOptions) 
         Error::TimedOut { group, reason } if reason.problem == Problem::NotPromoted => {
             invocation.failover(group)
         }
+        Error::TimedOut { reason, .. } if timeout_help(&reason.problem).is_none() => invocation.drift(),
         _ => String::new(),
     };
     if !help.is_empty() {
@@ -215,6 +216,8 @@ pub struct Invocation<'a> {
     pub spec: &'a Path,
     /// Such as `--local` or `--ssh-config=FILE`.
     pub options: Vec<String>,
+    /// Those of the options that `drift` has too. It never connects to hosts.
+    pub drift_options: Vec<String>,
 }
 
 impl Invocation<'_> {
@@ -230,6 +233,11 @@ impl Invocation<'_> {
         // Not wrapped, so that it can be pasted.
         let command = command_line("failover", self.spec, arguments);
         format!("help: to keep the most data, promote a replica:\n  {command}\n")
+    }
+
+    fn drift(&self) -> String {
+        let command = command_line("drift", self.spec, self.drift_options.iter().map(String::as_str));
+        format!("help: fix the cause, and run this again. For details, run:\n  {command}\n")
     }
 }
 
@@ -273,9 +281,9 @@ pub fn losses(losses: &[Loss], options: HumanOptions) -> String {
     page.text
 }
 
-/// What the operator can do after a wait has timed out with this problem.
-fn timeout_help(problem: &Problem) -> &'static str {
-    match problem {
+/// What the operator can do after a wait has timed out with this problem. `None` if there is no specific advice.
+fn timeout_help(problem: &Problem) -> Option<&'static str> {
+    Some(match problem {
         Problem::Unresponsive(_) => {
             "if the server has a broken configuration, stop its systemd unit: the next run starts it with the \
              spec's files. If the server hangs, only `systemctl kill -s KILL UNIT` stops it, which loses any \
@@ -316,8 +324,8 @@ fn timeout_help(problem: &Problem) -> &'static str {
             "the server has stopped making progress, or keeps starting over: check its log and free disk \
              space. If the server only needs more time, run this again with a longer `--wait`"
         }
-        _ => "run `cachewright drift` for details. Fix the cause, and run this again",
-    }
+        _ => return None,
+    })
 }
 
 /// A table with the role and health of each server.

@@ -20,6 +20,8 @@ use super::login::{LoginSource, PasswordSource};
 pub struct UserShell {
     /// The path of the spec, as the user wrote it.
     pub spec: PathBuf,
+    /// The options of this run that another command needs to reach the same servers, such as `--local` or `--via=…`.
+    pub options: Vec<String>,
     /// Only set with `--local`: the directory in which `up` keeps a file for each variable of the spec.
     pub local_secrets_dir: Option<PathBuf>,
     /// The variables that the shell lacks, and that the file in `CACHEWRIGHT_SECRETS` has instead.
@@ -32,9 +34,7 @@ impl UserShell {
         let mut words = vec!["cachewright".to_owned(), command.to_owned()];
         words.push(printable_word(&self.spec.to_string_lossy()));
         words.extend(arguments.iter().copied().map(printable_word));
-        if self.local_secrets_dir.is_some() {
-            words.push("--local".to_owned());
-        }
+        words.extend(self.options.iter().map(|option| printable_word(option)));
         words.join(" ")
     }
 

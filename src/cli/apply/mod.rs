@@ -8,7 +8,6 @@
 //! checked, once the plan is done.
 
 mod console;
-mod given;
 pub(super) mod restore;
 mod vacate;
 
@@ -32,10 +31,10 @@ use cachewright_servers::value::parse_duration;
 use cachewright_up::LocalFleet;
 
 use self::console::Terminal;
-use self::given::GivenOptions;
 use super::args::{AllowArgs, ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs, PlainFormat};
 use super::drift::access::access;
 use super::exit::Exit;
+use super::given::GivenOptions;
 use super::output::Output;
 use super::spec::{LoadedSpec, Strictness};
 
@@ -146,9 +145,8 @@ pub(super) struct ExecuteArgs {
 /// How to reach the hosts and their servers.
 #[derive(Debug, Default, clap::Args)]
 pub(super) struct HostArgs {
-    // First, because each of the other fields takes its value out of the matches.
     #[command(flatten)]
-    given: GivenOptions,
+    given: GivenOptions<HostArgs>,
 
     /// Work on the servers that `up` has started on this machine
     #[arg(long, conflicts_with_all = ["no_ssh", "ssh_config"])]
@@ -373,8 +371,8 @@ fn with_fleet<'a>(
 ) -> anyhow::Result<Exit> {
     let model = &spec.model;
     // Suggested commands repeat the user's options. After `up`, they need `--local` to reach the same servers.
-    let options = if is_up(spec, hosts) { vec!["--local".to_owned()] } else { hosts.given.0.clone() };
-    let invocation = Invocation { spec: spec.path(), options };
+    let options = if is_up(spec, hosts) { vec!["--local".to_owned()] } else { hosts.given.words.clone() };
+    let invocation = Invocation { spec: spec.path(), options, drift_options: access.shell.options.clone() };
     // Held until `work` returns. Real hosts are locked through ssh instead.
     let _local_lock = match &spec.local {
         Some(local) if takes_lock => match local.lock() {

@@ -56,6 +56,7 @@ pub(in crate::cli) fn access<'s>(
         tls_cli_args: redis_cli_tls_args(&args.tls),
         shell: UserShell {
             spec: spec.path().to_owned(),
+            options: spec.options.iter().chain(&args.given.words).cloned().collect(),
             local_secrets_dir: spec.local.as_ref().map(LocalFleet::secrets_dir),
             variables_in_secrets_file: secrets.variables_only_in_file(),
         },

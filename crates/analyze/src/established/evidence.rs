@@ -149,15 +149,15 @@ impl<'a> MeasuredShard<'_, 'a> {
         }
         Err(match views.first().map(|view| Address::from(view.monitored.primary.address())) {
             Some(other) => {
-                let help = "the sentinels disagree about the primary: if both servers belong to one replica set, both take writes; run `cachewright drift` for details";
+                let help = "the sentinels disagree about the primary: if both servers belong to one replica set, both take writes; see `cachewright explain sentinels-apart`";
                 Self::unavailable(sentinel, format!("{name} monitors {other} instead"), help)
             }
             None => {
                 let help = match node.spec_node {
-                    Some(_) => "run `cachewright apply`, which makes all sentinels monitor the primary again",
-                    None => {
-                        "add the primary with `SENTINEL MONITOR`, using the settings and the password that the other sentinels have"
-                    }
+                    Some(_) => node.help_to_run("make all sentinels monitor the primary again", "apply"),
+                    None => Help::from(
+                        "add the primary with `SENTINEL MONITOR`, using the settings and the password that the other sentinels have",
+                    ),
                 };
                 Self::unavailable(sentinel, format!("{name} does not monitor this primary"), help)
             }

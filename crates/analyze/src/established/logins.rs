@@ -24,7 +24,8 @@ use crate::{MeasuredNode, MeasuredSet};
 
 /// The `SENTINEL` subcommand with which one sentinel asks another for its vote.
 const VOTE_SUBCOMMAND: &str = "is-master-down-by-addr";
-const SAME_USERS: &str = "give all servers the same users, because ACL users are not replicated; `cachewright drift` shows the differences";
+const SAME_USERS: &str =
+    "give all servers the same users, because ACL users are not replicated; `drift` shows the differences";
 
 /// The ACL users of a server. Fails unless all of them could be read.
 fn users<'n>(server: &'n MeasuredNode<'_>) -> Result<&'n Users, Doubt> {

@@ -27,9 +27,9 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     if let Some(policy) = declared_policy(node)
         && policy != node.eviction_policy()
     {
-        let help = format!(
-            "the spec sets the policy {policy}, but the server does not use it: `cachewright drift` shows how to fix that"
-        );
+        let text =
+            format!("the spec sets the policy {policy}, but the server does not use it. To see the fix, run");
+        let help = node.help_to_run(text, "drift");
         return Some(node.diagnostic_at_setting(RULE, MAXMEMORY_POLICY, title).help(help));
     }
 

@@ -1,6 +1,6 @@
 //! Detects a deployment in which every node is either down or a replica that gets no writes.
 
-use cachewright_diagnostic::Diagnostic;
+use cachewright_diagnostic::{Diagnostic, Help};
 use cachewright_live::{Link, Role};
 
 use super::rule;
@@ -21,10 +21,10 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
     if upstream_is_replica {
         let title = "this node replicates from another replica, and no node is the primary: all writes fail";
         let help = match node.spec_node {
-            Some(_) => "`cachewright plan` shows the steps that restore a primary",
-            None => {
-                "promote the replica with the highest `master_repl_offset`; see `cachewright explain no-primary`"
-            }
+            Some(_) => node.help_to_run("to see the steps that restore a primary, run", "plan"),
+            None => Help::from(
+                "promote the replica with the highest `master_repl_offset`; see `cachewright explain no-primary`",
+            ),
         };
         return Some(node.diagnostic(RULE, title).help(help));
     }

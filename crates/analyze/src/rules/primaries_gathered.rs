@@ -74,7 +74,7 @@ fn check_places(
             node.connection.shell.cachewright("failover", &[&node.group_name, "--to", &replica.name])
         ),
         None => format!(
-            "move one of their replicas to another {name}, and promote it with `cachewright failover`"
+            "move one of their replicas to another {name}, and promote it with the `failover` command"
         ),
     };
     Some(node.diagnostic(RULE, title).help(help))

@@ -1,6 +1,6 @@
 //! Detects sentinels that all run, but do not all know each other, or do not all monitor the same primaries.
 
-use cachewright_diagnostic::Diagnostic;
+use cachewright_diagnostic::{Diagnostic, Help};
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
@@ -33,10 +33,10 @@ fn check_monitored(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Dia
         None => return None,
     };
     let help = match node.spec_node {
-        Some(_) => "run `cachewright apply`, which makes the sentinel monitor the primaries in the spec",
-        None => {
-            "add the primary with `SENTINEL MONITOR`. If this sentinel is no longer needed, see `cachewright explain peer-down`"
-        }
+        Some(_) => node.help_to_run("make the sentinel monitor the primaries in the spec", "apply"),
+        None => Help::from(
+            "add the primary with `SENTINEL MONITOR`. If this sentinel is no longer needed, see `cachewright explain peer-down`",
+        ),
     };
     Some(node.diagnostic(RULE, title).help(help))
 }

@@ -236,7 +236,7 @@ impl<'r, B: Backend> Run<'r, B> {
             return Err(failed(
                 step,
                 "this run already carried out the step, but the step had no lasting \
-                effect. Run `cachewright drift` to see what still differs from the spec",
+                effect. `drift` shows what still differs from the spec",
             ));
         }
         let claim = self.fleet.lock(&step.group)?;

@@ -33,7 +33,7 @@ pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String 
     if report.nodes.iter().flat_map(NodeReport::differences).any(is_lost_at_restart) {
         let advice = if report.has_spec() {
             "Commands change the running servers only, and a restart may undo them. For servers on hosts, \
-             `cachewright apply` makes the same changes and also saves them."
+             `apply` makes the same changes and also saves them."
         } else {
             "Commands change the running servers only. Make sure that their config files have the same values, or a restart will undo the commands."
         };

@@ -347,7 +347,7 @@ impl<'s> ClusterComparison<'s> {
         } else {
             difference.note(
                 "the node was reset or replaced, but the cluster still assigns slots to its old ID, so no server \
-                 serves them. Run `cachewright plan` to see how to give them an owner",
+                 serves them. `plan` shows how to give them an owner",
             )
         }
     }

@@ -1,20 +1,25 @@
 //! Records the connection options that the user typed, so that the commands that a run suggests can repeat them.
 
+use std::marker::PhantomData;
+
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
-use super::HostArgs;
-
-/// The options of [`HostArgs`] that are on the command line, such as `--ssh-config=FILE`.
+/// The options of `A` that are on the command line.
 ///
-/// This is flattened into the arguments only to see the matches, and adds no option itself.
-#[derive(Debug, Default)]
-pub(super) struct GivenOptions(pub(super) Vec<String>);
+/// This is flattened into `A` only to see the matches, and adds no option itself. It must be the first field, because
+/// each of the others takes its value out of the matches.
+#[derive(Debug, Clone, Default)]
+pub(super) struct GivenOptions<A> {
+    /// Such as `--ssh-config=FILE`. Not quoted.
+    pub(super) words: Vec<String>,
+    arguments: PhantomData<A>,
+}
 
-impl FromArgMatches for GivenOptions {
+impl<A: Args> FromArgMatches for GivenOptions<A> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let mut words = Vec::new();
-        for option in HostArgs::augment_args(Command::default()).get_arguments() {
+        for option in A::augment_args(Command::default()).get_arguments() {
             let Some(name) = option.get_long() else { continue };
             let id = option.get_id().as_str();
             if matches.value_source(id) != Some(ValueSource::CommandLine) {
@@ -27,7 +32,7 @@ impl FromArgMatches for GivenOptions {
                 words.push(format!("--{name}"));
             }
         }
-        Ok(GivenOptions(words))
+        Ok(GivenOptions { words, arguments: PhantomData })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -36,7 +41,7 @@ impl FromArgMatches for GivenOptions {
     }
 }
 
-impl Args for GivenOptions {
+impl<A: Args> Args for GivenOptions<A> {
     fn augment_args(command: Command) -> Command {
         command
     }
@@ -49,14 +54,15 @@ impl Args for GivenOptions {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::args::ConnectionArgs;
 
     #[test]
     fn only_given_options_are_repeated() {
-        let line = "x --via a:1=b:2 --via=@tunnels --without h1,h2 --ssh-config ssh.conf --insecure";
-        let matches = HostArgs::augment_args(Command::default()).get_matches_from(line.split(' '));
+        let line = "x --via a:1=b:2 --via=@tunnels --insecure";
+        let matches = ConnectionArgs::augment_args(Command::default()).get_matches_from(line.split(' '));
         assert_eq!(
-            HostArgs::from_arg_matches(&matches).unwrap().given.0.join(" "),
-            "--ssh-config=ssh.conf --without=h1 --without=h2 --insecure --via=a:1=b:2 --via=@tunnels"
+            ConnectionArgs::from_arg_matches(&matches).unwrap().given.words.join(" "),
+            "--insecure --via=a:1=b:2 --via=@tunnels"
         );
     }
 }
