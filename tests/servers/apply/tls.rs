@@ -282,6 +282,16 @@ fn heavy_long_run_of_moves_between_all_ports() {
     }
 }
 
+/// The replicas still name the plain port of their primary, which is no longer in the spec.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_set_is_healthy_before_it_moves_to_another_port_for_tls() {
+    let mut site = Site::local(Spec::new(newest(Engine::Redis), Topology::Replicated));
+    site.spec.tls = Some(TlsPorts::OnlySecond);
+    let plan = site.run(&["plan"]).combined_output();
+    assert!(plan.contains("to TLS") && !plan.contains("not healthy"), "{plan}");
+}
+
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_certificate_that_a_link_would_refuse_is_not_loaded() {

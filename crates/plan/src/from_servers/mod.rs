@@ -175,13 +175,12 @@ impl OnHost {
 impl<'m> ObservedNode<'m> {
     pub fn new(model: &Model, node: AnyNode<'m>, state: NodeState, changes: Vec<Change>) -> Self {
         let mut endpoint = Endpoint::from_node(model, &node);
-        // During a move from TLS, its peers still use a port that has left the spec.
-        let listeners = state.config().ok().and_then(Listeners::from_config);
-        if let Some(tls_port) = listeners.and_then(|listeners| listeners.tls_port)
+        // During a move to or from TLS, its peers may still use a port that has left the spec.
+        if let Some(listeners) = state.config().ok().and_then(Listeners::from_config)
             && node.deployment.is_server()
             && node.platform().has_hosts()
         {
-            endpoint.announced_ports.push(tls_port);
+            endpoint.announced_ports.extend([listeners.plain_port, listeners.tls_port].into_iter().flatten());
         }
         ObservedNode {
             group: node.group_dir(),
