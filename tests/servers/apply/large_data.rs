@@ -35,6 +35,11 @@ fn served_full_syncs(site: &Site, node: &str) -> usize {
 
 /// Restarts a node, and counts the full syncs that the plan has predicted and those that `peer` has served.
 fn restart(site: &Site, node: &str, peer: &str) -> FullSyncs {
+    // More than the backlog, so a snapshot from an earlier full sync is of no use. Before 7.0, that sync goes through
+    // the disk, and leaves a snapshot on the primary too.
+    site.fill(6, 1000);
+    site.wait_for_replicas();
+
     let selector = format!("cache/{node}");
     let plan: Value =
         serde_json::from_str(&site.run(&["plan", &selector, "--restart", "--format=json"]).out).unwrap();
@@ -74,8 +79,6 @@ fn heavy_a_plan_knows_which_restarts_need_a_full_sync() {
                 spec.set("appendonly", has_aof);
                 spec.set("repl-backlog-size", "\"1mb\"");
                 let site = Site::local(spec);
-                // More than the backlog, so the snapshot from a replica's first sync is of no use.
-                site.fill(6, 1000);
                 site.wait_for_replicas();
                 let primary = site.primaries().remove(0);
                 let replica = replica_of(&site, &primary);

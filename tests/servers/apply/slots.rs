@@ -30,8 +30,12 @@ pub(super) fn node_id(site: &Site, node: &str) -> String {
 
 /// Marks a slot as moving, as an interrupted migration leaves it.
 fn open_slot(site: &Site, slot: u16, source: &str, target: &str) {
-    let () = site.query(target, &format!("CLUSTER SETSLOT {slot} IMPORTING {}", node_id(site, source)));
-    let () = site.query(source, &format!("CLUSTER SETSLOT {slot} MIGRATING {}", node_id(site, target)));
+    for (node, state, peer) in [(target, "IMPORTING", source), (source, "MIGRATING", target)] {
+        let mut command = redis::cmd("CLUSTER");
+        command.arg("SETSLOT").arg(slot).arg(state).arg(node_id(site, peer));
+        // From Valkey 8.0, the command fails unless the replicas confirm it in time. They may still be catching up.
+        until("the slot is open", || command.exec(&mut site.connect(node)).is_ok());
+    }
 }
 
 /// Adds keys of 1000 bytes with a TTL, named `PREFIX1` and so on.
@@ -198,6 +202,6 @@ fn heavy_slots_move_by_keys_if_the_servers_refuse_to_migrate_them() {
     set_shards(&mut site, 3);
     let run = site.run(&["apply", "--yes", "--accept=removal"]);
     let output = run.combined_output();
-    assert!(output.contains("moving the slots of h4-7000 by keys"), "{output}");
+    assert!(output.contains("moving the slots of h4-7000 key by key"), "{output}");
     assert_eq!((run.code, site.key_count()), (Some(0), keys), "{output}");
 }

@@ -29,9 +29,7 @@ fn heavy_the_sentinels_follow_a_switchover() {
         Spec { sentinels: vec![1], ..Spec::new(newest(Engine::Valkey), Topology::Sentinel) },
     ];
     if is_exhaustive() {
-        let servers =
-            Servers::all().iter().filter(|server| matches!(server.engine, Engine::Redis | Engine::Valkey));
-        specs.extend(servers.map(|server| Spec::new(server, Topology::Sentinel)));
+        specs.extend(Servers::redis_and_valkey().map(|server| Spec::new(server, Topology::Sentinel)));
     }
     for spec in specs {
         let site = Site::local(spec);
@@ -98,7 +96,7 @@ fn no_subscriber_or_blocked_reader_stays_on_the_old_primary() {
 fn heavy_a_shard_switches_back_and_forth() {
     let mut servers = vec![newest(Engine::Redis)];
     if is_exhaustive() {
-        servers = Servers::all().iter().filter(|server| server.engine != Engine::Memcached).collect();
+        servers = Servers::redis_and_valkey().collect();
     }
     for server in servers {
         let mut spec = Spec::new(server, Topology::Cluster);
