@@ -110,7 +110,8 @@ pub enum RestartReason {
     /// Only a restart moves the cluster bus to its new port, and replaces the links that were open before a switch.
     #[error("new connections to the other cluster nodes")]
     Links,
-    #[error("new secrets")]
+    /// The working file of a sentinel lacks a password of the spec. `SENTINEL REMOVE` also drops passwords from it.
+    #[error("a changed or missing password")]
     Secrets,
     /// Holds the unit that runs it now.
     #[error("the takeover from {0}")]
