@@ -54,15 +54,15 @@ impl<A: Args> Args for GivenOptions<A> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::args::ConnectionArgs;
+    use crate::cli::apply::HostArgs;
 
     #[test]
     fn only_given_options_are_repeated() {
-        let line = "x --via a:1=b:2 --via=@tunnels --insecure";
-        let matches = ConnectionArgs::augment_args(Command::default()).get_matches_from(line.split(' '));
+        let line = "x --via a:1=b:2 --via=@tunnels --insecure --ssh-config config --without a,b";
+        let matches = HostArgs::augment_args(Command::default()).get_matches_from(line.split(' '));
         assert_eq!(
-            ConnectionArgs::from_arg_matches(&matches).unwrap().given.words.join(" "),
-            "--insecure --via=a:1=b:2 --via=@tunnels"
+            GivenOptions::<HostArgs>::from_arg_matches(&matches).unwrap().words.join(" "),
+            "--ssh-config=config --without=a --without=b --insecure --via=a:1=b:2 --via=@tunnels"
         );
     }
 }
