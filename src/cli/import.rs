@@ -238,7 +238,7 @@ fn write_spec<'v>(
     output.eprint(format!(
         "wrote {}; try `{}`\n",
         path.display(),
-        cachewright_platforms::command_line("check", path, [])
+        cachewright_model::spec::command_line("check", path, [])
     ));
     Ok(exit)
 }

@@ -3,8 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use cachewright_files::{check_can_create, is_stdin, write_atomic};
-use cachewright_model::spec::is_name;
-use cachewright_platforms::command_line;
+use cachewright_model::spec::{command_line, is_name};
 
 use super::args::DEFAULT_SPEC;
 use super::exit::Exit;

@@ -8,8 +8,9 @@ use cachewright_compile::{Compiled, template_diagnostics};
 use cachewright_diagnostic::output::{PrintOptions, human};
 use cachewright_diff::output_dir::{file_changes, report};
 use cachewright_files::LocalSecrets;
+use cachewright_model::spec::command_line;
 use cachewright_model::{Model, SecretSource};
-use cachewright_platforms::{command_line, render_all, render_file};
+use cachewright_platforms::{render_all, render_file};
 use cachewright_render::{Artifact, Layout, RenderError, RenderOptions, output_dir};
 use cachewright_scan::repository::{RenderedOutput, find_outputs};
 

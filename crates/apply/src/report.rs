@@ -9,11 +9,11 @@ use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::table::TextTable;
 use cachewright_diagnostic::output::terminal::{BOLD, TerminalText};
 use cachewright_live::{Link, Role};
+use cachewright_model::spec::command_line;
 use cachewright_plan::report::{accept_flag, command_lines, describe};
 use cachewright_plan::{
     Activity, Group, GroupKind, Loss, Member, Operation, Problem, ResyncCause, Status, Step,
 };
-use cachewright_platforms::command_line;
 
 use crate::lockout::first_sentence;
 use crate::{Error, HostProblem, Lockout, UndoInstructions};

@@ -5,12 +5,12 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use cachewright_model::spec::SecretRef;
+use cachewright_model::spec::{SecretRef, command_line};
 use cachewright_model::users::{DEFAULT_USER, evaluate_rules};
 use cachewright_model::{AnyNode, User};
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{RENAME_COMMAND, REQUIREPASS};
-use cachewright_servers::text::shell::{printable_word, quote};
+use cachewright_servers::text::shell::quote;
 
 use super::fleet::renamed_commands;
 use super::login::{LoginSource, PasswordSource};
@@ -31,11 +31,8 @@ pub struct UserShell {
 impl UserShell {
     /// Another command of cachewright for the same servers, such as `cachewright apply shop.toml sessions --local`.
     pub fn cachewright(&self, command: &str, arguments: &[&str]) -> String {
-        let mut words = vec!["cachewright".to_owned(), command.to_owned()];
-        words.push(printable_word(&self.spec.to_string_lossy()));
-        words.extend(arguments.iter().copied().map(printable_word));
-        words.extend(self.options.iter().map(|option| printable_word(option)));
-        words.join(" ")
+        let options = self.options.iter().map(String::as_str);
+        command_line(command, &self.spec, arguments.iter().copied().chain(options))
     }
 
     /// The client to run for a node, given its name: `redis-cli` or `valkey-cli`.

@@ -79,7 +79,7 @@ pub use self::backend::{
     Backend, Cost, FamilyDefaults, FamilyError, ManualChange, backend, built_in_templates,
 };
 pub use self::check::check;
-pub use self::commands::{command_line, commands};
+pub use self::commands::commands;
 pub use self::containers::image;
 pub use self::files::{render_all, render_errors, render_file};
 pub use self::reader::{CacheApi, CacheFiles, Get, InputFile, Reading};

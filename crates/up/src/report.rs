@@ -7,9 +7,8 @@ use anstyle::Style;
 use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::terminal::TerminalText;
 use cachewright_live::declared_address;
-use cachewright_model::spec::SecretRef;
+use cachewright_model::spec::{SecretRef, command_line};
 use cachewright_model::{AnyNode, Login, Model, User, identifier};
-use cachewright_platforms::command_line;
 use cachewright_render::{URLS_FILE, client_binary};
 use cachewright_servers::names::{ENABLE_SSL, REQUIREPASS, UNIX_SOCKET};
 

@@ -11,8 +11,8 @@ use std::path::Path;
 
 use cachewright_model::ReadConfig;
 use cachewright_model::runtime::{ComposeService, Handle, Storage};
+use cachewright_model::spec::command_line;
 use cachewright_model::{AnyNode, Deployment};
-use cachewright_platforms::command_line;
 use cachewright_servers::names::DIR;
 
 use super::{KEYS_DIR, Move, OUT_DIR, Steps, Switch};

@@ -5,7 +5,7 @@
 
 use cachewright_model::AnyNode;
 use cachewright_model::runtime::{Handle, PodHandle, PodService};
-use cachewright_platforms::command_line;
+use cachewright_model::spec::command_line;
 use cachewright_platforms::kubernetes::{create_secret, group_selector, pod_selector, secret_name};
 use serde_json::json;
 

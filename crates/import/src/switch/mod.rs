@@ -12,9 +12,8 @@ use std::path::Path;
 
 use cachewright_model::access::default_user;
 use cachewright_model::runtime::Handle;
-use cachewright_model::spec::SecretRef;
+use cachewright_model::spec::{SecretRef, command_line};
 use cachewright_model::{AnyNode, Deployment, Model, SecretSource, Setting};
-use cachewright_platforms::command_line;
 use cachewright_scan::existing::ImportedSecrets;
 use cachewright_servers::names::REQUIREPASS;
 use cachewright_servers::text::shell::printable_word;

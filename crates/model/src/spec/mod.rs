@@ -1,6 +1,7 @@
 //! The spec language: layers are parsed and merged into an untyped tree, then decoded into records in which every value
 //! has a span. Resolving names and validating server settings is left to [`lower()`](crate::lower()).
 
+mod command_line;
 mod declare;
 mod decode;
 mod facts;
@@ -24,6 +25,7 @@ mod templates;
 
 use cachewright_diagnostic::{Diagnostics, SourceId, Sources};
 
+pub use self::command_line::command_line;
 pub use self::decode::NameMap;
 pub(crate) use self::decode::{Decode, Decoder};
 pub(crate) use self::facts::read_facts;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_model::{AnyNode, Model};
 use cachewright_render::Artifact;
+use cachewright_servers::text::shell::printable_word;
 
-use crate::commands::word;
 use crate::containers::{Workload, project_name, workloads};
 
 /// The labels that the pods of a deployment have in `templates/kubernetes.yaml.j2`, and no others.
@@ -37,7 +37,7 @@ fn secret_command(model: &Model, workloads: &[Workload], variables: BTreeSet<&st
     let files = workloads.iter().flat_map(Workload::all_secrets).flat_map(|secrets| &secrets.host_files);
     let paths: BTreeSet<String> = files
         .filter(|file| !file.is_in_tls_secret)
-        .map(|file| word(&format!("--from-file={}={}", file.key, file.path)))
+        .map(|file| printable_word(&format!("--from-file={}={}", file.key, file.path)))
         .collect();
     // Process substitution keeps the passwords out of the arguments.
     let variables = variables.into_iter().map(|name| format!("--from-file={name}=<(printf %s \"${name}\")"));
