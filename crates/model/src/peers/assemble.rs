@@ -12,7 +12,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use cachewright_diagnostic::{Fact, Span, Spanned};
-use cachewright_servers::names::{BIND, CLUSTER_ENABLED, PORT, REPLICAOF};
+use cachewright_servers::names::{BIND, CLUSTER_ENABLED, PORT, REPLICAOF, TLS_PORT};
 
 use super::{Network, Peer, Peers, ReplicaSet};
 use crate::{
@@ -71,7 +71,9 @@ impl Peers {
     /// Whether this is a server of a set that replicates over loopback, each server on a port of its own.
     fn replicates_over_loopback(&self, set: &ReplicaSet, peer: &Peer) -> bool {
         let servers = set.servers().map(|index| &self.all[index]);
-        let ports: BTreeSet<_> = servers.clone().map(|server| server.config().number(PORT)).collect();
+        // Servers that only speak TLS all have `port 0`.
+        let ports: BTreeSet<_> =
+            servers.clone().map(|server| [PORT, TLS_PORT].map(|name| server.config().number(name))).collect();
         peer.sentinel.is_none()
             && !set.replicas.is_empty()
             && ports.len() > set.replicas.len()

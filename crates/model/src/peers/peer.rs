@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use cachewright_diagnostic::{Span, Spanned};
-use cachewright_servers::names::{BIND, PORT};
+use cachewright_servers::names::{BIND, PORT, TLS_PORT};
 use cachewright_servers::value::Value;
 
 use super::{Address, Endpoint, Network};
@@ -98,6 +98,6 @@ impl Peer {
     /// Plain files do if they are numbered, or differ in their port or address.
     pub(super) fn runs_beside(&self, other: &Peer) -> bool {
         let differs = |name: &&str| self.config().value(name) != other.config().value(name);
-        self.runtime.is_some() || self.is_sibling_of(other) || [PORT, BIND].iter().any(differs)
+        self.runtime.is_some() || self.is_sibling_of(other) || [PORT, TLS_PORT, BIND].iter().any(differs)
     }
 }

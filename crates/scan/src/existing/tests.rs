@@ -99,6 +99,27 @@ fn templates_and_variants_are_not_counted_or_compared() {
 }
 
 #[test]
+fn files_on_one_machine_are_counted_with_and_without_tls() {
+    let tls = "tls-cert-file /a\ntls-key-file /b\ntls-ca-cert-file /c\ntls-replication yes\nport 0\ntls-port";
+    for port_setting in ["port", tls] {
+        let file = |first_line: &str, port: u16| {
+            format!("{first_line}\nbind 127.0.0.1\n{port_setting} {port}\ndir /srv/{port}\n")
+        };
+        let primary = file("min-replicas-to-write 3", 7000);
+        let left = file("replicaof 127.0.0.1 7000", 7001);
+        let right = file("replicaof 127.0.0.1 7000", 7002);
+        let files = [("main.conf", &*primary), ("left.conf", &*left), ("right.conf", &*right)];
+        for count in [2, 3] {
+            assert_eq!(
+                findings(&files[..count]),
+                "impossible-writes main.conf:1",
+                "{count} files with {port_setting}"
+            );
+        }
+    }
+}
+
+#[test]
 fn only_certain_errors_are_reported() {
     for (text, expected) in [
         ("tls-port 1\n", "incomplete-tls a.conf:1"),
