@@ -2,7 +2,7 @@
 //! their initial roles.
 //!
 //! Nodes of the two specs are matched by host address and port, not by name. A node at a new address is thus a new
-//! server, and the old one is removed.
+//! server, and the old one is removed. As in `apply`, a node that keeps one of its two ports is still the same server.
 
 use std::collections::BTreeMap;
 
@@ -87,6 +87,20 @@ fn by_address(model: &Model) -> BTreeMap<NodeAddress<'_>, AnyNode<'_>> {
     AnyNode::all(model).map(|node| (address(model, &node), node)).collect()
 }
 
+/// The one of `others` that is the same server as `node` of `model`: it has its address, or one of its ports on its host.
+fn counterpart<'a, 'm>(
+    model: &'m Model,
+    node: &AnyNode<'m>,
+    others: &'a BTreeMap<NodeAddress<'m>, AnyNode<'m>>,
+) -> Option<&'a AnyNode<'m>> {
+    let (host, port) = address(model, node);
+    others.get(&(host, port)).or_else(|| {
+        let ports = node.ports();
+        let mut on_host = others.range((host, 0)..=(host, u16::MAX)).map(|(_, other)| other);
+        on_host.find(|other| other.ports().iter().any(|port| ports.contains(port)))
+    })
+}
+
 /// Everything that the backup units of a node and their secrets depend on.
 #[derive(PartialEq)]
 struct BackupJob<'m> {
@@ -125,7 +139,7 @@ impl<'m> Specs<'m> {
 
     /// Whether the new spec has no node at the address of an old node.
     fn is_removed(&self, old: &AnyNode<'m>) -> bool {
-        !self.new_nodes.contains_key(&address(self.old, old))
+        counterpart(self.old, old, &self.new_nodes).is_none()
     }
 
     /// Whether the new spec still has the host of an old node.
@@ -136,12 +150,12 @@ impl<'m> Specs<'m> {
 
     /// The name that an old node has as a member of its group.
     fn name(&self, old: &AnyNode<'m>) -> String {
-        let (host, port) = address(self.old, old);
-        match self.new_nodes.get(&(host, port)) {
+        let (host, _) = address(self.old, old);
+        match counterpart(self.old, old, &self.new_nodes) {
             // A server is identified by its address, so it takes the name that the new spec has for that.
             Some(new) => new.id().to_string(),
             // Its name now belongs to a node at another address.
-            None if AnyNode::find(self.new, &old.name()).is_ok() => format!("{host}:{port}"),
+            None if AnyNode::find(self.new, &old.name()).is_ok() => format!("{host}:{}", old.first_port()),
             None => old.id().to_string(),
         }
     }
@@ -202,7 +216,7 @@ impl<'m> Specs<'m> {
             has_failover_command: true,
             ..Member::declared(node)
         };
-        let Some(old) = self.old_nodes.get(&address(self.new, node)) else {
+        let Some(old) = counterpart(self.new, node, &self.old_nodes) else {
             let work = Work { needs_install: true, ..Work::default() };
             return Member {
                 is_new: true,

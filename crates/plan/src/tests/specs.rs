@@ -66,6 +66,19 @@ fn a_setting_changes_live_even_if_a_restart_is_due() {
 }
 
 #[test]
+fn a_server_that_keeps_its_tls_port_is_taken_over() {
+    let tls = r#"tls = { cert-file = "/c", key-file = "/k", ca-cert-file = "/a", port = 9500 }"#;
+    let both_ports = SPEC.replace("users.app", &format!("{tls}\nusers.app"));
+    let only_tls = both_ports.replace("port = 9500", "port = 9500, plain-port = false");
+    for old in [both_ports, only_tls] {
+        let steps = between(&old, &old.replace("users.app", "port = 8600\nusers.app"));
+        let steps = described(&steps);
+        let is_takeover = |step: &&String| step.ends_with("the takeover from redis-cache-6379.service");
+        assert_eq!(steps.iter().filter(is_takeover).count(), 2, "{steps:#?}");
+    }
+}
+
+#[test]
 fn an_upgrade_only_sets_live_what_the_running_version_accepts() {
     let old = SPEC.replace("7.2", "6.2");
     // 6.2 lacks the first setting, the last flag of the second, and selectors.
