@@ -173,8 +173,10 @@ impl Fleet {
     pub(super) fn adopt(&mut self, draft: &Draft) -> bool {
         let run = self.run(draft, &["drift", "--local", "--format=json", "--timeout=20s"]);
         if run.code != Some(0) {
-            // For the transcript.
-            self.run(draft, &["drift", "--local"]);
+            // The text is easier to read, but the drift may be gone by then.
+            if self.run(draft, &["drift", "--local"]).code == Some(0) {
+                self.transcript += &format!("The first report was:\n{}", run.out);
+            }
         }
         let Ok(report) = serde_json::from_str::<Value>(&run.out) else { return false };
         self.draft = draft.clone();

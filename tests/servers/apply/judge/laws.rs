@@ -330,9 +330,25 @@ fn expect_no_change(fleet: &mut Fleet, new: &Draft) -> Verdict {
 
 /// Adds the risks of the way back to `risks`, and returns whether the servers match `old` again.
 fn go_back(fleet: &mut Fleet, old: &Draft, risks: &mut BTreeSet<String>) -> bool {
-    let Some(plan) = fleet.plan(old) else { return false };
-    risks.extend(plan.risks_of_this_run());
-    fleet.apply(old, &plan.risks()) && fleet.adopt(old)
+    way_back(fleet, old).iter().all(|draft| {
+        let Some(plan) = fleet.plan(draft) else { return false };
+        risks.extend(plan.risks_of_this_run());
+        fleet.apply(draft, &plan.risks()) && fleet.adopt(draft)
+    })
+}
+
+/// The specs to apply to get back to `old`. That is usually just `old`.
+///
+/// A run that turns TLS on or off can add servers, but cannot remove any. So undoing it may take two runs, as the plan
+/// and docs/tls.md say. The first undoes all but TLS.
+pub(super) fn way_back(fleet: &mut Fleet, old: &Draft) -> Vec<Draft> {
+    let halfway = old.with_tls_of(&fleet.draft);
+    let switches_tls = old.has_tls() != fleet.draft.has_tls();
+    if switches_tls && fleet.plan(old).is_some_and(|plan| plan.has("manual")) {
+        vec![halfway, old.clone()]
+    } else {
+        vec![old.clone()]
+    }
 }
 
 /// Whether `apply` would accept the old spec again. Planning that is much cheaper than applying it.

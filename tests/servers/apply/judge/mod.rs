@@ -10,7 +10,7 @@
 //! - `diff` names those risks of the plan that need no live data, and only risks that `schemas/spec-risks.toml` declares
 //!   for the edited keys.
 //! - A set that could fail over still can, unless `check` warns of that or the edit asks for it.
-//! - The previous spec can be applied again, unless the plan said `irreversible`.
+//! - The previous spec can be applied again, unless the plan said `irreversible`. After a switch of TLS, that may take two runs.
 //! - An empty `diff` means no drift, and `diff` predicts a restart if the plan has one.
 //!
 //! A failure prints its seed and the number of its walk. To run only that walk of the same test:

@@ -162,9 +162,11 @@ impl Walker<'_> {
                 *left -= 1;
             }
 
-            // Check the way back: mostly by planning it, and sometimes by applying it.
-            let goes_back = self.random.one_in(WAY_BACK_ONE_IN);
+            // Check the way back: mostly by planning it, and sometimes by applying it. A second run cannot be planned
+            // ahead.
             let must_have_way_back = verdict.must_have_way_back();
+            let goes_back = self.random.one_in(WAY_BACK_ONE_IN)
+                || (must_have_way_back && laws::way_back(&mut fleet, &old).len() > 1);
             if must_have_way_back && !goes_back && !laws::has_way_back(&mut fleet, &old) {
                 verdict.violations.push(Violation::NoWayBack);
             }
@@ -250,8 +252,13 @@ impl Walker<'_> {
         self.report(fleet, &fleet.draft, &fleet.draft, &verdict)
     }
 
-    /// Judges the way back like any edit, except that it must not be refused. Returns whether the walk can go on.
+    /// Returns whether the walk can go on.
     fn go_back(&mut self, fleet: &mut Fleet, old: &Draft) -> bool {
+        laws::way_back(fleet, old).iter().all(|draft| self.step_back(fleet, draft))
+    }
+
+    /// Judges a run of the way back like any edit, except that it must not be refused. Returns whether the walk can go on.
+    fn step_back(&mut self, fleet: &mut Fleet, old: &Draft) -> bool {
         let new = fleet.draft.clone();
         let warnings = fleet.check(&mut old.clone()).unwrap();
         let mut verdict = self.try_edit(fleet, old, &warnings, Fill::Light);
