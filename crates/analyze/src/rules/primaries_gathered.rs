@@ -1,6 +1,6 @@
 //! Detects a cluster whose current primaries are so close together that one failure leaves no majority for a failover.
 
-use cachewright_diagnostic::Diagnostic;
+use cachewright_diagnostic::{Diagnostic, Help};
 use cachewright_model::failover::MIN_PRIMARIES;
 use cachewright_model::spec::Survives;
 
@@ -69,13 +69,14 @@ fn check_places(
             && set.primary_of(replica).is_some_and(|primary| primary.place.failure_domain(kind) == fullest)
     });
     let help = match candidates.min_by_key(|replica| primaries_in(replica.place.failure_domain(kind))) {
-        Some(replica) => format!(
-            "run `{}`, and check again",
-            node.connection.shell.cachewright("failover", &[&node.group_name, "--to", &replica.name])
+        Some(replica) => Help::with_commands(
+            format!("promote a replica in another {name}, and then check again"),
+            [node.connection.shell.cachewright("failover", &[&node.group_name, "--to", &replica.name])],
         ),
         None => format!(
             "move one of their replicas to another {name}, and promote it with the `failover` command"
-        ),
+        )
+        .into(),
     };
     Some(node.diagnostic(RULE, title).help(help))
 }

@@ -20,7 +20,7 @@ use cachewright_test_servers::tools::run_successfully;
 use cachewright_test_servers::wait::try_until;
 
 use self::cluster::{EXPORTER_IMAGE, cluster_script, image, in_cluster};
-use self::release::{Release, TIMEOUT, access, spread_spec, wait_for_round};
+use self::release::{Release, SPEC_FILE, TIMEOUT, access, spread_spec, wait_for_round};
 use super::{PASSWORD, Topology, render_example};
 use crate::apply::dead_primary::pause_writes;
 use crate::memcached::{Feature, USER, expect_drift_and_analyze};
@@ -211,15 +211,15 @@ fn long_run_scale_downs_and_changed_passwords_lose_no_write_as_root() {
 fn spread_primaries(release: &Release) {
     for _ in 0..6 {
         let report = release.cachewright("analyze").combined_output();
-        let words = report.split_whitespace().collect::<Vec<_>>().join(" ");
-        // The advice is a `failover` command, which may be wrapped over several lines. Without one, the work is done.
-        let Some((_, advice)) = words.split_once("`cachewright failover SPEC ") else {
+        // The advice is a `failover` command. Without one, the work is done.
+        let command = format!("cachewright failover {SPEC_FILE} ");
+        let Some((_, arguments)) = report.lines().find_map(|line| line.split_once(&command)) else {
             assert!(report.contains(" 6 nodes") && !report.contains("primaries-gathered"), "{report}");
             assert!(!report.contains("could not"), "{report}");
             return;
         };
         println!("{}: the primaries have gathered", release.namespace);
-        release.succeed(&format!("failover {} --yes", advice.split('`').next().unwrap()));
+        release.succeed(&format!("failover {arguments} --yes"));
     }
     panic!("the advice leads nowhere");
 }

@@ -17,7 +17,7 @@ use crate::support::writer::{Access, Load, Writer};
 
 /// For a rollout of three pods, each of which may wait 30 seconds for DNS.
 pub(super) const TIMEOUT: Duration = Duration::from_mins(7);
-const SPEC_FILE: &str = "spec.toml";
+pub(super) const SPEC_FILE: &str = "spec.toml";
 
 /// A namespace, and a directory with the spec and its rendered files. Dropping it deletes the pods.
 pub(super) struct Release {
