@@ -95,6 +95,9 @@ fn exception_reason(exceptions: &[(&[&str], &'static str)], rule: &Rule) -> Opti
 
 const ANALYZE: &str = "analyze --format=json --for=100ms --without-napi-ids";
 
+/// This line is left out of an example. All URLs share one login, so `analyze` could not read its sentinels.
+const SENTINEL_PASSWORD: &str = "config.requirepass.env = \"SENTINEL_CLIENT_PASSWORD\"\n";
+
 /// The rules that `analyze` reports for the same servers, given to it in two ways.
 struct Findings {
     with_spec: BTreeSet<String>,
@@ -183,7 +186,7 @@ fn heavy_long_run_the_servers_of_a_rule_s_example_have_its_finding() {
         if !example.is_spec() || !example.layers.is_empty() || exception_reason(NOT_STARTED, rule).is_some() {
             continue;
         }
-        let found = findings(&spec_with_warning(&example, rule));
+        let found = findings(&spec_with_warning(&example, rule).replace(SENTINEL_PASSWORD, ""));
         let is_found_with_spec = found.with_spec.contains(rule.name);
         let is_found_with_urls = found.with_urls.contains(rule.name);
         println!("{}: with the spec {is_found_with_spec}, with URLs {is_found_with_urls}", rule.name);
