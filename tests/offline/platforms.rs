@@ -148,6 +148,18 @@ fn what_a_platform_cannot_do_is_an_error() {
 }
 
 #[test]
+fn containers_need_a_sentinel_that_follows_host_names() {
+    let dir = examples();
+    for (version, is_too_old) in
+        [("6.2.8", true), ("6.2.9", false), ("6.2", false), ("7.0.7", true), ("7.0.8", false)]
+    {
+        add_layer(dir.path(), "kubernetes", &format!("[sentinels.main]\nversion = '{version}'"));
+        let report = transcript(dir.path(), &["check", "edited.toml"]);
+        assert_eq!(report.contains("is too old for Kubernetes"), is_too_old, "{report}");
+    }
+}
+
+#[test]
 fn diff_says_what_an_edit_costs_and_apply_names_the_command() {
     let dir = examples();
     let mut all = String::new();

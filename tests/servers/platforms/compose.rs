@@ -232,8 +232,11 @@ fn a_cache_cluster_survives_the_crash_of_most_primaries_as_root() {
 #[ignore = "needs Docker: run scripts/test --faults --long"]
 fn long_run_other_versions_lose_no_write_as_root() {
     loses_no_write(Topology::Sentinel, Servers::get(Engine::Valkey, "9.1.0"));
-    for version in ["6.2", "8.8"] {
+    // conda-forge's newest 6.2 is 6.2.6, whose Sentinel `check` refuses in containers.
+    for version in ["7.0", "8.8"] {
         loses_no_write(Topology::Sentinel, Servers::get(Engine::Redis, version));
+    }
+    for version in ["6.2", "8.8"] {
         loses_no_write(Topology::Cluster, Servers::get(Engine::Redis, version));
     }
 }

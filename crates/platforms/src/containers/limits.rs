@@ -16,6 +16,9 @@ use crate::check::{renamed_command, unsupported};
 
 /// The first version that takes host names for replicas and sentinels, and that can pause writes.
 const OLDEST: Version = Version::new(6, 2, 0);
+/// In 6.2 and 7.0, the first patch whose Sentinel follows a host name to a new address (#10146 and #11590 in the release
+/// notes). The sentinels of 6.2.6 never reached a replaced container again.
+const OLDEST_SENTINELS: [Version; 2] = [Version::new(6, 2, 9), Version::new(7, 0, 8)];
 /// Settings that only work on a host, each with the reason.
 const HOST_SETTINGS: [(&str, &str); 12] = [
     (BIND, "the address of a container changes"),
@@ -42,7 +45,9 @@ pub(crate) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
     let mut found: Vec<Diagnostic> = nodes.iter().flat_map(settings).collect();
     // These are about the whole deployment, so one node is enough.
     if let Some(first) = nodes.first() {
-        found.extend([version, image, memory, sasl].into_iter().filter_map(|check| check(first)));
+        found.extend(
+            [version, sentinel_version, image, memory, sasl].into_iter().filter_map(|check| check(first)),
+        );
     }
     found.extend(nodes.iter().filter_map(extstore));
     if deployment.is_server() {
@@ -88,6 +93,24 @@ fn version(node: &AnyNode<'_>) -> Option<Diagnostic> {
         node.platform().title()
     );
     Some(unsupported(span, title, "raise `version` to 6.2 or later"))
+}
+
+/// Only reports an exact version: the image of a minor version has its newest patch.
+fn sentinel_version(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let target = node.target();
+    if target.engine != Engine::Redis || !node.deployment.is_sentinel() {
+        return None;
+    }
+    let newest = target.versions.last;
+    let fixed = OLDEST_SENTINELS
+        .into_iter()
+        .find(|fixed| (Version { patch: 0, ..*fixed }..*fixed).contains(&newest))?;
+    let title = format!(
+        "the Sentinel of Redis {} is too old for {}: it loses track of a server whose container gets a new address",
+        target.versions,
+        node.platform().title()
+    );
+    Some(unsupported(node.deployment.version_span, title, format!("raise `version` to {fixed} or later")))
 }
 
 fn image(node: &AnyNode<'_>) -> Option<Diagnostic> {
