@@ -150,12 +150,22 @@ fn what_a_platform_cannot_do_is_an_error() {
 #[test]
 fn containers_need_a_sentinel_that_follows_host_names() {
     let dir = examples();
-    for (version, is_too_old) in
-        [("6.2.8", true), ("6.2.9", false), ("6.2", false), ("7.0.7", true), ("7.0.8", false)]
-    {
-        add_layer(dir.path(), "kubernetes", &format!("[sentinels.main]\nversion = '{version}'"));
-        let report = transcript(dir.path(), &["check", "edited.toml"]);
-        assert_eq!(report.contains("is too old for Kubernetes"), is_too_old, "{report}");
+    let cases = [
+        ("version = '6.2.8'", true),
+        ("version = '6.2.9'", false),
+        ("version = '6.2'", false),
+        ("version = '7.0.7'", true),
+        ("version = '7.0.8'", false),
+        ("version = '6.2'\ncontainer.image = 'redis:6.2.6-bookworm'", true),
+        ("version = '6.2'\ncontainer.image = 'redis:6.2.9'", false),
+        ("version = '6.2'\ncontainer.image = 'acme/sentinel:6.2.6'", false),
+    ];
+    for platform in ["compose", "kubernetes"] {
+        for (keys, is_too_old) in cases {
+            add_layer(dir.path(), platform, &format!("[sentinels.main]\n{keys}"));
+            let report = transcript(dir.path(), &["check", "edited.toml"]);
+            assert_eq!(report.contains("is too old for"), is_too_old, "{keys}\n{report}");
+        }
     }
 }
 

@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
-use cachewright_diagnostic::Diagnostic;
+use cachewright_diagnostic::{Diagnostic, Spanned};
 use cachewright_model::{AnyNode, Deployment, ReadConfig, Topology};
-use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::catalog::image::ImageReference;
+use cachewright_servers::catalog::{Engine, Version, VersionRange};
 use cachewright_servers::names::{
     BIND, DAEMON, DAEMONIZE, ENABLE_SASL, EXT_PATH, LISTEN, LOGFILE, MEMORY_FILE, PIDFILE, REPLICAOF, SAVE,
     SUPERVISED, SYSLOG_ENABLED, UNIX_SOCKET, UNIXSOCKET, USER,
@@ -101,16 +102,26 @@ fn sentinel_version(node: &AnyNode<'_>) -> Option<Diagnostic> {
     if target.engine != Engine::Redis || !node.deployment.is_sentinel() {
         return None;
     }
-    let newest = target.versions.last;
+    let (versions, key) = match image_versions(node) {
+        Some(versions) => (versions, "the tag of `container.image`"),
+        None => (Spanned::new(target.versions, node.deployment.version_span), "`version`"),
+    };
     let fixed = OLDEST_SENTINELS
         .into_iter()
-        .find(|fixed| (Version { patch: 0, ..*fixed }..*fixed).contains(&newest))?;
+        .find(|fixed| (Version { patch: 0, ..*fixed }..*fixed).contains(&versions.last))?;
     let title = format!(
         "the Sentinel of Redis {} is too old for {}: it loses track of a server whose container gets a new address",
-        target.versions,
+        versions.value,
         node.platform().title()
     );
-    Some(unsupported(node.deployment.version_span, title, format!("raise `version` to {fixed} or later")))
+    Some(unsupported(versions.span, title, format!("raise {key} to {fixed} or later")))
+}
+
+/// The server versions in the tag of `container.image`. `None` for an unknown image, whose tag may mean anything.
+fn image_versions(node: &AnyNode<'_>) -> Option<Spanned<VersionRange>> {
+    let name = node.container()?.image.as_ref()?;
+    let reference = ImageReference::parse(name);
+    Some(Spanned::new(reference.versions(reference.image()?)?, name.span))
 }
 
 fn image(node: &AnyNode<'_>) -> Option<Diagnostic> {
