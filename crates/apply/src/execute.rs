@@ -263,15 +263,7 @@ impl<'a> Fleet<'a> {
                 .client_for_promotion(group, name)?
                 .command(&["CLUSTER", "FAILOVER", "TAKEOVER"])
                 .map(drop)?),
-            Operation::Promote => {
-                let commands = vec![words(&["REPLICAOF", "NO", "ONE"])];
-                self.send_and_save_on(
-                    &mut self.client_for_promotion(group, name)?,
-                    &group.name,
-                    name,
-                    commands,
-                )
-            }
+            Operation::Promote => self.promote(group, name),
             Operation::Replicate { primary } if group.is_cluster() => {
                 self.leave_shard(group, name, &["CLUSTER", "REPLICATE", node_id(group, primary)?])
             }

@@ -143,9 +143,13 @@ impl Fleet<'_> {
     /// The message that announces `primary` with the next epoch. `None` unless [`Group::announcement`] has one.
     pub(super) fn hello<'f>(&'f self, group: &'f Group, primary: &str) -> Option<Hello<'f>> {
         let (address, epoch) = group.announcement(primary)?;
+        self.hello_with_address(group, address.clone(), epoch)
+    }
+
+    fn hello_with_address<'f>(&'f self, group: &'f Group, primary: Address, epoch: u64) -> Option<Hello<'f>> {
         Some(Hello {
             master_name: Group::monitor(self.model, &group.name)?.1,
-            primary: address.clone(),
+            primary,
             previous: self.views(group).into_iter().map(|(_, view)| view.primary.address()).collect(),
             epoch,
             senders: self
@@ -170,6 +174,27 @@ impl Fleet<'_> {
         self.convince_sentinels(group, &retraction, primary).map(drop)
     }
 
+    /// Keeps the sentinels that name `replica` from replacing it before they have seen its promotion.
+    ///
+    /// They replace a primary that has reported the role of a replica for 20 seconds plus `down-after-milliseconds`
+    /// (`sentinelCheckSubjectivelyDown` in sentinel.c), and only ask for its role every ten seconds. A change of the
+    /// primary's address restarts that time, and ends a failover that is under way (`sentinelResetMaster`). So this
+    /// announces another server, and takes that back. `SENTINEL RESET` would also make them forget the other servers
+    /// and each other.
+    pub(super) fn restart_failover_timers(&self, group: &Group, replica: &str) -> Result<(), StepError> {
+        let Some(detour) = self.detour(group) else { return Ok(()) };
+        self.send_hello(group, &detour, replica)?;
+        self.retract(group, &detour, replica)
+    }
+
+    /// A message that announces one of the replicas that the sentinels list. It prefers one that is down: if the message
+    /// is never taken back, they then fail over soonest. `None` if they list none, or would not accept the message.
+    fn detour<'f>(&'f self, group: &'f Group) -> Option<Hello<'f>> {
+        let listed = self.views(group).into_iter().flat_map(|(_, view)| view.replicas());
+        let server = listed.min_by_key(|server| server.is_reachable())?;
+        self.hello_with_address(group, server.address(), group.next_epoch()?)
+    }
+
     /// Makes the sentinels name the primary of `hello`. Sends them the message, also through the server if they refuse
     /// it, and repeats it for [`HELLO_TIMEOUT`]. After that, it reconfigures them.
     ///
@@ -183,11 +208,7 @@ impl Fleet<'_> {
         hello: &Hello<'_>,
         primary: &str,
     ) -> Result<Notice, StepError> {
-        let mut answers = self.tell_sentinels(group, hello)?;
-        if answers.iter().any(|answer| answer.refuses_message) && !any_names(&answers, Named::Other) {
-            // The server may refuse it too. The answers below show whether it has worked.
-            let _ = self.publish_on_server(group, hello, primary);
-        }
+        let mut answers = self.send_hello(group, hello, primary)?;
         let start = Instant::now();
         loop {
             if any_names(&answers, Named::Other) || !any_names(&answers, Named::Previous) {
@@ -208,6 +229,16 @@ impl Fleet<'_> {
             return Err(StepError::SentinelsUnchanged(Box::new(error)));
         }
         Err(error)
+    }
+
+    /// Sends `hello` to the sentinels, and also through `server` if they refuse it. The answers are from before that.
+    fn send_hello(&self, group: &Group, hello: &Hello<'_>, server: &str) -> Result<Vec<Answer>, StepError> {
+        let answers = self.tell_sentinels(group, hello)?;
+        if answers.iter().any(|answer| answer.refuses_message) && !any_names(&answers, Named::Other) {
+            // The server may refuse it too. Only later answers show whether it has worked.
+            let _ = self.publish_on_server(group, hello, server);
+        }
+        Ok(answers)
     }
 
     /// The fallback for sentinels that ignore the message: makes all of them forget the deployment and monitor it

@@ -9,8 +9,8 @@
 //! that monitor it. There are three kinds of handover: `hand_over` with `FAILOVER`, `demote_and_promote` for Redis
 //! 6.0, and `hand_over_shard` in a cluster.
 //!
-//! Related steps are here too: [`Fleet::elect`] promotes a replica whose primary is down, and [`Fleet::announce`]
-//! only corrects the sentinels. [`poll`], [`offset`] and [`uninterrupted`] are shared with other steps.
+//! Related steps are here too: [`Fleet::promote`] and [`Fleet::elect`] promote a replica whose primary is down, and
+//! [`Fleet::announce`] only corrects the sentinels. [`poll`], [`offset`] and [`uninterrupted`] are shared with other steps.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
@@ -321,6 +321,19 @@ impl Fleet<'_> {
             None | Some(Err(ClientError::Rejected(_))) => Ok(new.pipeline(promote).map(drop)?),
             Some(result) => Ok(result.map(drop)?),
         }
+    }
+
+    /// Makes a replica outside a cluster a primary, without a handover.
+    pub(super) fn promote(&self, group: &Group, name: &str) -> Result<(), StepError> {
+        // Clients write to a server that the sentinels name as soon as it is promoted. If the sentinels then finished a
+        // failover to another replica, those writes would be lost.
+        if is_reported_as_primary(group, name) {
+            self.restart_failover_timers(group, name)?;
+            // They may have promoted another replica just before.
+            self.confirm_roles(group, group.running().map(|member| member.name.as_str()))?;
+        }
+        let mut replica = self.client_for_promotion(group, name)?;
+        self.send_and_save_on(&mut replica, &group.name, name, vec![words(&["REPLICAOF", "NO", "ONE"])])
     }
 
     /// Starts an election for a cluster replica whose primary is down, and waits for the result.

@@ -1,22 +1,24 @@
 //! In a switchover, `apply` announces the new primary to the sentinels with a hello message on `__sentinel__:hello`.
-//! In these tests, the servers refuse that message, or the sentinels refuse or ignore it. The switchover must still end
-//! well.
+//! In these tests, the servers refuse that message, the sentinels refuse or ignore it, or the primary dies right after it.
+//! The switchover must still end well.
 
 use std::collections::BTreeMap;
 use std::process::Stdio;
+use std::time::Duration;
 
 use cachewright_test_servers::servers::{Engine, Servers};
-use cachewright_test_servers::wait::until;
+use cachewright_test_servers::wait::{try_until, until};
 use redis::FromRedisValue;
 
 use super::changes::newest;
+use super::dead_primary::pause_writes;
 use crate::support::site::{SENTINEL_ELECTED, SENTINELS, Site, Spec, Topology};
 
 /// Each host has a server and a sentinel.
 const HOSTS: [&str; 3] = ["h1", "h2", "h3"];
 const WARNING: &str = "the sentinels ignored the announcement";
 
-/// The fields of one peer in the reply to `SENTINEL SENTINELS`.
+/// The fields of one server or peer in a reply to `SENTINEL`.
 type Entry = BTreeMap<String, String>;
 
 fn ask_sentinel<T: FromRedisValue>(site: &Site, host: &str, line: &str) -> T {
@@ -29,6 +31,31 @@ fn ask_sentinel<T: FromRedisValue>(site: &Site, host: &str, line: &str) -> T {
         reply.is_some()
     });
     reply.unwrap()
+}
+
+/// Forges a hello message from another sentinel, with epoch 100. Its fields are the address and ID of the sender, the
+/// current epoch, and the name, address and config epoch of the primary.
+fn announce(site: &Site, primary: &str) {
+    let primary = site.addresses("cache")[primary].replace(':', ",");
+    for host in HOSTS {
+        let peer = &ask_sentinel::<Vec<Entry>>(site, host, "SENTINEL SENTINELS cache")[0];
+        let sender = format!("{},{},{}", peer["ip"], peer["port"], peer["runid"]);
+        ask_sentinel::<()>(
+            site,
+            host,
+            &format!("PUBLISH __sentinel__:hello {sender},100,cache,{primary},100"),
+        );
+    }
+}
+
+/// How many sentinels have had their primary in this role for longer than `time`, going by its replies to `INFO`.
+fn count_reports(site: &Site, role: &str, time: Duration) -> usize {
+    let views = HOSTS.map(|host| ask_sentinel::<Entry>(site, host, "SENTINEL MASTER cache"));
+    views
+        .iter()
+        .filter(|view| view["role-reported"] == role)
+        .filter(|view| Duration::from_millis(view["role-reported-time"].parse().unwrap()) > time)
+        .count()
 }
 
 fn set_acl_on_servers(site: &Site, rules: &str) {
@@ -121,7 +148,6 @@ fn heavy_a_switchover_finishes_if_the_sentinels_ignore_the_message() {
     let site =
         Site::local(Spec { down_after: 60_000, ..Spec::new(newest(Engine::Redis), Topology::Sentinel) });
     let writer = site.writer();
-    let primary = site.addresses("cache")["h1"].replace(':', ",");
     let mut command = site.command(&["failover", "cache", "--to", "h2", "--yes"]);
     site.query::<()>("h1", "CLIENT PAUSE 60000 WRITE");
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -131,17 +157,7 @@ fn heavy_a_switchover_finishes_if_the_sentinels_ignore_the_message() {
         clients.lines().any(|line| line.contains(" name=cachewright") && line.contains(" flags=xb "))
     });
 
-    // Forge a hello message from another sentinel, with epoch 100. Its fields are the address and ID of the sender, the
-    // current epoch, and the name, address and config epoch of the primary.
-    for host in HOSTS {
-        let peer = &ask_sentinel::<Vec<Entry>>(&site, host, "SENTINEL SENTINELS cache")[0];
-        let sender = format!("{},{},{}", peer["ip"], peer["port"], peer["runid"]);
-        ask_sentinel::<()>(
-            &site,
-            host,
-            &format!("PUBLISH __sentinel__:hello {sender},100,cache,{primary},100"),
-        );
-    }
+    announce(&site, "h1");
     // The transaction may close this connection before the reply is out.
     let _ = redis::cmd("CLIENT").arg("UNPAUSE").exec(&mut site.connect("h1"));
 
@@ -152,4 +168,38 @@ fn heavy_a_switchover_finishes_if_the_sentinels_ignore_the_message() {
     println!("{:?}", writer.finish());
     // The sentinels have their settings and their password for the servers again.
     site.succeed(&["drift"]);
+}
+
+/// The primary dies after the message, and before the handover. The sentinels ask the replica that they now name for its
+/// role every ten seconds, and replace it after 20 seconds plus `down-after-milliseconds`. So they miss a promotion just
+/// after their third question, and would make a second primary.
+fn a_late_promotion_loses_no_write(engine: Engine) {
+    let site = Site::local(Spec { down_after: 6000, ..Spec::new(newest(engine), Topology::Sentinel) });
+    let writer = site.writer();
+    pause_writes(&mut site.connect("h1"));
+    site.crash("h1");
+    announce(&site, "h2");
+    let is_late = || count_reports(&site, "slave", Duration::from_millis(20_500)) >= 2;
+    try_until(Duration::from_mins(1), || is_late().then_some(())).expect("a quorum has asked three times");
+
+    // On a busy machine, the sentinels may come first. The run then reports their failover.
+    println!("{}", site.run(&["apply", "--yes"]).combined_output());
+    // A sentinel assumes this role after each change of address. Within ten seconds, it has asked.
+    let has_settled =
+        || count_reports(&site, "master", Duration::from_secs(11)) == 3 && site.primaries().len() == 1;
+    try_until(Duration::from_mins(1), || has_settled().then_some(())).expect("there is one primary");
+    println!("{:?}", writer.finish());
+    site.apply("");
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_late_promotion_loses_no_write_on_redis() {
+    a_late_promotion_loses_no_write(Engine::Redis);
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_late_promotion_loses_no_write_on_valkey() {
+    a_late_promotion_loses_no_write(Engine::Valkey);
 }
