@@ -179,20 +179,37 @@ impl Fleet<'_> {
     /// They replace a primary that has reported the role of a replica for 20 seconds plus `down-after-milliseconds`
     /// (`sentinelCheckSubjectivelyDown` in sentinel.c), and only ask for its role every ten seconds. A change of the
     /// primary's address restarts that time, and ends a failover that is under way (`sentinelResetMaster`). So this
-    /// announces another server, and takes that back. `SENTINEL RESET` would also make them forget the other servers
-    /// and each other.
+    /// announces another server, and then `replica` again. `SENTINEL RESET` would also make them forget the other
+    /// servers and each other.
+    ///
+    /// A sentinel that refuses the messages is left as it is. Sent through a server, the second one would get lost,
+    /// because the first makes the sentinel reconnect.
     pub(super) fn restart_failover_timers(&self, group: &Group, replica: &str) -> Result<(), StepError> {
-        let Some(detour) = self.detour(group) else { return Ok(()) };
-        self.send_hello(group, &detour, replica)?;
-        self.retract(group, &detour, replica)
+        let Some([away, back]) = self.round_trip(group, replica) else { return Ok(()) };
+        self.ask_sentinels(group, &back, |sentinel, sender| {
+            if back.named_by(sentinel)?.as_ref() != Some(&back.primary) {
+                return Ok(());
+            }
+            // In one write, so that no interruption leaves the sentinel with the other server.
+            match sentinel.pipeline([away.publish(sender), back.publish(sender)]) {
+                Ok(_) | Err(ClientError::Rejected(_)) => Ok(()),
+                Err(error) => Err(error),
+            }
+        })
+        .map(drop)
     }
 
-    /// A message that announces one of the replicas that the sentinels list. It prefers one that is down: if the message
-    /// is never taken back, they then fail over soonest. `None` if they list none, or would not accept the message.
-    fn detour<'f>(&'f self, group: &'f Group) -> Option<Hello<'f>> {
-        let listed = self.views(group).into_iter().flat_map(|(_, view)| view.replicas());
-        let server = listed.min_by_key(|server| server.is_reachable())?;
-        self.hello_with_address(group, server.address(), group.next_epoch()?)
+    /// A message that announces another server in place of `named`, and one that announces `named` again. `None` unless
+    /// a sentinel names that member, and lists another server.
+    fn round_trip<'f>(&'f self, group: &'f Group, named: &str) -> Option<[Hello<'f>; 2]> {
+        let views = self.views(group);
+        let watcher = group.watchers.iter().find(|watcher| watcher.names(named))?;
+        let (_, view) = views.iter().find(|(name, _)| *name == watcher.name)?;
+        let epoch = views.iter().filter_map(|(_, view)| view.epoch).max()?;
+        Some([
+            self.hello_with_address(group, view.replicas().next()?.address(), epoch + 1)?,
+            self.hello_with_address(group, view.primary.address(), epoch + 2)?,
+        ])
     }
 
     /// Makes the sentinels name the primary of `hello`. Sends them the message, also through the server if they refuse
@@ -208,7 +225,11 @@ impl Fleet<'_> {
         hello: &Hello<'_>,
         primary: &str,
     ) -> Result<Notice, StepError> {
-        let mut answers = self.send_hello(group, hello, primary)?;
+        let mut answers = self.tell_sentinels(group, hello)?;
+        if answers.iter().any(|answer| answer.refuses_message) && !any_names(&answers, Named::Other) {
+            // The server may refuse it too. The answers below show whether it has worked.
+            let _ = self.publish_on_server(group, hello, primary);
+        }
         let start = Instant::now();
         loop {
             if any_names(&answers, Named::Other) || !any_names(&answers, Named::Previous) {
@@ -229,16 +250,6 @@ impl Fleet<'_> {
             return Err(StepError::SentinelsUnchanged(Box::new(error)));
         }
         Err(error)
-    }
-
-    /// Sends `hello` to the sentinels, and also through `server` if they refuse it. The answers are from before that.
-    fn send_hello(&self, group: &Group, hello: &Hello<'_>, server: &str) -> Result<Vec<Answer>, StepError> {
-        let answers = self.tell_sentinels(group, hello)?;
-        if answers.iter().any(|answer| answer.refuses_message) && !any_names(&answers, Named::Other) {
-            // The server may refuse it too. Only later answers show whether it has worked.
-            let _ = self.publish_on_server(group, hello, server);
-        }
-        Ok(answers)
     }
 
     /// The fallback for sentinels that ignore the message: makes all of them forget the deployment and monitor it
@@ -270,8 +281,19 @@ impl Fleet<'_> {
         Ok(server.pipeline(commands).map(drop)?)
     }
 
-    /// Sends `hello` to all sentinels at once. Has the answers of those that respond, and fails if none does.
+    /// Sends `hello` to all sentinels at once. Fails if none responds.
     fn tell_sentinels(&self, group: &Group, hello: &Hello<'_>) -> Result<Vec<Answer>, StepError> {
+        self.ask_sentinels(group, hello, |sentinel, sender| hello.tell(sentinel, sender))
+    }
+
+    /// Runs `request` on each sentinel that `hello` has a sender for, all at once. It gets a connection and that sender.
+    /// Has the results of the sentinels that respond, and fails if none does.
+    fn ask_sentinels<T: Send>(
+        &self,
+        group: &Group,
+        hello: &Hello<'_>,
+        request: impl Fn(&mut RedisClient, &str) -> Result<T, ClientError> + Sync,
+    ) -> Result<Vec<T>, StepError> {
         let set = group.sentinel_group.clone().unwrap_or_default();
         let mut jobs = Vec::new();
         for (name, senders) in &hello.senders {
@@ -281,7 +303,7 @@ impl Fleet<'_> {
         }
         let timeouts = Timeouts { reply: SENTINEL_TIMEOUT, ..self.access.timeouts };
         let results = in_parallel(&jobs, usize::MAX, |(options, sender)| {
-            hello.tell(&mut RedisClient::open((*options).clone(), timeouts)?, sender)
+            request(&mut RedisClient::open((*options).clone(), timeouts)?, sender)
         });
         if results.iter().any(Result::is_ok) {
             return Ok(results.into_iter().flatten().collect());

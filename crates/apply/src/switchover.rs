@@ -328,9 +328,12 @@ impl Fleet<'_> {
         // Clients write to a server that the sentinels name as soon as it is promoted. If the sentinels then finished a
         // failover to another replica, those writes would be lost.
         if is_reported_as_primary(group, name) {
+            let running = || group.running().map(|member| member.name.as_str());
+            // The new epochs would overrule a failover that has finished since the observation.
+            self.confirm_roles(group, running())?;
             self.restart_failover_timers(group, name)?;
-            // They may have promoted another replica just before.
-            self.confirm_roles(group, group.running().map(|member| member.name.as_str()))?;
+            // A failover that this has ended may already have promoted its replica.
+            self.confirm_roles(group, running())?;
         }
         let mut replica = self.client_for_promotion(group, name)?;
         self.send_and_save_on(&mut replica, &group.name, name, vec![words(&["REPLICAOF", "NO", "ONE"])])
@@ -437,8 +440,7 @@ fn has_handover_ended(primary: &mut RedisClient, target: &mut RedisClient) -> Re
 
 /// Whether any sentinel reports the member `name` as the primary.
 fn is_reported_as_primary(group: &Group, name: &str) -> bool {
-    let mut views = group.watchers.iter().filter_map(|watcher| watcher.view.as_ref());
-    views.any(|view| view.primary.as_deref() == Some(name))
+    group.watchers.iter().any(|watcher| watcher.names(name))
 }
 
 /// Whether a member has the command `FAILOVER`.

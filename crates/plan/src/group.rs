@@ -246,6 +246,13 @@ pub struct Watcher {
     pub view: Option<SentinelView>,
 }
 
+impl Watcher {
+    /// Whether it reports the member `name` as the primary.
+    pub fn names(&self, name: &str) -> bool {
+        self.view.as_ref().is_some_and(|view| view.primary.as_deref() == Some(name))
+    }
+}
+
 /// What one sentinel knows about one deployment.
 #[derive(Debug, Clone, Default)]
 pub struct SentinelView {

@@ -15,25 +15,19 @@ use super::{Condition, Goal, Planner, Unpredictable};
 
 impl Group {
     /// The address and the epoch to announce so that the sentinels accept a member as their primary. `None` if they do
-    /// not know the member, or if there is no [`Self::next_epoch`].
+    /// not know the member, or do not know each other: a sentinel only accepts such news from another sentinel.
     pub fn announcement(&self, primary: &str) -> Option<(&Address, u64)> {
-        let all_know_member = self
-            .views()
-            .all(|view| view.primary.as_deref() == Some(primary) || view.replicas.contains_key(primary));
-        if !all_know_member {
+        let all_accept = self.views().all(|view| {
+            let knows_member =
+                view.primary.as_deref() == Some(primary) || view.replicas.contains_key(primary);
+            view.peers > 0 && view.epoch.is_some() && knows_member
+        });
+        if !all_accept {
             return None;
         }
         let address = self.views().find_map(|view| view.replicas.get(primary))?;
-        Some((address, self.next_epoch()?))
-    }
-
-    /// The lowest epoch with which all sentinels adopt a new configuration. `None` if one does not show its epoch, or
-    /// reaches no other sentinel: it only accepts such news from another sentinel.
-    pub fn next_epoch(&self) -> Option<u64> {
-        if !self.views().all(|view| view.peers > 0 && view.epoch.is_some()) {
-            return None;
-        }
-        Some(self.views().filter_map(|view| view.epoch).max()? + 1)
+        // Sentinels only adopt a configuration with a higher epoch than their own.
+        Some((address, self.views().filter_map(|view| view.epoch).max()? + 1))
     }
 
     /// The sentinels that reach every node of the spec, and still lack a majority. They also count the sentinels that leave,
