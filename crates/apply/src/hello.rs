@@ -3,6 +3,7 @@
 //! A sentinel only accepts a configuration whose epoch is higher than its own (`sentinelProcessHelloMessage` in sentinel.c).
 //! Ours is the observed one plus 1, and every failover since has at least that. So a late message changes nothing, whereas a
 //! late `SENTINEL FAILOVER` would start a failover that loses writes.
+//! [`Fleet::retract`] and [`Fleet::restart_failover_timers`] are exceptions: their second message has the observed epoch plus 2.
 //!
 //! The message has no reply, and Valkey has begun to restrict it (CVE-2026-125944 in schemas/vulnerabilities.toml).
 //! So success is judged by the primary that a sentinel reports afterwards, and [`Fleet::convince_sentinels`] falls
