@@ -5,9 +5,9 @@ use cachewright_model::users::{AclDialect, validate_rules};
 use cachewright_model::{
     ConfigEntry, ConfigValue, NodeKind, ReadConfig, ServerConfig, SettingDifference, SettingKey, ValueOrigin,
 };
-use cachewright_servers::catalog::{Target, directive, memcached, sentinel};
+use cachewright_servers::catalog::{Target, Version, directive, memcached, sentinel};
 use cachewright_servers::names::{
-    CLUSTER_SLOT_STATS_ENABLED, DENY_SCRIPTS_RECONFIG, DIR, HOT_LRU_PCT, HOT_MAX_FACTOR,
+    CLUSTER_ENABLED, CLUSTER_SLOT_STATS_ENABLED, DENY_SCRIPTS_RECONFIG, DIR, HOT_LRU_PCT, HOT_MAX_FACTOR,
     KEY_MEMORY_HISTOGRAMS, LOGLEVEL, MEMORY_FILE, MEMORY_LIMIT, PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION,
     WARM_LRU_PCT, WARM_MAX_FACTOR,
 };
@@ -22,11 +22,19 @@ use crate::memcached::takes_commands;
 /// A [`TlsMove`](crate::tls_move::TlsMove) changes some of them live.
 const ONLY_WITH_RESTART: [&str; 5] = [DIR, PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION];
 
-/// Whether a value turns on the tracking of memory by key, which "cannot be enabled at runtime" (Redis 8.8.0 and 8.10.2).
-fn enables_memory_tracking(name: &str, value: &Value) -> bool {
+/// Before this version, a server outside a cluster accepts every value of `cluster-slot-stats-enabled` while it runs
+/// (measured on Redis 8.6.2; #15005 in the release notes of 8.8.0).
+const SLOT_STATS_ALWAYS_CHECKED_SINCE: Version = Version::new(8, 8, 0);
+
+/// Whether a value turns on the tracking of memory by key, which "cannot be enabled at runtime" (Redis 8.6.2 to 8.10.2).
+fn enables_memory_tracking(name: &str, value: &Value, config: &ServerConfig) -> bool {
     match (name, value) {
         (KEY_MEMORY_HISTOGRAMS, Value::Bool(is_on)) => *is_on,
-        (CLUSTER_SLOT_STATS_ENABLED, Value::Flags(flags)) => flags.contains(&"mem") || flags.contains(&"yes"),
+        (CLUSTER_SLOT_STATS_ENABLED, Value::Flags(flags)) => {
+            let is_unchecked = config.target.versions.last < SLOT_STATS_ALWAYS_CHECKED_SINCE
+                && config.bool_equals(CLUSTER_ENABLED, false);
+            !is_unchecked && (flags.contains(&"mem") || flags.contains(&"yes"))
+        }
         _ => false,
     }
 }
@@ -79,7 +87,8 @@ fn config_set(key: &SettingKey, wanted: &ConfigEntry, new: &ServerConfig) -> Opt
     let version = new.target.versions.last;
     let directive = directive(new.target, key.name())?;
     let facts = directive.at(version)?;
-    let is_refused = wanted.value.known().is_some_and(|value| enables_memory_tracking(facts.name, value));
+    let is_refused =
+        wanted.value.known().is_some_and(|value| enables_memory_tracking(facts.name, value, new));
     if !facts.runtime || facts.protected || is_refused || ONLY_WITH_RESTART.contains(&directive.name) {
         return None;
     }
