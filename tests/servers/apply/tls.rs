@@ -230,6 +230,24 @@ fn heavy_a_sentinel_set_goes_through_the_life_of_tls() {
     whole_life(newest(Engine::Redis), Topology::Sentinel, Kills::None);
 }
 
+/// A sentinel learns the new port of another from its next hello message. Until then, they cannot agree on a failover.
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_move_ends_when_the_sentinels_know_their_new_ports() {
+    let spec = Spec::new(newest(Engine::Redis), Topology::Sentinel);
+    let mut site = Site::local(Spec { tls: Some(TlsPorts::BothForClients), ..spec });
+    for (earlier_moves, ports) in [TlsPorts::Both, TlsPorts::BothForClients].into_iter().enumerate() {
+        site.spec.tls = Some(ports);
+        // Not `site.apply`, whose checks would give the sentinels more time.
+        site.succeed(&["apply", "--yes", "--accept", MOVE_RISKS]);
+        for host in ["h1", "h2", "h3"] {
+            let log = site.log(SENTINELS, host);
+            // Each move changes the ports of its two peers.
+            assert_eq!(log.matches("+sentinel-address-switch").count(), 2 * (earlier_moves + 1), "{log}");
+        }
+    }
+}
+
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_a_cluster_goes_through_the_life_of_tls() {

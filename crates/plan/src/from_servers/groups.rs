@@ -354,6 +354,16 @@ impl<'a, 'm> Servers<'a, 'm> {
         }
     }
 
+    /// Whether a sentinel that connects with TLS lists a peer at its plain port, or the reverse. After a move to or from
+    /// TLS, it does so until the peer's next hello message. It may have a connection there, but never gets a reply.
+    fn is_on_wrong_port(&self, sentinel: &ObservedNode<'_>, peer: &Instance) -> bool {
+        // Sentinels do not report their ports, but their working files have them.
+        let listeners = |node: &ObservedNode<'_>| node.on_host.as_ref()?.listeners;
+        let Some(own) = listeners(sentinel) else { return false };
+        let Some(other) = self.known_as(sentinel, peer).and_then(listeners) else { return false };
+        other.port(!own.tls_replication) == Some(peer.port)
+    }
+
     fn watcher(
         &self,
         sentinel: &ObservedNode<'_>,
@@ -396,7 +406,10 @@ impl<'a, 'm> Servers<'a, 'm> {
             link,
             replicas,
             epoch: monitored.epoch,
-            peers: monitored.sentinels().filter(|instance| instance.is_reachable()).count(),
+            peers: monitored
+                .sentinels()
+                .filter(|peer| peer.is_reachable() && !sentinels.is_on_wrong_port(sentinel, peer))
+                .count(),
             has_quorum: monitored.has_quorum(),
             has_stale: monitored.replicas().any(|instance| self.is_stale(sentinel, instance))
                 || monitored.sentinels().any(|instance| sentinels.is_stale(sentinel, instance)),
