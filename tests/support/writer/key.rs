@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use redis::{Cmd, FromRedisValue, Value};
 
@@ -108,7 +108,10 @@ impl Key {
         match self.kind {
             Kind::Session if self.has_added => self.delete(client)?,
             Kind::Expiring if self.has_added && self.setup.is_none() => {
-                let (_, receipt) = self.send(client, self.command("EXPIRE").arg(TTL.as_secs()))?;
+                // Redis 6 replicates `EXPIRE` as a duration, so a replica that resumes from an old snapshot would start
+                // the TTL again. The check would then depend on how fast the test runs.
+                let deadline = SystemTime::now().duration_since(UNIX_EPOCH).unwrap() + TTL;
+                let (_, receipt) = self.send(client, self.command("EXPIREAT").arg(deadline.as_secs()))?;
                 self.setup = Some(receipt);
             }
             Kind::Stream if self.setup.is_none() => self.create_group(client)?,
@@ -272,7 +275,7 @@ impl Key {
     }
 
     /// A key that got a TTL must still have it, and other kinds must have none. An expiring key without an
-    /// acknowledged `EXPIRE` may have either.
+    /// acknowledged `EXPIREAT` may have either.
     fn check_ttl(&mut self, client: &mut Client) -> Result<(), Failure> {
         let (reply, now) = self.send(client, &self.command("TTL"))?;
         // `TTL` is negative for a key without one.
