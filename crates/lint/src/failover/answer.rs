@@ -405,11 +405,11 @@ impl Shard<'_> {
         let best_certain_rank = candidates
             .iter()
             .filter(|candidate| candidate.eligibility.is_ok())
-            .map(|candidate| self.rank(candidate))
-            .filter(|rank| !rank.is_out_of_sync)
+            .filter(|candidate| self.evidence.is_in_sync(candidate.node).is_ok())
+            .map(|candidate| self.best_rank(candidate))
             .min();
         if let Some(best) = best_certain_rank {
-            candidates.retain(|candidate| self.rank(candidate) <= best);
+            candidates.retain(|candidate| self.best_rank(candidate) <= best);
         }
 
         successors.extend(candidates.iter().map(|candidate| candidate.node));
@@ -420,11 +420,14 @@ impl Shard<'_> {
         )
     }
 
-    fn rank(&self, candidate: &Candidate) -> Rank {
-        Rank {
-            priority: candidate.priority,
-            is_out_of_sync: self.evidence.is_in_sync(candidate.node).is_err(),
-        }
+    /// The best rank that the candidate may have.
+    fn best_rank(&self, candidate: &Candidate) -> Rank {
+        Rank { priority: candidate.priority, is_out_of_sync: !self.may_be_in_sync(candidate.node) }
+    }
+
+    /// Also true for a replica that is unread, or whose link comes and goes.
+    fn may_be_in_sync(&self, replica: usize) -> bool {
+        !certainly_fails(&self.evidence.is_in_sync(replica))
     }
 
     /// Whether the shard would work with `successor` as its primary. `leader` is the sentinel that carries out the
@@ -437,9 +440,15 @@ impl Shard<'_> {
         let mut followers: Vec<(usize, Condition)> = Vec::new();
         for replica in other_replicas.clone() {
             // A replica that is already cut off is no fault of the failover.
-            if evidence.is_in_sync(replica).is_ok() && !evidence.is_chained(replica) {
-                followers.push((replica, self.follows(replica, successor, leader)));
+            if !self.may_be_in_sync(replica) || evidence.is_chained(replica) {
+                continue;
             }
+            let mut follows = self.follows(replica, successor, leader);
+            if evidence.is_in_sync(replica).is_err() {
+                // The replica may already be cut off, and then its obstacle does not count.
+                follows = follows.map_err(Doubt::uncertain);
+            }
+            followers.push((replica, follows));
         }
         let old_primary_follows =
             all([self.obeys(self.primary, leader), evidence.can_replicate(self.primary, successor)]);
@@ -473,8 +482,8 @@ impl Shard<'_> {
         let evidence = self.evidence;
         let learns_of_successor = match leader {
             Some(leader) if evidence.is_connected(leader, replica) => Ok(()),
-            // The replica is in sync, so it runs. That the leader does not reach it now is no certain obstacle.
-            Some(leader) if evidence.is_in_sync(replica).is_ok() => {
+            // A replica that is in sync runs. That the leader does not reach it now is no certain obstacle.
+            Some(leader) if self.may_be_in_sync(replica) => {
                 evidence.reaches(leader, replica).map_err(Doubt::uncertain)
             }
             Some(leader) => evidence.reaches(leader, replica),
@@ -574,3 +583,6 @@ fn there_are(count: usize) -> String {
 fn reason_in_parentheses(doubt: Option<&Doubt>) -> String {
     doubt.map(|doubt| format!(" ({})", doubt.reason())).unwrap_or_default()
 }
+
+#[cfg(test)]
+mod tests;

@@ -9,7 +9,7 @@ use cachewright_test_servers::wait::{self, try_until};
 use serde_json::Value;
 
 use super::site::{Kind, Site};
-use super::{ROWS_AT_ONCE, TIMEOUT, run, url_arg};
+use super::{ROWS_AT_ONCE, TIMEOUT, list, run, url_arg};
 
 /// A state, and what `analyze` must report for node 0 in it.
 struct Row {
@@ -82,6 +82,29 @@ const ROWS: &[Row] = &[
         answer: "yes",
         reason: "may use fewer channels",
         exit_code: 1,
+    },
+    // One replica is healthy, but the other may win the election, and it refuses new clients.
+    Row {
+        kind: Kind::Cluster,
+        make: |site| {
+            site.run(0..6, "CONFIG SET cluster-allow-replica-migration no");
+            site.run([4], "CLUSTER REPLICATE @0");
+            wait::until("either replica could take over", || {
+                let (_, answer) = failover_answer(site);
+                answer["answer"] == "yes" && list(&answer["successors"]).len() == 2
+            });
+            site.run([3], "CONFIG SET maxclients 1");
+        },
+        answer: "unknown",
+        reason: "could not be checked",
+        exit_code: 3,
+    },
+    Row {
+        kind: Kind::Sentinel,
+        make: |site| site.run([1], "CONFIG SET maxclients 1"),
+        answer: "unknown",
+        reason: "could not be",
+        exit_code: 3,
     },
     Row {
         kind: Kind::Sentinel,
