@@ -358,7 +358,7 @@ impl Site {
         let mut command = self.binary();
         command.args([subcommand, "site.toml"]).args(&args[1..]);
         match (&self.hosts, subcommand) {
-            (None, "plan" | "apply" | "failover" | "drift" | "restore") => {
+            (None, "plan" | "apply" | "failover" | "drift" | "analyze" | "restore") => {
                 command.arg("--local");
             }
             (Some(hosts), "plan" | "apply" | "failover" | "restore") if !args.contains(&"--no-ssh") => {

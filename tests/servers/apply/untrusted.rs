@@ -131,7 +131,7 @@ fn a_server_that_joins_a_cluster_is_named_but_gets_no_password() {
     }
     let drift = site.run(&["drift"]).out;
     assert!(drift.contains(&recorder.address()), "{drift}");
-    site.run(&["analyze", "--local", "--for=100ms"]);
+    site.run(&["analyze", "--for=100ms"]);
     assert_eq!(recorder.take_requests(), NOTHING);
 
     // `import --follow` does not log in there either.
