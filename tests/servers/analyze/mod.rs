@@ -7,6 +7,7 @@ mod keys;
 mod lints;
 mod metrics;
 mod one_url;
+mod outsiders;
 mod problems;
 mod recommendations;
 

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use cachewright_diagnostic::Help;
 use cachewright_lint::failover::{
-    Condition, Doubt, Electorate, Evidence, Obstacle, ObstacleKind, PeerTask, Watch, all,
+    Condition, Doubt, Electorate, Evidence, Obstacle, ObstacleKind, PeerTask, Watch, all, certainly_fails,
 };
 use cachewright_live::{
     Address, ClusterHealth, ClusterNode, ClusterNodes, Instance, Link, ListedReplica, Monitored, Observed,
@@ -102,6 +102,30 @@ impl<'a> MeasuredShard<'_, 'a> {
     /// Whether `node` is connected to the primary as its replica right now.
     fn is_direct_replica(&self, node: &MeasuredNode<'_>) -> bool {
         self.set.primary_of(node).is_some_and(|primary| primary.is(self.primary))
+    }
+
+    /// To how many replicas the primary streams its writes.
+    fn online_replica_count(&self) -> usize {
+        // A client such as `redis-cli --rdb` has no port.
+        self.primary.online_replicas().filter(|replica| replica.port > 0).count()
+    }
+
+    /// Whether `replica` can be one of the primary's online replicas. The address alone does not tell, because a
+    /// replica can announce another one.
+    fn may_be_connected(&self, replica: usize) -> bool {
+        let mut listed =
+            self.primary.online_replicas().filter_map(|listed| self.set.at(self.primary, &listed.address()));
+        if listed.any(|listed| listed.is(self.node(replica))) {
+            return true;
+        }
+        !self.is_chained(replica) && !certainly_fails(&self.is_in_sync(replica))
+    }
+
+    /// Whether a replica that could not be read has left the set: no peer reaches it, and all online replicas are other
+    /// nodes. What answers at its address may be a proxy, or an unrelated server.
+    fn has_left(&self, replica: &MeasuredNode<'_>) -> bool {
+        let others = self.set.nodes.iter().filter(|node| self.is_direct_replica(node));
+        !self.set.is_reached_by_peers(replica) && self.online_replica_count() <= others.count()
     }
 
     /// Finds a running replica in a cluster that one of the primaries does not know, and so would not vote for.
@@ -401,8 +425,8 @@ impl Evidence for MeasuredShard<'_, '_> {
         replicas.extend(listed.into_iter().map(|node| set.index_of(node)));
         replicas.remove(&primary);
 
-        // A client such as `redis-cli --rdb` has no port.
-        if self.primary.online_replicas().filter(|replica| replica.port > 0).count() > replicas.len() {
+        let connected = replicas.iter().filter(|replica| self.may_be_connected(**replica));
+        if self.online_replica_count() > connected.count() {
             return Err(Doubt::Unseen(format!("not all replicas of {} were read", self.name(primary))));
         }
         Ok(replicas.into_iter().collect())
@@ -445,9 +469,11 @@ impl Evidence for MeasuredShard<'_, '_> {
         let (Some(quorum), Some(others)) = (monitored.quorum, monitored.other_sentinels) else {
             return Err(Doubt::Unseen(format!("the quorum of {} could not be read", node.full_name())));
         };
-        let unread = monitored
-            .sentinels()
-            .filter(|peer| peer.is_reachable() && self.set.known_as(node, peer).is_none());
+        // A URL that could not be read is not known to be a sentinel, so it is not in the group of the voters.
+        let unread = monitored.sentinels().filter(|peer| peer.is_reachable()).filter(|peer| {
+            let known = self.set.known_as(node, peer);
+            known.is_none_or(|known| known.error().is_some() && known.group_name != node.group_name)
+        });
         let down_after = monitored.down_after_milliseconds.map(Duration::from_millis);
         Ok(Watch { quorum, down_after, known: others.saturating_add(1), unread: unread.count() })
     }
@@ -459,9 +485,15 @@ impl Evidence for MeasuredShard<'_, '_> {
     fn is_in_sync(&self, replica: usize) -> Condition {
         let node = self.node(replica);
         let name = node.full_name();
+        let observed = match self.observed(replica) {
+            Err(Doubt::Unseen(_)) if self.has_left(node) => {
+                let reason = format!("the replica {name} is not connected to its primary");
+                return Err(Self::unavailable(replica, reason, "check that the replica runs, and its log"));
+            }
+            observed => observed?,
+        };
         // A replica of a replica also has the ID of the primary.
-        let has_same_history =
-            replication_id(self.observed(replica)?) == self.primary.observed().and_then(replication_id);
+        let has_same_history = replication_id(observed) == self.primary.observed().and_then(replication_id);
         // After `SYNC`, a replica has an ID of its own, and sometimes the primary never starts to send it the writes.
         if !has_same_history && self.is_direct_replica(node) {
             let reason = format!("the replica {name} could not use `PSYNC`, and may not get the writes");

@@ -221,6 +221,7 @@ impl Shard<'_> {
             let candidates = self.replicas.iter().map(|replica| self.sentinel_candidate(leader, *replica));
             self.promote(candidates.collect(), Some(leader), &mut successors)
         }));
+        let takeover = all([takeover, self.knows_all_leaders(&watches)]);
         let election = self.elects_any_leader(elections, &watches);
 
         // The failure is noticed once a quorum of sentinels has timed out.
@@ -236,6 +237,24 @@ impl Shard<'_> {
         let may_win = elections.iter().filter(|(_, election)| !certainly_fails(election));
         let leaders: Vec<usize> = may_win.map(|(leader, _)| *leader).collect();
         if leaders.is_empty() { vec![self.primary] } else { leaders }
+    }
+
+    /// Whether each sentinel that its peers reach was read. An unread one can win the election too, and it is unknown
+    /// which replicas it reaches.
+    fn knows_all_leaders(&self, watches: &[SentinelWatch]) -> Condition {
+        for (sentinel, watch) in watches {
+            let unread = match watch {
+                Ok(watch) if watch.unread > 0 => format!("a peer of {}", self.evidence.name(*sentinel)),
+                Err(Doubt::Unseen(_))
+                    if watches.iter().any(|(peer, _)| self.evidence.reaches(*peer, *sentinel).is_ok()) =>
+                {
+                    self.evidence.name(*sentinel)
+                }
+                _ => continue,
+            };
+            return Err(Doubt::Unseen(format!("{unread} may lead the failover, but could not be checked")));
+        }
+        Ok(())
     }
 
     /// Whether some sentinel would be elected. `elections` only has the sentinels that monitor the primary.

@@ -128,7 +128,8 @@ impl Doubt {
     }
 }
 
-pub(super) fn certainly_fails(condition: &Condition) -> bool {
+/// False for a condition that is only in doubt.
+pub fn certainly_fails(condition: &Condition) -> bool {
     condition.as_ref().is_err_and(Doubt::is_certain)
 }
 

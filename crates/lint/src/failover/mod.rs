@@ -23,7 +23,9 @@ use cachewright_servers::names::{MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE};
 
 pub use self::answer::{Electorate, Evidence, Failover, Watch, would_fail_over};
 pub use self::clients::{ClientLoss, Effect, client_losses, is_client, works_with_keys};
-pub use self::condition::{Condition, Doubt, Obstacle, ObstacleKind, ObstacleRule, all, any, whichever};
+pub use self::condition::{
+    Condition, Doubt, Obstacle, ObstacleKind, ObstacleRule, all, any, certainly_fails, whichever,
+};
 pub(crate) use self::configured::ConfiguredSet;
 pub use self::peer_commands::{PeerCommand, PeerTask};
 use super::nodes::sentinel_set;

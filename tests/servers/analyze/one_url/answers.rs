@@ -1,5 +1,6 @@
 //! Whether `analyze` says that a primary would fail over, in states that the random trials of `judge` rarely reach. The
-//! expected answers come from such trials, which killed the primary to see what happens.
+//! expected answers come from such trials, which killed the primary to see what happens. If a node that takes part in
+//! the failover cannot be read, the answer must be "unknown".
 //!
 //! Numbers are the indexes of nodes. In a cluster, 0 to 2 are the primaries and 3 to 5 their replicas. In a Sentinel
 //! set, 0 is the primary, 1 and 2 are replicas, and 3 to 5 sentinels. In a command, `@N` is the cluster ID of node N.
@@ -87,16 +88,31 @@ const ROWS: &[Row] = &[
     Row {
         kind: Kind::Cluster,
         make: |site| {
-            site.run(0..6, "CONFIG SET cluster-allow-replica-migration no");
-            site.run([4], "CLUSTER REPLICATE @0");
-            wait::until("either replica could take over", || {
-                let (_, answer) = failover_answer(site);
-                answer["answer"] == "yes" && list(&answer["successors"]).len() == 2
-            });
+            add_second_replica(site);
             site.run([3], "CONFIG SET maxclients 1");
         },
         answer: "unknown",
         reason: "could not be checked",
+        exit_code: 3,
+    },
+    // One replica is gone, and something else answers at its address.
+    Row {
+        kind: Kind::Cluster,
+        make: |site| {
+            add_second_replica(site);
+            site.restart_with([3], |_, text| text + "\ncluster-enabled no\n");
+            site.run([3], "CONFIG SET requirepass another");
+        },
+        answer: "yes",
+        reason: "after about",
+        exit_code: 3,
+    },
+    // The other sentinels keep their connections to this one, so it can lead the failover.
+    Row {
+        kind: Kind::Sentinel,
+        make: |site| site.run([5], "ACL SETUSER default >another"),
+        answer: "unknown",
+        reason: "may lead the failover",
         exit_code: 3,
     },
     Row {
@@ -134,6 +150,16 @@ const ROWS: &[Row] = &[
         exit_code: 1,
     },
 ];
+
+/// Makes node 4 of a cluster a replica of node 0, beside node 3.
+fn add_second_replica(site: &Site) {
+    site.run(0..6, "CONFIG SET cluster-allow-replica-migration no");
+    site.run([4], "CLUSTER REPLICATE @0");
+    wait::until("either replica could take over", || {
+        let (_, answer) = failover_answer(site);
+        answer["answer"] == "yes" && list(&answer["successors"]).len() == 2
+    });
+}
 
 /// Restarts a cluster node with another `nodes.conf`.
 fn edit_node_table(site: &mut Site, index: usize, edit: impl FnOnce(String) -> String) {
