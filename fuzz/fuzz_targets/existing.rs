@@ -5,7 +5,7 @@
 
 #![no_main]
 
-use cachewright_diagnostic::output::{PrintOptions, human};
+use cachewright_diagnostic::output::{HumanOptions, human};
 use cachewright_import::Paths;
 use cachewright_import::import;
 use cachewright_model::spec::Date;
@@ -29,7 +29,7 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
             "not in an input"
         );
     }
-    human::render(&checked.diagnostics, &checked.sources, &PrintOptions::default());
+    human::render(&checked.diagnostics, &checked.sources, &HumanOptions::default());
     if !stack.servers.is_empty() {
         let _ = import(Paths::of_spec("fuzz.toml"), &stack, release, today);
     }

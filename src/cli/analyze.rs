@@ -101,10 +101,11 @@ pub(super) fn selected_endpoints<'m>(
     spec: &'m LoadedSpec,
     selectors: &[String],
     args: &ConnectionArgs,
+    output: &mut Output,
 ) -> anyhow::Result<Vec<MeasureTarget<'m>>> {
     let model = &spec.model;
     let nodes = select::nodes_with_sentinels(model, selectors)?;
-    let secrets = spec.secrets()?;
+    let secrets = spec.secrets(output)?;
     Ok(endpoints(model, &nodes, &access::access(args, spec, &nodes, &secrets)?))
 }
 
@@ -115,7 +116,7 @@ pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&LoadedSpec>, outpu
         return output.usage_error("`--for` must be at least 100ms");
     }
     let spec_endpoints =
-        match spec.map(|spec| selected_endpoints(spec, &args.selectors, &args.access)).transpose() {
+        match spec.map(|spec| selected_endpoints(spec, &args.selectors, &args.access, output)).transpose() {
             Ok(endpoints) => endpoints,
             Err(message) => return output.usage_error(&message),
         };

@@ -12,6 +12,7 @@ use cachewright_compile::Compiled;
 use cachewright_diagnostic::{Rule, closest_match};
 use cachewright_files::{AccessPolicy, FileError, is_stdin, reject_checkout_symlinks};
 use cachewright_live::Address;
+pub(super) use cachewright_model::spec::DEFAULT_SPEC;
 use cachewright_scan::input::Input;
 use cachewright_servers::value::parse_duration;
 use clap::parser::ValueSource;
@@ -21,14 +22,14 @@ use super::exit::Exit;
 use super::given::GivenOptions;
 use crate::cli::clock::today;
 
-/// The spec that a command uses if its arguments name none.
-pub(super) const DEFAULT_SPEC: &str = "cachewright.toml";
 pub(super) const NO_DEFAULT_SPEC: &str =
     "there is no cachewright.toml here: pass the path of a spec, or write one with `cachewright init`";
+pub(super) const DIFF_WITH_SERVER: &str = "`diff` compares two versions of a spec, and connects to no server: to compare \
+    running servers with a spec, use `cachewright drift SPEC`, or `cachewright drift SPEC --url URL` for one server";
 pub(super) const FROM_BEFORE_DEPLOYMENT: &str = "the deployment is missing, because `--from` reads all words after it as \
     files or URLs: put the deployment first, as in `cachewright restore DEPLOYMENT --from FILE`";
 
-/// Check, deploy and watch Redis, Valkey and memcached, from one TOML spec.
+/// Compile one TOML spec into checked files for Redis, Valkey and memcached.
 #[derive(Debug, Parser)]
 #[command(name = "cachewright", version, arg_required_else_help = true, max_term_width = 80)]
 #[command(
@@ -52,11 +53,11 @@ pub(super) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum CliCommand {
-    /// Find mistakes in a repository, a spec or a configuration file
+    /// Check a spec or existing files against what each version accepts
     Check(super::check::CheckArgs),
     /// Write a spec for existing servers
     Import(super::import::ImportArgs),
-    /// Write the files of every node, for review or for another tool
+    /// Write the files of a spec: redis.conf, sentinel.conf and others
     Render(super::render::RenderArgs),
     /// Check the hosts, and show the steps that `apply` would take
     ///
@@ -99,7 +100,7 @@ pub(super) enum CliCommand {
     Analyze(Box<super::analyze::AnalyzeArgs>),
     /// Draw the topology, as Mermaid or SVG
     Graph(Box<super::graph::GraphArgs>),
-    /// Show what an edit changes on the servers, and at what cost
+    /// Compare an edited spec with its last commit: changes and risks
     ///
     /// Connects to no server. Exit codes: 0 nothing changes, 1 something does, 2 wrong usage or a spec with errors, 3 a
     /// server is only partly compared.
@@ -158,6 +159,10 @@ pub(super) fn suggest_alternative(args: &[OsString]) -> Option<&'static str> {
         "backup" | "backups" => Some(
             "a `backup` table in the spec makes backups, and `cachewright restore --list` shows them: see `cachewright explain backup`",
         ),
+        "version" => Some("to see the version, use `cachewright --version`"),
+        "diff" if has("--live") || args.iter().any(|arg| arg.to_string_lossy().starts_with("--url")) => {
+            Some(DIFF_WITH_SERVER)
+        }
         "deploy" => Some("to see the steps, use `cachewright plan`; `cachewright apply` carries them out"),
         "apply" if has("--dry-run") => {
             Some("to see the steps without carrying them out, use `cachewright plan`")

@@ -11,7 +11,7 @@ use cachewright_compile::Compiled;
 use cachewright_compile::fix::{FixOutcome, FixedDiagnostics};
 use cachewright_diagnostic::output::ci::{CiFormat, Suite};
 use cachewright_diagnostic::output::json::CheckReport;
-use cachewright_diagnostic::output::{PrintOptions, ci, human, repeats};
+use cachewright_diagnostic::output::{ci, human, repeats};
 use cachewright_diagnostic::{Level, Rule, Tag, pluralize};
 use cachewright_files::{ConfinedReader, Excludes, is_stdin};
 use cachewright_model::sizing::{estimate, report};
@@ -239,7 +239,7 @@ fn fixed_report(fixed: &FixedDiagnostics) -> CheckReport<'_> {
 
 /// The human report for a search or for configuration files: the findings, and a table of the servers that were found.
 fn print_servers(run: &CheckRun, reports: &[CheckReport<'_>], inventory: &Inventory, output: &mut Output) {
-    output.print(repeats::render_findings(reports, output.stdout_uses_color()));
+    output.print(repeats::render_findings(reports, output.human_options()));
     output.print(inventory.table());
     output.print(inventory.unchecked_table());
     for path in &run.skipped {
@@ -263,7 +263,7 @@ fn print_specs(
     output: &mut Output,
 ) {
     for (((path, compiled), report), is_clean) in run.results().zip(reports).zip(is_clean) {
-        let options = PrintOptions { color: output.stdout_uses_color() };
+        let options = output.human_options();
         output.print(human::render(report.diagnostics, report.sources, &options));
         if *is_clean {
             output.print(no_findings_message(&path.to_string_lossy(), compiled));

@@ -11,7 +11,7 @@ use cachewright_scan::input::Input;
 use cachewright_scan::repository::Revisions;
 use cachewright_servers::catalog::Release;
 
-use super::args::{ExitArgs, FileAccessArgs};
+use super::args::{DIFF_WITH_SERVER, ExitArgs, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 use crate::cli::clock::today;
@@ -54,11 +54,21 @@ pub(super) struct ChangesArgs {
 }
 
 pub(super) fn run(args: &DiffArgs, output: &mut Output) -> Exit {
+    if args.path.iter().chain(&args.new).any(|path| is_server_address(path)) {
+        return output.usage_error(DIFF_WITH_SERVER);
+    }
     let result = match (&args.path, &args.new) {
         (Some(old), Some(new)) => compare_files(old, new, args, output),
         _ => compare_repository(args, output),
     };
     result.unwrap_or_else(|error| print_error(error, output))
+}
+
+/// Whether an argument is a URL or `HOST:PORT`, which would otherwise be read as `REVISION:PATH`.
+fn is_server_address(argument: &Path) -> bool {
+    let text = argument.to_string_lossy();
+    let ends_with_port = text.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    (text.contains("://") || ends_with_port) && !argument.exists()
 }
 
 /// Compares the working tree with the revision in `--base`. Each environment (a spec, a Compose project and so on) gets a

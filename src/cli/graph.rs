@@ -64,7 +64,7 @@ pub(super) fn run(args: &GraphArgs, output: &mut Output) -> Exit {
     };
     let mut nodes = Vec::new();
     if args.live || args.local {
-        match selected_endpoints(&spec, &[], &args.access) {
+        match selected_endpoints(&spec, &[], &args.access, output) {
             Ok(endpoints) => nodes = measure(&endpoints, options, || ()),
             Err(error) => return output.usage_error(&error),
         }

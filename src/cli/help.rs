@@ -16,36 +16,43 @@ const OTHER: &str = "Other commands";
 
 #[rustfmt::skip]
 const GROUPS: &[(&str, &[Entry])] = &[
-    ("Start from what you have", &[
+    ("From a spec to running servers", &[
         ("check", &[
             ("", "every spec and server below this directory"),
             ("redis.conf --version 7.2", "one file, for that version"),
             ("--deny warnings --format github", "in CI"),
             ("cachewright.toml --memory", "with the memory that its keyspaces need"),
         ]),
-        ("import", &[
-            ("compose.yaml -o cachewright.toml", "from files"),
-            ("--url redis://10.0.1.11 --follow", "from a server and its peers"),
+        ("render", &[
+            ("-o out", "write all files"),
+            ("", "update the committed output of every environment"),
+            ("--check", "are all committed outputs up to date?"),
+            ("sessions/cache-a1/redis.conf", "print one file"),
         ]),
-    ]),
-    ("Write a spec", &[
-        ("init", &[("sentinel", "write cachewright.toml"), ("cluster -o -", "only print it"), ("team", "a base layer and three environments")]),
-        ("design", &[("", "list the use cases"), ("leaderboard --entries 2M", "print a keyspace to paste into the spec")]),
-        ("place", &[("", "show the placement"), ("-o pins.toml", "keep the placement when hosts are added or removed")]),
-        ("graph", &[("", "as Mermaid, for a README"), ("--live --format svg", "with current roles and health"), ("--url redis://10.0.1.11", "running servers, without a spec")]),
-    ]),
-    ("Preview a change", &[
         ("diff", &[
             ("", "every environment, since the last commit"),
             ("prod.toml", "only this one"),
             ("old.toml new.toml", "between two files"),
             ("--base origin/main --format markdown", "for a pull request"),
         ]),
+        ("drift", &[("", "all servers"), ("@cache-a1 --format json", "one host, for programs"), ("shop.toml --url redis://10.0.1.11", "compare one server with its node of the spec"), ("redis.conf --url redis://10.0.1.11", "compare a server with a file"), ("--url redis://10.0.1.11", "compare a server with its peers")]),
+    ]),
+    ("Write a spec", &[
+        ("init", &[("sentinel", "write cachewright.toml"), ("cluster -o -", "only print it"), ("team", "a base layer and three environments")]),
+        ("import", &[
+            ("compose.yaml -o cachewright.toml", "from files"),
+            ("--url redis://10.0.1.11 --follow", "from a server and its peers"),
+        ]),
+        ("design", &[("", "list the use cases"), ("leaderboard --entries 2M", "print a keyspace to paste into the spec")]),
+        ("place", &[("", "show the placement"), ("-o pins.toml", "keep the placement when hosts are added or removed")]),
+        ("graph", &[("", "as Mermaid, for a README"), ("--live --format svg", "with current roles and health"), ("--url redis://10.0.1.11", "running servers, without a spec")]),
+    ]),
+    ("Try a change", &[
         ("upgrade", &[("--to 8.2", "only show what changes"), ("sessions --to valkey-9.1 --write", "also edit the spec")]),
         ("up", &[("", "start the servers of cachewright.toml"), ("shop.toml", "or those of another spec")]),
         ("down", &[("", "stop the servers of cachewright.toml")]),
     ]),
-    ("Deploy", &[
+    ("Deploy over ssh", &[
         ("plan", &[("", "for all hosts"), ("sessions --format json", "for one deployment, for programs")]),
         ("apply", &[
             ("", "show the plan, ask, and carry it out"),
@@ -53,12 +60,6 @@ const GROUPS: &[(&str, &[Entry])] = &[
             ("sessions --yes --accept eviction", "one deployment, in CI"),
             ("sessions --restart", "a rolling restart"),
             ("--without cache-b1", "while a host is down"),
-        ]),
-        ("render", &[
-            ("-o out", "write all files"),
-            ("", "update the committed output of every environment"),
-            ("--check", "are all committed outputs up to date?"),
-            ("sessions/cache-a1/redis.conf", "print one file"),
         ]),
         ("failover", &[("sessions", "to the best replica"), ("sessions --to cache-b1", "to this one"), ("@cache-a1", "all primaries of a host, before its reboot")]),
         ("restore", &[
@@ -69,11 +70,8 @@ const GROUPS: &[(&str, &[Entry])] = &[
             ("sessions --from redis://10.0.1.11", "from a running server"),
         ]),
     ]),
-    ("Watch running servers", &[
-        ("drift", &[("", "all servers"), ("@cache-a1 --format json", "one host, for programs"), ("redis.conf --url redis://10.0.1.11", "compare a server with a file"), ("--url redis://10.0.1.11", "compare a server with its peers")]),
+    ("Diagnose", &[
         ("analyze", &[("--url redis://10.0.1.11", "a server and its peers, without a spec"), ("sessions --for 5m", "with a forecast of the hit rate"), ("--full", "with the size of every key")]),
-    ]),
-    ("Look up", &[
         ("explain", &[
             ("open-server", "a rule"),
             ("failover-abort-not-elected", "an error, or a whole log line"),

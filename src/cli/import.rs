@@ -1,5 +1,6 @@
 //! `cachewright import`: writes a spec from configuration files, running servers or a managed service.
 
+use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use cachewright_analyze::keyspaces;
@@ -146,7 +147,7 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> anyhow::Result<Exit> {
             anyhow::bail!("no server could be read");
         }
         let imported = import_caches(&paths.spec_name(), &stack, today());
-        let exit = exit.most_severe(print_notes(&imported.notes, output));
+        let exit = exit.most_severe(print_notes(&imported.notes, args, output));
         return write_spec(args, &imported.text, imported.variables.iter().map(String::as_str), exit, output);
     }
     let imported = import(paths, &stack, args.release, today())?;
@@ -170,7 +171,7 @@ fn write_imported_servers(
     if args.report {
         print_line_report(imported, output);
     }
-    exit = exit.most_severe(print_notes(&imported.notes, output));
+    exit = exit.most_severe(print_notes(&imported.notes, args, output));
 
     let mut missing_variables = imported.secrets.names();
     if let Some(path) = &args.secrets {
@@ -209,9 +210,12 @@ fn print_line_report(imported: &ImportedSpec, output: &mut Output) {
 }
 
 /// Returns the exit code for the most severe note, which is the last one.
-fn print_notes(notes: &[Note], output: &mut Output) -> Exit {
-    for note in notes {
-        output.eprint(format!("{note}\n"));
+fn print_notes(notes: &[Note], args: &ImportArgs, output: &mut Output) -> Exit {
+    // The spec begins with the same notes, so a terminal that shows it needs no second copy.
+    if args.out.is_some() || !std::io::stdout().is_terminal() {
+        for note in notes {
+            output.eprint(format!("{note}\n"));
+        }
     }
     match notes.last().map(|note| note.severity) {
         None | Some(Severity::Warning) => Exit::Clean,

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 
 use cachewright_compile::Compiled;
 use cachewright_diagnostic::escape::{has_ci_command, sanitize_output};
-use cachewright_diagnostic::output::{HumanOptions, PrintOptions, human};
+use cachewright_diagnostic::output::{HumanOptions, human};
 use clap::ColorChoice;
 use rustix::fs::{FileType, fstat};
 use terminal_size::{Height, Width};
@@ -150,7 +150,7 @@ impl Output {
 
     /// Prints the diagnostics of a spec to standard error.
     pub(super) fn print_diagnostics(&mut self, compiled: &Compiled) {
-        let options = PrintOptions { color: self.stderr_uses_color() };
+        let options = self.stderr_human_options();
         self.eprint(human::render(&compiled.diagnostics, &compiled.sources, &options));
     }
 

@@ -5,12 +5,11 @@ use std::path::{Path, PathBuf};
 
 use cachewright_compile::silence::allow_lints;
 use cachewright_compile::{Compiled, template_diagnostics};
-use cachewright_diagnostic::output::{PrintOptions, human};
+use cachewright_diagnostic::output::human;
 use cachewright_diff::output_dir::{file_changes, report};
-use cachewright_files::LocalSecrets;
 use cachewright_model::spec::command_line;
-use cachewright_model::{Model, SecretSource};
-use cachewright_platforms::{render_all, render_file};
+use cachewright_model::{Checked, Model, SecretSource};
+use cachewright_platforms::{RenderedDir, next_steps, render_all, render_file};
 use cachewright_render::{Artifact, Layout, RenderError, RenderOptions, output_dir};
 use cachewright_scan::repository::{RenderedOutput, find_outputs};
 
@@ -18,6 +17,7 @@ use super::args::{AllowArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs, NO_DEFAULT_
 use super::clock::today;
 use super::exit::Exit;
 use super::output::Output;
+use super::spec::read_secrets;
 
 /// The bit of a file's mode that git records.
 const OWNER_EXECUTE: u32 = 0o100;
@@ -29,7 +29,7 @@ pub(super) struct RenderArgs {
     #[arg(value_name = "SPEC")]
     spec: Option<PathBuf>,
 
-    /// Print only this file, by its path in the output directory: `sessions/cache-a1/redis.conf`
+    /// Print only this file, by its path in the output directory, `sessions/cache-a1/redis.conf`, or by the end of that path
     #[arg(value_name = "FILE")]
     file: Option<String>,
 
@@ -46,7 +46,7 @@ pub(super) struct RenderArgs {
     #[arg(long, value_name = "LAYOUT", default_value = "deployment")]
     layout: LayoutArg,
 
-    /// Include the secrets, in files with mode 0600; otherwise `start.sh` adds them on the hosts. Users' passwords become
+    /// Include the secrets, in files with mode 0600; otherwise `start.sh` or your own tool adds them. Users' passwords become
     /// SHA-256 hashes without salt, which protect only long random passwords: see `cachewright explain secrets`
     #[arg(long)]
     with_secrets: bool,
@@ -167,7 +167,7 @@ fn render(spec: &Path, target: Target<'_>, layout: Layout, args: &RenderArgs, ou
     }
     let Some(model) = compiled.take_checked_model() else { return Exit::Usage };
 
-    let secrets = match args.with_secrets.then(LocalSecrets::read).transpose() {
+    let secrets = match args.with_secrets.then(|| read_secrets(output)).transpose() {
         Ok(secrets) => secrets,
         Err(error) => return output.usage_error(&error),
     };
@@ -176,20 +176,50 @@ fn render(spec: &Path, target: Target<'_>, layout: Layout, args: &RenderArgs, ou
 
     let all_files = || render_all(&model, &options);
     let result = match target {
-        Target::File(path) => render_file(&model, &options, path).and_then(|file| match file {
-            Some(file) => Ok(output.print_file(&file.bytes)),
-            None => Ok(output.usage_error(report::unknown_file(path, &all_files()?))),
-        }),
+        Target::File(path) => print_one_file(path, &model, &options, output),
         Target::Dir(dir) if args.check => all_files().map(|files| check(dir, &model, &files, args, output)),
-        Target::Dir(dir) => all_files().map(|files| write(dir, &model, &files, output)),
+        Target::Dir(dir) => all_files()
+            .map(|files| write(&RenderedDir { model: &model, spec, dir, files: &files }, args, output)),
     };
     result.unwrap_or_else(|errors| print_errors(&errors, &compiled, output))
 }
 
-fn write(dir: &Path, model: &Model, files: &[Artifact], output: &mut Output) -> Exit {
+/// Prints the file at `path`, or else the only one whose path ends with it.
+fn print_one_file(
+    path: &str,
+    model: &Checked<Model>,
+    options: &RenderOptions<'_>,
+    output: &mut Output,
+) -> Result<Exit, Vec<RenderError>> {
+    // The search needs no secrets, and those of other deployments may be missing.
+    let without_secrets = RenderOptions { secrets: None, ..*options };
+    let mut full_path = path.to_owned();
+    if render_file(model, &without_secrets, path)?.is_none() {
+        let files = render_all(model, &without_secrets)?;
+        let matches: Vec<&str> = files
+            .iter()
+            .map(|file| file.path.as_str())
+            .filter(|file| Path::new(file).ends_with(path))
+            .collect();
+        match matches[..] {
+            [] => return Ok(output.usage_error(report::unknown_file(path, &files))),
+            [only] => only.clone_into(&mut full_path),
+            _ => return Ok(output.usage_error(report::ambiguous_file(path, &matches))),
+        }
+    }
+    let file = render_file(model, options, &full_path)?.expect("secrets do not change which files there are");
+    Ok(output.print_file(&file.bytes))
+}
+
+fn write(rendered: &RenderedDir<'_>, args: &RenderArgs, output: &mut Output) -> Exit {
+    let RenderedDir { model, dir, files, .. } = *rendered;
     match output_dir::write(dir, model, files) {
         Ok(comparison) => {
             output.eprint(report::summary(dir, &comparison));
+            // Without `--out`, this only updates what a team already uses.
+            if args.out.is_some() {
+                output.eprint(next_steps(rendered));
+            }
             Exit::Clean
         }
         Err(error) => output.usage_error(error),
@@ -216,7 +246,7 @@ fn check(dir: &Path, model: &Model, files: &[Artifact], args: &RenderArgs, outpu
 /// Prints errors in custom templates as diagnostics, and other errors with the path of their file.
 pub(super) fn print_errors(errors: &[RenderError], compiled: &Compiled, output: &mut Output) -> Exit {
     let diagnostics = template_diagnostics(errors);
-    let options = PrintOptions { color: output.stderr_uses_color() };
+    let options = output.stderr_human_options();
     output.eprint(human::render(&diagnostics, &compiled.sources, &options));
     for error in errors.iter().filter(|error| error.diagnostic().is_none()) {
         output.eprint(format!("error: {error}\n"));

@@ -55,7 +55,15 @@ impl LoadedSpec {
         strictness: Strictness<'_>,
         output: &mut Output,
     ) -> Result<Self, Exit> {
-        let input = Input::spec(path, file_access.policy());
+        Self::from_input(Input::spec(path, file_access.policy()), file_access, strictness, output)
+    }
+
+    pub(super) fn from_input(
+        input: Input,
+        file_access: &FileAccessArgs,
+        strictness: Strictness<'_>,
+        output: &mut Output,
+    ) -> Result<Self, Exit> {
         let compiled = input.compile(today());
         let spec = Self::new(input, compiled, strictness, output)?;
         Ok(LoadedSpec { options: file_access.options(), ..spec })
@@ -171,10 +179,10 @@ impl LoadedSpec {
     }
 
     /// The throw-away secrets of `up` for a rewritten spec, and otherwise the user's own.
-    pub(super) fn secrets(&self) -> Result<LocalSecrets, SecretsFileError> {
+    pub(super) fn secrets(&self, output: &mut Output) -> Result<LocalSecrets, SecretsFileError> {
         match &self.local {
             Some(local) => Ok(LocalSecrets::in_dir(local.secrets_dir())),
-            None => LocalSecrets::read(),
+            None => read_secrets(output),
         }
     }
 
@@ -182,4 +190,13 @@ impl LoadedSpec {
         render_all(&self.model, &RenderOptions::default())
             .map_err(|errors| super::render::print_errors(&errors, &self.compiled, output))
     }
+}
+
+/// Reads the user's secrets, and warns of lines in the secrets file that may not mean what they seem to.
+pub(super) fn read_secrets(output: &mut Output) -> Result<LocalSecrets, SecretsFileError> {
+    let secrets = LocalSecrets::read()?;
+    for warning in secrets.warnings() {
+        output.eprint(format!("warning: {warning}\n"));
+    }
+    Ok(secrets)
 }

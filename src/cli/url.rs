@@ -57,13 +57,17 @@ pub(super) fn discover(
     args: &ConnectionArgs,
     peers: PeerSearch,
 ) -> anyhow::Result<Discovery> {
+    Ok(discover_from(&seeds(urls, args.user.as_ref(), &args.tls)?, args, peers))
+}
+
+pub(super) fn discover_from(seeds: &[Seed], args: &ConnectionArgs, peers: PeerSearch) -> Discovery {
     let options = DiscoverOptions {
         peers,
         without_napi_ids: args.without_napi_ids,
         timeouts: args.timeouts(),
         concurrency: args.parallel.into(),
     };
-    Ok(cachewright_live::discover(&seeds(urls, args.user.as_ref(), &args.tls)?, options))
+    cachewright_live::discover(seeds, options)
 }
 
 /// The `--url` options that name these peers, with the user from `urls`. It is written as `USER:@`, because `USER@`

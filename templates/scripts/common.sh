@@ -66,7 +66,7 @@ take_secrets() {
 
 cachewright_taken=''
 # No program may run before this, because it would get the secrets.
-is_readable "$cachewright_dir/start.vars" || give_up "cannot read $cachewright_dir/start.vars: roll out the whole directory of the node again"
+is_readable "$cachewright_dir/start.vars" || give_up "cannot read $cachewright_dir/start.vars: copy the scripts and all files of one node into one directory, and run them there"
 . "$cachewright_dir/start.vars"
 # `kind` comes last in start.vars, so if it is set, the file is complete.
 [ -n "${kind-}" ] || give_up "$cachewright_dir/start.vars is incomplete: roll out the whole directory of the node again"

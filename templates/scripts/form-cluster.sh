@@ -1,4 +1,4 @@
-# Forms a cluster from new servers. The bootstrap.sh of each cluster describes its nodes, and then runs this.
+# Forms a cluster from new servers. In a bootstrap.sh, this follows the description of the nodes.
 
 set -u
 
@@ -129,7 +129,7 @@ report_login_failure() {
 # Waits until every node responds.
 wait_for_answers() {
     deadline=$(($(now) + max_wait))
-    number=1
+    number=1 announced=''
     while [ "$number" -le "$nodes" ]; do
         if [ "$(ask "$number" PING)" = PONG ]; then
             number=$((number + 1))
@@ -139,13 +139,15 @@ wait_for_answers() {
         case $answer in
             *NOAUTH* | *WRONGPASS* | *NOPERM*) report_login_failure "$number" ;;
         esac
+        node "$number"
         if [ "$(now)" -ge "$deadline" ]; then
-            node "$number"
             # A server that needs a certificate just closes the connection.
             hint=''
             [ -z "$tls" ] || [ -n "$cert" ] || hint=' (the server may need a certificate: use --cert and --key)'
             give_up 3 "$name ($host:$port) does not answer: ${answer%%"$newline"*}$hint"
         fi
+        [ "$announced" = "$number" ] || say "$deployment: waiting up to $max_wait seconds for $name: ${answer%%"$newline"*}" >&2
+        announced=$number
         sleep 1
     done
 }

@@ -50,6 +50,7 @@ from_secrets_file() {
         while IFS= read -r line || [ -n "$line" ]; do
             case $line in
                 "$1="*) stored=${line#*=} ;;
+                "export $1="*) printf '%s: %s does not set %s: remove "export" from its line\n' "$0" "$secrets_file" "$1" >&2 ;;
             esac
         done <"$secrets_file"
     fi
@@ -57,6 +58,7 @@ from_secrets_file() {
         value=$stored
         case $value in
             *"$return") give_up "$1 ends with a carriage return in $secrets_file: save the file with Unix line endings" ;;
+            \"*\" | \'*\') printf '%s: the quotes around %s in %s are part of the password\n' "$0" "$1" "$secrets_file" >&2 ;;
         esac
     elif [ -n "$stored" ] && [ "$stored" != "$value" ]; then
         case "$overruled " in *" $1 "*) ;; *) overruled="$overruled $1" ;; esac

@@ -13,6 +13,7 @@
 
 set -u
 umask 077
+case ${1-} in --help | -h) exec sed -n '2,/^$/s/^# \{0,1\}//p' <"$0" ;; esac
 # Without the dot, awk would take a path such as env=prod/users.acl for an assignment.
 case $0 in /*) cachewright_dir=${0%/*} ;; */*) cachewright_dir=./${0%/*} ;; *) cachewright_dir=. ;; esac
 [ -s "$cachewright_dir/common.sh" ] || { echo "$0: common.sh is missing: install all scripts beside this one" >&2 && exit 1; }
@@ -45,9 +46,10 @@ put() {
     why=$(mv -f "$staging/$1" "$2" 2>&1) || give_up "cannot write $2: ${why:-mv fails}"
 }
 
-# The text of the working file, without the parts that are kept from the old one.
+# The text of the working file, without the parts that are kept from the old one, and without the line that keeps a server
+# from running on the rendered file.
 assemble() {
-    cat "$rendered" && with_part host migration_settings || return
+    sed '/^include "\/dev\/null\//d' "$rendered" && with_part host migration_settings || return
     [ -z "$added" ] || printf '\n# Secrets, added by start.sh\n%s' "$added"
 }
 
@@ -109,7 +111,6 @@ prepare() {
 
 option='' only_check=''
 case ${1-} in
-    --help | -h) awk 'NR == 1 { next } /^$/ { exit } { sub(/^# ?/, ""); print }' "$0"; exit ;;
     --starting) with_part crashes note_start; exit ;;
     --stopped) with_part crashes note_stop "${2-}"; exit ;;
     --accept-data-loss) with_part crashes note_accepted_loss; exit ;;

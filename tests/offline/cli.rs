@@ -98,7 +98,7 @@ fn json_is_one_document_for_all_specs() {
     let findings = both["findings"].as_array().unwrap();
     assert_eq!(findings[0]["rule"], "unsupported-version");
     assert_eq!(findings[0]["file"], wrong.to_str().unwrap());
-    assert_eq!(findings.last().unwrap()["rule"], "unreadable-layer");
+    assert_eq!(findings.last().unwrap()["rule"], "unreadable-file");
     assert_eq!(both["summary"]["errors"].as_u64(), u64::try_from(findings.len()).ok());
 }
 

@@ -597,8 +597,8 @@ fn an_edit_for_which_terraform_deletes_a_cache_loses_data() {
 }
 
 #[test]
-fn a_renamed_deployment_loses_its_data_on_every_platform() {
-    for platform in Platform::all() {
+fn a_renamed_deployment_loses_its_data_where_a_path_has_its_name() {
+    for platform in Platform::all().filter(|platform| !platform.has_plain_files()) {
         let old = format!(
             "format = 1\nname = 'a'\nplatform = '{}'\nhosts.a.address = '127.0.0.1'\n[redis.s]\nversion = '6.2'\n\
              topology = 'standalone'\nhosts = ['a']\nconfig = {{ maxmemory = '200mb', requirepass.env = 'A' }}\n\

@@ -16,13 +16,19 @@ pub(crate) struct Team {
 }
 
 impl Team {
-    pub(crate) fn new() -> Self {
+    /// A directory without the example, and without git.
+    pub(crate) fn empty() -> Self {
         let team = Team { home: TempDir::new().unwrap() };
         for dir in ["bin", "repo"] {
             std::fs::create_dir(team.path(dir)).unwrap();
         }
         symlink(BINARY, team.path("bin/cachewright")).unwrap();
         std::fs::write(team.path(".gitconfig"), "[user]\nname = a\nemail = a@example.org\n").unwrap();
+        team
+    }
+
+    pub(crate) fn new() -> Self {
+        let team = Team::empty();
         let example = repo_path("examples/team");
         team.run(
             &format!(

@@ -44,6 +44,12 @@ impl Fleet<'_> {
             let found = self.check_node(node, host, steps).map_err(|error| self.host_error(node, &error))?;
             problems.extend(found.into_iter().map(|text| self.problem(node, text)));
         }
+        // Plain files are installed without `apply`, so nothing has asked for an admin before.
+        for node in steps.iter().filter_map(|step| self.declared(&step.group, step.nodes.first()?)) {
+            if node.node.platform().has_plain_files() {
+                problems.extend(self.missing_admin(node).map(|text| self.problem(node, text)));
+            }
+        }
         problems.extend(self.check_backup_hosts(steps)?);
         // The check of the disk space runs as the server's user, which may be one of the things that a host lacks.
         if problems.is_empty() && !names.is_empty() {
@@ -70,12 +76,7 @@ impl Fleet<'_> {
         {
             found.push(format!("cannot tell whether {group}/{name} has data: {error}"));
         }
-        if self.lacks_admin(node) {
-            found.push(format!(
-                "`{group}` has no admin user that `apply` can log in as: declare a user \
-                    with `rules = \"~* +@all\"`"
-            ));
-        }
+        found.extend(self.missing_admin(node));
 
         // The server will not start with files that the plan sets aside, so those must not be checked.
         let loses_files = steps.iter().any(|step| {
@@ -114,13 +115,19 @@ impl Fleet<'_> {
         Ok(found)
     }
 
-    /// Whether the node's deployment declares users, but neither the spec nor `--user` names an admin.
-    fn lacks_admin(&self, node: &DeclaredNode<'_>) -> bool {
+    /// The problem if the node's deployment declares users, but neither the spec nor `--user` names an admin.
+    fn missing_admin(&self, node: &DeclaredNode<'_>) -> Option<String> {
         let deployment = node.node.deployment;
-        deployment.is_server()
+        let lacks_admin = deployment.is_server()
             && !deployment.users.is_empty()
             && deployment.admin().is_none()
-            && self.access.login.as_ref().is_none_or(|login| login.user.is_none())
+            && self.access.login.as_ref().is_none_or(|login| login.user.is_none());
+        lacks_admin.then(|| {
+            format!(
+                "`{}` has no admin user to log in as: declare a user with `rules = \"~* +@all\"`",
+                deployment.name.value
+            )
+        })
     }
 
     /// Whether the spec has another value for `setting` than the running server.

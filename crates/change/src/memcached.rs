@@ -57,7 +57,7 @@ impl Items {
 
 /// Whether a node is stopped in a way that keeps its items. With extstore, memcached never loads them again.
 pub fn has_warm_restarts(node: &AnyNode<'_>) -> bool {
-    node.platform().has_hosts() && node.option(MEMORY_FILE).is_some() && node.setting(EXT_PATH).is_none()
+    node.platform().has_units() && node.option(MEMORY_FILE).is_some() && node.setting(EXT_PATH).is_none()
 }
 
 /// Whether a running server can be sent commands that change a setting. The binary protocol has none.

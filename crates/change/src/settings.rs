@@ -10,7 +10,8 @@ use cachewright_model::{
     ValueOrigin,
 };
 use cachewright_servers::names::{
-    ACLFILE, DIR, MAXCLIENTS, MONITOR, REPLICAOF, REQUIREPASS, TLS_AUTH_CLIENTS, TLS_PORT,
+    ACLFILE, APPENDFILENAME, CLUSTER_CONFIG_FILE, DBFILENAME, DIR, MAXCLIENTS, MONITOR, REPLICAOF,
+    REQUIREPASS, TLS_AUTH_CLIENTS, TLS_PORT,
 };
 use cachewright_servers::value::Value;
 
@@ -142,8 +143,13 @@ impl SettingComparison<'_> {
             ),
             // A derived path depends on the engine, the name and the port, so the user may not know that it changes.
             DIR if matches!(new.origin, ValueOrigin::Derived(..)) && change.hazard.is_some() => {
-                change.note("stop the server and move the old directory to the new path, or keep the old path with \
-                             `data-dir`")
+                change.note("stop the server and move its files to the new path, or keep the old path with \
+                             `nodes.NAME.data-dir`")
+            }
+            DBFILENAME | APPENDFILENAME | CLUSTER_CONFIG_FILE
+                if [old, new].iter().any(|side| matches!(side.origin, ValueOrigin::Derived(..))) =>
+            {
+                change.note("the name follows from the nodes that share the machine: to keep it, set it in `nodes.NAME.config`")
             }
             name if REPLICATION_LOGIN.contains(&name) && !self.is_running() && change.hazard.is_none() => change
                 .note("the primary must accept this login first: let all servers accept the old and the new login, then \
@@ -155,15 +161,15 @@ impl SettingComparison<'_> {
     /// Adjusts the two special cases of `requirepass`: removing it in favour of an ACL file, and setting the first
     /// password.
     fn requirepass_change(&self, mut change: Change) -> Change {
-        // If there is an ACL file, it decides who can log in, and not `requirepass`.
-        let has_acl_file = self.new.text(ACLFILE).is_some();
+        // If there are ACL users, they decide who can log in, and not `requirepass`.
+        let has_users = self.new.text(ACLFILE).is_some() || self.new.users.are_rendered_lines;
         match (&self.difference.old.value, &self.difference.new.value) {
             // CONFIG SET would remove all passwords of the default user, and let everyone in.
-            (_, ConfigValue::Unset) if has_acl_file && !self.only_opens_default_user() => {
+            (_, ConfigValue::Unset) if has_users && !self.only_opens_default_user() => {
                 Change { hazard: None, ..change.action(Action::Restart) }
             }
             // The server has no password so far: anyone can use it, and it would reject `AUTH`.
-            (ConfigValue::Unset, _) if !has_acl_file => {
+            (ConfigValue::Unset, _) if !has_users => {
                 if let Some(Action::Commands(commands)) = &mut change.action {
                     for command in commands {
                         command.skip_auth = true;

@@ -73,7 +73,7 @@ impl TlsMove {
     /// a different server.
     pub fn new(old: &impl ReadConfig, old_target: &Target, node: &AnyNode<'_>) -> Option<Self> {
         let deployment = node.deployment;
-        if !deployment.is_server() || !node.platform().has_hosts() {
+        if !deployment.is_server() || !node.platform().has_units() {
             return None;
         }
         let from = Listeners::from_config(old)?;
@@ -256,7 +256,7 @@ pub fn needs_order(change: &Change) -> bool {
 
 /// Gives the changes of a server on a host the costs and risks that they have in the steps of `apply`.
 pub fn adjust(changes: &mut [Change], old: &ServerConfig, node: &AnyNode<'_>) {
-    if !node.deployment.is_server() || !node.platform().has_hosts() {
+    if !node.deployment.is_server() || !node.platform().has_units() {
         return;
     }
     if let Some(tls_move) = TlsMove::new(old, &old.target, node) {

@@ -504,23 +504,6 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_key_with_one_possible_value_is_added_after_the_first_key() {
-        let spec = "# The shop's.\r\n\"name\"= 'x' # so\r\n[hosts]\r\na = { address = \"127.0.0.1\" }\r\n\
-                    [redis.s]\r\nversion = \"7.2\"\r\ntopology = \"standalone\"\r\nhosts = [\"a\"]\r\n";
-        let mut files = MemoryFiles::new(&[("x.toml", spec)]);
-        assert_eq!(remaining_rules(&run(&["x.toml"], &mut files)), [""; 0]);
-        assert_eq!(files.0[Path::new("x.toml")], spec.replace("# so\r\n", "# so\r\nformat = 1\r\n"));
-        // The name of the fleet cannot be guessed, and without a key on a line of its own there is no place to add one.
-        for unfixable in [
-            spec.replace("\"name\"= 'x' # so\r\n", ""),
-            spec.replace("\"name\"= 'x' # so\r\n", "a.b = 1\r\n"),
-        ] {
-            let mut files = MemoryFiles::new(&[("x.toml", &unfixable)]);
-            assert!(run(&["x.toml"], &mut files).files.is_empty());
-        }
-    }
-
-    #[test]
     fn an_ineffective_setting_is_only_removed_if_it_has_no_replacement() {
         let head =
             format!("{HEAD}[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n");

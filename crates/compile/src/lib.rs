@@ -103,11 +103,12 @@ impl Compiled {
         Checked::new(self.model.take()?, &self.diagnostics)
     }
 
-    /// Whether the file looks like a layer for other specs to extend: it has no deployments, lacks required keys, or
-    /// uses undefined names.
-    pub fn looks_like_layer(&self) -> bool {
+    /// Whether this file, which `spec` extends, is no environment of its own: it has no deployments, lacks required keys,
+    /// uses undefined names, or relies on a default where `spec` does not, as for its hosts.
+    pub fn is_only_layer_of(&self, spec: &Compiled) -> bool {
         let Some(model) = &self.model else { return !self.unreadable };
         model.deployments.is_empty()
+            || spec.model.as_ref().is_some_and(|spec| spec.completes(model))
             || self.diagnostics.iter().any(|diagnostic| diagnostic.rule.has_tag(Tag::Missing))
     }
 
@@ -203,7 +204,7 @@ fn mark_unparsed_templates(errors: &Diagnostics, sources: &mut Sources) {
 #[cfg(test)]
 mod tests {
     use cachewright_diagnostic::builtin;
-    use cachewright_diagnostic::output::PrintOptions;
+    use cachewright_diagnostic::output::HumanOptions;
     use cachewright_platforms::render_all;
     use cachewright_render::RenderOptions;
 
@@ -286,7 +287,7 @@ mod tests {
             "[profiles.u.config]\nrequirepass = \"hunter2\"\n",
         ] {
             let compiled = compile_example(&format!("{head}{extra}"), &[]);
-            let options = PrintOptions::default();
+            let options = HumanOptions::default();
             let text = cachewright_diagnostic::output::human::render(
                 &compiled.diagnostics,
                 &compiled.sources,

@@ -26,7 +26,7 @@ declare_rule! {
 }
 declare_rule! {
     DERIVED_BY_HAND,
-    "derived-by-hand", group: Settings, level: Error, enabled: Always, needs: Spec
+    "derived-by-hand", group: Settings, level: Error, enabled: Always, needs: Spec, tag: WrongTable & Derived
 }
 declare_rule! {
     DOES_NOT_SURVIVE,
@@ -75,7 +75,7 @@ declare_rule! {
 }
 declare_rule! {
     MISPLACED_KEY,
-    "misplaced-key", group: Language, level: Error, enabled: Always, needs: Spec, tag: Surplus
+    "misplaced-key", group: Language, level: Error, enabled: Always, needs: Spec, tag: Surplus & WrongTable
 }
 declare_rule! {
     MISSING_CONFIG_FILE,
@@ -159,15 +159,15 @@ declare_rule! {
 declare_rule! {
     UNKNOWN_DIRECTIVE,
     "unknown-directive", group: Settings, level: Error, enabled: Always, needs: Lines | Settings,
-    tag: SettingName & Typo
+    tag: SettingName & Typo & WrongTable
 }
 declare_rule! {
     UNKNOWN_KEY,
-    "unknown-key", group: Language, level: Error, enabled: Always, needs: Spec
+    "unknown-key", group: Language, level: Error, enabled: Always, needs: Spec, tag: WrongTable
 }
 declare_rule! {
-    UNREADABLE_LAYER,
-    "unreadable-layer", group: Language, level: Error, enabled: Always, needs: Lines | Settings
+    UNREADABLE_FILE,
+    "unreadable-file", group: Language, level: Error, enabled: Always, needs: Lines | Settings
 }
 declare_rule! {
     UNREADABLE_TEMPLATE,

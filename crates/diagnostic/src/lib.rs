@@ -8,7 +8,7 @@
 //! input. Code that finds a problem adds it to [`Diagnostics`] and continues, so that one run reports all of them.
 //!
 //! ```
-//! use cachewright_diagnostic::output::{PrintOptions, human};
+//! use cachewright_diagnostic::output::{HumanOptions, human};
 //! use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, builtin};
 //!
 //! let mut sources = Sources::default();
@@ -19,7 +19,7 @@
 //! let diagnostic = Diagnostic::new(builtin::UNKNOWN_DIRECTIVE, span, "there is no such directive");
 //! diagnostics.push(diagnostic.help("did you mean `maxmemory`?"));
 //!
-//! let text = human::render(&diagnostics, &sources, &PrintOptions::default());
+//! let text = human::render(&diagnostics, &sources, &HumanOptions::default());
 //! assert!(text.starts_with("error[unknown-directive]: there is no such directive"));
 //! assert!(text.contains("redis.conf:2:1"));
 //! ```
@@ -65,8 +65,7 @@ mod wording;
 
 pub use self::duplicates::{merge_duplicates, merge_duplicates_unless};
 pub use self::fact::{Fact, Facts};
-pub(crate) use self::fix::Fix;
-pub use self::fix::{Applicability, Edit};
+pub use self::fix::{Applicability, Edit, Fix};
 pub use self::help::{ArgLayout, Audience, Help, Literal, Notation, SettingsPlace, Suggestion, Syntax};
 pub use self::mapped::{MappedText, Provenance};
 pub use self::owner::Owner;

@@ -163,6 +163,10 @@ pub enum Tag {
     Typo,
     /// Something that the input needs is not there: a key, a definition, a file or a program.
     Missing,
+    /// The key does not belong in this table, and may belong in another.
+    WrongTable,
+    /// The setting follows from other keys of the spec.
+    Derived,
     /// This spec has no use for a key or a definition. Another one that shares its layer may need it.
     Surplus,
     /// The same server would work on another platform.

@@ -210,6 +210,7 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
         );
         let limits = [old_memory.get(&old_node.host()), new_memory.get(&new_node.host())];
         platforms::adjust_for_container([old_node, new_node], limits, &mut changes);
+        platforms::adjust_for_host(new_node, &mut changes);
         servers.sort(&mut changes);
 
         let is_alone = new_node.deployment.is_server() && new_node.deployment.is_standalone();

@@ -1,30 +1,28 @@
 //! The changes of a spec that depend on its platform. Containers are replaced instead of reconfigured, managed services
 //! have no nodes to compare, and a move to another platform replaces the whole deployment.
 //!
-//! A *group* is a deployment or a set of sentinels. A platform *has hosts* if its servers run directly on machines,
-//! under systemd.
+//! A *group* is a deployment or a set of sentinels. A platform *has hosts* if its servers run directly on machines.
 
 use cachewright_change::managed::{self, Cache, OldSide, replacement};
-use cachewright_change::risks::Harm;
-use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
+use cachewright_change::risks::{ENABLE_AOF_FIRST, Harm};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 use cachewright_model::sizing::footprint::ContainerMemory;
-use cachewright_model::{AnyNode, Model, NoSecrets};
+use cachewright_model::spec::HostPort;
+use cachewright_model::{AnyNode, Deployment, Model, NoSecrets, ReadConfig};
 use cachewright_platforms::{backend, image};
+use cachewright_servers::names::APPENDONLY;
 use cachewright_servers::value::format_size;
 
-/// The first old and first new node of each deployment and sentinel set that both specs have. Groups that run on hosts
-/// in both specs are left out.
+/// The first old and first new node of each deployment and sentinel set that both specs have. Groups that run under our
+/// units in both specs are left out.
 pub(super) fn groups<'m>(old: &'m Model, new: &'m Model) -> Vec<(AnyNode<'m>, AnyNode<'m>)> {
-    if old.hosts.iter().chain(&new.hosts).all(|host| host.platform.has_hosts()) {
-        return Vec::new();
-    }
     let old_nodes = first_nodes(old);
     let mut pairs = Vec::new();
     for new_node in first_nodes(new) {
         let Some(old_node) = old_nodes.iter().find(|node| node.group_dir() == new_node.group_dir()) else {
             continue;
         };
-        if !old_node.platform().has_hosts() || !new_node.platform().has_hosts() {
+        if !old_node.platform().has_units() || !new_node.platform().has_units() {
             pairs.push((*old_node, new_node));
         }
     }
@@ -45,7 +43,8 @@ fn replacement_reason(
 ) -> Option<String> {
     let before = old.platform();
     let after = new.platform();
-    if before != after {
+    // Between plain files and our units, the servers stay where they are.
+    if before != after && !(before.has_hosts() && after.has_hosts()) {
         return Some(format!("it moves from {} to {}", before.title(), after.title()));
     }
     if let Some(reason) = backend(after).replacement_reason(old_model, new_model) {
@@ -75,6 +74,11 @@ pub(super) fn group_changes(
     let mut changes = Vec::new();
     let before = old.deployment;
     let after = new.deployment;
+    if before.platform() != after.platform() {
+        let change =
+            changed("platform", before.platform().name().to_owned(), after.platform().name().to_owned());
+        changes.push(change.action(Action::Restart));
+    }
     if before.is_server() && after.is_server() {
         // `Cache::new` only succeeds for a deployment on a managed service.
         if let (Some(before), Some(after)) = (Cache::new(before, &NoSecrets), Cache::new(after, &NoSecrets)) {
@@ -83,10 +87,11 @@ pub(super) fn group_changes(
                 covers_nodes: true,
             };
         }
+        changes.extend(initial_primary_change(before, after));
         let from = before.primary_count();
         let to = after.primary_count();
-        if from != to && after.in_cluster() {
-            // Unlike `apply` on hosts, the tools that roll out containers move no slots.
+        if from != to && after.in_cluster() && !after.platform().has_units() {
+            // Unlike `apply` on hosts, the tools that roll out containers or plain files move no slots.
             let change = changed("shards", from.to_string(), to.to_string());
             changes.push(if to > from {
                 change.note("new shards start empty: give them slots with `apply --no-ssh`")
@@ -101,6 +106,22 @@ pub(super) fn group_changes(
     }
     let changes = changes.into_iter().map(|change| change.with_span(Some(span))).collect();
     GroupChanges { changes, covers_nodes: false }
+}
+
+/// Other platforms use the initial primary only for the first start.
+fn initial_primary_change(before: &Deployment, after: &Deployment) -> Option<Change> {
+    let old = &before.initial_primary()?.id;
+    let new = &after.initial_primary()?.id;
+    if old == new || !after.has_roles_in_files() {
+        return None;
+    }
+    let warning = format!(
+        "a server that restarts on these files replaces its data with that of {new}: first make sure that {new} is the primary, as after `failover`"
+    );
+    Some(
+        changed("initial-primary", old.to_string(), new.to_string())
+            .risky(Hazard::new([Risk::DataLoss], warning)),
+    )
 }
 
 fn changed(name: &'static str, old: String, new: String) -> Change {
@@ -137,6 +158,25 @@ pub(super) fn adjust_for_container(
     }
 }
 
+/// Gives the changes of a node on a host the cost that they have there.
+pub(super) fn adjust_for_host(node: &AnyNode<'_>, changes: &mut [Change]) {
+    let platform = node.platform();
+    let has_aof = node.config().is_some_and(|config| config.bool_equals(APPENDONLY, true));
+    for change in changes {
+        // `apply` restarts a sentinel for every change, because a sentinel reports only some of its settings.
+        if platform.has_units()
+            && node.deployment.is_sentinel()
+            && matches!(change.action, Some(Action::Commands(_)))
+        {
+            change.action = Some(Action::Restart);
+        }
+        // There is no start.sh, which would stop a restart with an empty append-only file.
+        if platform.has_plain_files() && has_aof && change.is_setting(APPENDONLY) {
+            change.note = Some(ENABLE_AOF_FIRST.to_owned());
+        }
+    }
+}
+
 fn image_change(old: &AnyNode<'_>, new: &AnyNode<'_>, has_new_version: bool) -> Option<Change> {
     let old_declared = old.container().and_then(|container| container.image.as_ref());
     let new_declared = new.container().and_then(|container| container.image.as_ref());
@@ -155,8 +195,13 @@ fn published_port_change(old: &AnyNode<'_>, new: &AnyNode<'_>) -> Option<Change>
     if before == after {
         return None;
     }
-    let text = |port: Option<u16>| port.map_or_else(|| "none".to_owned(), |port| port.to_string());
-    let harm = if before.is_none() { Harm::WiderReach } else { Harm::LostPort };
+    let text = |port: Option<HostPort>| port.map_or_else(|| "none".to_owned(), |port| port.to_string());
+    let is_public = |port: Option<HostPort>| port.is_some_and(|port| !port.is_loopback);
+    let harm = if before.is_none() || (is_public(after) && !is_public(before)) {
+        Harm::WiderReach
+    } else {
+        Harm::LostPort
+    };
     Some(changed("published ports", text(before), text(after)).risky(harm.hazard()))
 }
 

@@ -175,9 +175,9 @@ fn effects(diff: &Diff<'_>, steps: &[Step], model: &Model) -> Vec<Effect> {
         }
     }
 
-    // Containers have no steps, because other tools roll them out.
+    // Containers and plain files have no steps, because other tools roll them out.
     let has_steps = |entry: &NodeDiff<'_>| {
-        entry.node.platform().has_hosts() && is_fully_planned(&entry.node.group_dir(), steps)
+        entry.node.platform().has_units() && is_fully_planned(&entry.node.group_dir(), steps)
     };
     let unplanned = diff.nodes.iter().filter(|entry| !has_steps(entry));
     let mut effects: Vec<Effect> = planned.into_values().collect();

@@ -87,7 +87,7 @@ pub(super) fn version_change(
 
 /// Whether `apply` can move the node's deployment to another engine through replication, without loading old files.
 pub(super) fn can_migrate(node: &AnyNode<'_>) -> bool {
-    node.deployment.has_replicas() && node.platform().has_hosts()
+    node.deployment.has_replicas() && node.platform().has_units()
 }
 
 /// Whether append-only files are in a directory, where older versions do not look for them.

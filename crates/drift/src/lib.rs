@@ -20,10 +20,11 @@ mod totals;
 mod versions;
 pub mod without_spec;
 
-use cachewright_change::Change;
 use cachewright_change::managed::{Cache, OldSide};
 use cachewright_change::running::{DriftContext, NodeReport};
+use cachewright_change::{Action, Change, ServerCommand};
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_live::shell::renamed;
 use cachewright_live::{ConnectionDetails, Error, FleetAccess, ServiceError, observe};
 use cachewright_model::spec::{Date, Platform};
 use cachewright_model::{
@@ -81,6 +82,11 @@ pub fn detect<'m>(
     // This must come before the managed caches are added, because it pairs each report with one of `states`.
     let steps = cachewright_plan::for_drift(model, &states, &nodes);
 
+    for report in &mut nodes {
+        if let Ok(changes) = &mut report.outcome {
+            restart_if_disabled(&report.node, changes);
+        }
+    }
     for node in reported {
         let Some(report) = service(&node) else { continue };
         let outcome = compare_reported(node.deployment, report).map_err(Error::Service);
@@ -96,6 +102,17 @@ pub fn detect<'m>(
     let connection_details =
         nodes.iter().map(|report| ConnectionDetails::new(model, &report.node, access)).collect();
     Drift { nodes, connection_details, version_warnings, baseline_warnings, steps }
+}
+
+/// A change needs a restart if `rename-command` has disabled its command.
+fn restart_if_disabled(node: &AnyNode<'_>, changes: &mut [Change]) {
+    let is_disabled =
+        |command: &ServerCommand| renamed(node, &command.args).first().is_some_and(String::is_empty);
+    for change in changes {
+        if matches!(&change.action, Some(Action::Commands(commands)) if commands.iter().any(is_disabled)) {
+            change.action = Some(Action::Restart);
+        }
+    }
 }
 
 /// Finds the one cache of a managed service that a deployment describes.

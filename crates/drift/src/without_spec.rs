@@ -4,10 +4,16 @@
 //! Both build a [`Comparison`]. A [`FoundServer`] is a running server, and a [`Fleet`] is a model that was built from other
 //! sources than a spec. In each `compare(running, wanted)`, `old` is the running server's value and `new` the reference's.
 
-use cachewright_change::running::{NodeReport, compare_version, serving};
+use cachewright_change::running::{
+    NodeReport, compare_version, expect_options_of_units, hidden_settings, serving, skip_working_dir,
+};
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Subject, config};
 use cachewright_diagnostic::quoted_list;
-use cachewright_live::{ConnectionDetails, Discovery, FoundServer, NodeState, Observed};
+use cachewright_live::{
+    Address, ConnectionDetails, Credentials, Discovery, FoundServer, NodeState, Observed, PasswordSource,
+    Protocol, Seed, renamed_commands,
+};
+use cachewright_model::peers::Endpoint;
 use cachewright_model::{
     AnyNode, ConfigValue, NodeKind, ReadConfig, ServerConfig, SettingDifference, UnknownScope, UnknownValue,
     compare,
@@ -19,12 +25,13 @@ use cachewright_servers::names::{
     AVAILABILITY_ZONE, BIND, BIND_SOURCE_ADDR, CLUSTER_ANNOUNCE_BUS_PORT, CLUSTER_ANNOUNCE_CLIENT_IPV4,
     CLUSTER_ANNOUNCE_CLIENT_IPV6, CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_HUMAN_NODENAME,
     CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT, CLUSTER_ANNOUNCE_TLS_PORT, CLUSTER_CONFIG_FILE, CLUSTER_PORT,
-    DAEMONIZE, DBFILENAME, DIR, LISTEN, LOGFILE, PIDFILE, PORT, RENAME_COMMAND, REPLICA_ANNOUNCE_IP,
-    REPLICA_ANNOUNCE_PORT, REPLICA_PRIORITY, REPLICAOF, SUPERVISED, SYSLOG_IDENT, TLS_CERT_FILE,
+    DBFILENAME, DIR, LISTEN, LOGFILE, PIDFILE, PORT, RENAME_COMMAND, REPLICA_ANNOUNCE_IP,
+    REPLICA_ANNOUNCE_PORT, REPLICA_PRIORITY, REPLICAOF, REQUIREPASS, SYSLOG_IDENT, TLS_CERT_FILE,
     TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE, TLS_PORT, UNIX_SOCKET, UNIXSOCKET,
 };
 
 use super::report::NodeLabel;
+use super::restart_if_disabled;
 
 /// Settings in which peers are expected to differ: they identify a node, say where it runs, or rank it in a failover.
 const SETTINGS_OF_ONE_NODE: [&str; 35] = [
@@ -64,8 +71,6 @@ const SETTINGS_OF_ONE_NODE: [&str; 35] = [
     UNIX_SOCKET,
     UNIXSOCKET,
 ];
-/// The units of Debian and Red Hat pass these on the command line, whatever the file says.
-const SETTINGS_OF_UNITS: [&str; 2] = [DAEMONIZE, SUPERVISED];
 /// The most nodes that are considered as the reference of a set. Each is compared with all the others, so the cost is
 /// quadratic.
 const MAX_CANDIDATES: usize = 5;
@@ -90,9 +95,6 @@ impl<'m> Comparison<'m> {
         let outcome = server.state.config().map(|running| {
             let mut changes = changes(running);
             changes.extend(state_changes(&server.state));
-            changes.extend(
-                running.hidden_reason().map(|reason| Change::unreadable(Subject::AllSettings, reason)),
-            );
             // Changes that let clients in without a password come first.
             changes.sort_by_key(|change| (!change.allows_anonymous_access, change.subject.clone()));
             changes
@@ -125,6 +127,23 @@ pub struct NoMatch {
     names: Vec<String>,
 }
 
+/// Makes a connection use what `files` say about its server: the new names of commands, and `requirepass` unless the user
+/// has given a login.
+pub fn connect_as_files_say(files: &Fleet, names: &[String], seed: &mut Seed) {
+    let Ok(node) = describing_node(files, names, &seed.options.address, None) else { return };
+    seed.options.renamed_commands = renamed_commands(node.setting(RENAME_COMMAND));
+    let requirepass = files.member(&node).config.setting(REQUIREPASS);
+    if let ConfigValue::Secret { value: Some(password), .. } = requirepass.value
+        && !requirepass.is_placeholder
+        && seed.options.address.protocol == Protocol::Redis
+        && seed.options.login.is_none()
+        && let Some(login) = seed.details.login.as_mut().filter(|login| login.user.is_none())
+    {
+        seed.options.login = Some(Credentials { user: None, password });
+        login.password = PasswordSource::ConfigFile;
+    }
+}
+
 /// Compares each running server with the one in `files` that describes it. `names` narrows the choice.
 pub fn compare_with_files<'m>(
     files: &'m Fleet,
@@ -133,7 +152,10 @@ pub fn compare_with_files<'m>(
 ) -> Result<Comparison<'m>, NoMatch> {
     let mut pairs = Vec::new();
     for server in &discovery.servers {
-        pairs.push((server, describing_node(files, names, server)?));
+        pairs.push((
+            server,
+            describing_node(files, names, &server.network_address(), Some(&server.endpoint))?,
+        ));
     }
     pairs.sort_by_key(|(_, node)| input_name(files, node));
     let mut comparison = Comparison::default();
@@ -141,6 +163,7 @@ pub fn compare_with_files<'m>(
         let label = NodeLabel { set: input_name(files, &node), reference: "file".to_owned() };
         comparison.add(server, node, label, |running| {
             let mut changes = changes_from_file(server, running, &files.member(&node));
+            restart_if_disabled(&node, &mut changes);
             for change in &mut changes {
                 change.span = change.span.map(|span| files.stack.sources.resolve(span));
             }
@@ -166,11 +189,13 @@ fn prefer<'m>(candidates: &mut Vec<AnyNode<'m>>, fits: impl Fn(&AnyNode<'m>) -> 
     }
 }
 
-/// Finds the server of the input that describes a running one: by name, then by kind, host and port.
+/// Finds the server of the input that describes a running one: by name, then by kind, host and port. `endpoint` is
+/// only known once the server was contacted.
 fn describing_node<'m>(
     files: &'m Fleet,
     names: &[String],
-    running: &FoundServer,
+    address: &Address,
+    endpoint: Option<&Endpoint>,
 ) -> Result<AnyNode<'m>, NoMatch> {
     let server = |node: &AnyNode<'_>| files.member(node).server;
     let mut candidates: Vec<AnyNode<'m>> = AnyNode::all(&files.model).collect();
@@ -180,11 +205,13 @@ fn describing_node<'m>(
     if !names.is_empty() {
         candidates.retain(|node| names.contains(&input_name(files, node)) || names.contains(&node.id().0));
     }
-    let address = running.network_address();
-    prefer(&mut candidates, |node| node.kind() == running.endpoint.kind);
+    prefer(&mut candidates, |node| endpoint.is_some_and(|endpoint| node.kind() == endpoint.kind));
     prefer(&mut candidates, |node| server(node).addresses.contains(&address.host));
     prefer(&mut candidates, |node| publishes_port(server(node), address.port));
-    prefer(&mut candidates, |node| running.endpoint.has_port(node.node.port));
+    prefer(&mut candidates, |node| match endpoint {
+        Some(endpoint) => endpoint.has_port(node.node.port),
+        None => node.node.port == address.port,
+    });
 
     match candidates.as_slice() {
         // The copies of one workload have the same settings, apart from their roles.
@@ -193,7 +220,7 @@ fn describing_node<'m>(
         {
             Ok(*first)
         }
-        _ => Err(NoMatch { address: running.options.address.to_string(), names: all_names }),
+        _ => Err(NoMatch { address: address.to_string(), names: all_names }),
     }
 }
 
@@ -240,21 +267,14 @@ fn changes_from_file(found: &FoundServer, running: &ServerConfig, file: &FleetMe
                     .with_span(new.origin.span()),
             );
         }
-        // A relative directory depends on where the server was started.
-        let is_relative_dir = key.name() == DIR && !wanted.text(DIR).is_some_and(|dir| dir.starts_with('/'));
-        !is_unknown && !is_relative_dir
+        !is_unknown
     });
     changes.extend(config::from_differences(differences, running, &wanted));
-
-    // Without a runtime, the input is a bare config file, and we have not seen the unit that starts the server.
-    for change in &mut changes {
-        if server.runtime.is_none() && SETTINGS_OF_UNITS.iter().any(|name| change.is_setting(name)) {
-            change.class = ChangeClass::Expected;
-            change.action = None;
-            change.hazard = None;
-            change.note =
-                Some("the systemd unit usually overrides this setting on the command line".to_owned());
-        }
+    changes.extend(hidden_settings(running, &wanted));
+    skip_working_dir(&mut changes, &wanted);
+    // Without a runtime, the input is a bare config file.
+    if server.runtime.is_none() {
+        expect_options_of_units(&mut changes);
     }
     changes.extend(role_change(found, &wanted));
     changes
@@ -302,9 +322,12 @@ pub fn compare_with_peers<'m>(running: &'m Fleet, discovery: &Discovery) -> Comp
                 .find(|node| running.member(node).server.path() == server_address.as_str())
                 .unwrap_or(&nodes[0]);
             let label = NodeLabel { set: name.clone(), reference: address.clone() };
-            comparison.add(server, *node, label, |_| {
+            comparison.add(server, *node, label, |config| {
                 let mut changes =
                     reference.map(|reference| changes_from_peer(server, reference)).unwrap_or_default();
+                changes.extend(
+                    config.hidden_reason().map(|reason| Change::unreadable(Subject::AllSettings, reason)),
+                );
                 changes.extend(never_shown(server.endpoint.kind));
                 changes
             });

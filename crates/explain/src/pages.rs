@@ -10,10 +10,18 @@ use crate::LookupError;
 
 /// The name and text of each guide. The macro includes `docs/NAME.md`; the empty string selects no subdirectory.
 const GUIDES: &[(&str, &str)] = pages! { "":
-    "analyze" "apply" "apply-reference" "backup" "check" "cluster" "commands" "diff" "drift" "drift-reference" "editor" "eviction" "guide" "hit-rate" "hosts" "import" "install"
+    "analyze" "apply" "apply-reference" "backup" "check" "cluster" "commands" "diff" "drift" "drift-reference" "editor" "eviction" "files" "guide" "hit-rate" "hosts" "import" "install"
     "integrations" "json" "keyspaces" "language" "leaving-bitnami" "libraries" "memcached" "memory" "modules" "performance" "platforms" "restore" "rollout" "secrets"
     "templates" "tls" "tutorial" "upgrade" "versions"
 };
+
+/// Words that people look up, and the sections that cover them.
+const ALIASES: [(&str, &str); 4] = [
+    ("ansible", "files#ansible"),
+    ("spec", "language"),
+    ("topology", "language#hosts-and-topologies"),
+    ("vault", "secrets#from-a-vault"),
+];
 
 /// Every page starts with its title. An error page continues with an empty line and a summary.
 const TITLE_LINE: usize = 0;
@@ -47,6 +55,8 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 
 /// The page `NAME`, or the section `NAME#SECTION`, as Markdown.
 pub(crate) fn by_name(topic: &str) -> Result<Option<String>, LookupError> {
+    let alias = ALIASES.iter().find(|(word, _)| word.eq_ignore_ascii_case(topic));
+    let topic = alias.map_or(topic, |(_, section)| section);
     let (name, anchor) = match topic.split_once('#') {
         Some((name, anchor)) => (name, Some(anchor)),
         None => (topic, None),

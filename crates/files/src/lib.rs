@@ -25,7 +25,7 @@ use std::time::Instant;
 pub use self::content::is_majority;
 pub use self::paths::reject_checkout_symlinks;
 pub use self::reader::{AccessPolicy, ConfinedReader, is_stdin};
-pub use self::secrets::{LocalSecrets, SecretsFileError, parse_secrets, write_secrets};
+pub use self::secrets::{LocalSecrets, SecretsFileError, SecretsWarning, parse_secrets, write_secrets};
 pub use self::walk::Excludes;
 pub use self::write::{WriteError, check_can_create, check_can_overwrite, rewrite_files, write_atomic};
 

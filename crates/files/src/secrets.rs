@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use cachewright_model::spec::SecretRef;
+use cachewright_model::spec::{SecretRef, is_env_var};
 use cachewright_model::{Secret, SecretSource};
 
 use super::{FileError, WriteError, read_cli_file, read_unconfined, write_atomic};
@@ -22,6 +22,19 @@ pub struct SecretsFileError {
     pub error: FileError,
 }
 
+/// A line of the secrets file in the syntax of a shell or of dotenv, which that file does not have.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SecretsWarning {
+    #[error(
+        "line {line} of the file in {SECRETS_FILE_VARIABLE}: the quotes around the value of {name} are part of the password; remove them, unless the servers already have it with quotes"
+    )]
+    Quoted { line: usize, name: String },
+    #[error(
+        "line {line} of the file in {SECRETS_FILE_VARIABLE} does not set {name}: write `{name}=value`, without `export` or spaces"
+    )]
+    Ignored { line: usize, name: String },
+}
+
 /// The secrets on this machine.
 #[derive(Default)]
 pub struct LocalSecrets {
@@ -29,6 +42,7 @@ pub struct LocalSecrets {
     variables: BTreeMap<String, Secret>,
     /// A directory with a file for each variable. If it is set, the environment is ignored.
     dir: Option<PathBuf>,
+    warnings: Vec<SecretsWarning>,
 }
 
 impl LocalSecrets {
@@ -50,6 +64,10 @@ impl LocalSecrets {
         self.variables.keys().filter(|name| from_environment(name).is_none()).cloned().collect()
     }
 
+    pub fn warnings(&self) -> &[SecretsWarning] {
+        &self.warnings
+    }
+
     fn from_file(path: &Path) -> Result<Self, FileError> {
         if path
             .metadata()
@@ -65,7 +83,7 @@ impl LocalSecrets {
         if let Some((name, _)) = variables.iter().find(|(_, value)| value.0.ends_with(b"\r")) {
             return Err(FileError::CarriageReturn { variable: name.clone() });
         }
-        Ok(LocalSecrets { variables, dir: None })
+        Ok(LocalSecrets { variables, dir: None, warnings: find_warnings(&bytes) })
     }
 }
 
@@ -78,6 +96,24 @@ fn parse_variable(line: &[u8]) -> Option<(String, Secret)> {
     let equals = line.iter().position(|byte| *byte == b'=')?;
     let name = String::from_utf8(line[..equals].to_vec()).ok()?;
     Some((name, Secret(line[equals + 1..].to_vec())))
+}
+
+fn find_warnings(text: &[u8]) -> Vec<SecretsWarning> {
+    let mut warnings = Vec::new();
+    for (line, bytes) in (1..).zip(text.split(|byte| *byte == b'\n')) {
+        let Some((written, value)) = parse_variable(bytes) else { continue };
+        let name = written.trim().trim_start_matches("export ").trim().to_owned();
+        // Anything else may be a part of a secret, such as a line of Base64 that ends with `=`.
+        if !is_env_var(&name) || value.0.iter().all(|byte| *byte == b'=') {
+            continue;
+        }
+        if name != written {
+            warnings.push(SecretsWarning::Ignored { line, name });
+        } else if matches!(value.0[..], [b'"', .., b'"'] | [b'\'', .., b'\'']) {
+            warnings.push(SecretsWarning::Quoted { line, name });
+        }
+    }
+    warnings
 }
 
 /// Writes a secrets file that only its owner can read.

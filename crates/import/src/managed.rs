@@ -6,7 +6,7 @@ use std::path::Path;
 use cachewright_compile::compile;
 use cachewright_diagnostic::{Diagnostics, Sources, Span, Spanned};
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
-use cachewright_model::spec::{Date, ManagedSpec, MemoryFiles, SecretRef, UserSpec, is_name};
+use cachewright_model::spec::{Date, ManagedSpec, MemoryFiles, SecretRef, TO_DO, UserSpec, is_name};
 use cachewright_model::{
     Deployment, ExistingCache, KeyEffect, Model, Origin, Property, Setting, SettingValue, UnknownScope,
     WrittenParameter, lower_cache,
@@ -16,9 +16,6 @@ use cachewright_servers::value::Value;
 
 use super::{Note, Severity, format, notes};
 use crate::to_spec::set_path;
-
-/// The key that lists what the user must fill in. Specs have no such key, so `check` fails until the user removes it.
-const TO_DO: &str = "to-do";
 
 /// A spec for the caches of managed services.
 pub struct ImportedCaches {

@@ -129,6 +129,7 @@ fn login_advice(error: &Error, login: Option<&LoginSource>) -> String {
                 "tried {user} with the password in REDISCLI_AUTH; without this variable, cachewright uses the password in the spec"
             );
         }
+        PasswordSource::ConfigFile => format!("tried {user} with the `requirepass` of the file"),
         PasswordSource::Undeclared => {
             return format!(
                 "the spec has no password for {user}: declare an `observer`, or pass `--user NAME`, with its password in the spec or in REDISCLI_AUTH"

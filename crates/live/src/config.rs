@@ -124,7 +124,7 @@ pub(super) fn memcached_config(
     }
     let mut config = ServerConfig::from_stats_settings(identity.target(), &rows);
     config.hide_rest(
-        "only conn-limit, memory-limit and threads are compared: before 1.6.40, `stats settings` crashes a memcached \
+        "before 1.6.40, `stats settings` crashes a memcached \
          that was started with -N. If no memcached runs with -N, pass --without-napi-ids",
     );
     config

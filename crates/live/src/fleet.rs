@@ -10,7 +10,7 @@ use cachewright_model::{
 };
 use cachewright_servers::names::{
     ENABLE_SSL, RENAME_COMMAND, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, TLS_CLIENT_CERT_FILE,
-    TLS_CLIENT_KEY_FILE, UNIX_SOCKET,
+    TLS_CLIENT_KEY_FILE,
 };
 use cachewright_servers::secret::Secret;
 use cachewright_servers::value::Value;
@@ -179,7 +179,7 @@ fn node_connect_options(
         return Err(Error::NoEndpoint(node.platform()));
     }
     let details = ConnectionDetails::new(model, node, access);
-    if let (Some(path), None) = (node.option(UNIX_SOCKET), &details.address_override) {
+    if let (Some(path), None) = (node.only_socket(), &details.address_override) {
         return Err(Error::Unsupported(format!(
             "it only listens on the socket {path}, so run cachewright on its host"
         )));

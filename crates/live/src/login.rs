@@ -23,6 +23,8 @@ pub enum PasswordSource {
     Override,
     /// `REDISCLI_AUTH` is set, but is not sent to this node.
     Withheld,
+    /// From `requirepass` in the file that the server is compared with.
+    ConfigFile,
     /// From a secret reference in the spec.
     Spec(SecretRef),
     /// The spec refers to a secret that is empty or unavailable.
@@ -48,7 +50,10 @@ impl LoginSource {
         let password = match &self.password {
             PasswordSource::Override => access.login.as_ref()?.password.clone()?,
             PasswordSource::Spec(reference) => access.secrets.get(reference)?,
-            PasswordSource::Missing(_) | PasswordSource::Undeclared | PasswordSource::Withheld => {
+            PasswordSource::Missing(_)
+            | PasswordSource::Undeclared
+            | PasswordSource::Withheld
+            | PasswordSource::ConfigFile => {
                 return None;
             }
         };
@@ -77,7 +82,10 @@ pub(super) fn login(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Option<Logi
         PasswordSource::Undeclared => {
             deployment.users.iter().any(|user| user.name.value == DEFAULT_USER && !user.passwords.is_empty())
         }
-        PasswordSource::Override | PasswordSource::Withheld | PasswordSource::Spec(_) => false,
+        PasswordSource::Override
+        | PasswordSource::Withheld
+        | PasswordSource::ConfigFile
+        | PasswordSource::Spec(_) => false,
     };
     let has_override = access.login.as_ref().is_some_and(|login| login.password_for(node).is_some());
     let uses_override = has_override && lacks_password && login.user.is_none();

@@ -3,7 +3,6 @@
 use std::net::UdpSocket;
 
 use cachewright_model::{AnyNode, Model};
-use cachewright_servers::names::UNIX_SOCKET;
 
 use super::Address;
 use super::fleet::{FleetAccess, declared_address, tls_options};
@@ -15,7 +14,7 @@ use super::shell::UserShell;
 pub struct ConnectionDetails {
     pub address: Address,
     pub origin: AddressOrigin,
-    /// The `--via` override, or the socket of a memcached on this machine.
+    /// The `--via` override, or the socket of a server on this machine.
     pub address_override: Option<Address>,
     pub login: Option<LoginSource>,
     /// The options that make redis-cli and valkey-cli use TLS as we do.
@@ -72,10 +71,10 @@ impl ConnectionDetails {
     }
 }
 
-/// The socket of a memcached, if its host is this machine. On any other, the path would lead to another server.
+/// The socket of a server without a port, if its host is this machine. On any other, the path would lead to another server.
 fn local_socket(node: &AnyNode<'_>, declared: &Address) -> Option<Address> {
-    let path = node.option(UNIX_SOCKET)?;
+    let path = node.only_socket()?;
     // Binding only succeeds for an address of this machine.
     UdpSocket::bind((declared.host.as_str(), 0)).ok()?;
-    Some(Address::memcached_socket(path))
+    Some(Address { protocol: declared.protocol, host: path.to_owned(), port: 0 })
 }

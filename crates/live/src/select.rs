@@ -1,7 +1,10 @@
 //! Resolves selectors such as `sessions`, `sessions/cache-a1` and `@cache-a1` to nodes.
 
 use cachewright_diagnostic::closest_match;
+use cachewright_model::peers::same_host;
 use cachewright_model::{AnyNode, Deployment, Model};
+
+use crate::{Address, declared_address};
 
 /// Why selectors do not resolve to nodes.
 #[derive(Debug, thiserror::Error)]
@@ -12,6 +15,12 @@ pub enum SelectError {
     Misspelled { selector: String, suggestion: String },
     #[error("the spec has nothing called `{selector}`; its deployments are {}", .groups.join(", "))]
     NotFound { selector: String, groups: Vec<String> },
+    #[error("cannot tell which node of the spec runs at {address}: name one of {} after the spec", .nodes.join(", "))]
+    Ambiguous { address: Address, nodes: Vec<String> },
+    #[error(
+        "the spec has no such server as {0}: write `redis://` for Redis, Valkey and sentinels, and `memcached://` for memcached"
+    )]
+    OtherProtocol(Address),
 }
 
 /// The selected nodes, in spec order. An empty list selects all nodes.
@@ -32,6 +41,33 @@ pub fn nodes<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<AnyNode<'
         .into_iter()
         .filter(|node| selectors_of(model, node).iter().any(|name| selectors.contains(name)))
         .collect())
+}
+
+/// The one of `nodes` that a server is: the one with its address, or else the only one with its protocol, as behind a tunnel.
+pub fn node_at<'m>(
+    model: &Model,
+    nodes: &[AnyNode<'m>],
+    address: &Address,
+) -> Result<AnyNode<'m>, SelectError> {
+    let mut candidates = nodes.to_vec();
+    candidates.retain(|node| declared_address(model, node).protocol == address.protocol);
+    if let Some(node) = candidates.iter().find(|node| listens_at(model, node, address)) {
+        return Ok(*node);
+    }
+    match candidates[..] {
+        [] => Err(SelectError::OtherProtocol(address.clone())),
+        [node] => Ok(node),
+        _ => Err(SelectError::Ambiguous {
+            address: address.clone(),
+            nodes: candidates.iter().map(AnyNode::name).collect(),
+        }),
+    }
+}
+
+/// Whether the spec gives a node this host, and this as one of its ports.
+pub fn listens_at(model: &Model, node: &AnyNode<'_>, address: &Address) -> bool {
+    let host = if address.host == "localhost" { "127.0.0.1" } else { &address.host };
+    same_host(model.machine_address(node.host()), host) && node.ports().contains(&address.port)
 }
 
 /// A managed service has one address, so its first node represents all of them.

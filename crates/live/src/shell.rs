@@ -82,8 +82,10 @@ impl CommandLogin {
         command: &[String],
         is_rejected: impl Fn(&User) -> bool,
     ) -> Option<Self> {
-        if let Some(LoginSource { user, password: PasswordSource::Override | PasswordSource::Withheld }) =
-            current
+        if let Some(LoginSource {
+            user,
+            password: PasswordSource::Override | PasswordSource::Withheld | PasswordSource::ConfigFile,
+        }) = current
         {
             return Some(CommandLogin { user: user.clone(), password: None });
         }

@@ -4,7 +4,7 @@
 
 use cachewright_diagnostic::{Owner, Spanned, closest_match};
 use cachewright_servers::catalog::Target;
-use cachewright_servers::names::{AUTH_FILE, ENABLE_SASL, TLS_PORT};
+use cachewright_servers::names::{AUTH_FILE, ENABLE_SASL, PORT, TLS_PORT, UNIX_SOCKET, UNIXSOCKET};
 
 use super::effective_config::EffectiveConfig;
 use super::service::Service;
@@ -115,6 +115,13 @@ impl<'m> AnyNode<'m> {
     /// The value of an option of memcached. `None` if it is not set, or has no value.
     pub fn option(&self, name: &str) -> Option<&'m str> {
         self.node.overrides.get(name)?.first_arg()
+    }
+
+    /// The path of its Unix socket, if it has no port.
+    pub fn only_socket(&self) -> Option<&'m str> {
+        let Some(config) = self.config() else { return self.option(UNIX_SOCKET) };
+        let is_closed = |name| config.number(name).is_none_or(|port| port == 0);
+        if is_closed(PORT) && is_closed(TLS_PORT) { config.text(UNIXSOCKET) } else { None }
     }
 
     /// Whether it is a memcached that asks its clients to log in.

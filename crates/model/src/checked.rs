@@ -1,6 +1,6 @@
 //! Marks a model that has passed `check`. Only such a model can be rendered or compared with servers.
 
-use cachewright_diagnostic::Diagnostics;
+use cachewright_diagnostic::{Diagnostics, Level};
 
 use crate::Model;
 
@@ -11,9 +11,12 @@ pub struct Checked<M> {
 }
 
 impl Checked<Model> {
-    /// Accepts a model whose findings are all lints; `None` if there is an error.
+    /// Accepts a model whose errors are all lints; `None` if there is another error.
     pub fn new(model: Model, diagnostics: &Diagnostics) -> Option<Self> {
-        diagnostics.iter().all(|diagnostic| diagnostic.rule.is_lint()).then_some(Checked { model })
+        diagnostics
+            .iter()
+            .all(|diagnostic| diagnostic.rule.is_lint() || diagnostic.level != Level::Error)
+            .then_some(Checked { model })
     }
 }
 

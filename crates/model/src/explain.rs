@@ -7,7 +7,7 @@ use cachewright_servers::catalog::{Engine, VersionRange, memcached, sentinel};
 use cachewright_servers::names::{AUTH_PASS, AUTH_USER, MONITOR, REPLICAOF};
 
 use super::lower::last_known_version;
-use super::{AnyNode, Deployment, Model, Monitor, Node, NodeKind, Setting, Topology};
+use super::{AnyNode, Deployment, Model, Monitor, Node, NodeKind, Setting};
 use crate::spec::SecretRef;
 
 /// The value of one setting on one node, and where it came from.
@@ -123,7 +123,7 @@ impl<'m> Explainer<'m> {
             .ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
         let AnyNode { deployment, node } = self.node;
         let source = if deployment.is_server() && directive.name == REPLICAOF {
-            let primary = initial_primary(deployment).filter(|primary| primary.id != node.id);
+            let primary = deployment.initial_primary().filter(|primary| primary.id != node.id);
             SettingSource::ReplicaOf(primary.map(|primary| self.replication_address(deployment, primary)))
         } else {
             self.invalid_or_unset(facts.name, facts.default)
@@ -197,7 +197,7 @@ impl<'m> Explainer<'m> {
                 SettingSource::Invalid(monitor.settings.dropped_at(name))
             }
             (MONITOR, _) => {
-                let node = initial_primary(deployment)?;
+                let node = deployment.initial_primary()?;
                 let primary = Spanned::new(self.replication_address(deployment, node), node.span);
                 SettingSource::Monitor { primary, quorum: monitor.quorum }
             }
@@ -248,13 +248,4 @@ fn explain_sentinel_setting<'m>(setting: &'m Setting, monitor: Option<&'m Monito
         None => ExplainedKey::SentinelGlobal(&setting.name),
     };
     Explanation { key, source: SettingSource::Set { setting, default: None } }
-}
-
-fn initial_primary(deployment: &Deployment) -> Option<&Node> {
-    match deployment.topology {
-        Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
-            deployment.nodes.get(primary)
-        }
-        Topology::Standalone | Topology::Cluster { .. } => None,
-    }
 }

@@ -135,7 +135,7 @@ pub use self::knowledge::Knowledge;
 pub use self::library::{Library, LibraryData};
 pub use self::listeners::Listeners;
 pub use self::lower::{
-    DecidingLines, FoundPassword, LineKey, LoweredServer, ReadLines, ReferencePassword, Refusal,
+    Assumption, DecidingLines, FoundPassword, LineKey, LoweredServer, ReadLines, ReferencePassword, Refusal,
     ReportedServer, ServerInput, SkipReason, SkippedLine, WrittenOption, lower, lower_cache, lower_layers,
     lower_reported, lower_server, node_type, service_version,
 };

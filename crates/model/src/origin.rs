@@ -40,6 +40,8 @@ pub enum Derivation {
     Topology,
     #[strum(to_string = "the data directory")]
     DataDir,
+    #[strum(to_string = "the node's name")]
+    NodeName,
     #[strum(to_string = "the users")]
     Users,
     #[strum(to_string = "the replication credentials")]

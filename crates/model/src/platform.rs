@@ -22,7 +22,8 @@ static TABLE: LazyLock<Vec<Capabilities>> = LazyLock::new(|| {
     file.platform
 });
 
-/// A row of the table. Platforms are ordered as their rows are, and the first is the default.
+/// A row of the table. Platforms are ordered as their rows are, and the first is the default of a spec with a
+/// `[hosts]` table.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Platform(u8);
 
@@ -43,6 +44,7 @@ pub struct Capabilities {
     pub(crate) standalone_address: Option<String>,
     /// The number of zones over which the platform itself spreads the nodes of a deployment.
     pub zones: Option<usize>,
+    has_plain_files: bool,
     is_one_machine: bool,
     has_pods: bool,
     /// Whether a container gets an anonymous volume for each `VOLUME` of its image. Otherwise, that is up to the
@@ -106,7 +108,12 @@ impl Platform {
         Self::all().find(|platform| platform.name() == name)
     }
 
-    /// Whether this is the platform of a deployment that does not set `platform`.
+    /// The platform of a spec that has neither `platform` nor a `[hosts]` table.
+    pub(crate) fn without_declared_hosts() -> Platform {
+        Self::all().find(|platform| platform.has_plain_files()).expect("the table has such a row")
+    }
+
+    /// Whether this is the platform of a spec that has a `[hosts]` table, and does not set `platform`.
     pub fn is_default(self) -> bool {
         self == Platform::default()
     }
@@ -129,9 +136,19 @@ impl Platform {
         &self.capabilities().title
     }
 
-    /// Whether its servers run on the machines that the spec declares, where `apply` installs their files.
+    /// Whether its servers run on the machines that the spec names.
     pub fn has_hosts(self) -> bool {
         self.capabilities().runs_on == RunsOn::Hosts
+    }
+
+    /// Whether its servers run directly on the rendered files, which the user's own tools install and start.
+    pub fn has_plain_files(self) -> bool {
+        self.capabilities().has_plain_files
+    }
+
+    /// Whether its servers run under our systemd units, which `apply` installs.
+    pub fn has_units(self) -> bool {
+        self.has_hosts() && !self.has_plain_files()
     }
 
     pub fn has_containers(self) -> bool {

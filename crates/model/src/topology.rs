@@ -23,7 +23,8 @@ use super::service::Service;
 use super::settings::{Setting, SettingValue, Settings};
 use super::users::{Permissions, evaluate_rules};
 use crate::spec::{
-    DeploymentSpec, HostSpec, Lint, McpSpec, NameMap, PinRole, Platform, Purpose, SecretRef, UserPassword,
+    DeploymentSpec, HostPort, HostSpec, Lint, McpSpec, NameMap, PinRole, Platform, Purpose, SecretRef,
+    UserPassword,
 };
 use crate::users::DEFAULT_USER;
 
@@ -55,6 +56,8 @@ pub struct Model {
     pub mcp: Option<McpSpec>,
     /// Lint levels for the whole spec.
     pub lints: NameMap<Lint>,
+    /// What the defaults have filled in, which tells a base layer from an environment.
+    pub assumptions: BTreeSet<super::lower::Assumption>,
     /// The span of the whole spec, for diagnostics that have no more specific location.
     pub span: Span,
 }
@@ -76,6 +79,7 @@ impl Model {
             monitoring: false,
             mcp: None,
             lints: NameMap::default(),
+            assumptions: BTreeSet::new(),
             span,
         }
     }
@@ -370,15 +374,15 @@ impl Deployment {
     }
 
     pub fn platform(&self) -> Platform {
-        self.spec.platform.map_or_else(Platform::default, |platform| platform.value)
+        self.spec.platform()
     }
 
     /// The host port on which its container is published. `None` on platforms that ignore `container.publish`.
-    pub fn published_port(&self) -> Option<Spanned<u16>> {
+    pub fn published_port(&self) -> Option<Spanned<HostPort>> {
         if !self.platform().is_one_machine() {
             return None;
         }
-        Some(self.spec.container.as_ref()?.publish?.map(|port| port.0))
+        self.spec.container.as_ref()?.publish
     }
 
     /// The user name and password that the scripts in its containers log in with. A name of `None` means the default
@@ -485,12 +489,20 @@ impl Deployment {
 
     /// Whether a node is the initial primary of a deployment that has exactly one.
     pub fn is_initial_primary(&self, node: &Node) -> bool {
+        self.initial_primary().is_some_and(|primary| primary.id == node.id)
+    }
+
+    /// `None` unless the topology is `replicated` or `sentinel`.
+    pub fn initial_primary(&self) -> Option<&Node> {
         match self.topology {
-            Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
-                self.nodes.get(primary).is_some_and(|primary| primary.id == node.id)
-            }
-            Topology::Standalone | Topology::Cluster { .. } => false,
+            Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => self.nodes.get(primary),
+            Topology::Standalone | Topology::Cluster { .. } => None,
         }
+    }
+
+    /// Whether its rendered files say who the primary is, so that a failover makes them out of date.
+    pub fn has_roles_in_files(&self) -> bool {
+        self.platform().has_plain_files() && (self.is_sentinel() || self.initial_primary().is_some())
     }
 
     pub fn has_replicas(&self) -> bool {

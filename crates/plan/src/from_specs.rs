@@ -46,9 +46,9 @@ pub fn for_diff(old: &Model, new: &Model, edits: &ChangesByNode<'_>) -> Vec<Step
     plan(&groups, &Goal::Everything)
 }
 
-/// The nodes that `apply` manages, which leaves out containers and managed services.
+/// The nodes that `apply` manages, which leaves out plain files, containers and managed services.
 fn nodes_on_hosts(model: &Model) -> impl Iterator<Item = AnyNode<'_>> {
-    AnyNode::all(model).filter(|node| node.platform().has_hosts())
+    AnyNode::all(model).filter(|node| node.platform().has_units())
 }
 
 /// Adds a member to the group with this name, and creates that group if it is missing.
@@ -258,7 +258,9 @@ impl<'m> Specs<'m> {
             restart.push(RestartReason::Version { from, to });
         }
         let old_unit = NodeLayout::new(self.old, old).unit;
-        if old_unit != NodeLayout::new(self.new, new).unit {
+        if old.platform().has_plain_files() {
+            restart.push(RestartReason::Takeover("its current unit".to_owned()));
+        } else if old_unit != NodeLayout::new(self.new, new).unit {
             restart.push(RestartReason::Takeover(old_unit));
         }
         // Last, because `Work` drops this reason if there is another.

@@ -1,19 +1,21 @@
 //! The [`Backend`] trait, which each platform implements, and the list of all backends.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_model::spec::Platform;
+use cachewright_model::spec::{Platform, command_line};
 use cachewright_model::{AnyNode, Deployment, Model, Property};
 use cachewright_render::{Artifact, Renderer, Template};
 use cachewright_servers::catalog::managed::{ManagedService, Parameter, ServiceVersion};
 
 use crate::reader::{CacheApi, CacheFiles};
-use crate::{compose, elasticache, hosts, kubernetes, redis_cloud, redis_enterprise};
+use crate::{compose, elasticache, files, hosts, kubernetes, redis_cloud, redis_enterprise};
 
 /// One for each row of `schemas/platforms.toml`.
-const BACKENDS: [&dyn Backend; 6] = [
+const BACKENDS: [&dyn Backend; 7] = [
     &hosts::Hosts,
+    &files::PlainFiles,
     &compose::Compose,
     &kubernetes::Kubernetes,
     &elasticache::Elasticache,
@@ -48,6 +50,12 @@ pub trait Backend {
     /// that itself.
     fn commands(&self, _model: &Model, _selected: &[AnyNode<'_>], _files: &[Artifact]) -> Vec<String> {
         Vec::new()
+    }
+
+    /// What to do after `render` has written the files of these deployments, in lines that end with a line break.
+    fn next_step(&self, output: &RenderedDir<'_>, _deployments: &[&Deployment]) -> String {
+        let plan = command_line("plan", output.spec, []);
+        format!("next: `{plan}` prints the commands for {}\n", self.platform().title())
     }
 
     /// If this edit of a spec replaces all servers on the platform, the reason.
@@ -85,6 +93,16 @@ pub trait Backend {
     ) -> Option<Result<FamilyDefaults, FamilyError>> {
         None
     }
+}
+
+/// What `render` has written.
+#[derive(Clone, Copy)]
+pub struct RenderedDir<'a> {
+    pub model: &'a Model,
+    /// The path of the spec, as the user wrote it.
+    pub spec: &'a Path,
+    pub dir: &'a Path,
+    pub files: &'a [Artifact],
 }
 
 /// The parameters that a service has for a family.

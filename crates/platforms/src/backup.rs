@@ -44,7 +44,10 @@ pub(crate) fn add_script(renderer: &mut Renderer<'_>, node: &AnyNode<'_>, backup
         }
         Err(error) => renderer.add_error(location, error),
     }
-    renderer.add_scripts([scripts::BACKUP]);
+    // A node on a host already has it among its own scripts.
+    if location.node.is_none() {
+        renderer.add_scripts(location, [scripts::BACKUP]);
+    }
 }
 
 /// The variables of backup.sh, which are documented at the top of that script.

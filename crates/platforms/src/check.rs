@@ -1,11 +1,11 @@
 //! Finds what the platforms of a model cannot do.
 
-use cachewright_diagnostic::{Diagnostic, Span, builtin};
+use cachewright_diagnostic::{Diagnostic, Fact, Span, builtin};
 use cachewright_model::{AnyNode, Deployment, Model, Topology};
 use cachewright_servers::names::RENAME_COMMAND;
 
 use crate::backend::by_platform;
-use crate::backup;
+use crate::{backup, files};
 
 /// The findings of the rule `unsupported-on-platform`, apart from those that lowering reports.
 pub fn check(model: &Model) -> Vec<Diagnostic> {
@@ -16,6 +16,9 @@ pub fn check(model: &Model) -> Vec<Diagnostic> {
             let mut diagnostics = backend.check(model, deployment);
             diagnostics.extend(sentinels(model, deployment));
             diagnostics.extend(backup::check(deployment));
+            if model.knowledge.known.has(Fact::Rendered) && !deployment.platform().has_plain_files() {
+                diagnostics.extend(files::check_other_platform(deployment));
+            }
             found.extend(diagnostics.into_iter().map(|diagnostic| diagnostic.owned_by(deployment.owner())));
         }
     }

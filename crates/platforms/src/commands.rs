@@ -1,4 +1,4 @@
-//! The commands that apply the output on the platforms where `apply` does not.
+//! What to do with the output: the next step after `render`, and the commands for the platforms that `apply` does not change.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -7,7 +7,13 @@ use cachewright_model::spec::{Platform, command_line};
 use cachewright_model::{AnyNode, Model};
 use cachewright_render::Artifact;
 
-use crate::backend::backend;
+use crate::backend::{RenderedDir, backend, by_platform};
+
+/// The text that `render` ends with.
+pub fn next_steps(output: &RenderedDir<'_>) -> String {
+    let platforms = by_platform(&output.model.deployments);
+    platforms.into_iter().map(|(backend, deployments)| backend.next_step(output, &deployments)).collect()
+}
 
 /// What to run for the platforms of these nodes, after `render` has written `files` to `out`.
 pub fn commands(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact], spec: &Path) -> String {
@@ -16,7 +22,7 @@ pub fn commands(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact], spec: 
         platforms.entry(node.platform()).or_default().push(*node);
     }
     let mut text = format!(
-        "`apply` only changes hosts. For the other platforms, run:\n\n  {}\n",
+        "`apply` only changes the platform `hosts`. For the others, run:\n\n  {}\n",
         command_line("render", spec, ["-o", "out"])
     );
     for (platform, selected) in platforms {

@@ -1,4 +1,4 @@
-//! The platforms that a deployment can run on: hosts with systemd, Compose, Kubernetes, and managed services. Each has
+//! The platforms that a deployment can run on: plain files, hosts with systemd, Compose, Kubernetes, and managed services. Each has
 //! a directory with the files that it renders, its limits, the commands that apply its files, and the cost of a change.
 //! A managed service also has its readers there.
 //!
@@ -47,18 +47,21 @@
 //!
 //! | module | contains |
 //! |---|---|
-//! | [`hosts`] | systemd units, kernel settings, and `bootstrap.sh` |
+//! | `files` | plain files, which the user installs and starts |
+//! | [`hosts`] | systemd units and kernel settings |
+//! | `cluster_script` | `bootstrap.sh`, for those two |
 //! | [`compose`], [`kubernetes`] | their manifests; `containers` has what they share |
 //! | `elasticache`, `redis_cloud`, `redis_enterprise` | Terraform, request bodies or custom resources, and their readers; `managed` has what they share |
 //! | `backup`, `client` | the variables and the schedule of backup.sh; how scripts connect to a server |
 //! | `backend`, `reader` | the traits, and the list of platforms |
 //! | `terraform`, [`yaml`] | parsers for readers, whose values know where they were written |
-//! | `files`, `check`, `commands` | rendering, checking and applying, across all platforms of a model |
+//! | `render`, `check`, `commands` | rendering, checking and applying, across all platforms of a model |
 
 mod backend;
 mod backup;
 mod check;
 mod client;
+mod cluster_script;
 mod commands;
 pub mod compose;
 mod containers;
@@ -70,17 +73,18 @@ mod managed;
 mod reader;
 mod redis_cloud;
 mod redis_enterprise;
+mod render;
 mod terraform;
 #[cfg(test)]
 mod tests;
 pub mod yaml;
 
 pub use self::backend::{
-    Backend, Cost, FamilyDefaults, FamilyError, ManualChange, backend, built_in_templates,
+    Backend, Cost, FamilyDefaults, FamilyError, ManualChange, RenderedDir, backend, built_in_templates,
 };
 pub use self::check::check;
-pub use self::commands::commands;
+pub use self::commands::{commands, next_steps};
 pub use self::containers::image;
-pub use self::files::{render_all, render_errors, render_file};
 pub use self::reader::{CacheApi, CacheFiles, Get, InputFile, Reading};
+pub use self::render::{render_all, render_errors, render_file};
 pub use self::terraform::UNREAD_HELP as UNREAD_TERRAFORM_HELP;

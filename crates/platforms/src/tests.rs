@@ -444,7 +444,9 @@ fn conf_files_parse_back_to_the_model() {
                     && file.node.as_ref() == Some(&node.id)
                     && (file.path.ends_with("redis.conf") || file.path.ends_with("valkey.conf"))
             });
-            assert_eq!(parse_directives(&found.unwrap().bytes), expected);
+            let mut directives = parse_directives(&found.unwrap().bytes);
+            directives.retain(|(_, args)| *args != [cachewright_render::START_GUARD.as_bytes()]);
+            assert_eq!(directives, expected);
             compared += 1;
         }
     }
@@ -638,7 +640,7 @@ fn shellcheck_finds_nothing_in_the_scripts() {
     let rendered = files(shop_model());
     let bootstrap = rendered.iter().find(|file| file.path == "catalog/bootstrap.sh").unwrap();
     let programs = [
-        [&bootstrap.bytes[..], &read("form-cluster")].concat(),
+        bootstrap.bytes.to_vec(),
         read(
             "common secrets secret-files data-dir host data-files roles sentinel peers crashes cluster start",
         ),

@@ -14,7 +14,9 @@
 //!   path gets into a file.
 //! - **All files or none.** Only [`output_dir`] does I/O. It stages the output and then moves it into place, and only replaces
 //!   or removes files that a manifest lists.
-//! - **Servers run on a working file**, a copy that `start.sh` makes and the server rewrites. See `docs/rollout.md`.
+//! - **A file runs as declared, or refuses to start.** See `incomplete`.
+//! - **Servers run on a working file**, a copy that `start.sh` makes and the server rewrites. See `docs/rollout.md`. Plain
+//!   files have no `start.sh`, so they contain the users and the first role themselves.
 //! - **Secrets are references**, unless [`RenderOptions::secrets`] has a source. Even then, only files for hosts get
 //!   their values. See `docs/secrets.md`.
 //!
@@ -42,6 +44,7 @@ mod conflicts;
 mod data;
 mod endpoint;
 mod error;
+mod incomplete;
 mod integrations;
 mod manifest;
 pub mod memcached;
@@ -71,6 +74,7 @@ pub use self::clients::{PYTHON_DIR, URLS_FILE, local_clients};
 pub use self::data::{RECORDS, RecordDoc};
 pub use self::endpoint::{client_binary, meet_address, port_setting, text_setting};
 pub use self::error::{RenderError, RenderErrorKind};
+pub use self::incomplete::START_GUARD;
 pub use self::manifest::render_manifest;
 pub use self::node_dirs::{backup_dirs, node_dirs, secrets};
 pub use self::node_layout::{
@@ -88,7 +92,7 @@ pub const MANIFEST: &str = "manifest.json";
 /// The choices of the `render` command that affect the files.
 #[derive(Clone, Copy, Default)]
 pub struct RenderOptions<'a> {
-    /// With `None`, files are rendered without secrets, and `start.sh` adds them on the host.
+    /// With `None`, files are rendered without secrets. `start.sh` or the user's own tool adds them.
     pub secrets: Option<&'a dyn SecretSource>,
     pub layout: Layout,
 }
@@ -99,7 +103,7 @@ pub enum Layout {
     /// `DEPLOYMENT/NODE/FILE`.
     #[default]
     Deployment,
-    /// `HOST/DEPLOYMENT/NODE/FILE`. Files of a whole deployment stay at `DEPLOYMENT/FILE`.
+    /// `HOST/DEPLOYMENT/NODE/FILE`, with the scripts of each node beside its files. Files of a whole deployment stay at `DEPLOYMENT/FILE`.
     Host,
 }
 

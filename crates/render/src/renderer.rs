@@ -208,9 +208,23 @@ impl<'a> Renderer<'a> {
         });
     }
 
-    /// Adds scripts that the output does not have yet.
-    pub fn add_scripts(&mut self, scripts: impl IntoIterator<Item = Script>) {
-        self.scripts.extend(scripts.into_iter().map(|script| (script.name, script)));
+    /// Adds the scripts that read the file at `location`. In the host layout they go beside it, so that the directory of
+    /// a host is complete. Otherwise the output has each script once.
+    pub fn add_scripts(&mut self, location: FileLocation<'_>, scripts: impl IntoIterator<Item = Script>) {
+        for script in scripts {
+            if self.host(location).is_some() {
+                let Artifact { install, mode, bytes, .. } = script.artifact();
+                self.add(
+                    FileLocation { file: &script.file_name(), ..location },
+                    install,
+                    mode,
+                    bytes,
+                    Vec::new(),
+                );
+            } else {
+                self.scripts.insert(script.name, script);
+            }
+        }
     }
 
     /// Adds a file that belongs to no deployment.

@@ -5,11 +5,12 @@ use cachewright_model::{Deployment, Monitor, Node, Topology};
 use cachewright_servers::names::{AUTH_PASS, AUTH_USER, MONITOR};
 use serde::Serialize;
 
-use super::artifact::{GROUP_READABLE_MODE, InstallPolicy, SecretSlot};
+use super::artifact::{GROUP_READABLE_MODE, SecretSlot};
 use super::error::RenderErrorKind;
+use super::incomplete::start_guard;
 use super::renderer::{FileLocation, Renderer};
 use super::sentinel_lines::SentinelLines;
-use super::server_conf::{RewriteQuoting, WriteOptions, render_block};
+use super::server_conf::{WriteOptions, install_policy, render_block, shared_block};
 use super::start_script;
 
 pub(super) const FILE_NAME: &str = "sentinel.conf";
@@ -26,6 +27,9 @@ struct SentinelConf<'a> {
     global: String,
     /// The monitored deployments, by name.
     watches: &'a [MonitorSection],
+    is_plain: bool,
+    start_guard: Option<&'static str>,
+    lacks_secrets: bool,
 }
 
 /// The sentinels' configuration for one deployment.
@@ -41,11 +45,8 @@ struct MonitorSection {
 pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a Deployment) {
     let dir = set.dir_name();
     let all_nodes = FileLocation { dir: &dir, node: None, file: FILE_NAME };
-    let options = WriteOptions {
-        resolver: renderer.secret_resolver,
-        rewrite_quoting: RewriteQuoting::for_target(&set.target),
-    };
-    let (shared, errors) = render_block(&set.shared_settings, options);
+    let options = WriteOptions::new(renderer, set);
+    let (shared, errors) = shared_block(set, options);
     for error in errors {
         renderer.add_error_for_all_nodes(all_nodes, error);
     }
@@ -76,7 +77,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a Deployment) {
             renderer.add_error(location, error);
         }
         let (directives, mut secrets) = shared.render_with(&overrides);
-        let global = match global_lines(renderer, set, sentinel) {
+        let global = match global_lines(options, set, sentinel) {
             Ok(lines) => lines,
             Err(error) => {
                 renderer.add_error(location, error);
@@ -85,7 +86,9 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a Deployment) {
         };
         secrets.extend(global.secrets);
         secrets.extend(monitor_secrets.iter().cloned());
-        start_script::emit_sentinel(renderer, set, sentinel, &secrets);
+        if !options.is_plain {
+            start_script::emit_sentinel(renderer, set, sentinel, &secrets);
+        }
         let node = comment_text(&sentinel.id.0);
         let data = SentinelConf {
             spec: &spec,
@@ -94,10 +97,13 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a Deployment) {
             directives,
             global: global.text,
             watches: &watches,
+            is_plain: options.is_plain,
+            start_guard: start_guard(set, &secrets),
+            lacks_secrets: secrets.iter().any(|slot| !slot.filled),
         };
         match renderer.templates.render("sentinel.conf.j2", &data) {
             Ok(text) => {
-                renderer.add(location, InstallPolicy::Merge, GROUP_READABLE_MODE, text.into_bytes(), secrets);
+                renderer.add(location, install_policy(set), GROUP_READABLE_MODE, text.into_bytes(), secrets);
             }
             Err(error) => renderer.add_error(location, error),
         }
@@ -119,13 +125,13 @@ fn monitored_by<'m>(
 
 /// The `sentinel` lines that are not about a single deployment.
 fn global_lines(
-    renderer: &Renderer<'_>,
+    options: WriteOptions<'_>,
     set: &Deployment,
     sentinel: &Node,
 ) -> Result<SentinelLines, RenderErrorKind> {
     let mut lines = SentinelLines::default();
     for setting in set.global_directives_for(sentinel) {
-        lines.push_setting(renderer.secret_resolver, setting, None)?;
+        lines.push_setting(options, setting, None)?;
     }
     Ok(lines)
 }
@@ -138,6 +144,7 @@ fn monitor_section(
     primary: usize,
     monitor: &Monitor,
 ) -> Result<(MonitorSection, Vec<SecretSlot>), RenderErrorKind> {
+    let options = WriteOptions::new(renderer, set);
     let name = monitor.master_name.as_str();
     let mut lines = SentinelLines::default();
     // `monitor` comes first, because Redis 6.0 rejects options for a name that it does not monitor yet.
@@ -148,7 +155,7 @@ fn monitor_section(
         lines.push_args(&[MONITOR, name, address, &port, &quorum])?;
     }
     for setting in monitor.settings.list() {
-        lines.push_setting(renderer.secret_resolver, setting, Some(name))?;
+        lines.push_setting(options, setting, Some(name))?;
     }
     // Settings of the deployment override the credentials of the sentinel set.
     let is_overridden = |option: &str| monitor.settings.get(option).is_some();
@@ -159,7 +166,7 @@ fn monitor_section(
             lines.push_args(&[AUTH_USER, name, &user.value])?;
         }
         if !is_overridden(AUTH_PASS) {
-            lines.push_secret(renderer.secret_resolver, &[AUTH_PASS, name], &login.password.value)?;
+            lines.push_secret(options, &[AUTH_PASS, name], &login.password.value)?;
         }
     }
     Ok((MonitorSection { deployment: comment_text(&deployment.name), directives: lines.text }, lines.secrets))

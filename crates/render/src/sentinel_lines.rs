@@ -8,9 +8,9 @@ use cachewright_servers::text::Unrepresentable;
 use cachewright_servers::text::sentinel::survives_rewrite;
 
 use super::artifact::{SecretLocation, SecretSlot};
-use super::block::{push_comment, push_line};
+use super::block::push_line;
 use super::error::RenderErrorKind;
-use super::secret::SecretResolver;
+use super::server_conf::WriteOptions;
 
 /// Accumulates `sentinel` directives and the secrets that they need.
 #[derive(Debug, Default)]
@@ -25,13 +25,13 @@ impl SentinelLines {
     /// Adds the lines of a setting. `name` is the master name, for settings of one deployment.
     pub(super) fn push_setting(
         &mut self,
-        resolver: SecretResolver<'_>,
+        options: WriteOptions<'_>,
         setting: &Setting,
         name: Option<&str>,
     ) -> Result<(), RenderErrorKind> {
         let prefix: Vec<&str> = std::iter::once(setting.name.as_str()).chain(name).collect();
         if let Some(secret) = setting.secret() {
-            return self.push_secret(resolver, &prefix, secret);
+            return self.push_secret(options, &prefix, secret);
         }
         // Skip an empty global setting: that is its default, and Sentinel could not rewrite it without quotes.
         if name.is_none() && setting.lines() == [[""]] {
@@ -51,19 +51,19 @@ impl SentinelLines {
         self.push_checked_line(&args, &format!("sentinel {option}"), None)
     }
 
-    /// Adds the directive with its secret, or a placeholder comment if `start.sh` adds it.
+    /// Adds the directive with its secret, or a placeholder.
     pub(super) fn push_secret(
         &mut self,
-        resolver: SecretResolver<'_>,
+        options: WriteOptions<'_>,
         prefix: &[&str],
         reference: &SecretRef,
     ) -> Result<(), RenderErrorKind> {
         let location = SecretLocation::Sentinel(prefix.join(" "));
         let what = location.to_string();
-        let (secret, slot) = resolver.resolve(reference, location)?;
+        let (secret, slot) = options.resolver.resolve(reference, location)?;
         self.secrets.push(slot);
         let Some(secret) = secret else {
-            push_comment(&mut self.text, &format!("{what}: secret {reference}, left out"));
+            options.push_missing_secret(&mut self.text, &what, reference);
             return Ok(());
         };
         let mut args: Vec<Vec<u8>> = prefix.iter().map(|word| word.as_bytes().to_vec()).collect();

@@ -2,9 +2,9 @@
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{Deployment, Origin, Secret, Setting, SettingValue, Settings};
-use cachewright_servers::catalog::{Engine, SettingOwner, Target, Version};
-use cachewright_servers::names::REQUIREPASS;
+use cachewright_model::{Deployment, Model, Node, Origin, Secret, Setting, SettingValue, Settings};
+use cachewright_servers::catalog::{DirectiveGroup, Engine, SettingOwner, Target, Version};
+use cachewright_servers::names::{REPLICAOF, REQUIREPASS};
 use cachewright_servers::text::Unrepresentable;
 use cachewright_servers::text::conf::survives_unescaped;
 use cachewright_servers::text::sentinel::survives_rewrite;
@@ -14,9 +14,10 @@ use serde::Serialize;
 use super::artifact::{GROUP_READABLE_MODE, InstallPolicy, SecretLocation, SecretSlot};
 use super::block::{ConfBlock, ConfSection, push_comment, push_line};
 use super::error::RenderErrorKind;
+use super::incomplete::{placeholder, start_guard};
 use super::renderer::{FileLocation, Renderer};
 use super::secret::SecretResolver;
-use super::start_script;
+use super::{start_script, users_acl};
 
 /// The context of `redis.conf.j2`.
 #[derive(Debug, Clone, Serialize)]
@@ -27,6 +28,9 @@ struct ServerConf<'a> {
     file: &'a str,
     /// The directives, in sections, newline-terminated.
     directives: &'a str,
+    is_plain: bool,
+    start_guard: Option<&'static str>,
+    lacks_secrets: bool,
 }
 
 /// Adds the configuration file of every node of a deployment.
@@ -34,9 +38,8 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
     let engine = deployment.target.engine;
     let file = conf_file_name(engine);
     let dir = deployment.name.value.as_str();
-    let rewrite = RewriteQuoting::for_target(&deployment.target);
-    let options = WriteOptions { resolver: renderer.secret_resolver, rewrite_quoting: rewrite };
-    let (shared, errors) = render_block(&deployment.shared_settings, options);
+    let options = WriteOptions::new(renderer, deployment);
+    let (shared, errors) = shared_block(deployment, options);
     for error in errors {
         renderer.add_error_for_all_nodes(FileLocation { dir, node: None, file }, error);
     }
@@ -44,26 +47,70 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
     let name = comment_text(dir);
     renderer.for_each_node(&deployment.nodes, |renderer, node| {
         let location = FileLocation { dir, node: Some(&node.id), file };
-        let (overrides, errors) = render_block(&node.overrides, options);
+        let (mut overrides, mut errors) = render_block(&node.overrides, options);
+        if options.is_plain {
+            errors.extend(add_first_role(&mut overrides, renderer.model, deployment, node).err());
+        }
         for error in errors {
             renderer.add_error(location, error);
         }
         let (directives, secrets) = shared.render_with(&overrides);
-        start_script::emit(renderer, deployment, node, &secrets);
+        if !options.is_plain {
+            start_script::emit(renderer, deployment, node, &secrets);
+        }
         let data = ServerConf {
             spec: &spec,
             deployment: &name,
             node: &comment_text(&node.id.0),
             file,
             directives: &directives,
+            is_plain: options.is_plain,
+            start_guard: start_guard(deployment, &secrets),
+            lacks_secrets: secrets.iter().any(|slot| !slot.filled),
         };
         match renderer.templates.render("redis.conf.j2", data) {
             Ok(text) => {
-                renderer.add(location, InstallPolicy::Merge, GROUP_READABLE_MODE, text.into_bytes(), secrets);
+                renderer.add(
+                    location,
+                    install_policy(deployment),
+                    GROUP_READABLE_MODE,
+                    text.into_bytes(),
+                    secrets,
+                );
             }
             Err(error) => renderer.add_error(location, error),
         }
     });
+}
+
+/// Adds `replicaof`, if the node starts as a replica.
+fn add_first_role(
+    block: &mut ConfBlock<'_>,
+    model: &Model,
+    deployment: &Deployment,
+    node: &Node,
+) -> Result<(), RenderErrorKind> {
+    let Some(primary) = deployment.initial_primary().filter(|primary| primary.id != node.id) else {
+        return Ok(());
+    };
+    let address =
+        [model.host(primary.host).address.value.clone(), deployment.replication_port(primary).to_string()];
+    let mut text = String::new();
+    push_comment(&mut text, "The role at the first start. A failover changes it.");
+    push_line(&mut text, REPLICAOF, &address).map_err(|cause| unrepresentable(REPLICAOF, None, cause))?;
+    block.add(ConfSection::Known(DirectiveGroup::Replication), REPLICAOF, text, Vec::new());
+    Ok(())
+}
+
+pub(super) fn install_policy(deployment: &Deployment) -> InstallPolicy {
+    if !deployment.platform().has_plain_files() {
+        InstallPolicy::Merge
+    } else if deployment.has_roles_in_files() {
+        // A failover saves the roles in these files.
+        InstallPolicy::Seed
+    } else {
+        InstallPolicy::Replace
+    }
 }
 
 /// The name of a server's configuration file.
@@ -75,7 +122,28 @@ pub fn conf_file_name(engine: Engine) -> &'static str {
 #[derive(Clone, Copy)]
 pub(super) struct WriteOptions<'a> {
     pub(super) resolver: SecretResolver<'a>,
-    pub(super) rewrite_quoting: RewriteQuoting,
+    rewrite_quoting: RewriteQuoting,
+    /// Whether the server runs on this very file, without start.sh.
+    pub(super) is_plain: bool,
+}
+
+impl<'a> WriteOptions<'a> {
+    pub(super) fn new(renderer: &Renderer<'a>, deployment: &Deployment) -> Self {
+        WriteOptions {
+            resolver: renderer.secret_resolver,
+            rewrite_quoting: RewriteQuoting::for_target(&deployment.target),
+            is_plain: deployment.platform().has_plain_files(),
+        }
+    }
+
+    /// Appends what stands for a line whose secret is not rendered. `words` are those before the secret.
+    pub(super) fn push_missing_secret(self, text: &mut String, words: &str, reference: &SecretRef) {
+        if self.is_plain {
+            text.extend([words, " ", &placeholder(reference), "\n"]);
+        } else {
+            push_comment(text, &format!("{words}: secret {reference}, left out"));
+        }
+    }
 }
 
 /// How `CONFIG REWRITE` writes values with spaces, quotes or backslashes. A corrupted value prevents the next start.
@@ -111,6 +179,18 @@ impl RewriteQuoting {
             RewriteQuoting::Unescaped => survives_unescaped(&secret.0),
         }
     }
+}
+
+/// The lines that all nodes of a deployment have, and an error for each one that cannot be written.
+pub(super) fn shared_block<'m>(
+    deployment: &'m Deployment,
+    options: WriteOptions<'_>,
+) -> (ConfBlock<'m>, Vec<RenderErrorKind>) {
+    let (mut block, mut errors) = render_block(&deployment.shared_settings, options);
+    if options.is_plain && !deployment.users.is_empty() {
+        errors.extend(users_acl::add_user_lines(&mut block, deployment, options.resolver));
+    }
+    (block, errors)
 }
 
 /// Renders the settings, and returns an error for each one that cannot be written.
@@ -168,7 +248,7 @@ fn write_setting(
     Ok(Vec::new())
 }
 
-/// Adds the directive with its secret, or a placeholder comment if `start.sh` adds it.
+/// Adds the directive with its secret, or a placeholder.
 fn write_secret(
     text: &mut String,
     name: &str,
@@ -177,7 +257,7 @@ fn write_secret(
 ) -> Result<Vec<SecretSlot>, RenderErrorKind> {
     let (secret, slot) = options.resolver.resolve(reference, SecretLocation::Directive(name.to_owned()))?;
     match secret {
-        None => push_comment(text, &format!("{name}: secret {reference}, left out")),
+        None => options.push_missing_secret(text, name, reference),
         Some(secret) => {
             let survives = options.rewrite_quoting.check_survives_rewrite(name, &secret);
             survives

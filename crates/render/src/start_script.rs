@@ -57,7 +57,7 @@ fn add(
         Ok(text) => renderer.add(location, InstallPolicy::Replace, WORLD_READABLE_MODE, text, Vec::new()),
         Err(error) => renderer.add_error(location, error),
     }
-    renderer.add_scripts(scripts::of_node(renderer.model, node));
+    renderer.add_scripts(location, scripts::of_node(renderer.model, node));
 }
 
 /// The text of start.vars. `kind_variables` are those that differ between servers and sentinels. They must end with
@@ -166,12 +166,7 @@ pub fn passwords_in_start_vars(text: &str) -> Vec<(&str, SecretRef)> {
 
 /// The initial primary, if the deployment has replicas.
 fn initial_primary(deployment: &Deployment) -> Option<&Node> {
-    match &deployment.topology {
-        Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
-            if deployment.nodes.len() > 1 { deployment.nodes.get(*primary) } else { None }
-        }
-        Topology::Standalone | Topology::Cluster { .. } => None,
-    }
+    if deployment.has_replicas() { deployment.initial_primary() } else { None }
 }
 
 /// The `host port` that replicas connect to when this node is their primary.

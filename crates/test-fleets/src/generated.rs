@@ -9,7 +9,7 @@ use proptest::sample::{select, subsequence};
 use proptest::strategy::ValueTree;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
-pub const PLATFORMS: [&str; 5] = ["hosts", "compose", "kubernetes", "elasticache", "redis-cloud"];
+pub const PLATFORMS: [&str; 6] = ["hosts", "files", "compose", "kubernetes", "elasticache", "redis-cloud"];
 pub const TOPOLOGIES: [&str; 4] = ["standalone", "replicated", "sentinel", "cluster"];
 
 /// Settings that managed services have too.
@@ -92,7 +92,7 @@ impl Fleet {
         if lacks_topology || lacks_engine {
             return None;
         }
-        let on_hosts = platform == "hosts";
+        let on_hosts = matches!(platform, "hosts" | "files");
         let mut spec = format!("format = 1\nname = \"generated\"\nplatform = \"{platform}\"\n");
         if on_hosts {
             spec.push_str("\n[hosts]\n");
@@ -169,13 +169,13 @@ impl Fleet {
         // Redis Cloud has at most one replica.
         let replicas = if platform == "redis-cloud" { 1 } else { self.replicas };
         match (self.topology, platform) {
-            ("standalone", "hosts") => "hosts = [\"a\"]".to_owned(),
+            ("standalone", "hosts" | "files") => "hosts = [\"a\"]".to_owned(),
             ("standalone", _) => String::new(),
-            ("cluster", "hosts") => {
+            ("cluster", "hosts" | "files") => {
                 format!("hosts = [\"a\", \"b\", \"c\"]\nport = 7000\nshards = 3\nreplicas = {replicas}")
             }
             ("cluster", _) => format!("shards = 3\nreplicas = {replicas}"),
-            (_, "hosts") => {
+            (_, "hosts" | "files") => {
                 format!("initial-primary = \"a\"\nreplicas = {:?}", &["b", "c"][..replicas])
             }
             _ => format!("replicas = {replicas}"),

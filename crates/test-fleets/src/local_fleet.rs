@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use cachewright_model::{Checked, Deployment, Model, Node, SettingValue, Tls, Topology};
 use cachewright_platforms::render_all;
-use cachewright_render::{Artifact, RenderOptions};
+use cachewright_render::{Artifact, RenderOptions, START_GUARD};
 use cachewright_servers::value::Value;
 use cachewright_test_servers::files::write;
 use cachewright_test_servers::fleet::wait_for_replica;
@@ -97,7 +97,11 @@ impl LocalFleet {
     /// Writes every file: all of them below `out/`, and each users.acl also at its server's `aclfile` path.
     fn install(&self) {
         for artifact in &self.artifacts {
-            write(&self.root().join("out").join(&artifact.path), &artifact.bytes, artifact.mode);
+            write(
+                &self.root().join("out").join(&artifact.path),
+                &without_start_guard(&artifact.bytes),
+                artifact.mode,
+            );
         }
         for deployment in self.model.servers() {
             for node in &deployment.nodes {
@@ -202,6 +206,13 @@ impl LocalFleet {
         let printed = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8_lossy(&printed).into_owned())
     }
+}
+
+/// The content of a file, for a test that does the work of start.sh itself.
+pub fn without_start_guard(file: &[u8]) -> Vec<u8> {
+    let guard = format!("include \"{START_GUARD}\"\n");
+    let lines = file.split_inclusive(|byte| *byte == b'\n');
+    lines.filter(|line| *line != guard.as_bytes()).flatten().copied().collect()
 }
 
 pub fn loopback(address: &str) -> Ipv4Addr {

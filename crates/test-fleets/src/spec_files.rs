@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use cachewright_compile::{Compiled, compile};
-use cachewright_diagnostic::output::{PrintOptions, human};
+use cachewright_diagnostic::output::{HumanOptions, human};
 use cachewright_model::spec::{Date, FileReader};
 use cachewright_platforms::render_all;
 use cachewright_render::{Artifact, RenderOptions, scripts};
@@ -90,7 +90,7 @@ pub fn render_installed(spec: &str) -> Vec<Artifact> {
 
 /// The findings in readable form.
 pub fn format_diagnostics(compiled: &Compiled) -> String {
-    human::render(&compiled.diagnostics, &compiled.sources, &PrintOptions::default())
+    human::render(&compiled.diagnostics, &compiled.sources, &HumanOptions::default())
 }
 
 /// Edits a spec's TOML text line by line, so that it declares another server. If `engine` is memcached, only the

@@ -30,6 +30,10 @@ pub enum Deviation {
     )]
     Platform { deployment: String, platform: Platform },
     #[error(
+        "{deployment} starts through start.sh here, which keeps roles and guards data. Its plain files do not"
+    )]
+    PlainFiles { deployment: String },
+    #[error(
         "{deployment} makes no backups here. To test a backup of the real servers on this machine, use `restore --local`"
     )]
     NoBackups { deployment: String },
@@ -77,7 +81,11 @@ pub(super) fn deviations(declared: &Model, findings: &Diagnostics, local: &Model
 /// Compares one deployment before and after the rewrite: its platform, backups, users, settings and modules.
 fn add_deviations(declared: &Deployment, local: &Deployment, found: &mut Vec<Deviation>) {
     let deployment = || declared.to_string();
-    if declared.platform() != local.platform() {
+    if declared.platform().has_plain_files() {
+        if !declared.is_memcached() {
+            found.push(Deviation::PlainFiles { deployment: deployment() });
+        }
+    } else if declared.platform() != local.platform() {
         found.push(Deviation::Platform { deployment: deployment(), platform: declared.platform() });
     }
     if declared.backup.is_some() {

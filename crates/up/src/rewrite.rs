@@ -23,7 +23,7 @@ use cachewright_servers::catalog::VersionRange;
 use cachewright_servers::names::{
     ACLFILE, AUTH_FILE, BIND, BIND_SOURCE_ADDR, CLUSTER_CONFIG_FILE, DAEMON, DAEMONIZE, DIR,
     ENABLE_LARGEPAGES, ENABLE_SASL, INCLUDE, LISTEN, LOADMODULE, LOCK_MEMORY, LOGFILE, MAXCLIENTS, MAXMEMORY,
-    MEMORY_FILE, MEMORY_LIMIT, NAPI_IDS, OOM_SCORE_ADJ, PIDFILE, REPLICAOF, SLAVEOF, SUPERVISED,
+    MEMORY_FILE, MEMORY_LIMIT, MYID, NAPI_IDS, OOM_SCORE_ADJ, PIDFILE, REPLICAOF, SLAVEOF, SUPERVISED,
     TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE,
     TLS_DH_PARAMS_FILE, TLS_KEY_FILE, UNIX_SOCKET, UNIXSOCKET, UNIXSOCKETGROUP, USER,
 };
@@ -37,7 +37,7 @@ use super::memcached::FILE_OPTIONS;
 use super::{LocalError, LocalFleet, modules};
 
 /// Settings that name an address, a file, a program or a processor of the real host, or that need root.
-const HOST_SETTINGS: [&str; 29] = [
+const HOST_SETTINGS: [&str; 30] = [
     ACLFILE,
     AUTH_FILE,
     BIND,
@@ -54,6 +54,7 @@ const HOST_SETTINGS: [&str; 29] = [
     LOCK_MEMORY,
     LOGFILE,
     MEMORY_FILE,
+    MYID,
     NAPI_IDS,
     OOM_SCORE_ADJ,
     PIDFILE,
@@ -233,6 +234,23 @@ fn move_to_hosts(root: &mut RawTable, model: &Model) {
     }
 }
 
+/// Puts deployments with plain files under our start scripts, and writes out the defaults that only they have.
+fn replace_plain_files(root: &mut RawTable, model: &Model) {
+    if root.get("name").is_none() {
+        root.set("name", text(&model.name), model.span);
+    }
+    for node in AnyNode::all(model).filter(|node| node.platform().has_plain_files()) {
+        let Some(group) = group_table(root, &node) else { continue };
+        let span = node.group_name().span;
+        group.set("platform", text(Platform::default().name()), span);
+        // It may be relative. Each node gets its own later.
+        group.entries.remove("data-dir");
+        if node.deployment.is_standalone() && group.get("hosts").is_none() {
+            group.set("hosts", node_list(&[node], span), span);
+        }
+    }
+}
+
 impl LocalFleet {
     /// Rewrites `root`, the merged TOML tables from which `model` was compiled:
     /// 1. puts every group on hosts, and gives these loopback addresses;
@@ -245,8 +263,13 @@ impl LocalFleet {
         let mut rewriter = Rewriter { fleet: self, secrets: Vec::new(), has_tls: false, setting_names };
 
         move_to_hosts(root, model);
+        replace_plain_files(root, model);
         for host in &model.hosts {
-            if let Some(entry) = root.table_mut("hosts").and_then(|hosts| hosts.table_mut(&host.name)) {
+            // A host that is only listed by its address gets a table, so that the address becomes its name.
+            let span = host.name.span;
+            if let Some(entry) =
+                subtable(root, "hosts", span).and_then(|hosts| subtable(hosts, &host.name, span))
+            {
                 entry.set("address", text(self.address(&host.address)), host.address.span);
             }
         }
@@ -311,9 +334,11 @@ impl Rewriter<'_> {
         node: &AnyNode<'_>,
         model: &Model,
     ) -> Result<(), LocalError> {
-        // A managed service has no data directory, but the server that replaces it here needs one.
+        // A managed service has no data directory, and plain files may have none or share one. Here, each server needs its own.
         let real_dir = if node.platform().is_managed() {
             Some("/data".to_owned())
+        } else if node.platform().has_plain_files() && node.config().is_some() {
+            Some(format!("/{}-{}", node.group_dir(), node.node.port))
         } else {
             NodeLayout::new(model, node).data_dir
         };

@@ -21,7 +21,7 @@ use cachewright_apply::report::Invocation;
 use cachewright_apply::{Error, Fleet, Options, Outcome};
 use cachewright_change::Risk;
 use cachewright_compile::Compiled;
-use cachewright_diagnostic::output::{PrintOptions, human};
+use cachewright_diagnostic::output::human;
 use cachewright_diagnostic::pluralize;
 use cachewright_live::{Address, FleetAccess, KnownSecrets, TrustedServers, select};
 use cachewright_model::{AnyNode, Model};
@@ -205,11 +205,11 @@ impl Job<'_> {
 
     /// Whether this job can work on the node itself. For other nodes, it prints the commands of their platform.
     ///
-    /// Files can only be installed on hosts, so a container is in reach only for a job that just sends commands to its
-    /// server. A managed service is never in reach.
+    /// Files can only be installed for our units, so any other server is in reach only for a job that just sends it
+    /// commands. A managed service is never in reach.
     fn can_reach(&self, node: &AnyNode<'_>) -> bool {
         let needs_only_servers = self.hosts.no_ssh || self.only_changes_roles;
-        node.platform().has_hosts() || (needs_only_servers && node.platform().has_containers())
+        node.platform().has_units() || (needs_only_servers && !node.platform().is_managed())
     }
 }
 
@@ -337,7 +337,7 @@ fn try_run(spec: &LoadedSpec, job: &Job<'_>, output: &mut Output) -> anyhow::Res
     let exit = if selected.is_empty() {
         Exit::Clean
     } else {
-        let secrets = spec.secrets()?;
+        let secrets = spec.secrets(output)?;
         let access = access(&job.hosts.access, spec, &selected, &secrets)?;
         let reach = Reach { hosts: job.hosts, access, takes_lock: job.takes_lock() };
         with_fleet(spec, &selected, &rendered, reach, output, |fleet, invocation, output| {
@@ -393,8 +393,8 @@ fn with_fleet<'a>(
         None => ssh.connect(name, address, may_prompt, secrets).map(|host| Box::new(host) as Box<dyn Host>),
     };
     // Without a connector, the fleet opens no host and talks only to the servers.
-    let has_containers = selected.iter().any(|node| node.platform().has_containers());
-    let connector = if hosts.no_ssh || has_containers { None } else { Some(&connect as &Connector<'_>) };
+    let lacks_units = selected.iter().any(|node| !node.platform().has_units());
+    let connector = if hosts.no_ssh || lacks_units { None } else { Some(&connect as &Connector<'_>) };
 
     // A server outside the spec gets the admin's password only if `--trust` names it, or if `up` has installed it.
     let installed = spec.local.iter().flat_map(LocalFleet::installed_servers);
@@ -467,7 +467,7 @@ fn print_install_warnings(fleet: &mut Fleet<'_>, spec: &LoadedSpec, hosts: &Host
     let new_warnings = fleet.compare_warnings(diagnostics);
     // `up` only records the warnings, so that a later `--local` shows what an edit adds.
     if !new_warnings.is_empty() && !is_up(spec, hosts) {
-        let text = human::render(&new_warnings, sources, &PrintOptions { color: output.stderr_uses_color() });
+        let text = human::render(&new_warnings, sources, &output.stderr_human_options());
         output.eprint(format!("New since the files on the hosts were installed:\n\n{text}\n"));
     }
 }

@@ -137,7 +137,7 @@ fn read_repositories(
     let ssh = Ssh { spec: &spec.model.name, config: args.hosts.ssh_config.as_deref(), takes_lock: false };
     // `--local` rehearses the loss of the hosts, so it must work without them.
     let ssh = (!args.hosts.no_ssh && !args.hosts.local).then_some(&ssh);
-    let repositories = Repositories::read(&spec.model, deployment, backup, &spec.secrets()?, ssh);
+    let repositories = Repositories::read(&spec.model, deployment, backup, &spec.secrets(output)?, ssh);
     for (host, error) in repositories.iter().flat_map(|repositories| &repositories.unread) {
         output.eprint(format!(
             "warning: could not list the backups on {host}, which may have a newer one: {error}\n"
@@ -210,7 +210,7 @@ fn restore_keys(
         Ok(rendered) => rendered,
         Err(exit) => return Ok(exit),
     };
-    let secrets = spec.secrets()?;
+    let secrets = spec.secrets(output)?;
     let mut access = access(&args.hosts.access, spec, &selected, &secrets)?;
     if matches!(source, Source::Servers(_)) {
         // The login from the command line is for the source servers, not for the deployment.

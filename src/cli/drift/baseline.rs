@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use cachewright_diagnostic::output::{PrintOptions, human};
+use cachewright_diagnostic::output::human;
 use cachewright_diagnostic::pluralize;
 use cachewright_drift::baseline::Baseline;
 use cachewright_drift::report::DriftReport;
@@ -54,7 +54,7 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
     match Baseline::read(&name, &text) {
         Ok(baseline) => Ok(Some((name, baseline))),
         Err((sources, diagnostics)) => {
-            let options = PrintOptions { color: output.stderr_uses_color() };
+            let options = output.stderr_human_options();
             output.eprint(human::render(&diagnostics, &sources, &options));
             Err(Abort::Reported(Exit::Usage))
         }

@@ -1,4 +1,4 @@
-//! `cachewright drift`: compares running servers with the spec. `without_spec` handles `--url`, and `access` builds the
+//! `cachewright drift`: compares running servers with the spec. `without_spec` has the other inputs, and `access` builds the
 //! connection settings for all commands that talk to servers.
 
 pub(super) mod access;
@@ -15,34 +15,35 @@ use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
 use cachewright_drift::report::{AppliedBaseline, DriftReport};
 use cachewright_drift::{DriftOptions, DriftTotals, ServiceReport, detect, report};
 use cachewright_live::api::ApiClient;
-use cachewright_live::select;
-use cachewright_model::AnyNode;
+use cachewright_live::{declared_address, select};
 use cachewright_model::spec::Platform;
+use cachewright_model::{AnyNode, Model};
 use cachewright_scan::input::{Input, read_stack};
 use cachewright_scan::{Stack, stack_from_api};
+use cachewright_servers::names::ENABLE_SSL;
 
 use self::baseline::Abort;
-use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs, NO_DEFAULT_SPEC};
+use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs, NO_DEFAULT_SPEC, Via};
 use super::exit::Exit;
 use super::output::Output;
 use super::progress::Progress;
-use super::spec::LoadedSpec;
+use super::spec::{LoadedSpec, Strictness};
 use super::url::ServerUrl;
 use crate::cli::clock::today;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DriftArgs {
-    /// The spec; `-` reads standard input. With `--url`, a redis.conf, a Compose file, or anything else that `check` reads.
+    /// The spec; `-` reads standard input. With `--url`, also a redis.conf, a Compose file, or anything else that `check` reads.
     /// Default: cachewright.toml, unless there is a `--url`
     #[arg(value_name = "SPEC")]
     spec: Option<PathBuf>,
 
-    /// What to check: a deployment (`sessions`), a node (`sessions/cache-a1`) or a host (`@cache-a1`). With `--url`,
+    /// What to check: a deployment (`sessions`), a node (`sessions/cache-a1`) or a host (`@cache-a1`). Without a spec,
     /// the name of a service or workload. Default: everything
     #[arg(value_name = "SELECTOR")]
     selectors: Vec<String>,
 
-    /// Compare this running server without a spec: with the configuration file in SPEC, or if there is none, with its
+    /// Compare only this running server: with its node of the spec, with a configuration file, or without SPEC, with its
     /// peers. Write `redis://HOST:PORT`, `memcached://HOST:PORT`, `rediss://` or `memcacheds://` for TLS, or the path
     /// of a socket. Can be repeated. Only the servers in `--url` get the password in `REDISCLI_AUTH`
     #[arg(long, value_name = "URL", conflicts_with_all = ["via", "local", "aws", "baseline", "write_baseline"])]
@@ -90,10 +91,10 @@ pub(super) struct DriftArgs {
 pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
     let path = args.spec.as_deref().unwrap_or(Path::new(DEFAULT_SPEC));
     if args.selectors.iter().map(String::as_str).chain(path.to_str()).any(|text| text.contains("://")) {
-        return output.usage_error("to check a server without a spec, write `--url` before its URL");
+        return output.usage_error("to check one server, write `--url` before its URL");
     }
     if !args.url.is_empty() {
-        return without_spec::run(args, output).unwrap_or_else(|error| output.usage_error(&error));
+        return run_with_urls(args, output).unwrap_or_else(|error| output.usage_error(&error));
     }
     if args.spec.is_none() && !path.exists() {
         return output.usage_error(NO_DEFAULT_SPEC);
@@ -106,9 +107,53 @@ pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
         ));
     }
     match LoadedSpec::for_reading(path, &args.file_access, args.local, output) {
-        Ok(spec) => spec.suggest_local(run_with_spec(args, &spec, output), output),
+        Ok(spec) => run_with_spec(args, &spec, output),
         Err(exit) => exit,
     }
+}
+
+fn run_with_urls(args: &DriftArgs, output: &mut Output) -> anyhow::Result<Exit> {
+    let Some(path) = &args.spec else { return without_spec::with_peers(args, output) };
+    let input = Input::detect(path, args.file_access.policy())?;
+    if !input.is_spec() {
+        return without_spec::with_files(args, input.stack, output);
+    }
+    Ok(match LoadedSpec::from_input(input, &args.file_access, Strictness::AllowLints, output) {
+        Ok(spec) => run_with_spec(args, &spec, output),
+        Err(exit) => exit,
+    })
+}
+
+/// The nodes that run at the URLs. Adds to `connection` what it takes to reach them there.
+fn nodes_at_urls<'m>(
+    model: &Model,
+    candidates: &[AnyNode<'m>],
+    urls: &[ServerUrl],
+    connection: &mut ConnectionArgs,
+) -> anyhow::Result<Vec<AnyNode<'m>>> {
+    let mut nodes: Vec<AnyNode<'m>> = Vec::new();
+    for url in urls {
+        let node = select::node_at(model, candidates, &url.address)?;
+        let name = node.name();
+        anyhow::ensure!(
+            nodes.iter().all(|other| other.name() != name),
+            "several URLs are for the node `{name}`: pass one at a time"
+        );
+        // The spec decides about TLS, but a password must not travel in clear text against the user's wish.
+        let has_tls = node.tls().is_some() || node.setting(ENABLE_SSL).is_some();
+        anyhow::ensure!(
+            has_tls || !url.has_tls,
+            "the URL asks for TLS, but `{name}` has no `tls` table in the spec"
+        );
+        if !select::listens_at(model, &node, &url.address) {
+            connection.via.push(Via::Pair(Box::new((declared_address(model, &node), url.address.clone()))));
+        }
+        if url.user.is_some() {
+            connection.user.clone_from(&url.user);
+        }
+        nodes.push(node);
+    }
+    Ok(nodes)
 }
 
 pub(super) fn run_with_spec(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Exit {
@@ -121,9 +166,13 @@ pub(super) fn run_with_spec(args: &DriftArgs, spec: &LoadedSpec, output: &mut Ou
 /// Queries the servers and prints the report. Usage errors are detected before connecting.
 fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<Exit, Abort> {
     let model = &spec.model;
-    let selected = select::nodes(model, &args.selectors)?;
-    let secrets = spec.secrets()?;
-    let access = access::access(&args.access, spec, &selected, &secrets)?;
+    let mut selected = select::nodes(model, &args.selectors)?;
+    let mut connection = args.access.clone();
+    if !args.url.is_empty() {
+        selected = nodes_at_urls(model, &selected, &args.url, &mut connection)?;
+    }
+    let secrets = spec.secrets(output)?;
+    let access = access::access(&connection, spec, &selected, &secrets)?;
     let baseline = baseline::read(args, output)?;
 
     let queried_at = unix_time();
@@ -155,17 +204,20 @@ fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<E
         deny_expected,
         queried_at,
     };
+    let totals = DriftTotals::new(&drift.nodes, deny_expected);
+    spec.suggest_local(exit_code_for_totals(&totals), output);
     // The new baseline accepts all drift, so only what could not be checked is printed and decides the exit code.
     if let Some(path) = &args.write_baseline {
         output.print(report::render_unchecked(&report, output.human_options()));
         baseline::write(path, drift_options.baseline, &report, output)?;
-        let totals = DriftTotals::new(&drift.nodes, deny_expected);
         return Ok(if totals.unchecked_or_unreadable() > 0 { Exit::Unchecked } else { Exit::Clean });
     }
     Ok(print_report(args, &report, output))
 }
 
 fn print_report(args: &DriftArgs, report: &DriftReport<'_>, output: &mut Output) -> Exit {
+    // The warnings come first, so that the verdict is the last line.
+    output.eprint(report::warnings(report));
     let text =
         report::emit(report, args.format, HumanOptions { verbose: args.all, ..output.human_options() });
     match args.format {
@@ -173,7 +225,6 @@ fn print_report(args: &DriftArgs, report: &DriftReport<'_>, output: &mut Output)
         LiveFormat::Github => output.print_verbatim(text),
         _ => output.print(text),
     }
-    output.eprint(report::warnings(report));
     args.exit.adjust(exit_code_for_totals(&DriftTotals::new(report.nodes, report.deny_expected)))
 }
 

@@ -3,14 +3,13 @@
 //! Both comparisons need a model, which [`Fleet`] builds from a [`Stack`] of server configurations. Those come from the
 //! file, or else from the running servers themselves.
 
-use std::path::Path;
-
 use cachewright_drift::report::DriftReport;
-use cachewright_drift::without_spec::{Comparison, compare_with_files, compare_with_peers};
+use cachewright_drift::without_spec::{
+    Comparison, compare_with_files, compare_with_peers, connect_as_files_say,
+};
 use cachewright_live::PeerSearch;
 use cachewright_scan::Stack;
 use cachewright_scan::existing::Fleet;
-use cachewright_scan::input::Input;
 use cachewright_scan::running::add_servers;
 
 use super::{DriftArgs, print_report, unix_time};
@@ -19,29 +18,24 @@ use crate::cli::exit::Exit;
 use crate::cli::output::Output;
 use crate::cli::url;
 
-pub(super) fn run(args: &DriftArgs, output: &mut Output) -> anyhow::Result<Exit> {
-    match &args.spec {
-        Some(path) => with_file(args, path, output),
-        None => with_peers(args, output),
+pub(super) fn with_files(args: &DriftArgs, stack: Stack, output: &mut Output) -> anyhow::Result<Exit> {
+    let mut seeds = url::seeds(&args.url, args.access.user.as_ref(), &args.access.tls)?;
+    // An input that cannot be read without the server's version gets its error below.
+    if let Ok(files) = Fleet::new(stack.clone(), None, today()) {
+        for seed in &mut seeds {
+            connect_as_files_say(&files, &args.selectors, seed);
+        }
     }
-}
-
-fn with_file(args: &DriftArgs, path: &Path, output: &mut Output) -> anyhow::Result<Exit> {
-    let input = Input::detect(path, args.file_access.policy())?;
-    anyhow::ensure!(
-        !input.is_spec(),
-        "`--url` cannot be used with a spec, which already has the addresses of its nodes: remove `--url`, or use `--via` to reach a node at another address"
-    );
     // The file only describes the named servers, so their peers are not searched for.
-    let discovery = url::discover(&args.url, &args.access, PeerSearch::Ignore)?;
+    let discovery = url::discover_from(&seeds, &args.access, PeerSearch::Ignore);
     // A file may not state its version, so it is read for the version of the first server that answers.
     let identity = discovery.servers.iter().find_map(|server| server.state.identity());
-    let files = Fleet::new(input.stack, identity.map(|identity| identity.target().release()), today())?;
+    let files = Fleet::new(stack, identity.map(|identity| identity.target().release()), today())?;
     let comparison = compare_with_files(&files, &args.selectors, &discovery)?;
     Ok(print(args, &files, &comparison, output))
 }
 
-fn with_peers(args: &DriftArgs, output: &mut Output) -> anyhow::Result<Exit> {
+pub(super) fn with_peers(args: &DriftArgs, output: &mut Output) -> anyhow::Result<Exit> {
     let discovery = url::discover(&args.url, &args.access, PeerSearch::Follow)?;
     let mut stack = Stack::default();
     let read_results = add_servers(&mut stack, &discovery);
@@ -55,13 +49,12 @@ fn with_peers(args: &DriftArgs, output: &mut Output) -> anyhow::Result<Exit> {
     }
     anyhow::ensure!(
         discovery.servers.len() > 1,
-        "{} has no primary, replicas or other peers to compare it with: pass its configuration file, or add other servers with `--url`",
+        "{} has no primary, replicas or other peers to compare it with: pass its spec or its configuration file, or add other servers with `--url`",
         discovery.servers[0].options.address
     );
     let running = Fleet::new(stack, None, today())?;
-    let exit = print(args, &running, &compare_with_peers(&running, &discovery), output);
     output.eprint(url::offer_to_name_peers(&discovery, &args.url));
-    Ok(exit)
+    Ok(print(args, &running, &compare_with_peers(&running, &discovery), output))
 }
 
 fn print(args: &DriftArgs, fleet: &Fleet, comparison: &Comparison<'_>, output: &mut Output) -> Exit {

@@ -123,7 +123,7 @@ fn diffs(edit: Edit, fleet: &Fleet) -> Vec<(String, Diff)> {
             continue;
         }
         diffs.push((platform.to_owned(), Diff::run(&old, &new, &[]).unwrap()));
-        let of_files = if platform == "hosts" {
+        let of_files = if matches!(platform, "hosts" | "files") {
             let release = format!("--version={}-{}", fleet.engine, fleet.version);
             Diff::of_texts("redis.conf", [&as_plain_file(&old), &as_plain_file(&new)], &[&release])
         } else {

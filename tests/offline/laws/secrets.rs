@@ -10,7 +10,7 @@ use std::path::Path;
 
 use cachewright_compile::Compiled;
 use cachewright_compile::example::{EXAMPLE_DAY, compile_example};
-use cachewright_diagnostic::output::{PrintOptions, human, json};
+use cachewright_diagnostic::output::{HumanOptions, human, json};
 use cachewright_import::Paths;
 use cachewright_import::import;
 use cachewright_scan::existing::check_stack;
@@ -32,7 +32,7 @@ fn check(stack: &Stack) -> Compiled {
 
 /// The findings as text and as JSON. The other formats use the same fields as JSON.
 fn findings(compiled: &Compiled) -> String {
-    human::render(&compiled.diagnostics, &compiled.sources, &PrintOptions::default())
+    human::render(&compiled.diagnostics, &compiled.sources, &HumanOptions::default())
         + &json::render(&compiled.diagnostics, &compiled.sources)
 }
 

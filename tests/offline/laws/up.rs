@@ -76,7 +76,7 @@ fn directives(model: &Checked<Model>) -> BTreeMap<(String, String), Vec<String>>
 fn silent_differences(rehearsal: &Rehearsal) -> Vec<String> {
     let mut found = silent_deployment_differences(rehearsal);
     // Only hosts have configuration files that can be compared with the local ones.
-    if rehearsal.declared.deployments.iter().all(|deployment| deployment.platform().has_hosts()) {
+    if rehearsal.declared.deployments.iter().all(|deployment| deployment.platform().has_units()) {
         found.extend(silent_directive_differences(rehearsal));
     }
     found.into_iter().collect()
@@ -98,7 +98,7 @@ fn silent_deployment_differences(rehearsal: &Rehearsal) -> BTreeSet<String> {
         if needs_admin && gains_admin && !rehearsal.mentions("can run `apply`") {
             found.insert(format!("only `apply --local` can log in to {declared}"));
         }
-        if !declared.platform().has_hosts() && !rehearsal.mentions(declared.platform().title()) {
+        if !declared.platform().has_units() && !rehearsal.mentions(declared.platform().title()) {
             found.insert(format!("moves {declared} to hosts"));
         }
     }

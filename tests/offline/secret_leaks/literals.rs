@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use cachewright_compile::Compiled;
-use cachewright_diagnostic::output::{PrintOptions, human, json};
+use cachewright_diagnostic::output::{HumanOptions, human, json};
 use cachewright_diagnostic::{Rule, builtin};
 use cachewright_model::spec::Date;
 use cachewright_test_fleets::spec_files::SpecFiles;
@@ -71,8 +71,10 @@ fn representative_references(canary_spec: &CanarySpec) -> Vec<SecretRefRanges> {
 fn assert_no_leak(compiled: &Compiled, description: &str) {
     assert!(!compiled.diagnostics.is_empty(), "{description}: nothing is found");
     let Compiled { diagnostics, sources, .. } = compiled;
-    let plain = human::render(diagnostics, sources, &PrintOptions { color: false });
-    let colored = human::render(diagnostics, sources, &PrintOptions { color: true });
+    let plain =
+        human::render(diagnostics, sources, &HumanOptions { color: false, ..HumanOptions::default() });
+    let colored =
+        human::render(diagnostics, sources, &HumanOptions { color: true, ..HumanOptions::default() });
     for text in [plain, colored, json::render(diagnostics, sources)] {
         if let Some(leak) = find_leak(text.as_bytes(), &[CANARY]) {
             panic!("{description}: shows {leak}:\n{text}");
@@ -455,7 +457,7 @@ fn redacted_in_templates() {
 fn secrets_that_cannot_be_detected() {
     let canary_spec = CanarySpec::for_newest_redis();
     let compiled = compile_with_template(&canary_spec, "{% set note = \"@\" | nope %}");
-    let text = human::render(&compiled.diagnostics, &compiled.sources, &PrintOptions::default());
+    let text = human::render(&compiled.diagnostics, &compiled.sources, &HumanOptions::default());
     assert!(
         CANARY.is_in(text.as_bytes()),
         "now redacted: remove this limitation from docs/secrets.md:\n{text}"

@@ -178,14 +178,12 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
         let reported = differences(&fleet, &DriftOptions::default());
         let can_crash = server.catalog_version() < cachewright_live::memcached::SETTINGS_SAFE_SINCE;
         if can_crash {
-            assert!(
-                reported.len() == 1 && reported[0].contains("--without-napi-ids"),
-                "{server}: {reported:?}"
-            );
+            // The spec sets nothing that stays unread.
+            assert_eq!(reported, [""; 0], "{server}");
             instance.memcached_command("cache_memlimit 100");
             let reported = differences(&fleet, &DriftOptions::default());
             assert!(
-                reported.len() == 2 && reported[1].contains("memory-limit: 64 -> 100"),
+                reported.len() == 1 && reported[0].contains("memory-limit: 64 -> 100"),
                 "{server}: {reported:?}"
             );
         } else {

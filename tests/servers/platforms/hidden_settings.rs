@@ -24,7 +24,7 @@ fn what_info_shows_is_used_and_the_rest_is_unknown() {
     // hide them.
     for (platform, policy, args, code, text) in [
         ("hosts", "allkeys-lru", "drift", 3, "volatile-lru"),
-        ("hosts", "volatile-lru", "drift", 3, "no drift on 1 node"),
+        ("hosts", "volatile-lru", "drift", 3, "1 node: could not compare 1 item"),
         ("elasticache", "allkeys-lru", "drift", 1, "volatile-lru"),
         ("elasticache", "volatile-lru", "drift", 0, "no drift"),
         ("elasticache", "volatile-lru", "analyze --for 100ms", 0, ""),

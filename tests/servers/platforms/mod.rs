@@ -1,7 +1,8 @@
-//! Gives the rendered files for platforms other than hosts to the programs that consume them: Docker Compose, Kubernetes
+//! Gives the rendered files for platforms other than hosts to the programs that consume them: the servers, Ansible, Docker Compose, Kubernetes
 //! and `OpenTofu`. Managed services are tested against their vendors' sample responses.
 
 mod compose;
+mod files;
 mod hidden_settings;
 mod kubernetes;
 mod object_store;

@@ -21,8 +21,10 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
     if upstream_is_replica {
         let title = "this node replicates from another replica, and no node is the primary: all writes fail";
         let help = match node.spec_node {
-            Some(_) => node.help_to_run("to see the steps that restore a primary, run", "plan"),
-            None => Help::from(
+            Some(declared) if declared.platform().has_units() => {
+                node.help_to_run("to see the steps that restore a primary, run", "plan")
+            }
+            _ => Help::from(
                 "promote the replica with the highest `master_repl_offset`; see `cachewright explain no-primary`",
             ),
         };
@@ -34,6 +36,9 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
     let help = match node.spec_node {
         _ if set.sentinel_views.iter().any(|view| !view.monitored.primary.is_down) => {
             "the sentinels have not noticed yet: wait for `down-after-milliseconds`, then run `analyze` again"
+        }
+        Some(declared) if declared.platform().has_plain_files() => {
+            "promote a replica with `cachewright failover`, and update `initial-primary`. Do not start the primary on its old file: the replicas would copy what data it has left"
         }
         Some(_) => "start the primary through its `start.sh`, which protects the data of the replicas",
         None => {

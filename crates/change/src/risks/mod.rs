@@ -387,6 +387,10 @@ pub fn removal_hazard(deployment: &Deployment) -> Hazard {
                 "no other server has this server's data; make sure that no client still uses the server";
             return Hazard::new([Risk::DataLoss, Risk::Removal], warning);
         }
+        NodeKind::Server if deployment.platform().has_plain_files() => {
+            "a failover may have made this node a primary: before you stop it, make sure that it is a replica, and that no \
+             client depends on its address"
+        }
         NodeKind::Server | NodeKind::Sentinel => "make sure that no client depends on this node's address",
         NodeKind::Memcached => {
             "this server's items are lost; remove the server from the clients' server lists first"
@@ -398,7 +402,7 @@ pub fn removal_hazard(deployment: &Deployment) -> Hazard {
 /// Whether a node keeps its keys when its data directory changes: `apply` restarts it as a replica, which copies them
 /// from its primary. A cluster node would lose its identity, which is also in that directory.
 pub fn refills_new_data_dir(node: &AnyNode<'_>) -> bool {
-    node.platform().has_hosts() && node.deployment.has_replicas() && !node.deployment.in_cluster()
+    node.platform().has_units() && node.deployment.has_replicas() && !node.deployment.in_cluster()
 }
 
 /// The warning of [`Risk::Irreversible`] for an upgrade of a server of our own.

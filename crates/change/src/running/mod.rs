@@ -13,7 +13,7 @@ use cachewright_model::{AnyNode, Checked, Model, NodeKind, SecretSource};
 
 use self::certificate::HostCertificates;
 pub use self::group::monitor::monitor_commands;
-pub use self::server::compare_version;
+pub use self::server::{compare_version, expect_options_of_units, hidden_settings, skip_working_dir};
 use crate::{Change, SecretCache, Subject, managed};
 
 /// The result of the comparison for one node.

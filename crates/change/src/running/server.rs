@@ -2,9 +2,11 @@
 
 use cachewright_diagnostic::Span;
 use cachewright_live::Identity;
-use cachewright_model::{AnyNode, Model, NodeKind, ServerConfig};
+use cachewright_model::{
+    AnyNode, ConfigValue, Model, NodeKind, ReadConfig, ServerConfig, UnknownValue, ValueOrigin,
+};
 use cachewright_servers::catalog::{Target, VersionRange};
-use cachewright_servers::names::{CLUSTER_ANNOUNCE_IP, DIR};
+use cachewright_servers::names::{CLUSTER_ANNOUNCE_IP, DAEMONIZE, DIR, PIDFILE, SUPERVISED};
 
 use crate::secrets::SecretCache;
 use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
@@ -23,7 +25,13 @@ pub(super) fn compare(
     if identity.engine == deployment.target.engine {
         // The spec may declare a range of versions. Its settings are read for the exact one that runs.
         let target = Target { versions: VersionRange::exactly(identity.version), ..deployment.target };
-        changes.extend(config::changes(running, &ServerConfig::from_node(model, node, target, secrets)));
+        let wanted = ServerConfig::from_node(model, node, target, secrets);
+        changes.extend(config::changes(running, &wanted));
+        changes.extend(hidden_settings(running, &wanted));
+        if node.platform().has_plain_files() {
+            skip_working_dir(&mut changes, &wanted);
+            expect_options_of_units(&mut changes);
+        }
     } else {
         changes.extend(compare_across_engines(model, node, running, secrets));
     }
@@ -32,14 +40,6 @@ pub(super) fn compare(
     if node.platform().has_containers() {
         changes.retain(|change| !change.is_setting(CLUSTER_ANNOUNCE_IP));
     }
-    if let Some(reason) = running.hidden_reason() {
-        let reason = match node.kind() {
-            NodeKind::Server => format!("CONFIG GET: {reason}; only what the server shows was compared"),
-            NodeKind::Sentinel => format!("SENTINEL CONFIG GET: {reason}"),
-            NodeKind::Memcached => reason.to_owned(),
-        };
-        changes.push(Change::unreadable(Subject::AllSettings, reason));
-    }
     // A sentinel's setting that has no line in the spec points at the name of the sentinel set.
     for change in &mut changes {
         if matches!(change.subject, Subject::Watch { .. }) {
@@ -47,6 +47,61 @@ pub(super) fn compare(
         }
     }
     changes
+}
+
+/// Names the settings that the server did not show. `None` if it showed all.
+pub fn hidden_settings(running: &ServerConfig, wanted: &ServerConfig) -> Option<Change> {
+    let reason = running.hidden_reason()?;
+    let reason = match running.kind {
+        NodeKind::Server => format!("CONFIG GET: {reason}; only what the server shows was compared"),
+        NodeKind::Sentinel => format!("SENTINEL CONFIG GET: {reason}"),
+        NodeKind::Memcached => return Some(unread_memcached_options(running, wanted, reason)),
+    };
+    Some(Change::unreadable(Subject::AllSettings, reason))
+}
+
+/// An older memcached is not asked for most of its options. That only fails the check if someone has set one of them.
+fn unread_memcached_options(running: &ServerConfig, wanted: &ServerConfig, reason: &str) -> Change {
+    let mut unread = Vec::new();
+    let mut class = ChangeClass::Skipped;
+    for (key, entry) in wanted.entries() {
+        if running.get(key).value == ConfigValue::Unknown(UnknownValue::Hidden) {
+            unread.push(key.name());
+            if matches!(entry.origin, ValueOrigin::Written(_)) {
+                class = ChangeClass::Unreadable;
+            }
+        }
+    }
+    unread.push("the options left at their defaults");
+    let note = format!("did not read {}; {reason}", unread.join(", "));
+    Change { class, ..Change::unreadable(Subject::AllSettings, note) }
+}
+
+/// A server reports its directory as an absolute path, which cannot be compared with a relative one, or with none.
+pub fn skip_working_dir(changes: &mut Vec<Change>, wanted: &ServerConfig) {
+    if wanted.kind == NodeKind::Server && !wanted.text(DIR).is_some_and(|dir| dir.starts_with('/')) {
+        changes.retain(|change| !change.is_setting(DIR));
+        let change = Change::unreadable(
+            Subject::Setting(DIR.to_owned()),
+            "it depends on where the server was started",
+        );
+        changes.push(Change { class: ChangeClass::Skipped, ..change });
+    }
+}
+
+/// For a server whose command line we have not seen. The units of Debian and Red Hat pass `daemonize` and `supervised`
+/// there, whatever the file says, and a daemon gives itself a `pidfile`.
+pub fn expect_options_of_units(changes: &mut [Change]) {
+    for change in changes {
+        let is_own_pidfile = change.is_setting(PIDFILE) && change.class == ChangeClass::NotInSpec;
+        if change.is_setting(DAEMONIZE) || change.is_setting(SUPERVISED) || is_own_pidfile {
+            change.class = ChangeClass::Expected;
+            change.action = None;
+            change.hazard = None;
+            change.note =
+                Some("the systemd unit usually overrides this setting on the command line".to_owned());
+        }
+    }
 }
 
 /// Compares a server that runs another engine than the spec has, using the settings that the running engine knows. An
@@ -65,6 +120,7 @@ fn compare_across_engines(
     let mut differences = cachewright_model::compare(running, &wanted);
     differences.settings.retain(|difference| difference.key.is_known(&running.target));
     changes.extend(config::from_differences(differences, running, &wanted));
+    changes.extend(hidden_settings(running, &wanted));
     // A migration copies the data to the new directory.
     if node.deployment.has_replicas() {
         changes.retain(|change| !change.is_setting(DIR));

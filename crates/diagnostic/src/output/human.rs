@@ -8,7 +8,7 @@ use annotate_snippets::{AnnotationKind, Group, Level as Severity, Origin, Render
 
 use super::excerpt::Excerpt;
 use super::json::CheckReport;
-use super::{LevelCounts, PrintOptions, messages};
+use super::{HumanOptions, LevelCounts, messages};
 use crate::edits::TextEdit;
 use crate::escape::{escape_controls, escape_controls_inline};
 use crate::{
@@ -19,11 +19,16 @@ use crate::{
 /// shows cuts in another way.
 const RENDERER_WIDTH: usize = 10_000;
 
+/// The columns before the text of a help or a note, beside line numbers of up to four digits.
+const HELP_INDENT: usize = "1234 = help: ".len();
+/// Narrower lines are harder to read than those that the terminal breaks.
+const MIN_TEXT_WIDTH: usize = 30;
+
 /// The longest text, in characters, that the description of a fix quotes.
 const MAX_QUOTED_CHARS: usize = 60;
 
 /// Writes each diagnostic as a message, with an empty line after it, and then [`summary`]. Empty without diagnostics.
-pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptions) -> String {
+pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &HumanOptions) -> String {
     if diagnostics.is_empty() {
         return String::new();
     }
@@ -38,7 +43,7 @@ pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptio
 
 /// The text of each diagnostic without the source: the title, then a line for each help and each note.
 pub(crate) fn texts_without_excerpts(diagnostics: &Diagnostics, sources: &Sources) -> Vec<String> {
-    let printer = DiagnosticPrinter::new(sources, &PrintOptions::default());
+    let printer = DiagnosticPrinter::new(sources, &HumanOptions::default());
     diagnostics.iter().map(|diagnostic| printer.text_without_excerpt(diagnostic)).collect()
 }
 
@@ -117,12 +122,27 @@ struct LabeledSpan<'a> {
 pub(crate) struct DiagnosticPrinter<'a> {
     sources: &'a Sources,
     renderer: Renderer,
+    /// The width of the terminal, if the output is one.
+    width: Option<usize>,
 }
 
 impl<'a> DiagnosticPrinter<'a> {
-    pub(crate) fn new(sources: &'a Sources, options: &PrintOptions) -> Self {
+    pub(crate) fn new(sources: &'a Sources, options: &HumanOptions) -> Self {
         let renderer = if options.color { Renderer::styled() } else { Renderer::plain() };
-        DiagnosticPrinter { sources, renderer: renderer.term_width(RENDERER_WIDTH) }
+        DiagnosticPrinter { sources, renderer: renderer.term_width(RENDERER_WIDTH), width: options.width }
+    }
+
+    /// Breaks the first line of `text` between words, to fit after a prefix of `indent` columns. Further lines are for
+    /// pasting, and stay as they are.
+    fn wrapped(&self, text: String, indent: usize) -> String {
+        let Some(width) = self.width else { return text };
+        let mut lines = text.lines();
+        let mut wrapped = super::table::wrap(
+            lines.next().unwrap_or_default(),
+            width.saturating_sub(indent).max(MIN_TEXT_WIDTH),
+        );
+        wrapped.extend(lines.map(str::to_owned));
+        wrapped.join("\n")
     }
 
     /// What to do about a diagnostic. Each entry is an alternative.
@@ -155,7 +175,8 @@ impl<'a> DiagnosticPrinter<'a> {
             Level::Warning => Severity::WARNING,
             Level::Info | Level::Hint => Severity::INFO.with_name(diagnostic.level.name()),
         };
-        let title = sanitize_line(&diagnostic.title);
+        let prefix = format!("{}[{}]: ", diagnostic.level.name(), diagnostic.rule.name);
+        let title = self.wrapped(sanitize_line(&diagnostic.title), prefix.len());
         let mut group = Group::with_title(severity.primary_title(title).id(diagnostic.rule.name));
         let mut headers = HeaderLocations::default();
         match &diagnostic.location {
@@ -177,10 +198,10 @@ impl<'a> DiagnosticPrinter<'a> {
             };
         }
         for help in self.help(diagnostic) {
-            group = group.element(Severity::HELP.message(help));
+            group = group.element(Severity::HELP.message(self.wrapped(help, HELP_INDENT)));
         }
         for note in &diagnostic.notes {
-            group = group.element(Severity::NOTE.message(sanitize(note)));
+            group = group.element(Severity::NOTE.message(self.wrapped(sanitize(note), HELP_INDENT)));
         }
         headers.fill_in(self.renderer.render(&[group]))
     }
@@ -257,8 +278,8 @@ fn sanitize_line(text: &str) -> String {
 /// Whether the help describes an edit already: it names the new text ("did you mean `x`?", "write `key = x`"). If the
 /// edit only removes something or adds brackets, any help is enough.
 fn is_in_help(edit: &Edit, diagnostic: &Diagnostic) -> bool {
-    // A suggested setting already shows the new value.
-    if diagnostic.help.iter().any(|help| help.suggestion.is_some()) {
+    // A suggested setting already shows the new value, and so do lines to paste.
+    if diagnostic.help.iter().any(|help| help.suggestion.is_some() || !help.commands.is_empty()) {
         return true;
     }
     let has_help = !diagnostic.help.is_empty();

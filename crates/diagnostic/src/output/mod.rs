@@ -14,12 +14,6 @@ pub mod terminal;
 
 use crate::{Diagnostics, Level, pluralize};
 
-#[derive(Debug, Clone, Default)]
-pub struct PrintOptions {
-    /// Whether to use colours.
-    pub color: bool,
-}
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct LevelCounts {
     errors: usize,

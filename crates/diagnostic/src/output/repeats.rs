@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use super::PrintOptions;
+use super::HumanOptions;
 use super::human::DiagnosticPrinter;
 use super::json::CheckReport;
 use crate::escape::escape_controls_inline;
@@ -13,12 +13,12 @@ use crate::{Diagnostic, Level, Tag};
 const MAX_FILES_IN_FULL: usize = 3;
 
 /// Prints all errors in full. Other findings that repeat an earlier one are listed at the end, by rule, with one line each.
-pub fn render_findings(reports: &[CheckReport<'_>], color: bool) -> String {
+pub fn render_findings(reports: &[CheckReport<'_>], options: HumanOptions) -> String {
     let mut out = String::new();
     let mut files_in_full: BTreeMap<_, BTreeSet<&str>> = BTreeMap::new();
     let mut repeats: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for report in reports.iter().filter(|report| !report.diagnostics.is_empty()) {
-        let printer = DiagnosticPrinter::new(report.sources, &PrintOptions { color });
+        let printer = DiagnosticPrinter::new(report.sources, &options);
         // The findings of this report that were printed in full, each with its file.
         let mut printed: Vec<(&str, &Diagnostic)> = Vec::new();
         for diagnostic in report.diagnostics.iter() {

@@ -1,6 +1,6 @@
 //! Messages as users see them: each snapshot shows the source files and then the messages about them.
 
-use cachewright_diagnostic::output::{PrintOptions, human};
+use cachewright_diagnostic::output::{HumanOptions, human};
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Location, SourceId, Sources, Span, builtin};
 
 const SHOP: &str = r#"format = 1
@@ -47,7 +47,7 @@ impl Case {
     }
 
     fn render_human(&self) -> String {
-        human::render(&self.diagnostics, &self.sources, &PrintOptions::default())
+        human::render(&self.diagnostics, &self.sources, &HumanOptions::default())
     }
 
     /// The input, with invisible characters made visible, and the message.
@@ -140,7 +140,7 @@ fn no_span() {
     let base = case.sources.add("base.toml", BASE);
     case.diagnostics.push(
         Diagnostic::at(
-            builtin::UNREADABLE_LAYER,
+            builtin::UNREADABLE_FILE,
             Location::Named("prod/\u{1b}[31mshop.toml".into()),
             "cannot read the spec",
         )
@@ -332,7 +332,7 @@ fn colors() {
             .related(case.span_of(shop, "\"6.2\""), "since this version")
             .help("use the new one"),
     );
-    let options = PrintOptions { color: true };
+    let options = HumanOptions { color: true, ..HumanOptions::default() };
     let text = human::render(&case.diagnostics, &case.sources, &options);
     insta::assert_snapshot!(text.replace('\u{1b}', "␛"));
 }
@@ -437,14 +437,14 @@ mod any_span {
                 diagnostic = diagnostic.related(span, "related");
             }
             let diagnostics: Diagnostics = [diagnostic].into_iter().collect();
-            let options = PrintOptions { color };
+            let options = HumanOptions { color, ..HumanOptions::default() };
             let human = human::render(&diagnostics, &sources, &options);
             prop_assert!(human.contains("title"));
             for start in 0..SECRET.len() - 4 {
                 prop_assert!(!human.contains(&SECRET[start..start + 4]), "{}", human);
             }
             // Colours are escapes around the same text, so width and safety are the same as without them.
-            let plain = human::render(&diagnostics, &sources, &PrintOptions { color: false });
+            let plain = human::render(&diagnostics, &sources, &HumanOptions { color: false, ..HumanOptions::default() });
             prop_assert_eq!(anstream::adapter::strip_str(&human).to_string(), plain.as_str());
             prop_assert!(!plain.contains(['\u{1b}', '\u{1}', '\u{2}', '\0', '\r']), "{:?}", plain);
             let excerpts = plain.lines().filter(|line| line.contains("| "));

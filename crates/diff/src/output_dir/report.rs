@@ -144,7 +144,7 @@ pub fn hazard_warnings(dir: &Path, comparison: &OutputComparison<'_>) -> String 
             writeln!(out, "warning: {}: `{}` changed: {}", paths.display(), hazard.setting, hazard.warning);
     }
     if !out.is_empty() {
-        out += "run `start.sh --check` on the hosts before you restart these servers\n";
+        out += "before you restart these servers, make sure that they find their data; where there is a start.sh, run `start.sh --check`\n";
     }
     out
 }
@@ -168,6 +168,11 @@ pub fn unknown_file(path: &str, files: &[Artifact]) -> String {
         ),
     };
     format!("the spec renders no file `{path}`; {hint}")
+}
+
+/// The error message for a name that several rendered files have.
+pub fn ambiguous_file(name: &str, paths: &[&str]) -> String {
+    format!("the spec renders several `{name}`: choose one of {}", join_first(paths, MAX_PATHS_PER_CHANGE))
 }
 
 /// `a, b and 3 more`.

@@ -47,7 +47,7 @@ impl DriftFix {
             (Action::Commands(commands), Some(Hazard { user: Some(user), .. })) => {
                 match risky_user_change_steps(report, nodes, user, commands) {
                     Ok(steps) => DriftFix { kind: "by-hand", steps },
-                    Err(advice) => by_hand(format!("check the risk, then {advice}")),
+                    Err(advice) => by_hand(format!("check the risk first; {advice}")),
                 }
             }
             // A command that may do harm is not printed, so that it cannot be pasted by mistake.
@@ -94,10 +94,13 @@ fn risky_user_change_steps(
 fn restart_steps(report: &DriftReport<'_>, nodes: &[usize]) -> Vec<FixStep> {
     let first = nodes.first().and_then(|index| report.nodes.get(*index).zip(report.connections.get(*index)));
     match first {
-        Some((NodeReport { node, .. }, connection)) if report.has_spec() => vec![
+        Some((NodeReport { node, .. }, connection)) if report.has_spec() && !node.platform().has_plain_files() => vec![
             FixStep::Text("the server must restart; this command shows a plan for the restart, and asks before it starts:".to_owned()),
             FixStep::Commands(vec![connection.shell.cachewright("apply", &[&node.group_dir()])]),
         ],
+        Some((NodeReport { node, .. }, _)) if node.deployment.is_memcached() => {
+            vec![FixStep::Text("restart the server with these flags. A restart loses its items".to_owned())]
+        }
         _ => vec![FixStep::Text(
             "restart the server with these files. A restart loses all data that is not saved to disk, so if the server is a primary, fail over first"
                 .to_owned(),

@@ -11,8 +11,10 @@ use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::terminal::{BOLD, ERROR_STYLE, GREEN, TerminalText};
 use cachewright_diagnostic::pluralize;
+use cachewright_live::PasswordSource;
 use cachewright_live::advice::advice;
 use cachewright_model::AnyNode;
+use cachewright_plan::{Operation, Step};
 
 use super::fix::DriftFix;
 use super::{DriftReport, format_wanted_value};
@@ -31,7 +33,9 @@ pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String 
     page.blank_line();
     write_skipped_items(report, &mut page);
     if report.nodes.iter().flat_map(NodeReport::differences).any(is_lost_at_restart) {
-        let advice = if report.has_spec() {
+        let has_apply =
+            report.has_spec() && !report.nodes.iter().all(|report| report.node.platform().has_plain_files());
+        let advice = if has_apply {
             "Commands change the running servers only, and a restart may undo them. For servers on hosts, \
              `apply` makes the same changes and also saves them."
         } else {
@@ -40,11 +44,36 @@ pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String 
         page.paragraph("", advice, anstyle::Style::new());
         page.blank_line();
     }
+    write_notes_on_commands(report, &mut page);
     if report.totals().differences > 0 && report.has_spec() {
         page.text += &cachewright_plan::report::human("Steps of `apply`", report.steps, options);
     }
     write_totals(report, &mut page, options.verbose);
     page.text
+}
+
+/// What to know about the suggested commands of some nodes.
+fn write_notes_on_commands(report: &DriftReport<'_>, page: &mut TerminalText) {
+    let mut notes = BTreeSet::new();
+    for (node_report, connection) in report.nodes.iter().zip(report.connections) {
+        if !node_report.differences().iter().any(|change| matches!(change.action, Some(Action::Commands(_))))
+        {
+            continue;
+        }
+        if connection.login.as_ref().is_some_and(|login| login.password == PasswordSource::ConfigFile) {
+            notes.insert("To run the commands, first put the file's `requirepass` into REDISCLI_AUTH.");
+        }
+        let node = node_report.node;
+        let restarts =
+            |step: &Step| step.group == node.group_dir() && matches!(step.operation, Operation::Restart(_));
+        if node.deployment.is_sentinel() && report.steps.iter().any(restarts) {
+            notes.insert("The commands change a sentinel live. `apply` restarts it instead, because a sentinel reports only some of its settings.");
+        }
+    }
+    for note in notes {
+        page.paragraph("", note, anstyle::Style::new());
+        page.blank_line();
+    }
 }
 
 /// Whether the next start might undo a suggested command: a server reads its settings and users from files again.
@@ -176,6 +205,7 @@ fn write_skipped_items(report: &DriftReport<'_>, page: &mut TerminalText) {
             let subject = match &change.subject {
                 Subject::User(name) => format!("the password of `{name}`"),
                 Subject::Watch { part: Some(name), .. } => name.clone(),
+                Subject::AllSettings => "some settings".to_owned(),
                 other => other.to_string(),
             };
             by_reason.entry(change.note.as_deref().unwrap_or_default()).or_default().insert(subject);
@@ -255,8 +285,14 @@ fn write_totals(report: &DriftReport<'_>, page: &mut TerminalText, verbose: bool
     if counts.differences > 0 {
         let nodes = pluralize(counts.drifted_nodes, "node");
         parts.push(format!("{} on {nodes}", pluralize(counts.differences, "difference")));
-    } else if counts.unchecked_nodes < counts.nodes {
-        parts.push(format!("no drift on {compared}"));
+    } else {
+        // A node that was only read in part may have drifted.
+        let is_unreadable = |change: &Change| change.class == ChangeClass::Unreadable;
+        let outcomes = report.nodes.iter().filter_map(|node| node.outcome.as_ref().ok());
+        let fully_read = outcomes.filter(|changes| !changes.iter().any(is_unreadable)).count();
+        if fully_read > 0 {
+            parts.push(format!("no drift on {}", pluralize(fully_read, "node")));
+        }
     }
     if counts.unreadable_items > 0 {
         parts.push(format!("could not compare {}", pluralize(counts.unreadable_items, "item")));

@@ -243,7 +243,7 @@ impl<'s> ImportedInstance<'s> {
         self.value(DIR).map(Value::to_string).filter(|dir| dir.starts_with('/'))
     }
 
-    /// The host port at which the container is published on all addresses. A spec cannot publish it in any other way.
+    /// The host port at which the container is published on all addresses.
     pub(super) fn published_port(&self) -> Option<u16> {
         let runtime = self.server.runtime.as_ref()?;
         if !self.platform.is_one_machine() || self.server.kind == ConfigKind::Sentinel {

@@ -59,7 +59,7 @@ fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     // The default user has ACL rules for one of three reasons: it is declared; it is derived with the deployment's
     // password, which differs from this node's; or it is derived as `off`, because other users are declared.
     let (label, help) = if user.derived_from.is_none() {
-        ("the default user is declared here", "remove it, and give `default` its `passwords`")
+        ("the default user is declared here", "remove it, and give `default` its `password`")
     } else if !deployment.declares_users() {
         (
             "this makes cachewright generate one ACL file for all nodes",
@@ -68,7 +68,7 @@ fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     } else {
         (
             "with users declared, the default user is off",
-            "remove it, or declare `users.default` with this password in its `passwords`",
+            "remove it, or declare `users.default` with this `password`",
         )
     };
     Some(

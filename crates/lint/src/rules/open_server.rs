@@ -47,12 +47,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Reports a container of a spec that needs no login. Like any container, it is only open if its port is published.
 fn check_published(deployment: &Deployment, login_help: &str) -> Option<Diagnostic> {
-    let port = deployment.published_port()?;
+    let port = deployment.published_port().filter(|port| !port.is_loopback)?;
     let advice = deployment.platform().advice();
     let title = format!("anyone who can reach `{}` can use it without a password", deployment.name.value);
     let mut diagnostic = Diagnostic::new(RULE, port.span, title)
         .label(advice.published.as_deref()?)
-        .help("if no client connects from outside, remove `publish`")
+        .help(format!("if all clients run on this machine, write `publish = \"127.0.0.1:{}\"`", port.number))
         .help(format!("or {login_help}"));
     diagnostic.notes.extend(advice.firewall.clone());
     Some(diagnostic.owned_by(&deployment.name))
@@ -109,7 +109,7 @@ fn admits_anyone(deployment: &Deployment, node: &Node) -> bool {
 /// Help text that explains how to turn on authentication in a spec with this topology.
 fn auth_help(deployment: &Deployment) -> &'static str {
     if deployment.spec.users.declares(DEFAULT_USER) {
-        "remove `nopass` from the rules of `default` and give it `passwords`, or declare other users and remove `default`"
+        "remove `nopass` from the rules of `default` and give it a `password`, or declare other users and remove `default`"
     } else if deployment.is_standalone() {
         "declare `users`, or set `requirepass = { env = \"…\" }` under `config`"
     } else {
@@ -302,6 +302,7 @@ mod tests {
             ))
         };
         assert_eq!(on_compose(""), NONE);
+        assert_eq!(on_compose("container.publish = '127.0.0.1:6379'\n"), [""; 0]);
         assert_eq!(on_compose("container.publish = 6379\n"), ["clients-locked-out"]);
         assert_eq!(on_compose(&format!("container.publish = 6379\n{OFF}")), OPEN);
     }

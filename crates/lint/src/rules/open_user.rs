@@ -37,7 +37,7 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
         format!("anyone can log in as `{name}`: `{}` accepts any password", format_acl_rule(&nopass.value));
     Some(
         Diagnostic::new(RULE, nopass.span, title)
-            .help_for_spec("remove `nopass` and add `passwords = { env = \"…\" }`")
+            .help_for_spec("remove `nopass` and add `password.env = \"…\"`")
             .help_for_files("remove `nopass` and add `>PASSWORD`")
             .note("protected mode only checks the default user")
             .owned_by(&deployment.name),

@@ -203,9 +203,9 @@ fn missing_password(link: &Link<'_>, cause: Span) -> Diagnostic {
     let spec_help = match link.kind {
         LinkKind::Voting { .. } => format!("give all sentinels of `{sentinels}` the same `requirepass`"),
         LinkKind::Monitoring(_) => format!(
-            "add `auth = {{ user = \"sentinel\", password = {{ env = \"SENTINEL_PASSWORD\" }} }}` to `[sentinels.{sentinels}]`: cachewright creates the user with the permissions it needs"
+            "add `auth = {{ user = \"sentinel\", password.env = \"SENTINEL_PASSWORD\" }}` to `[sentinels.{sentinels}]`: cachewright creates the user with the permissions it needs. Without `user`, give the default user's password"
         ),
-        _ => "add `replication = { user = \"replica\", password = { env = \"REPLICA_PASSWORD\" } }`: cachewright creates the user with the permissions it needs".to_owned(),
+        _ => "add `replication = { user = \"replica\", password.env = \"REPLICA_PASSWORD\" }`: cachewright creates the user with the permissions it needs".to_owned(),
     };
     diagnostic(link, link.span, &format!("it has no `{directive}`"))
         .related(cause, label)

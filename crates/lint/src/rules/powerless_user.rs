@@ -48,7 +48,7 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     if !permissions.nopass && !permissions.has_password && user.passwords.is_empty() {
         return Some(
             Diagnostic::new(RULE, user.name.span, format!("`{name}` cannot log in: it has no password"))
-                .help_for_spec("add `passwords = { env = \"…\" }`, or `enabled = false` to keep it for later")
+                .help_for_spec("add `password.env = \"…\"`, or `enabled = false` to keep it for later")
                 .help_for_files("add `>PASSWORD`, or `off` to keep it for later")
                 .note("\"WRONGPASS invalid username-password pair or user is disabled.\""),
         );

@@ -81,7 +81,7 @@ fn diagnostic(deployment: &Deployment, reader: &User, setting: &Setting, user: &
     } else if deployment.platform().has_containers()
         && deployment.replication.as_ref().is_some_and(|login| login.user.is_some())
     {
-        "in containers, the replication user needs its extra permissions for the switchover before a primary stops. Protect the password of the user that can read the replication password like an admin's, and allow this rule"
+        "in containers, the replication user needs its extra permissions for the switchover before a primary stops. Take `CONFIG GET` from the other user. Or protect its password like an admin's, and write `lints.readable-password = \"allow\"`"
     } else {
         "give replicas their own user: `replication = { user = \"replica\", password = … }`"
     };

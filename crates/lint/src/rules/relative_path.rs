@@ -17,7 +17,8 @@ rule!("relative-path", group: Operations, level: Warning, enabled: ByDefault, ne
 const LOG_IN_DATA_DIR_SINCE: Version = Version::new(7, 0, 0);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in model.servers_and_sentinels() {
+    // With plain files, the user chooses where a server starts.
+    for servers in model.servers_and_sentinels().filter(|servers| !servers.platform().has_plain_files()) {
         // `unseen-include` does not report relative paths, because this rule does.
         let mut names = vec![INCLUDE, LOADMODULE];
         if servers.target.versions.first < LOG_IN_DATA_DIR_SINCE {

@@ -37,6 +37,13 @@ fn spans_known_machines(model: &Model, Deployment { nodes, .. }: &Deployment) ->
 fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let pairs = colocated_pairs(model, deployment);
     let ((primary, replica), others) = pairs.split_first()?;
+    // A set on one machine gets the same verdict as a cluster there: it is no slip, and on loopback it is for development.
+    let machine = model.machine_address(primary.host);
+    let is_one_machine = deployment.spec.survives.is_none()
+        && deployment.nodes.iter().all(|node| model.machine_address(node.host) == machine);
+    if is_one_machine && model.host(primary.host).is_loopback() {
+        return None;
+    }
     let primary_host = model.host(primary.host);
     let replica_host = model.host(replica.host);
     let title = format!(
@@ -56,7 +63,7 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         diagnostic = diagnostic.note(format!("the same applies to {}", quoted_list(&others)));
     }
     diagnostic = diagnostic.note("if the machine fails, both fail").owned_by(&deployment.name);
-    if !can_declare_intent(model) {
+    if is_one_machine || !can_declare_intent(model) {
         diagnostic.level = Level::Warning;
     }
     Some(
@@ -88,7 +95,9 @@ mod tests {
     fn all_replicas_of_a_deployment_are_one_finding_unless_intended() {
         let text = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
             topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"a\", \"a\"]\n";
-        assert_eq!(rule_names(text), ["replica-placement"]);
+        assert!(rule_names(text).is_empty(), "loopback is for trials");
+        let text = text.replace("127.0.0.1", "10.0.0.1") + "replication.password.env = 'P'\n";
+        assert_eq!(rule_names(&text), ["replica-placement"]);
         assert!(rule_names(&format!("{text}survives = \"nothing\"\n")).is_empty());
         assert_eq!(rule_names(&format!("{text}survives = \"host\"\n")).len(), 2);
     }

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Owner, Span, quoted_list};
-use cachewright_model::{Deployment, Model, Node, ReadConfig, SettingValue};
+use cachewright_model::{AnyNode, Deployment, Model, Node, ReadConfig, SettingValue};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{
     ACLFILE, APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_ENABLED, DBFILENAME,
@@ -35,6 +35,9 @@ const FILE_DIRECTIVES: [&str; 8] = [
 
 /// The only file that a sentinel writes.
 const SENTINEL_FILE: &str = "sentinel.conf";
+
+/// `.` in the form of [`normalize_path`]: the directory in which the user starts a server.
+const WORKING_DIR: &str = "";
 
 /// A server and the directory that it writes to.
 struct DataDirClaim<'m> {
@@ -78,6 +81,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if let Some(((first, other), further_clashes)) = pairs.split_first() {
             diagnostics.push(if model.peers.declares(other.node) {
                 diagnostic_for_files(first, other)
+            } else if other.dir == WORKING_DIR {
+                diagnostic_for_working_dir(first, other)
             } else {
                 diagnostic(model, first, other, further_clashes)
             });
@@ -87,7 +92,14 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// `None` if it is not certain which directory of which machine the node writes to.
 fn data_dir_claim<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node) -> Option<DataDirClaim<'m>> {
-    let dir = normalize_path(text(servers, node, DIR)?);
+    let is_plain = servers.platform().has_plain_files();
+    let dir = match text(servers, node, DIR) {
+        // It only writes to its own configuration file, wherever that is.
+        _ if is_plain && servers.is_sentinel() => return None,
+        Some(dir) => normalize_path(dir),
+        None if is_plain => WORKING_DIR.into(),
+        None => return None,
+    };
     let machine = filesystem_id(model, node.host);
     let address = model.machine_address(node.host);
     // Unless we start the server, a relative path depends on where it starts, and `/data` is a container's own volume.
@@ -149,6 +161,12 @@ pub(super) fn normalize_path(path: Cow<'_, str>) -> Cow<'_, str> {
 
 /// Whether two servers with the same directory get in each other's way.
 fn claims_conflict(model: &Model, a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
+    if a.dir == WORKING_DIR {
+        let writes_files = |server: &DataDirClaim<'_>| {
+            server.servers.has_peers() || server.servers.config_for(server.node).persists() != Some(false)
+        };
+        return (writes_files(a) || writes_files(b)) && !common_files(a, b).is_empty();
+    }
     // Default directories are only equal if name and port are, which `port-clash` reports. Different loopback
     // addresses simulate different machines.
     if uses_default_dir(a) && uses_default_dir(b) && (a.address != b.address || ports(a) == ports(b)) {
@@ -170,9 +188,11 @@ fn ports(server: &DataDirClaim<'_>) -> [i128; 2] {
 }
 
 /// Whether only the names of its data files can clash. A server of a spec also keeps cachewright's own files in its
-/// directory, which clash unless it sets `data-dir-shared`.
+/// directory, which clash unless it sets `data-dir-shared` or has plain files.
 fn can_share_dir(model: &Model, server: &DataDirClaim<'_>) -> bool {
-    server.servers.spec.shares_data_dir() || model.peers.declares(server.node)
+    server.servers.spec.shares_data_dir()
+        || server.servers.platform().has_plain_files()
+        || model.peers.declares(server.node)
 }
 
 /// The files that both write.
@@ -198,6 +218,24 @@ fn diagnostic_for_files(first: &DataDirClaim<'_>, other: &DataDirClaim<'_>) -> D
         .related(dir_span(first), "the same directory")
         .help("give each its own `dir`, and copy its data there")
         .note(format!("they overwrite each other's `{}`", common_files(first, other).join("`, `")));
+    Diagnostic { level: Level::Warning, ..diagnostic }
+}
+
+/// The finding for plain files without `dir`. It is only a warning, because the servers may start in different directories.
+fn diagnostic_for_working_dir(first: &DataDirClaim<'_>, other: &DataDirClaim<'_>) -> Diagnostic {
+    let [first_name, other_name] =
+        [first, other].map(|server| AnyNode::new(server.servers, server.node).name());
+    let title = format!(
+        "`{first_name}` and `{other_name}` overwrite each other's `{}` if they start in the same directory",
+        common_files(first, other).join("`, `")
+    );
+    let name = &other.servers.name;
+    let diagnostic = Diagnostic::new(RULE, name.span, title)
+        .help(format!(
+            "give one its own directory, such as `data-dir = \"data/{}\"`, and move its data there",
+            name.value
+        ))
+        .owned_by(name);
     Diagnostic { level: Level::Warning, ..diagnostic }
 }
 

@@ -29,5 +29,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of `include`, unless it has a relative path, which `relative-path` reports.
 fn absolute_include_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    if first_relative_path(server, INCLUDE).is_some() { None } else { server.span(INCLUDE) }
+    if first_relative_path(server, INCLUDE).is_some() && !server.deployment.platform().has_plain_files() {
+        None
+    } else {
+        server.span(INCLUDE)
+    }
 }

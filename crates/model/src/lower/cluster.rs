@@ -2,16 +2,16 @@
 //!
 //! A *pin* is an entry in the spec that fixes where a node runs, so that placement does not move it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin};
+use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
 
 use super::Lowering;
-use super::nodes::{BareNode, report_no_hosts};
+use super::nodes::{BareNode, repeated_entry, report_no_hosts};
 use super::redis::{DEFAULT_PORT, NodeLayout, require_key};
 use crate::placement;
 use crate::placement::{Placement, PlacementHost, PlacementProblem, PlacementRequest};
-use crate::spec::{DeploymentSpec, Replicas, Survives, TopologyKind};
+use crate::spec::{DeploymentSpec, HostEntry, Replicas, Survives, TopologyKind};
 use crate::topology::{HostId, NodeId, Shard, ShardId, Topology};
 
 /// Places the nodes of a cluster on its hosts. Returns `None` if a mistake in the spec prevents that.
@@ -40,9 +40,15 @@ pub(super) fn place(
     let placement_hosts: Vec<PlacementHost<'_>> = hosts
         .iter()
         .zip(&host_ids)
-        .map(|(name, id)| {
+        .map(|(entry, id)| {
             let host = &lowering.hosts[id.0];
-            PlacementHost { id: *id, name: &name.value, address: &host.address.value, zone: host.zone() }
+            PlacementHost {
+                id: *id,
+                name: &host.name.value,
+                address: &host.address.value,
+                zone: host.zone(),
+                port: HostEntry::parse(entry).port,
+            }
         })
         .collect();
     let request = PlacementRequest {
@@ -54,7 +60,7 @@ pub(super) fn place(
     };
     let placement = placement::place(&request);
 
-    let names: Vec<&str> = hosts.iter().map(|name| name.value.as_str()).collect();
+    let names: Vec<&str> = placement_hosts.iter().map(|host| host.name).collect();
     // Nodes of a shard may share a machine with `survives = "nothing"`. An unreadable `survives` may have meant that.
     let colocation_allowed = lowering.survives_unreadable(name, spec)
         || spec.survives.is_some_and(|survives| survives.value == Survives::Nothing);
@@ -69,8 +75,41 @@ pub(super) fn place(
     if placement.nodes.is_empty() {
         return None;
     }
+    if let Some(error) = check_listed_ports(hosts, &placement_hosts, &placement) {
+        lowering.diagnostics.push(error.owned_by(name));
+        return None;
+    }
     let base_port = Spanned::new(request.base_port, spec.port.map_or(hosts.span, |port| port.span));
-    Some(node_layout(&placement, &hosts.value, base_port, lowering))
+    Some(node_layout(&placement, &hosts.value, &placement_hosts, base_port))
+}
+
+/// A list of hosts with ports is the list of the nodes. Otherwise, some nodes would get ports that nobody has asked for.
+fn check_listed_ports(
+    entries: &Spanned<Vec<Spanned<String>>>,
+    hosts: &[PlacementHost<'_>],
+    placement: &Placement,
+) -> Option<Diagnostic> {
+    let node_count = placement.nodes.len();
+    if hosts.len() != node_count && hosts.iter().any(|host| host.port.is_some()) {
+        let title =
+            format!("`shards` and `replicas` make {node_count} nodes, but `hosts` lists {}", hosts.len());
+        let help = "list each node as `HOST:PORT`; or list hosts without ports, whose nodes then count up from `port`";
+        return Some(Diagnostic::new(builtin::INVALID_FIELD, entries.span, title).help(help));
+    }
+    let placed: BTreeSet<_> = placement.nodes.iter().map(|node| (node.host, node.port)).collect();
+    let mut seen = BTreeSet::new();
+    for (entry, host) in entries.iter().zip(hosts) {
+        let Some(port) = host.port else { continue };
+        if !seen.insert((host.id, port)) {
+            return Some(repeated_entry(entry));
+        }
+        if !placed.contains(&(host.id, port)) {
+            let title = format!("the pins leave no node for `{}`", entry.value);
+            let help = "run `cachewright place SPEC -o PINS`, which drops the pins of nodes that are no longer listed";
+            return Some(Diagnostic::new(builtin::INVALID_FIELD, entry.span, title).help(help));
+        }
+    }
+    None
 }
 
 /// The number of replicas of each shard. `None` if `replicas` is invalid.
@@ -98,25 +137,27 @@ fn replicas(lowering: &mut Lowering<'_>, spec: &DeploymentSpec, name: &Spanned<S
 /// Turns a placement into nodes and shards. A node gets the span of its pin, or else of its host in `hosts`.
 fn node_layout(
     placement: &Placement,
-    hosts: &[Spanned<String>],
+    entries: &[Spanned<String>],
+    hosts: &[PlacementHost<'_>],
     base_port: Spanned<u16>,
-    lowering: &Lowering<'_>,
 ) -> NodeLayout {
-    let port_span = base_port.span;
-    let mut host_spans: BTreeMap<&str, Span> = BTreeMap::new();
-    for host in hosts {
-        host_spans.entry(&host.value).or_insert(host.span);
+    let mut listed_ports: BTreeMap<HostId, Vec<Spanned<Option<u16>>>> = BTreeMap::new();
+    for (entry, host) in entries.iter().zip(hosts) {
+        listed_ports.entry(host.id).or_default().push(Spanned::new(host.port, entry.span));
     }
     let bare_nodes = placement
         .nodes
         .iter()
         .map(|node| {
-            let name = lowering.hosts[node.host.0].name.value.as_str();
-            let host_span = host_spans.get(name).copied().unwrap_or(port_span);
+            let listed = &listed_ports[&node.host];
+            let own_entry = (0..=u16::MAX).zip(listed).find(|(_, port)| port.value == Some(node.port));
+            let (host_span, port_span, port_offset) = match own_entry {
+                Some((position, port)) => (port.span, port.span, position),
+                // A pin may predate the deployment's current base port, and be below it.
+                None => (listed[0].span, base_port.span, node.port.saturating_sub(base_port.value)),
+            };
             let span = node.pin.as_ref().map_or(host_span, |pin| pin.span);
             let port_span = node.pin.as_ref().map_or(port_span, |pin| pin.span);
-            // A pin may predate the deployment's current base port, and be below it.
-            let port_offset = node.port.saturating_sub(base_port.value);
             BareNode {
                 id: NodeId(node.name.clone()),
                 host: node.host,

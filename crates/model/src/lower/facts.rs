@@ -284,6 +284,6 @@ mod tests {
             [("wrong-type", at("6")), ("invalid-field", at("7"))]
         );
         // The facts file does not exist.
-        assert_eq!(crate::testing::rule_names(SPEC), ["unreadable-layer"]);
+        assert_eq!(crate::testing::rule_names(SPEC), ["unreadable-file"]);
     }
 }

@@ -9,6 +9,9 @@ use crate::topology::Host;
 const MAX_LABEL_BYTES: usize = 63;
 const MAX_HOSTNAME_BYTES: usize = 253;
 
+pub(super) const HOSTS_HELP: &str = "add `hosts = [\"10.0.1.11\"]`, with addresses or names from `[hosts]`. The nodes of one host \
+    count up from `port`, unless you write `HOST:PORT`";
+
 /// The hosts that have an address, sorted by name. Invalid addresses are reported.
 pub(super) fn hosts(spec: &Spec, diagnostics: &mut Diagnostics) -> Vec<Host> {
     let mut hosts = Vec::new();
@@ -40,7 +43,7 @@ fn address_error(address: &Spanned<String>) -> Option<&'static str> {
         && !host.contains(':')
         && port.bytes().all(|b| b.is_ascii_digit())
     {
-        return Some("write only the address; ports are set in deployments");
+        return Some("write only the address; a deployment sets `port`, or lists this host as `NAME:PORT`");
     }
     let labels: Vec<&str> = text.strip_suffix('.').unwrap_or(text).split('.').collect();
     // No top-level domain is a number, so this is a mistyped IP address such as `10.0.1.256`.

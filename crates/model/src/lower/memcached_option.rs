@@ -65,7 +65,9 @@ fn not_a_setting(definition: &MemcachedOption, name: &Spanned<String>) -> Diagno
             name.span,
             "`extended` is only a container for other options",
         )
-        .help("write these options directly, by name");
+        .help(
+            "write each as a setting, such as `ext_path = \"…\"`; leave out `modern`, which is the default",
+        );
     }
     let title = format!("`{}` is not a setting: memcached prints something and exits", definition.name);
     Diagnostic::new(builtin::UNKNOWN_DIRECTIVE, name.span, title).help("remove it")

@@ -9,6 +9,7 @@ mod backup;
 mod cache;
 mod cluster;
 mod config;
+mod defaults;
 mod derived;
 mod directive;
 mod existing;
@@ -32,6 +33,7 @@ mod sentinel_setting;
 mod sentinels;
 mod service;
 mod setting;
+mod spec_keys;
 mod target;
 mod unreadable;
 mod user_line;
@@ -39,6 +41,7 @@ mod user_line;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, Tag, builtin, closest_match};
 
 pub use self::cache::lower_cache;
+pub use self::defaults::Assumption;
 use self::derived::DerivedCache;
 pub use self::existing::{
     FoundPassword, LoweredServer, ReferencePassword, ServerInput, WrittenOption, lower_server,
@@ -56,7 +59,7 @@ use super::peers::Peers;
 use super::topology::{Host, HostId, Model, sentinels_dir};
 use crate::spec;
 use crate::spec::raw::RawTable;
-use crate::spec::{Layers, Spec};
+use crate::spec::{HostEntry, Layers, Spec};
 
 /// Decodes merged layers, applies `change` to the result, and lowers it. `None` if there is no spec to lower.
 ///
@@ -85,6 +88,9 @@ pub fn lower_layers(
 /// only known at the end.
 pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Model {
     let span = layers.main_file_span.map(Span::shrink_to_start).unwrap_or_default();
+    let mut spec = spec.clone();
+    let assumptions = defaults::apply(&mut spec, layers, span, diagnostics);
+    let spec = &spec;
     let mut hosts = hosts::hosts(spec, diagnostics);
     let mut references = References::default();
 
@@ -121,6 +127,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
     deployments.extend(memcached::deployments(&mut lowering));
     let templates = artifacts::custom_templates(&mut lowering, layers);
     lowering.report_undefined_and_unused_names();
+    spec_keys::advise(spec, layers, lowering.diagnostics);
     if lowering.facts.incomplete {
         // Skip findings that are only caused by the missing facts.
         lowering.diagnostics.retain_mut(|diagnostic| !diagnostic.rule.has_tag(Tag::SettingName));
@@ -141,6 +148,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
         monitoring: integrations.and_then(|table| table.monitoring).is_some_and(|on| on.value),
         mcp: integrations.and_then(|table| Some(table.mcp.clone()?.value)),
         lints: spec.lints.clone(),
+        assumptions,
         span,
     }
 }
@@ -168,7 +176,8 @@ struct Lowering<'a> {
 
 impl Lowering<'_> {
     /// Looks up a host and records the reference. Undefined hosts are reported at the end.
-    fn resolve_host(&mut self, name: &Spanned<String>) -> Option<HostId> {
+    fn resolve_host(&mut self, entry: &Spanned<String>) -> Option<HostId> {
+        let name = &entry.as_ref().map(|text| HostEntry::parse(text).name().into_owned());
         let index = self.hosts.binary_search_by(|host| host.name.value.cmp(&name.value)).ok();
         // A host that `platform::expand` generated is only found by the reference that was generated with it.
         let host = index.map(|index| &self.hosts[index]);
@@ -189,7 +198,7 @@ impl Lowering<'_> {
         if !self.has_unreadable_layer && !has_hosts_key {
             self.diagnostics.push(
                 Diagnostic::new(builtin::MISSING_KEY, name.span, format!("`{}` needs `hosts`", name.value))
-                    .help("add `hosts = ` with a list of names, or choose another `platform`"),
+                    .help(hosts::HOSTS_HELP),
             );
         }
     }

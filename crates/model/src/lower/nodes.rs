@@ -1,11 +1,11 @@
 //! Creates the nodes of non-cluster deployments: one for each entry in the host list.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match, quoted_list};
 
 use super::Lowering;
-use crate::spec::{DataDir, NameMap, NodeSpec, Port};
+use crate::spec::{DataDir, HostEntry, NameMap, NodeSpec, Platform, Port};
 use crate::topology::{Host, HostId, NodeId};
 
 /// A node before its settings are known.
@@ -23,16 +23,17 @@ pub(super) struct BareNode {
 
 impl BareNode {
     /// The node's data directory: the deployment's, or a subdirectory of it if the node's name includes a port. In a
-    /// container it is always a subdirectory, because the volume itself may belong to root.
-    fn data_dir(&self, data_dir: &Spanned<DataDir>, host: &Host) -> Spanned<String> {
-        if self.id.0 == host.name.value && !host.platform.has_containers() {
+    /// container it is always a subdirectory, because the volume itself may belong to root. A plain file has only
+    /// the paths that the spec names.
+    fn data_dir(&self, data_dir: &Spanned<DataDir>, host: &Host, platform: Platform) -> Spanned<String> {
+        if platform.has_plain_files() || (self.id.0 == host.name.value && !platform.has_containers()) {
             return data_dir.clone().map(|dir| dir.0);
         }
         data_dir.as_ref().map(|dir| format!("{}/{}", dir.0.trim_end_matches('/'), self.id))
     }
 }
 
-/// Creates a node for each entry of `hosts`. A host listed several times gets consecutive ports.
+/// Creates a node for each entry of `hosts`. The entries of a host that have no port get consecutive ones.
 pub(super) fn bare_nodes(
     lowering: &mut Lowering<'_>,
     hosts: &[Spanned<String>],
@@ -41,35 +42,40 @@ pub(super) fn bare_nodes(
     specs: &NameMap<NodeSpec>,
 ) -> Vec<BareNode> {
     let base = port.map_or(default_port, |port| port.value.0);
-    let mut nodes_per_host: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut nodes_per_host = BTreeMap::new();
     for host in hosts {
-        *nodes_per_host.entry(&host.value).or_default() += 1;
+        *nodes_per_host.entry(HostEntry::parse(host).name()).or_insert(0_usize) += 1;
     }
 
-    let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut ports_by_host = BTreeMap::new();
     let mut bare_nodes = Vec::new();
     for host in hosts {
         let id = lowering.resolve_host(host);
-        let seen_before = seen.entry(&host.value).or_default();
-        let nth = *seen_before;
-        *seen_before += 1;
-
-        let Ok(assigned_port) = u16::try_from(usize::from(base) + nth) else {
-            let title = format!("there is no port left for node {} on `{}`", nth + 1, host.value);
+        let entry = HostEntry::parse(host);
+        let host_name = entry.name();
+        let (taken, candidates) =
+            ports_by_host.entry(host_name.clone()).or_insert((BTreeSet::new(), base..=u16::MAX));
+        let port_offset = u16::try_from(taken.len()).unwrap_or(u16::MAX);
+        let Some(assigned_port) = entry.port.or_else(|| candidates.find(|port| !taken.contains(port))) else {
+            let title = format!("there is no port left for node {} on `{host_name}`", taken.len() + 1);
             lowering
                 .diagnostics
                 .push(Diagnostic::new(builtin::INVALID_FIELD, host.span, title).help("lower `port`"));
             continue;
         };
-        let port_offset = assigned_port - base;
+        if !taken.insert(assigned_port) {
+            lowering.diagnostics.push(repeated_entry(host));
+            continue;
+        }
 
-        // A node is named after its host, plus the assigned port if the host has several. An explicit port cannot be
-        // part of the name, because `nodes.NAME.port` is looked up by that name.
-        let is_only_node = nodes_per_host.get(host.value.as_str()) == Some(&1);
-        let name = if is_only_node { host.value.clone() } else { format!("{}-{assigned_port}", host.value) };
+        // A node is named after its host, plus the assigned port if the host has several. `nodes.NAME.port` cannot be
+        // part of the name, because it is looked up by that name.
+        let is_only_node = nodes_per_host.get(&host_name) == Some(&1);
+        let name = if is_only_node { host_name.into_owned() } else { format!("{host_name}-{assigned_port}") };
+        let listed_port = entry.port.map(|port| Spanned::new(Port(port), host.span));
         let node_spec = specs.get(&name);
         let explicit_port = node_spec.and_then(|spec| spec.port);
-        let port_span = explicit_port.or(port).map_or(host.span, |port| port.span);
+        let port_span = explicit_port.or(listed_port).or(port).map_or(host.span, |port| port.span);
         let port = explicit_port.map_or(assigned_port, |port| port.value.0);
         if let Some(host_id) = id {
             bare_nodes.push(BareNode {
@@ -85,16 +91,27 @@ pub(super) fn bare_nodes(
     bare_nodes
 }
 
+/// The error for a `HOST:PORT` that an earlier node of its deployment already has.
+pub(super) fn repeated_entry(entry: &Spanned<String>) -> Diagnostic {
+    Diagnostic::new(
+        builtin::INVALID_FIELD,
+        entry.span,
+        format!("two nodes would listen on `{}`", entry.value),
+    )
+    .help("give each node of a host its own port")
+}
+
 /// The declared data directory of a node: its own `data-dir`, or else the one that follows from the deployment's.
 pub(super) fn declared_data_dir(
     bare: &BareNode,
     host: &Host,
+    platform: Platform,
     node_specs: &NameMap<NodeSpec>,
     deployment_dir: Option<&Spanned<DataDir>>,
 ) -> Option<Spanned<String>> {
     match node_specs.get(&bare.id.0).and_then(|node| node.data_dir.clone()) {
         Some(node_dir) => Some(node_dir.map(|dir| dir.0)),
-        None => deployment_dir.map(|dir| bare.data_dir(dir, host)),
+        None => deployment_dir.map(|dir| bare.data_dir(dir, host, platform)),
     }
 }
 

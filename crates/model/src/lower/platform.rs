@@ -9,8 +9,8 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 
 use crate::placement::MAX_SHARDS;
 use crate::spec::{
-    ByteSize, ContainerSpec, DataDir, DeploymentSpec, HostSpec, NameMap, PinRole, PinSpec, Platform, Port,
-    Replicas, Spec, TlsSpec, TopologyKind,
+    ByteSize, ContainerSpec, DataDir, DeploymentSpec, HostEntry, HostSpec, NameMap, PinRole, PinSpec,
+    Platform, Port, Replicas, Spec, TlsSpec, TopologyKind,
 };
 use crate::topology::{Host, NO_ADDRESS_SUFFIX, sentinels_dir};
 
@@ -75,7 +75,7 @@ pub(crate) fn namespace(spec: &Spec) -> Option<Spanned<String>> {
     spec.namespace.clone().or_else(|| spec.name.clone().map(|name| name.map(|name| name.0)))
 }
 
-/// Rewrites a copy of the spec to use generated hosts. `None` if the spec names no platform, as most do not.
+/// Rewrites a copy of the spec to use generated hosts. `None` if the spec names no platform.
 pub(super) fn expand(declared: &Spec, diagnostics: &mut Diagnostics) -> Option<Expanded> {
     if !names_a_platform(declared) {
         return None;
@@ -240,7 +240,9 @@ impl Expander<'_> {
     /// Records hosts that this platform does not use, so that they are not reported as unused. Returns their number.
     fn ignore_hosts(&mut self, hosts: impl IntoIterator<Item = Spanned<String>>) -> usize {
         let hosts = Vec::from_iter(hosts);
-        self.ignored_hosts.extend(hosts.iter().filter(|host| self.declared.hosts.declares(host)).cloned());
+        let names =
+            hosts.iter().map(|entry| entry.as_ref().map(|text| HostEntry::parse(text).name().into_owned()));
+        self.ignored_hosts.extend(names.filter(|name| self.declared.hosts.declares(name)));
         hosts.len()
     }
 

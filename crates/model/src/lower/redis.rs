@@ -21,7 +21,7 @@ use super::target::target;
 use super::{Lowering, backup, derived, managed, modules, sentinel_example};
 use crate::settings::{SettingValue, Settings};
 use crate::spec::{
-    ConfigTable, CredentialsSpec, DeploymentSpec, ObserverSpec, Platform, Replicas, TopologyKind,
+    ConfigTable, CredentialsSpec, DeploymentSpec, HostEntry, ObserverSpec, Platform, Replicas, TopologyKind,
 };
 use crate::topology::{Deployment, Login, Monitor, Node, NodeKind, Tls, Topology};
 use crate::users::{UserInputs, users};
@@ -71,7 +71,7 @@ fn deployment(
     let sentinel_set = referenced_sentinels(lowering, spec);
     let layout = spec.topology.and_then(|topology| place(lowering, name, record, topology));
     let profiles = profiles(lowering, spec);
-    let platform = spec.platform.map_or_else(Platform::default, |platform| platform.value);
+    let platform = spec.platform();
     let (version, offered) = catalog_version(platform, engine, spec.version?, lowering.diagnostics)?;
     let mut target = target(engine, version, spec.build.as_deref(), &lowering.facts, lowering.diagnostics)?;
     target.build.modules = modules::features(spec);
@@ -139,10 +139,10 @@ fn deployment(
         topology,
         tls: tls.as_ref(),
         name,
-        target: &target,
-        version_span: version.span,
+        context,
         explicit: &explicit,
         first_user_span: derived::first_user_span(&users),
+        bare_nodes: &layout.bare_nodes,
     };
     let mut invalid = explicit.invalid_settings.clone();
     let nodes =
@@ -317,8 +317,8 @@ fn place(
     let bare_nodes = bare_nodes(lowering, &hosts, spec.port, DEFAULT_PORT, &spec.nodes);
     let all_nodes_resolved = bare_nodes.len() == hosts.len() && !lowering.replicas_unreadable(name, spec);
     // The initial primary is the first node, so it is unknown if the first host is undefined.
-    let primary_known =
-        all_nodes_resolved || lowering.hosts.iter().any(|host| host.name.value == hosts[0].value);
+    let primary_known = all_nodes_resolved
+        || lowering.hosts.iter().any(|host| host.name.value == HostEntry::parse(&hosts[0]).name());
     let topology = match topology.value {
         TopologyKind::Replicated if primary_known => Topology::Replicated { primary: 0 },
         TopologyKind::Sentinel if primary_known => {
@@ -340,13 +340,17 @@ pub(super) fn require_key<'s, T>(
 ) -> Option<&'s Spanned<T>> {
     if field.is_none() && !lowering.may_be_written(name, key) {
         let title = format!("`{}` needs `{key}` with `topology = \"{}\"`", name.value, topology.value.name());
+        let mut diagnostic = Diagnostic::new(builtin::MISSING_KEY, name.span, title);
+        // A default topology has the span of the name.
+        if topology.span != name.span {
+            diagnostic = diagnostic.related(topology.span, "the topology is set here");
+        }
         lowering.diagnostics.push(
-            Diagnostic::new(builtin::MISSING_KEY, name.span, title)
-                .related(topology.span, "the topology is set here")
+            diagnostic
                 .help(match key {
-                    "hosts" => "add `hosts = [\"a\"]`, with names from `[hosts]`".to_owned(),
+                    "hosts" => super::hosts::HOSTS_HELP.to_owned(),
                     "initial-primary" => {
-                        "add `initial-primary = \"a\"` and `replicas = [\"b\", \"c\"]`, with names from `[hosts]`".to_owned()
+                        "add `initial-primary = \"a\"` and `replicas = [\"b\", \"c\"]`, with addresses or names from `[hosts]`".to_owned()
                     }
                     "shards" => "add `shards = 3`, and `replicas = 1` for a replica of each".to_owned(),
                     _ => format!("add `{key}`"),
@@ -440,11 +444,11 @@ struct NodeContext<'a> {
     topology: Spanned<TopologyKind>,
     tls: Option<&'a Tls>,
     name: &'a Spanned<String>,
-    target: &'a Target,
-    version_span: Span,
+    context: ConfigContext<'a>,
     explicit: &'a MergedConfig,
-    /// The origin of the first ACL user. If there is one, there is an ACL file.
+    /// The origin of the first ACL user.
     first_user_span: Option<Span>,
+    bare_nodes: &'a [BareNode],
 }
 
 /// Lowers one node, and adds the names of the invalid settings in its own `config` to `invalid`.
@@ -454,15 +458,9 @@ fn node(
     bare: &BareNode,
     invalid: &mut BTreeSet<String>,
 ) -> Node {
-    let NodeContext { spec, topology, tls, name, target, version_span, explicit, first_user_span } =
+    let NodeContext { spec, topology, tls, name, context, explicit, first_user_span, bare_nodes } =
         *node_context;
-    let context = ConfigContext {
-        owner: name.into(),
-        target,
-        version_span,
-        sources: lowering.sources,
-        scope: ConfigScope::Server,
-    };
+    let platform = spec.platform();
 
     let node_spec = spec.nodes.get(&bare.id.0);
     let mut node_explicit = MergedConfig::default();
@@ -476,29 +474,46 @@ fn node(
             lowering.diagnostics,
         );
     }
-    if needs_tls_table(lowering, name, spec, topology, target) {
+    if needs_tls_table(lowering, name, spec, topology, context.target) {
         let diagnostic = derived::check_explicit_tls(&mut node_explicit, context);
         lowering.diagnostics.extend(diagnostic);
     }
     invalid.extend(node_explicit.invalid_settings.iter().cloned());
 
     let host = &lowering.hosts[bare.host.0];
-    let data_dir = declared_data_dir(bare, host, &spec.nodes, spec.data_dir.as_ref()).unwrap_or_else(|| {
-        Spanned::new(format!("/var/lib/{}/{}-{}", target.engine, name.value, bare.port), name.span)
-    });
+    let mut data_dir = declared_data_dir(bare, host, platform, &spec.nodes, spec.data_dir.as_ref());
+    if data_dir.is_none() && !platform.has_plain_files() {
+        data_dir = Some(Spanned::new(
+            format!("/var/lib/{}/{}-{}", context.target.engine, name.value, bare.port),
+            name.span,
+        ));
+    }
     let inputs = derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_deref()), data_dir };
 
     let mut merged = node_explicit.clone();
     // A managed service chooses its own ports and paths.
-    if !host.platform.is_managed() {
+    if !platform.is_managed() {
         let mut derived_settings = derived::listen_and_dir_settings(&inputs);
-        let work_dir = spec.work_dir(&inputs.data_dir.value, bare.port);
-        derived_settings.extend(derived::announce_and_acl_settings(
-            &inputs,
-            topology.value,
-            &work_dir,
-            first_user_span,
-        ));
+        derived_settings.extend(derived::announced_address(host, topology.value));
+        // A plain file has the users in `user` lines.
+        if !platform.has_plain_files()
+            && let (Some(dir), Some(span)) = (&inputs.data_dir, first_user_span)
+        {
+            derived_settings.push(derived::acl_file(&spec.work_dir(dir, bare.port), span));
+        }
+        let is_local = host.is_loopback();
+        let is_neighbor = |other: &BareNode| {
+            other.id != bare.id
+                && (other.host == bare.host || (is_local && lowering.hosts[other.host.0].is_loopback()))
+        };
+        let has_own_dir = spec.nodes.get(&bare.id.0).is_some_and(|node| node.data_dir.is_some());
+        if platform.has_plain_files() && !has_own_dir && bare_nodes.iter().any(is_neighbor) {
+            derived_settings.extend(derived::data_file_names(
+                bare,
+                topology.value,
+                &[&node_explicit, explicit],
+            ));
+        }
         derived::add(lowering, &mut merged, &[&node_explicit, explicit], derived_settings, context);
     }
     Node {

@@ -8,8 +8,9 @@ use cachewright_diagnostic::{
 };
 use strum::IntoEnumIterator as _;
 
+use super::defaults::intended_host;
 use super::{Lowering, sentinel_example};
-use crate::spec::{DeploymentSpec, Spec, literal_secret_error, literal_secrets};
+use crate::spec::{DeploymentSpec, HostEntry, Spec, is_name, literal_secret_error, literal_secrets};
 
 /// Longer lists of alternatives would make the message hard to read.
 pub(super) const MAX_LISTED_NAMES: usize = 12;
@@ -98,6 +99,11 @@ impl References {
                 {
                     error.help = sentinel_example::help(spec, deployment);
                 }
+                if kind == ReferenceKind::Host
+                    && let Some(help) = address_help(spec, name)
+                {
+                    error.help = vec![help.into()];
+                }
                 diagnostics.push(error);
             }
 
@@ -142,6 +148,27 @@ impl Lowering<'_> {
     }
 }
 
+/// The help for an undefined host that was probably meant as an address.
+fn address_help(spec: &Spec, name: &str) -> Option<String> {
+    if let Some(host) = intended_host(spec, HostEntry::parse(name)) {
+        Some(format!("did you mean the host `{host}`? If not, declare this one under [hosts]"))
+    } else if matches!(name, "0.0.0.0" | "ip6---") {
+        Some(
+            "write the address that clients connect to; `config.bind` says where the server listens"
+                .to_owned(),
+        )
+    } else if !is_name(name) {
+        Some("write `HOST` or `HOST:PORT`, with one port from 1 to 65535".to_owned())
+    } else if spec.hosts.is_empty() {
+        Some(
+            "write an IP address or a host name with its domain, or declare this name under [hosts]"
+                .to_owned(),
+        )
+    } else {
+        None
+    }
+}
+
 /// The first deployment that names the sentinel set `set`.
 fn first_watched_by<'s>(spec: &'s Spec, set: &str) -> Option<&'s DeploymentSpec> {
     let mut deployments = spec.redis.iter().chain(spec.valkey.iter()).map(|(_, record)| &record.value);
@@ -168,7 +195,9 @@ fn undefined_name_diagnostic(
     unused: &mut BTreeMap<&str, Span>,
 ) -> Option<Diagnostic> {
     let first = spans.first()?;
-    let title = format!("`{name}` is not a declared {kind}");
+    // A URL may have a password.
+    let subject = if name.contains('@') { "this".to_owned() } else { format!("`{name}`") };
+    let title = format!("{subject} is not a declared {kind}");
     let mut diagnostic = Diagnostic::new(kind.undefined_rule(), *first, title);
     for other in spans.iter().skip(1).take(MAX_RELATED_SPANS) {
         diagnostic = diagnostic.related(*other, "also used here");

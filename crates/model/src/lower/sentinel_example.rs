@@ -43,7 +43,7 @@ fn table(spec: &Spec, deployment: &DeploymentSpec, set: &str) -> Vec<String> {
     match deployment.platform {
         Some(platform) if !platform.has_hosts() => lines.push(format!("platform = \"{}\"", platform.name())),
         _ => {
-            let hosts: toml_edit::Array = spec.hosts.names().take(SENTINELS).collect();
+            let hosts: toml_edit::Array = spec.hosts.names().cycle().take(SENTINELS).collect();
             lines.push(format!("hosts = {hosts}"));
         }
     }

@@ -10,7 +10,7 @@ use cachewright_servers::catalog::sentinel::{
     SentinelArgKind, SentinelDirective, SentinelFacts, SentinelRepeat, SentinelScope,
 };
 use cachewright_servers::catalog::{SettingOwner, ValueUnit, closest_names, sentinel};
-use cachewright_servers::names::MONITOR;
+use cachewright_servers::names::{MONITOR, MYID};
 use cachewright_servers::value::{HostnamePolicy, Misread, Value, check_sentinel_rewrite, validate_sentinel};
 
 use super::config::ConfigContext;
@@ -95,7 +95,8 @@ fn wrong_scope(scope: SentinelScope, name: &Spanned<String>, set: &str) -> Diagn
 
 /// Reports settings that Sentinel writes itself or that follow from the topology.
 fn check_settable(directive: &SentinelDirective, name: &Spanned<String>) -> Option<Diagnostic> {
-    let (help, note) = if directive.owner == SettingOwner::Server {
+    // Sentinel never changes its ID. Whether a spec can choose it depends on the platform.
+    let (help, note) = if directive.owner == SettingOwner::Server && directive.name != MYID {
         (
             "remove it",
             "this is runtime state that each sentinel writes to its own file; a fixed value would reset that state",

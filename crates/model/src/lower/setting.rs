@@ -14,6 +14,7 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned, Synt
 use cachewright_servers::catalog::{
     Directive, DirectiveFacts, RepeatBehavior, SpecialSyntax, ValueKind, ValueUnit, Version,
 };
+use cachewright_servers::names::PROC_TITLE_TEMPLATE;
 use cachewright_servers::value::{
     CommandRenames, IntegerError, Misread, ShapeError, SpecValue, Validation, ValueError, combine_lines,
     convert_to_unit, normalize_size, to_conf_lines, to_sentinel_lines, used_by_file_rules,
@@ -213,7 +214,7 @@ impl<'a> RawSetting<'a> {
                 let title = format!("{} is not a value for `{}`", other.type_name(), self.name.value);
                 diagnostics.push(
                     Diagnostic::new(builtin::WRONG_TYPE, node.span, title)
-                        .help("write a string, a number, `true` or `false`, or a list of these")
+                        .help("write a string, a number, `true` or `false`, or a list with a string for each line of the server's file")
                         .owned_by(self.context.owner),
                 );
                 return None;
@@ -272,12 +273,30 @@ impl<'a> RawSetting<'a> {
         lines.join(" ").trim_matches('"').trim_matches('\'').to_owned()
     }
 
+    /// The first `{host}` or the like, which people expect a spec to fill in. Other braces may be hash tags.
+    fn node_placeholder(&self) -> Option<String> {
+        // The server fills in this template itself.
+        if self.name.value == PROC_TITLE_TEMPLATE {
+            return None;
+        }
+        let mut placeholders =
+            ["{address}", "{deployment}", "{host}", "{hostname}", "{name}", "{node}", "{port}"].into_iter();
+        placeholders
+            .find(|placeholder| self.texts.iter().any(|text| text.contains(placeholder)))
+            .map(str::to_owned)
+    }
+
     /// Reports a placeholder, and returns whether there is one.
     pub(super) fn report_placeholder(&self, diagnostics: &mut Diagnostics) -> bool {
-        let Some(text) = find_placeholder(self.texts) else { return false };
+        let is_spec = self.context.sources.syntax(Some(self.span)) == Syntax::Spec;
+        let Some(text) =
+            find_placeholder(self.texts).or_else(|| if is_spec { self.node_placeholder() } else { None })
+        else {
+            return false;
+        };
         let title = format!("the placeholder `{text}` of `{}` is not filled in", self.name.value);
-        let help = if self.context.sources.syntax(Some(self.span)) == Syntax::Spec {
-            "write the value; use layers (`extends`) for environments, and `{ env = \"NAME\" }` for secrets"
+        let help = if is_spec {
+            "write the value; use `nodes.NAME.config` for one node, layers (`extends`) for environments, and `{ env = \"NAME\" }` for secrets"
         } else {
             "fill it in before the server reads the file"
         };

@@ -9,6 +9,7 @@
 use cachewright_diagnostic::{Spanned, closest_match};
 
 use super::Lowering;
+use crate::spec::decode::intended_key;
 use crate::spec::raw::RawTable;
 use crate::spec::{BackupSpec, DeploymentSpec, SentinelsSpec, Spec, TopologyKind, UserSpec};
 
@@ -24,14 +25,16 @@ impl Lowering<'_> {
         table.get(key).is_some() || table.entries.keys().any(|written| is_misspelling(written, key))
     }
 
-    /// Whether a deployment's `backup` table has a key, even if it is invalid. An unknown key in the table may be a
-    /// misspelling of any key.
+    /// Whether a deployment's `backup` table has a key, even if it is invalid. An unknown key that resembles no
+    /// other may stand for any key.
     pub(super) fn has_raw_backup_key(&self, deployment: &Spanned<String>, key: &str) -> bool {
         let Some(table) = self.raw_deployment(deployment).and_then(|table| table.table("backup")) else {
             return false;
         };
-        let has_unknown_key = table.entries.keys().any(|written| !BackupSpec::RECORD.has_key(written));
-        table.get(key).is_some() || has_unknown_key
+        let keys: Vec<&str> = BackupSpec::RECORD.keys().collect();
+        let mut unknown = table.entries.keys().filter(|written| !keys.contains(&written.as_str()));
+        table.get(key).is_some()
+            || unknown.any(|written| intended_key(written, &keys).is_none_or(|intended| intended == key))
     }
 
     /// Whether a key may be written for a deployment: in its table, or in a layer that could not be read.

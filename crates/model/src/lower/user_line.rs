@@ -26,7 +26,7 @@ pub(super) fn validate(args: &[Vec<u8>], span: Span, context: ConfigContext<'_>)
         let mut diagnostic =
             literal_secret_error(Spanned::new("a password of a `user` line", span)).owned_by(context.owner);
         // References to secrets only work for declared users, not in lines.
-        diagnostic.help = vec!["declare the user under `users`, with its `passwords`".into()];
+        diagnostic.help = vec!["declare the user under `users`, with its `password`".into()];
         return Some(diagnostic);
     }
 

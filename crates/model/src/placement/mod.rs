@@ -60,6 +60,8 @@ pub(crate) struct PlacementHost<'a> {
     pub address: &'a str,
     /// The zone; without one, its machine is a zone of its own.
     pub zone: Option<&'a str>,
+    /// The port of one of its nodes, if it is listed as `HOST:PORT`.
+    pub port: Option<u16>,
 }
 
 /// A cluster to place.

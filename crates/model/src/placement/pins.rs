@@ -10,6 +10,7 @@ use cachewright_diagnostic::{Sources, Span, Spanned};
 use super::hosts::HostTable;
 use super::problem::PlacementProblem;
 use super::{AssignedNode, MAX_PORT, PlacementRequest};
+use crate::HostId;
 use crate::Slots;
 use crate::spec::{PinRole, PinSpec};
 
@@ -174,6 +175,8 @@ pub(super) struct PortAllocator<'a> {
     host_table: &'a HostTable,
     /// The next port to try on each machine. A `u32`, so that it can count past the last port.
     next_port: Vec<u32>,
+    /// The ports in the list of hosts that no node has yet.
+    listed_ports: Vec<(HostId, u16)>,
     /// As machine and port.
     pinned_ports: BTreeSet<(usize, u16)>,
     used_names: BTreeSet<String>,
@@ -190,21 +193,30 @@ impl<'a> PortAllocator<'a> {
         let mut allocator = PortAllocator {
             host_table,
             next_port: vec![u32::from(request.base_port); host_table.machine_count()],
+            listed_ports: request.hosts.iter().filter_map(|host| Some((host.id, host.port?))).collect(),
             pinned_ports: BTreeSet::new(),
             used_names: BTreeSet::new(),
             exhausted: BTreeSet::new(),
         };
         for pin in nodes.filter_map(|node| node.pin.as_ref()) {
             allocator.pinned_ports.insert((host_table.machine_of[pin.host_index], pin.port));
+            allocator.listed_ports.retain(|listed| *listed != (host_table.id(pin.host_index), pin.port));
             allocator.used_names.insert(pin.name.value.clone());
         }
         allocator
     }
 
-    /// The name and port of a node: the pin's, or the next free ones on its machine.
+    /// The name and port of a node: the pin's, or the next that its host lists, or the next free ones on its machine.
     pub(super) fn allocate(&mut self, node: &AssignedNode) -> (String, u16) {
         if let Some(pin) = &node.pin {
             return (pin.name.value.clone(), pin.port);
+        }
+        let host = self.host_table.id(node.host_index);
+        if let Some(index) = self.listed_ports.iter().position(|(listed, _)| *listed == host) {
+            let (_, port) = self.listed_ports.remove(index);
+            let name = format!("{}-{port}", self.host_table.name(node.host_index));
+            self.used_names.insert(name.clone());
+            return (name, port);
         }
         let machine = self.host_table.machine_of[node.host_index];
         loop {

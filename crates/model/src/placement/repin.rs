@@ -3,7 +3,7 @@
 use cachewright_diagnostic::Spanned;
 
 use crate::Slots;
-use crate::spec::{DeploymentSpec, PinRole, PinSpec};
+use crate::spec::{DeploymentSpec, HostEntry, PinRole, PinSpec};
 
 /// Adapts the pins of a cluster to its hosts and shards, and moves as little as possible: nodes stay where they are.
 /// New shards and nodes get their pins when they are placed.
@@ -19,8 +19,7 @@ pub fn repin(spec: &mut DeploymentSpec) {
 
     // Drop the pins whose host or shard is gone.
     spec.pins.retain(|pin| {
-        let has_host =
-            pin.host.as_ref().is_none_or(|name| hosts.value.iter().any(|host| host.value == name.value));
+        let has_host = hosts.iter().any(|entry| fits(pin, HostEntry::parse(entry)));
         has_host && shard_index(pin).is_none_or(|shard| shard < count)
     });
 
@@ -41,6 +40,12 @@ pub fn repin(spec: &mut DeploymentSpec) {
             pin.value.slots = slots.as_ref().map(|slots| Spanned::new(slots.to_string(), span));
         }
     }
+}
+
+/// Whether a pin may be for this entry of `hosts`. An invalid key of the pin fits any entry, and is reported later.
+fn fits(pin: &PinSpec, entry: HostEntry<'_>) -> bool {
+    pin.host.as_ref().is_none_or(|host| host.value == entry.name())
+        && pin.port.zip(entry.port).is_none_or(|(pinned, listed)| pinned.value.0 == listed)
 }
 
 /// The pinned slots of each of the first `count` shards. `None` if any pin has invalid slots.

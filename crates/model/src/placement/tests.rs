@@ -40,6 +40,7 @@ impl TestHosts {
         self.list
             .iter()
             .map(|&host| PlacementHost {
+                port: None,
                 id: HostId(host),
                 name: &self.names[host],
                 address: &self.addresses[host],

@@ -14,7 +14,7 @@ use cachewright_diagnostic::{
     Diagnostic, Diagnostics, Edit, Span, Spanned, builtin, closest_match, quoted_list,
 };
 use cachewright_servers::catalog;
-use cachewright_servers::catalog::{Engine, SettingOwner};
+use cachewright_servers::catalog::Engine;
 
 use super::merge::merge_into;
 use super::misplaced;
@@ -34,9 +34,6 @@ pub(crate) struct Decoder<'a> {
 pub(crate) trait Decode: Sized {
     /// Completes "expected …" in messages: `a string`, `a port`.
     const EXPECTED: &'static str;
-
-    /// The only valid value, if there is just one. It can then be filled in when it is missing.
-    const ONLY_VALUE: Option<&'static str> = None;
 
     /// Decodes a value. `None` means that a diagnostic was reported.
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self>;
@@ -119,7 +116,7 @@ impl<T> NameMap<T> {
         self.entries.retain(|_, entry| entry.value.as_ref().is_none_or(|record| keep(&record.value)));
     }
 
-    pub fn names(&self) -> impl Iterator<Item = &str> {
+    pub fn names(&self) -> impl Iterator<Item = &str> + Clone {
         self.entries.keys().map(String::as_str)
     }
 
@@ -201,8 +198,6 @@ impl<T: DescribeSyntax> DescribeSyntax for Vec<Spanned<T>> {
 struct MissingField {
     key: &'static str,
     expected: &'static str,
-    /// Its only valid value, if there is just one.
-    only_value: Option<&'static str>,
 }
 
 /// Decodes the fields of one record, and collects the missing ones. The code that `record!` generates calls `open`,
@@ -256,7 +251,7 @@ impl<'t> RecordDecoder<'t> {
         decoder: &mut Decoder<'_>,
     ) -> Option<Spanned<T>> {
         if self.table.get(key).is_none() && !decoder.has_missing_layer {
-            self.missing.push(MissingField { key, expected: T::EXPECTED, only_value: T::ONLY_VALUE });
+            self.missing.push(MissingField { key, expected: T::EXPECTED });
         }
         self.optional(key, decoder)
     }
@@ -274,33 +269,10 @@ impl<'t> RecordDecoder<'t> {
         }
         let title = format!("{} needs {}", self.description, quoted_list(&keys));
         let mut diagnostic = Diagnostic::new(builtin::MISSING_KEY, self.span, title);
-        for MissingField { key, expected, only_value } in &self.missing {
-            diagnostic = diagnostic.help(match only_value {
-                Some(only_value) => format!("add `{key} = {only_value}`: {expected}"),
-                None => format!("add `{key} = ` with {expected}"),
-            });
-        }
-        if let Some(edits) = self.edits_for_missing_keys() {
-            diagnostic = diagnostic.fix_by_edits(edits);
+        for MissingField { key, expected } in &self.missing {
+            diagnostic = diagnostic.help(format!("add `{key} = ` with {expected}"));
         }
         decoder.diagnostics.push(diagnostic);
-    }
-
-    /// The lines to add if every missing key has only one valid value. They go after the first key of the record that
-    /// is not a table.
-    fn edits_for_missing_keys(&self) -> Option<Vec<Edit>> {
-        let entries = self.table.entries.values();
-        let beside = entries
-            .filter(|entry| entry.key_span.source == self.span.source && !entry.is_table())
-            .map(|entry| entry.key_span)
-            .min_by_key(|key_span| key_span.start)?;
-
-        let mut edits = Vec::new();
-        for missing in &self.missing {
-            let value = missing.only_value?.to_owned();
-            edits.push(Edit::Insert { beside, key: missing.key.to_owned(), value });
-        }
-        Some(edits)
     }
 
     /// Reports what `validator` found, each at the span of its field.
@@ -330,17 +302,16 @@ impl<'t> RecordDecoder<'t> {
 fn not_a_table<T>(node: &RawNode, record: &Record, decoder: &mut Decoder<'_>) -> Option<T> {
     let required: Vec<&Field> =
         record.fields.iter().filter(|field| field.presence == Presence::Required).collect();
-    let (RawValue::Text(text), [field]) = (&node.value, &required[..]) else {
-        return report_wrong_type(node, record.expecting, decoder);
+    let help = match (&node.value, &required[..]) {
+        // The help quotes the string, so it is only offered for scalar fields: any other field may be a secret.
+        (RawValue::Text(text), [field]) if matches!((field.shape)(), Shape::Scalar(_)) => {
+            format!("write `{{ {} = \"{}\" }}`", field.key, text.escape_debug())
+        }
+        _ if record.fields.len() > MAX_LISTED_KEYS => format!("write {}", record.expecting),
+        _ => format!("write a table; its keys are {}", quoted_list(&record.keys().collect::<Vec<_>>())),
     };
-    // The help quotes the string, so it is only offered for scalar fields: any other field may be a secret.
-    let Shape::Scalar(_) = (field.shape)() else { return report_wrong_type(node, record.expecting, decoder) };
     let title = format!("expected {}, found {}", record.expecting, node.value.type_name());
-    decoder.diagnostics.push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(format!(
-        "write `{{ {} = \"{}\" }}`",
-        field.key,
-        text.escape_debug()
-    )));
+    decoder.diagnostics.push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(help));
     None
 }
 
@@ -382,6 +353,9 @@ fn report_unused_unsets(table: &RawTable, decoder: &mut Decoder<'_>) {
     }
 }
 
+/// The key under which `import` lists what the user must fill in. No record has it, so it is an error until it is removed.
+pub const TO_DO: &str = "to-do";
+
 /// If a record has more keys than this, the help does not list them when it can say where a key belongs.
 const MAX_LISTED_KEYS: usize = 12;
 
@@ -389,6 +363,15 @@ const MAX_LISTED_KEYS: usize = 12;
 /// there.
 fn unknown_field(key: Spanned<&str>, table: &RawTable, record: &Record, keys: &[&'static str]) -> Diagnostic {
     let Spanned { value: name, span } = key;
+    if name == TO_DO {
+        return Diagnostic::new(
+            builtin::MISSING_KEY,
+            span,
+            "`import` could not read the values that `to-do` lists",
+        )
+        .help("look them up in the service, write them in this table, and then remove `to-do`")
+        .note("a default in their place could change or replace the cache");
+    }
     let mut diagnostic = unknown_key(name, span, record.expecting, keys);
     // It is a typo or an alias of a key of this table, and `unknown_key` has suggested that key.
     if intended_key(name, keys).is_some() {
@@ -405,9 +388,9 @@ fn unknown_field(key: Spanned<&str>, table: &RawTable, record: &Record, keys: &[
         diagnostic.help.insert(0, help.into());
     }
 
-    // Offer a fix only where the destination is certain: `config` for a server setting that users may set, and
+    // Offer a fix only where the destination is certain: `config` for a server setting, and
     // `sentinel` for `quorum`. Other keys are ambiguous: `memory` may be `maxmemory`, or a container's limit.
-    let destination = if belongs_in_config && derived_from(name).is_none() {
+    let destination = if belongs_in_config {
         "config"
     } else if !belongs_in_config && name == "quorum" && keys.contains(&"sentinel") {
         "sentinel"
@@ -428,13 +411,6 @@ fn where_key_belongs(key: &str, record: &Record) -> Option<String> {
     })
 }
 
-/// If cachewright derives this setting itself, the part of the spec that it is derived from, as worded in messages.
-fn derived_from(setting: &str) -> Option<&'static str> {
-    catalog::directive(Engine::Redis, setting)
-        .filter(|directive| directive.owner == SettingOwner::Ours)?
-        .from_spec
-}
-
 /// The diagnostic for a key that a table does not have.
 pub(super) fn unknown_key(key: &str, span: Span, description: &str, keys: &[&'static str]) -> Diagnostic {
     let diagnostic = Diagnostic::new(
@@ -445,25 +421,28 @@ pub(super) fn unknown_key(key: &str, span: Span, description: &str, keys: &[&'st
     match intended_key(key, keys) {
         Some(suggestion) => diagnostic.did_you_mean(Spanned::new(key, span), suggestion),
         None if keys.contains(&"config") && is_server_setting(key) => {
-            diagnostic.help(match derived_from(key) {
-                Some(source) => format!("remove it: cachewright derives this setting from {source}"),
-                None => "it is one of the server's own settings: write it under `config`".to_owned(),
-            })
+            diagnostic.help("it is one of the server's own settings: write it under `config`")
         }
         None => diagnostic.help(format!("its keys are {}", quoted_list(keys))),
     }
 }
 
 /// Names that other tools and older versions use, each with the key that a spec has for it.
-const KEY_ALIASES: [(&str, &str); 12] = [
+const KEY_ALIASES: &[(&str, &str)] = &[
     ("ca", "ca-cert-file"),
     ("ca-file", "ca-cert-file"),
     ("cert", "cert-file"),
     ("dir", "data-dir"),
+    ("dir", "to"),
     ("key", "key-file"),
     ("master", "initial-primary"),
+    ("metrics", "exporter"),
+    ("path", "to"),
     ("primary", "initial-primary"),
     ("replicas", "count"),
+    ("resources", "container"),
+    ("retention", "keep"),
+    ("schedule", "every"),
     ("slaves", "replicas"),
     ("storage", "volume-size"),
     ("storage-size", "volume-size"),
@@ -471,7 +450,7 @@ const KEY_ALIASES: [(&str, &str); 12] = [
 ];
 
 /// The key that the user probably meant.
-fn intended_key(key: &str, keys: &[&'static str]) -> Option<&'static str> {
+pub(crate) fn intended_key(key: &str, keys: &[&'static str]) -> Option<&'static str> {
     let alias = KEY_ALIASES.iter().find(|(word, intended)| *word == key && keys.contains(intended));
     alias.map(|(_, intended)| *intended).or_else(|| closest_match(key, keys.iter().copied()))
 }

@@ -24,7 +24,7 @@ pub(crate) fn read_facts(
             Err(reason) => {
                 let title = format!("cannot read the facts `{}`: {reason}", name.value.escape_debug());
                 diagnostics.push(
-                    Diagnostic::new(builtin::UNREADABLE_LAYER, name.span, title)
+                    Diagnostic::new(builtin::UNREADABLE_FILE, name.span, title)
                         .help(unreadable_help(&path, reader))
                         .note("paths in `facts` are relative to the file that contains them"),
                 );

@@ -32,8 +32,8 @@ impl Decode for HostPath {
     }
 }
 
-/// A server's data directory. It must be absolute, because the server changes its working directory. It must not be a
-/// system directory, because it is given to the server's user with mode 0700.
+/// A server's data directory. It must not be a system directory, because it is given to the server's user with mode
+/// 0700. Only plain files allow a relative one, which `cachewright-platforms` checks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DataDir(pub String);
 
@@ -46,13 +46,15 @@ const SYSTEM_DIRS: [&str; 19] = [
 impl DataDir {
     fn rejection_reason(text: &str) -> Option<&'static str> {
         let parts: Vec<&str> = text.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
-        if !text.starts_with('/') {
-            return Some("not an absolute path");
+        if text.is_empty() || text.starts_with('~') {
+            return Some("not a path that a server can open");
         }
         if parts.contains(&"..") {
             return Some("a path with `..`");
         }
-        SYSTEM_DIRS.contains(&format!("/{}", parts.join("/")).as_str()).then_some("a system directory")
+        let is_system_dir =
+            text.starts_with('/') && SYSTEM_DIRS.contains(&format!("/{}", parts.join("/")).as_str());
+        is_system_dir.then_some("a system directory")
     }
 }
 
@@ -75,8 +77,8 @@ impl DescribeSyntax for DataDir {
     fn shape() -> Shape {
         const DIR: &Scalar = &Scalar {
             name: "data directory",
-            doc: "An absolute path without `..` to a directory that only this server uses, not `/`, `/etc`, `/var` or another system directory.",
-            forms: &[ScalarSyntax::Text(Some("^/.*[^/.]"))],
+            doc: "A path without `..` to a directory that only this server uses, not `/`, `/etc`, `/var` or another system directory. It must be absolute, except in plain files.",
+            forms: &[ScalarSyntax::Text(Some("^(/.*[^/.]|[^/~])"))],
         };
         Shape::Scalar(DIR)
     }
@@ -98,24 +100,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn data_dirs_are_absolute_and_not_system_dirs() {
-        for good in ["/srv/redis", "/data", "/srv", "/srv/redis data/50%", "/var/lib/redis", "/etc/..a"] {
+    fn data_dirs_are_not_system_dirs() {
+        for good in
+            ["data", "/srv/redis", "/data", "/srv", "/srv/redis data/50%", "/var/lib/redis", "/etc/..a"]
+        {
             assert_eq!(DataDir::rejection_reason(good), None, "{good}");
         }
-        for bad in [
-            "",
-            "data",
-            "./data",
-            "/",
-            "//",
-            "/./",
-            "/etc/",
-            "/usr/.",
-            "/var",
-            "/home",
-            "/tmp",
-            "/srv/../etc",
-        ] {
+        for bad in ["", "/", "//", "/./", "/etc/", "/usr/.", "/var", "/home", "/tmp", "/srv/../etc"] {
             assert!(DataDir::rejection_reason(bad).is_some(), "{bad}");
         }
     }

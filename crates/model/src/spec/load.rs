@@ -125,7 +125,7 @@ pub fn load(path: &Path, reader: &dyn FileReader, diagnostics: &mut Diagnostics)
             loader.layers.main_file_unreadable = true;
             let name = path.to_string_lossy().into_owned();
             let title = format!("cannot read `{name}`: {reason}");
-            let mut diagnostic = Diagnostic::at(builtin::UNREADABLE_LAYER, Location::Named(name), title);
+            let mut diagnostic = Diagnostic::at(builtin::UNREADABLE_FILE, Location::Named(name), title);
             diagnostic.help.extend(reader.access_help(path).map(Into::into));
             loader.diagnostics.push(diagnostic);
         }
@@ -245,7 +245,7 @@ impl Loader<'_> {
                 self.layers.has_missing_layer = true;
                 let title = format!("cannot read the layer `{base}`: {reason}");
                 self.diagnostics.push(
-                    Diagnostic::new(builtin::UNREADABLE_LAYER, span, title)
+                    Diagnostic::new(builtin::UNREADABLE_FILE, span, title)
                         .help(unreadable_help(&path, self.reader))
                         .note("paths in `extends` are relative to the file that contains them. A layer may be an empty file"),
                 );

@@ -5,7 +5,7 @@ use cachewright_diagnostic::{Edit, Spanned, quoted_list};
 use super::raw::{RawTable, RawValue};
 use super::secrets::may_hold_secret;
 use super::shape::{Record, Shape};
-use super::{DeploymentSpec, EXTENDS, Spec, is_name};
+use super::{DeploymentSpec, EXTENDS, ManagedSpec, MemcachedSpec, Spec, is_name};
 
 /// The placeholder for a name that the user chooses, as in `redis.NAME.tls`.
 const NAME: &str = "NAME";
@@ -14,15 +14,8 @@ const MAX_PLACES: usize = 4;
 
 /// Says where `key` belongs, given that `record` does not have it. `None` if no table of a spec has such a key.
 pub(super) fn help(key: &str, record: &Record) -> Option<String> {
-    // A deployment has several kinds of passwords, so a list of paths would not help. Records are identified by their
-    // name in messages.
-    if key == "password" && record.expecting == DeploymentSpec::RECORD.expecting {
-        return Some(
-            "for clients, write `config.requirepass.env = \"PASSWORD\"`, or give each a user: \
-             `users.app = { password.env = \"APP_PASSWORD\", rules = \"~* +@all -@admin\" }`. Replicas log in with \
-             `replication.password`"
-                .to_owned(),
-        );
+    if let Some(help) = other_way(key, record) {
+        return Some(help.to_owned());
     }
     let below = paths_to(key, record);
     if !below.is_empty() {
@@ -37,6 +30,32 @@ pub(super) fn help(key: &str, record: &Record) -> Option<String> {
         return None;
     }
     Some(format!("it belongs in another table: {}", list_paths(&elsewhere)))
+}
+
+/// Help for what people look for under `key`, where a spec says it in another way.
+fn other_way(key: &str, record: &Record) -> Option<&'static str> {
+    // Records are identified by their name in messages.
+    let is = |other: &Record| record.expecting == other.expecting;
+    Some(match key {
+        "password" if is(DeploymentSpec::RECORD) => {
+            "for clients, write `config.requirepass.env = \"PASSWORD\"`, or give each a user: \
+             `users.app = { password.env = \"APP_PASSWORD\", rules = \"~* +@all -@admin\" }`. Replicas log in with \
+             `replication.password`"
+        }
+        "tls" if is(MemcachedSpec::RECORD) => {
+            "write memcached's own options under `config`: `enable-ssl = true`, `ssl_chain_cert` and `ssl_key`"
+        }
+        "allow" | "ignore" if record.has_key("lints") => {
+            "to accept a finding, write `lints.RULE = \"allow\"`"
+        }
+        "multi-az" => "write `survives = \"zone\"` in the deployment",
+        _ if is(ManagedSpec::RECORD)
+            && ["subnet", "security", "vpc"].iter().any(|word| key.starts_with(word)) =>
+        {
+            "remove it: on ElastiCache, the network is a variable of the rendered Terraform module"
+        }
+        _ => return None,
+    })
 }
 
 fn list_paths(paths: &[Vec<&str>]) -> String {

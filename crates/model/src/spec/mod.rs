@@ -3,8 +3,9 @@
 
 mod command_line;
 mod declare;
-mod decode;
+pub(crate) mod decode;
 mod facts;
+mod host_entry;
 mod host_paths;
 mod key_template;
 mod load;
@@ -14,6 +15,7 @@ mod misplaced;
 mod names;
 pub mod parse;
 pub mod raw;
+mod recognize;
 mod records;
 mod scalars;
 mod seconds;
@@ -26,18 +28,20 @@ mod templates;
 use cachewright_diagnostic::{Diagnostics, SourceId, Sources};
 
 pub use self::command_line::command_line;
-pub use self::decode::NameMap;
 pub(crate) use self::decode::{Decode, Decoder};
+pub use self::decode::{NameMap, TO_DO};
 pub(crate) use self::facts::read_facts;
+pub(crate) use self::host_entry::{HostEntry, LOCALHOST};
 pub(crate) use self::host_paths::{DataDir, HostPath};
 pub(crate) use self::key_template::ParameterType;
 pub use self::key_template::{KeyPart, KeyTemplate, KeyTemplateError};
 pub use self::load::{EXTENDS, FileReader, Layers, load, normalize};
 pub use self::memory_files::MemoryFiles;
 pub use self::merge::UNSET;
-pub(crate) use self::names::Account;
+pub(crate) use self::names::{Account, Name};
 pub use self::names::{NAME_PATTERN, is_env_var, is_name, is_plain_path, sanitize_name};
 use self::raw::{RawNode, RawValue};
+pub use self::recognize::{DEFAULT_SPEC, looks_like_spec};
 pub use self::records::{
     AcceptSpec, ArtifactEngine, ArtifactScope, BackupSpec, BaselineSpec, BuildSpec, CredentialsSpec,
     DataType, DeclaredModule, DeploymentSpec, Disk, FactsSpec, HostSpec, HugePages, Lint, LintLevel,
@@ -48,8 +52,8 @@ pub(crate) use self::records::{
     Allocator, ArtifactSpec, AuthClients, ConfigEntry, ConfigTable, ContainerSpec, KeyspaceSpec, LibraryName,
     LoadedModules, ObserverSpec, PinRole, Scores, ServiceSpec, ValueEncoding,
 };
-pub(crate) use self::scalars::{ByteSize, OneOrMany, literal_secret_error};
-pub use self::scalars::{Date, Port, SecretRef, SecretTable, UserPassword, is_reserved_variable};
+pub(crate) use self::scalars::{ByteSize, CLOSED_PORT_HELP, OneOrMany, literal_secret_error};
+pub use self::scalars::{Date, HostPort, Port, SecretRef, SecretTable, UserPassword, is_reserved_variable};
 pub use self::seconds::Seconds;
 pub(crate) use self::secrets::literal_secrets;
 pub use self::sizes::Sizes;
@@ -158,11 +162,10 @@ mod tests {
         assert!(diagnose(spec).is_empty(), "{:?}", diagnose(spec));
         // Each case replaces the text `right` in the valid spec with `wrong`, and expects one error with this help.
         for (right, wrong, help) in [
-            ("data-dir", "dir", "did you mean `data-dir`?"),
+            ("data-dir", "dir", "in place of `dir`, write this under `[redis.s]`:"),
             ("data-dir", "data_dir", "did you mean `data-dir`?"),
             ("initial-primary", "master", "did you mean `initial-primary`?"),
             ("replicas", "slaves", "did you mean `replicas`?"),
-            ("data-dir", "bind", "remove it: cachewright derives this setting from `address` of the host"),
             ("data-dir", "logfile", "it is one of the server's own settings: write it under `config`"),
             ("b = { address = \"10.0.0.2\" }", "b = \"10.0.0.2\"", "write `{ address = \"10.0.0.2\" }`"),
             (

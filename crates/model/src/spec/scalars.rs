@@ -92,7 +92,6 @@ impl FormatVersion {
 
 impl Decode for FormatVersion {
     const EXPECTED: &'static str = "the version of the language";
-    const ONLY_VALUE: Option<&'static str> = Some("1");
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         let number = i64::decode(node, decoder)?;
@@ -121,6 +120,10 @@ impl DescribeSyntax for FormatVersion {
     }
 }
 
+/// For `port 0` of redis.conf, which closes the plain port.
+pub(crate) const CLOSED_PORT_HELP: &str = "for TLS only, give the deployment a `tls` table without a `port` in it. For a Unix \
+    socket only, write `port = { override = 0 }` under `config`";
+
 /// A TCP port that a server listens on, 1 to 65535.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Port(pub u16);
@@ -140,6 +143,7 @@ impl Decode for Port {
         };
         match u16::try_from(number) {
             Ok(port) if port > 0 => Some(Port(port)),
+            Ok(_) => report_invalid(node.span, "0 is not a port", CLOSED_PORT_HELP, decoder),
             _ => {
                 report_invalid(node.span, format!("{number} is not a port"), "ports are 1 to 65535", decoder)
             }
@@ -158,6 +162,51 @@ impl DescribeSyntax for Port {
     }
 }
 
+/// A port of the machine that Docker forwards to a container.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct HostPort {
+    pub number: u16,
+    /// Otherwise, it is open on all addresses.
+    pub is_loopback: bool,
+}
+
+/// As in a spec, and in `ports` of a Compose file.
+impl fmt::Display for HostPort {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", if self.is_loopback { "127.0.0.1:" } else { "" }, self.number)
+    }
+}
+
+impl Decode for HostPort {
+    const EXPECTED: &'static str = "a port, or \"127.0.0.1:PORT\"";
+
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        match &node.value {
+            RawValue::Integer(_) => {
+                Some(HostPort { number: Port::decode(node, decoder)?.0, is_loopback: false })
+            }
+            RawValue::Text(text) => match text.strip_prefix("127.0.0.1:").map(str::parse) {
+                Some(Ok(number @ 1..)) => Some(HostPort { number, is_loopback: true }),
+                _ => {
+                    let title = format!("`{}` is not a port of the machine", text.escape_debug());
+                    report_invalid(node.span, title, &format!("write {}", Self::EXPECTED), decoder)
+                }
+            },
+            _ => report_wrong_type(node, Self::EXPECTED, decoder),
+        }
+    }
+}
+
+impl DescribeSyntax for HostPort {
+    fn shape() -> Shape {
+        Shape::Scalar(&Scalar {
+            name: "host port",
+            doc: "A port on all addresses of the machine, or `\"127.0.0.1:PORT\"` for one on loopback only.",
+            forms: &[ScalarSyntax::Integer(1, 65535), ScalarSyntax::Text(Some(r"^127\.0\.0\.1:[0-9]+$"))],
+        })
+    }
+}
+
 /// A number of bytes, written as a number or as `"32gb"` (1024-based with a `b`, 1000-based without).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ByteSize(pub u64);
@@ -173,13 +222,16 @@ impl Decode for ByteSize {
                     report_invalid(node.span, "a size cannot be negative", "write a number of bytes", decoder)
                 }
             },
-            RawValue::Text(text) => match parse_size(text) {
-                Ok(bytes) => Some(ByteSize(bytes)),
-                Err(reason) => {
-                    let title = format!("`{}` is not a size", text.escape_debug());
-                    report_invalid(node.span, title, &reason.to_string(), decoder)
+            // `10Gi`, as Kubernetes writes it, is `10gb`.
+            RawValue::Text(text) => {
+                match parse_size(&text.replace("Ki", "kb").replace("Mi", "mb").replace("Gi", "gb")) {
+                    Ok(bytes) => Some(ByteSize(bytes)),
+                    Err(reason) => {
+                        let title = format!("`{}` is not a size", text.escape_debug());
+                        report_invalid(node.span, title, &reason.to_string(), decoder)
+                    }
                 }
-            },
+            }
             _ => report_wrong_type(node, Self::EXPECTED, decoder),
         }
     }
@@ -190,10 +242,10 @@ impl DescribeSyntax for ByteSize {
         const SIZE: &Scalar = &Scalar {
             name: "size",
             doc: "A number of bytes, or a text such as `\"512mb\"`: `kb`, `mb` and `gb` count by 1024, `k`, `m` \
-                  and `g` by 1000.",
+                  and `g` by 1000. `Ki`, `Mi` and `Gi` also count by 1024.",
             forms: &[
                 ScalarSyntax::Integer(0, i64::MAX),
-                ScalarSyntax::Text(Some("^[0-9]+([bB]|[kKmMgG][bB]?)?$")),
+                ScalarSyntax::Text(Some("^[0-9]+([bB]|[kKmMgG][bB]?|[KMG]i)?$")),
             ],
         };
         Shape::Scalar(SIZE)
@@ -410,7 +462,7 @@ fn unknown_reference(key: Span) -> Diagnostic {
     Diagnostic::new(builtin::UNKNOWN_KEY, key, "this reference to a secret has a key other than `env` or `file`")
         .help("a secret comes from a variable, `{ env = \"NAME\" }`, or from a file, `{ file = \"/path\" }`")
         .help(
-            "to use a vault, have its agent or your rendering job fill that variable or file: see `cachewright explain secrets`",
+            "on Kubernetes, `env` names a key of the Secret that has the spec's name. A vault's agent can fill the variable or file: see `cachewright explain secrets`",
         )
         .note("if this is the secret itself, change it: specs are checked in and shown in reviews")
 }

@@ -19,6 +19,8 @@ pub struct Users {
     pub origin: UsersOrigin,
     /// Whether sentinels are known to monitor the server.
     pub is_monitored: bool,
+    /// Whether they are the `user` lines of a plain file. As with an ACL file, `requirepass` then has no effect.
+    pub are_rendered_lines: bool,
     /// Each user by name, or why its rules are unknown.
     pub(super) accounts: BTreeMap<String, Result<Account, String>>,
     /// Why there may be more users than these.
@@ -84,6 +86,7 @@ impl Users {
         Users {
             origin: UsersOrigin::Declared(Some(deployment.name.span)),
             is_monitored: deployment.is_monitored(),
+            are_rendered_lines: deployment.platform().has_plain_files() && !deployment.users.is_empty(),
             accounts,
             incomplete: None,
             service: deployment.platform().service(),

@@ -155,7 +155,7 @@ fn declared_passwords(spec: &UserSpec, diagnostics: &mut Diagnostics) -> Vec<Spa
                 "a user has both `password` and `passwords`",
             )
             .related(list.span, "`passwords` is set here")
-            .help("list all passwords in `passwords`, and remove `password`"),
+            .help("list all passwords in `password`, and remove `passwords`"),
         );
     }
     spec.passwords.iter().chain(&spec.password).flat_map(|list| list.value.0.clone()).collect()

@@ -68,12 +68,12 @@ pub fn for_drift<'m>(
 }
 
 /// The names of the groups that `drift` cannot plan for: a server or one of its sentinels has not answered, or does not
-/// run on a host.
+/// run under our units.
 fn unplannable_groups(model: &Model, reports: &[NodeReport<'_>]) -> BTreeSet<String> {
     let answered: BTreeSet<String> =
         reports.iter().filter(|report| report.outcome.is_ok()).map(|report| report.node.name()).collect();
     let mut skipped: BTreeSet<String> = AnyNode::all(model)
-        .filter(|node| !answered.contains(&node.name()) || !node.platform().has_hosts())
+        .filter(|node| !answered.contains(&node.name()) || !node.platform().has_units())
         .map(|node| node.group_dir())
         .collect();
     // The plan of a deployment also depends on what its sentinels see.

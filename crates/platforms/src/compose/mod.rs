@@ -74,8 +74,8 @@ fn published_port(model: &Model, deployment: &Deployment) -> Option<Diagnostic> 
         return Some(unsupported(port.span, "only a single standalone server can publish its port", help));
     }
     let mut others = model.deployments.iter().filter_map(Deployment::published_port);
-    let earlier = others.find(|other| other.value == port.value && other.span < port.span)?;
-    let title = format!("two deployments publish port {}", port.value);
+    let earlier = others.find(|other| other.number == port.number && other.span < port.span)?;
+    let title = format!("two deployments publish port {}", port.number);
     Some(
         unsupported(port.span, title, "give one of them another port").related(earlier.span, "the other one"),
     )

@@ -100,7 +100,7 @@ pub(crate) struct HostFile {
 struct Pod {
     name: String,
     port: u16,
-    published_port: Option<u16>,
+    published_port: Option<String>,
     /// The memory limit.
     memory_mib: Option<u64>,
     requested_mib: Option<u64>,
@@ -329,7 +329,7 @@ impl Pod {
         Pod {
             name: node.id().0.clone(),
             port: node.first_port(),
-            published_port: node.deployment.published_port().map(|port| port.value),
+            published_port: node.deployment.published_port().map(|port| port.value.to_string()),
             memory_mib: declared_mib.or(derived.map(|memory| mib_with_spare(memory.limit))),
             requested_mib: declared_mib.or(derived.map(|memory| mib_with_spare(memory.request))),
             // An error in the arguments was already reported when memcached.argv was rendered.

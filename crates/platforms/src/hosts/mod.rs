@@ -1,7 +1,6 @@
 //! Machines with systemd: units, kernel settings, and the script that forms a cluster. `apply` installs them over ssh.
 
 mod backup_timer;
-mod cluster_script;
 mod memcached;
 mod memcached_unit;
 mod sysconfig;
@@ -11,10 +10,11 @@ mod tests;
 mod unit;
 
 use cachewright_model::Deployment;
-use cachewright_model::spec::Platform;
+use cachewright_model::spec::{Platform, command_line};
 use cachewright_render::{Renderer, Template};
 
-use crate::backend::{Backend, nodes, row};
+use crate::backend::{Backend, RenderedDir, nodes, row};
+use crate::cluster_script;
 
 /// This platform's entry in `schemas/platforms.toml`.
 pub fn platform() -> Platform {
@@ -32,7 +32,7 @@ impl Backend for Hosts {
         &[
             ("backup.service.j2", include_str!("../../../../templates/backup.service.j2")),
             ("backup.timer.j2", include_str!("../../../../templates/backup.timer.j2")),
-            ("bootstrap-cluster.sh.j2", include_str!("../../../../templates/bootstrap-cluster.sh.j2")),
+            cluster_script::TEMPLATE,
             ("hardening.service.j2", include_str!("../../../../templates/hardening.service.j2")),
             ("memcached.conf.j2", include_str!("../../../../templates/memcached.conf.j2")),
             ("memcached.service.j2", include_str!("../../../../templates/memcached.service.j2")),
@@ -40,6 +40,14 @@ impl Backend for Hosts {
             ("server.service.j2", include_str!("../../../../templates/server.service.j2")),
             ("sysctl.conf.j2", include_str!("../../../../templates/sysctl.conf.j2")),
         ]
+    }
+
+    fn next_step(&self, output: &RenderedDir<'_>, _deployments: &[&Deployment]) -> String {
+        format!(
+            "next: `{}` installs the files and starts the servers\n\
+             Servers start through their units, not on the rendered files: see `cachewright explain hosts`.\n",
+            command_line("apply", output.spec, [])
+        )
     }
 
     fn render(&self, renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {

@@ -193,7 +193,7 @@ fn user(deployment: &Deployment, managed: &Managed, user: &User, limits: &UserLi
                     "every {} user on {title} must have a password, so `nopass` is not allowed",
                     deployment.target.engine.title()
                 ),
-                "remove the rule, and add `passwords`",
+                "remove the rule, and add a `password`",
             ),
             _ => continue,
         };

@@ -16,6 +16,11 @@ pub enum OutputError {
     )]
     Unmanaged { path: PathBuf },
     #[error(
+        "{path} has changed: a server may run on it, and would lose the roles that it saved there\n\
+         render into another directory, and see `cachewright explain files` before you replace the servers' files"
+    )]
+    SavedRoles { path: PathBuf },
+    #[error(
         "{path} is {found}, but {expected} should be there\nmove it away, or render into another directory"
     )]
     WrongFileType { path: PathBuf, found: &'static str, expected: &'static str },

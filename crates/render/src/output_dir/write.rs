@@ -76,6 +76,9 @@ fn update<'a>(
     if let Some(path) = comparison.overwritten_paths(FileOrigin::Unmanaged).next() {
         return Err(OutputError::Unmanaged { path: dir.path.join(path) });
     }
+    if let Some(file) = comparison.changed.iter().find(|file| may_have_saved_roles(model, file)) {
+        return Err(OutputError::SavedRoles { path: dir.path.join(&file.new.path) });
+    }
     for staged in map_chunks(&comparison.changed, FILES_PER_CHUNK, |files| stage_files(dir, files)) {
         staged?;
     }
@@ -91,6 +94,16 @@ fn update<'a>(
     let pending = pending.map_err(dir.io_error_context("write", MANIFEST))?;
     commit(dir, &comparison, pending).map_err(|error| OutputError::Incomplete(Box::new(error)))?;
     Ok(comparison)
+}
+
+/// Whether a server may have saved a failover in the old file. With the first roles again, the next restart would make the
+/// primary a replica.
+fn may_have_saved_roles(model: &Model, file: &ChangedFile<'_>) -> bool {
+    file.old.as_ref().is_some_and(|old| old.origin == FileOrigin::Edited)
+        && model
+            .deployments
+            .iter()
+            .any(|deployment| deployment.has_roles_in_files() && deployment.dir_name() == file.new.deployment)
 }
 
 /// Removes the staged files of a killed run, and hides the work directory from git.

@@ -170,8 +170,6 @@ impl Fleet {
     /// Writes bootstrap.sh, and returns its path.
     fn script(&self) -> PathBuf {
         let dir = self.nodes[0].dir();
-        let shared = cachewright_render::scripts::FORM_CLUSTER.artifact();
-        write(&dir.join(&shared.path), &shared.bytes, shared.mode);
         let path = dir.join("fleet/bootstrap.sh");
         write(&path, self.script.as_bytes(), 0o755);
         path

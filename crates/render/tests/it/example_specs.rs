@@ -1,7 +1,7 @@
 //! Every example and every starter spec is valid.
 
 use cachewright_compile::{Compiled, compile};
-use cachewright_diagnostic::output::PrintOptions;
+use cachewright_diagnostic::output::HumanOptions;
 use cachewright_model::spec::Date;
 use cachewright_test_fleets::spec_files::SpecFiles;
 use cachewright_test_servers::files::repo_path;
@@ -41,7 +41,7 @@ fn every_example_has_no_finding() {
         let text = cachewright_diagnostic::output::human::render(
             &compiled.diagnostics,
             &compiled.sources,
-            &PrintOptions::default(),
+            &HumanOptions::default(),
         );
         assert!(compiled.diagnostics.is_empty(), "{path}:\n{text}");
         assert!(compiled.checked_model().is_some());

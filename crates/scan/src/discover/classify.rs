@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use cachewright_model::spec::looks_like_spec;
 use cachewright_render::MANIFEST;
 use cachewright_servers::names::MAXMEMORY;
 use cachewright_servers::text::code_lines;
@@ -122,9 +123,15 @@ fn is_standalone_config(path: &Path, text: &str) -> bool {
         && !FORKS.iter().any(|fork| file_name(path).contains(fork))
 }
 
-/// Whether a TOML or JSON file has `format = NUMBER`, or looks like a layer that `extends` another.
+/// Whether a TOML or JSON file has `format = NUMBER`, has the keys of a spec, or `extends` another.
 fn may_be_spec(path: &Path, text: &str) -> bool {
     if values_of("format", text).any(|value| value.starts_with(|c: char| c.is_ascii_digit())) {
+        return true;
+    }
+    // Repositories have many large JSON files, so only parse those that can hold a deployment.
+    let is_worth_parsing =
+        extension(path) == "toml" || (mentions_server(text) && file_name(path) != "package-lock.json");
+    if is_worth_parsing && looks_like_spec(&file_name(path), text) {
         return true;
     }
     // `extends` alone is not enough, or every tsconfig.json would be compiled.

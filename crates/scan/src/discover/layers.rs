@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use cachewright_compile::Compiled;
-use cachewright_model::spec::FileReader;
+use cachewright_model::spec::{FileReader, looks_like_spec};
 
 use crate::format::mentions_server;
 
@@ -47,10 +47,13 @@ fn extended_by(inputs: &[PathBuf], compiled: &[Compiled], files: &dyn FileReader
     let extends = |spec: usize, layer: usize| source_paths[spec].contains(&real_paths[layer]);
 
     let mut dependents: Vec<Vec<usize>> = vec![Vec::new(); inputs.len()];
-    for layer in (0..inputs.len()).filter(|index| compiled[*index].looks_like_layer()) {
+    for layer in 0..inputs.len() {
         // Files that extend each other remain specs, so that the cycle is reported.
-        dependents[layer]
-            .extend((0..inputs.len()).filter(|spec| extends(*spec, layer) && !extends(layer, *spec)));
+        let specs: Vec<usize> =
+            (0..inputs.len()).filter(|spec| extends(*spec, layer) && !extends(layer, *spec)).collect();
+        if specs.iter().any(|spec| compiled[layer].is_only_layer_of(&compiled[*spec])) {
+            dependents[layer] = specs;
+        }
     }
 
     // In a chain of layers, only the last one is a spec, so drop the dependents that are layers themselves.
@@ -62,6 +65,9 @@ fn extended_by(inputs: &[PathBuf], compiled: &[Compiled], files: &dyn FileReader
 /// have no deployments.
 pub fn is_spec(compiled: &Compiled) -> bool {
     if compiled.model.as_ref().is_some_and(|model| !model.deployments.is_empty()) {
+        return true;
+    }
+    if compiled.sources.iter().any(|source| looks_like_spec(&source.name, &source.text)) {
         return true;
     }
     compiled.sources.iter().flat_map(|source| source.text.lines()).any(|line| {

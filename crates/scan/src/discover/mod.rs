@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use cachewright_files::{ConfinedReader, Excludes, FileError};
-use cachewright_model::spec::FileReader;
+use cachewright_model::spec::{FileReader, looks_like_spec};
 use cachewright_servers::text::code_lines;
 use strum::VariantArray;
 
@@ -240,7 +240,7 @@ fn may_contain(files: &dyn RepositoryFiles, path: &Path, markers: &[&str]) -> bo
 /// Whether a pipe, or a file with an unusual name, starts like TOML or JSON.
 fn is_spec_without_extension(path: &Path, text: &str) -> bool {
     let mut assignments = code_lines(text).filter_map(|line| line.split_once('='));
-    if assignments.any(|(key, _)| ["format", "extends"].contains(&key.trim())) {
+    if assignments.any(|(key, _)| ["format", "extends"].contains(&key.trim())) || looks_like_spec("", text) {
         return true;
     }
     !path.is_file() && code_lines(text).next().is_some_and(|line| line.contains(['=', '[', '{']))

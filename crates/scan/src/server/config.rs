@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Diagnostic, MappedText, Provenance, Span, Spanned, Syntax, builtin};
 use cachewright_model::{Unknown, UnknownScope};
+use cachewright_render::START_GUARD;
 use cachewright_servers::names::{ACLFILE, DIR, INCLUDE, USER};
 use cachewright_servers::text::acl::AclFile;
 use cachewright_servers::text::conf::ConfDoc;
@@ -122,6 +123,12 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
             self.server.acl_file = Some((id, AclFile::parse(text.as_str())));
         }
         for (line, directive) in doc.directives() {
+            // start.sh removes this line from our own files.
+            if directive.args.first().is_some_and(|arg| arg.value == START_GUARD.as_bytes())
+                && directive.lowercase_name() == INCLUDE
+            {
+                continue;
+            }
             self.server.order.push((index, line));
             let [arg] = directive.args.as_slice() else { continue };
             let path = || text.slice(arg.span.range()).align(&arg.to_string_lossy());

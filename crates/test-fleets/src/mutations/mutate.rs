@@ -307,9 +307,10 @@ impl Mutator<'_> {
         self.push("key twice", start..start, &line);
         let (key, table) = path.split_last().unwrap();
         let is_required = match table {
-            [] => matches!(*key, "format" | "name"),
+            [] => *key == "name",
+            ["redis" | "valkey", _] if *key == "topology" => !line.contains("standalone"),
             ["redis" | "valkey", _] => {
-                matches!(*key, "version" | "topology" | "initial-primary" | "hosts" | "shards" | "sentinel")
+                matches!(*key, "version" | "initial-primary" | "hosts" | "shards" | "sentinel")
             }
             ["memcached", _] => matches!(*key, "version" | "hosts"),
             ["sentinels", _] => matches!(*key, "version" | "hosts"),

@@ -11,6 +11,7 @@ mod secrets;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use cachewright_test_fleets::local_fleet::without_start_guard;
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
@@ -70,6 +71,7 @@ impl Fixture {
                 std::fs::copy(node.join("users.acl"), data.join("users.acl")).unwrap();
             }
             let file = node.join("redis.conf");
+            std::fs::write(&file, without_start_guard(&std::fs::read(&file).unwrap())).unwrap();
             let launch =
                 server.launch().file(file).listening_at(format!("127.0.0.1:{number}").parse().unwrap());
             fixture.servers.push(launch.login(None, CANARY).start());

@@ -93,8 +93,8 @@ pub(super) const RISKY: &[RiskyChange] = &[
         is_safe: |old, new| not_raised(old, new) || fits_min_file_limit(new),
         risks: &[],
         warning: "the server refuses this value if its limit of open files is too low: `Max open files` in \
-             /proc/PID/limits must be at least 32 above the value. If it is lower, roll out the rendered unit, which \
-             raises the limit, and restart the server instead",
+             /proc/PID/limits must be at least 32 above the value. If it is lower, raise it, as our units do, and \
+             restart the server instead",
     },
     RiskyChange {
         settings: &[TIMEOUT],

@@ -127,10 +127,13 @@ impl ReplicationComparison<'_> {
             Role::Primary if is_initial_primary => None,
             // The current primary, after a failover.
             Role::Primary => {
-                let note = format!(
+                let mut note = format!(
                     "the initial primary was {}; a failover or a command has changed the primary",
                     self.initial_primary.id
                 );
+                if self.deployment.has_roles_in_files() {
+                    note += ". Update `initial-primary` and `replicas` before you replace the servers' files";
+                }
                 let wanted = format!("replica of {}", self.address(self.initial_primary));
                 Some(self.expected_change(server, role, &wanted).note(note))
             }

@@ -5,17 +5,16 @@
 //! then validates them for the server's version, and reports explicit values that contradict them.
 
 use std::collections::HashMap;
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{
-    ACLFILE, BIND, CLUSTER_ANNOUNCE_IP, CLUSTER_ENABLED, DIR, LOADMODULE, MASTERAUTH, MASTERUSER, PORT,
-    PROTECTED_MODE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCE_IP, REQUIREPASS, SAVE, TLS_AUTH_CLIENTS,
-    TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE, TLS_KEY_FILE_PASS, TLS_PORT,
-    TLS_REPLICATION,
+    ACLFILE, APPENDFILENAME, BIND, CLUSTER_ANNOUNCE_IP, CLUSTER_CONFIG_FILE, CLUSTER_ENABLED, DBFILENAME,
+    DIR, LOADMODULE, MASTERAUTH, MASTERUSER, PORT, PROTECTED_MODE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCE_IP,
+    REQUIREPASS, SAVE, TLS_AUTH_CLIENTS, TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER,
+    TLS_KEY_FILE, TLS_KEY_FILE_PASS, TLS_PORT, TLS_REPLICATION,
 };
 use cachewright_servers::value::{Value, combine_lines};
 
@@ -130,10 +129,10 @@ pub(super) fn defaults(
     let mut settings = Vec::new();
     let container_platform = spec.platform.filter(|platform| platform.has_containers());
     if let Some(platform) = container_platform {
-        // If only the containers of one Compose project can connect, protected mode would only lock them out. With a
-        // published port, or in Kubernetes, it stays on, although the official images turn it off.
-        let is_private =
-            platform.is_one_machine() && spec.container.iter().all(|container| container.publish.is_none());
+        // If only one Compose project and its machine can connect, protected mode would only lock them out. With a
+        // port on all addresses, or in Kubernetes, it stays on, although the official images turn it off.
+        let is_private = platform.is_one_machine()
+            && spec.container.iter().all(|container| container.publish.is_none_or(|port| port.is_loopback));
         let word = if is_private { "no" } else { "yes" };
         settings.push(setting_from_args(PROTECTED_MODE, [word], Derivation::Platform, platform.span));
     }
@@ -204,7 +203,8 @@ pub(super) struct NodeInputs<'a> {
     pub(super) bare: &'a BareNode,
     pub(super) host: &'a Host,
     pub(super) tls: Option<(&'a Tls, &'a TlsSpec)>,
-    pub(super) data_dir: Spanned<String>,
+    /// `None` if the node uses the directory that it is started in.
+    pub(super) data_dir: Option<Spanned<String>>,
 }
 
 /// `bind`, `dir` and the ports of a server or sentinel.
@@ -215,7 +215,9 @@ pub(super) fn listen_and_dir_settings(inputs: &NodeInputs<'_>) -> Vec<DerivedSet
     if !host.platform.has_containers() {
         settings.push(setting_from_args(BIND, bind(host), Derivation::HostAddress, host.address.span));
     }
-    settings.push(setting_from_args(DIR, [data_dir.value.as_str()], Derivation::DataDir, data_dir.span));
+    if let Some(dir) = data_dir {
+        settings.push(setting_from_args(DIR, [dir.value.as_str()], Derivation::DataDir, dir.span));
+    }
     let node_port = u32::from(bare.port);
     match tls {
         None => settings.push(port_setting(PORT, node_port, bare.port_span)),
@@ -249,38 +251,35 @@ fn bind(host: &Host) -> Vec<String> {
     if host.is_loopback() { vec![address] } else { vec![address, "127.0.0.1".to_owned()] }
 }
 
-/// The announced address and the ACL file of a Redis or Valkey node.
-pub(super) fn announce_and_acl_settings(
-    inputs: &NodeInputs<'_>,
-    kind: TopologyKind,
-    work_dir: &str,
-    first_user_span: Option<Span>,
-) -> Vec<DerivedSetting> {
-    let host = inputs.host;
-    let address = [host.address.value.as_str()];
-    let mut settings = Vec::new();
-    match (kind, host.ip()) {
-        (TopologyKind::Replicated | TopologyKind::Sentinel, _) => {
-            settings.push(setting_from_args(
-                REPLICA_ANNOUNCE_IP,
-                address,
-                Derivation::HostAddress,
-                host.address.span,
-            ));
-        }
-        (TopologyKind::Cluster, Some(IpAddr::V4(_) | IpAddr::V6(_))) => {
-            settings.push(setting_from_args(
-                CLUSTER_ANNOUNCE_IP,
-                address,
-                Derivation::HostAddress,
-                host.address.span,
-            ));
-        }
+/// The address that a Redis or Valkey node announces to its peers.
+pub(super) fn announced_address(host: &Host, kind: TopologyKind) -> Option<DerivedSetting> {
+    let name = match kind {
+        TopologyKind::Replicated | TopologyKind::Sentinel => REPLICA_ANNOUNCE_IP,
         // A cluster's nodes know each other by IP address only.
-        (TopologyKind::Standalone, _) | (TopologyKind::Cluster, None) => {}
+        TopologyKind::Cluster if host.ip().is_some() => CLUSTER_ANNOUNCE_IP,
+        TopologyKind::Cluster | TopologyKind::Standalone => return None,
+    };
+    Some(setting_from_args(name, [host.address.value.as_str()], Derivation::HostAddress, host.address.span))
+}
+
+/// File names for a node that may share its directory with others, unless the spec has its own.
+pub(super) fn data_file_names(
+    bare: &BareNode,
+    kind: TopologyKind,
+    explicit: &[&MergedConfig],
+) -> Vec<DerivedSetting> {
+    let id = &bare.id;
+    // Also without `appendonly`, because that can be turned on live, and the name cannot change then.
+    let mut files =
+        vec![(DBFILENAME, format!("dump-{id}.rdb")), (APPENDFILENAME, format!("appendonly-{id}.aof"))];
+    if kind == TopologyKind::Cluster {
+        files.push((CLUSTER_CONFIG_FILE, format!("nodes-{id}.conf")));
     }
-    settings.extend(first_user_span.map(|span| acl_file(work_dir, span)));
-    settings
+    files.retain(|(name, _)| explicit.iter().all(|config| config.settings.get(name).is_none()));
+    files
+        .into_iter()
+        .map(|(name, file)| setting_from_args(name, [file], Derivation::NodeName, bare.span))
+        .collect()
 }
 
 /// Where the first user is declared. The `aclfile` directive is attributed to that place.
@@ -416,8 +415,7 @@ pub(super) fn check_explicit_tls(
     let title =
         format!("`{name}` is set under `config`, but `{}` needs a `tls` table to use TLS", context.owner);
     let mut diagnostic = Diagnostic::new(builtin::DERIVED_BY_HAND, *span, title)
-        .help("declare `tls = { cert-file = …, key-file = …, ca-cert-file = … }`, and remove the line; `port = …` in it opens a TLS port beside the plain one")
-        .help("or force the value with `{ override = … }`")
+        .help("declare `tls = { cert-file = …, key-file = …, ca-cert-file = … }` in the deployment, in place of these settings; `port = …` in it opens a TLS port beside the plain one")
         .note("the ports that sentinels and replicas connect to are derived from the `tls` table, so they would connect without TLS")
         .owned_by(context.owner);
     for (name, span) in others {
@@ -449,7 +447,7 @@ fn conflict(written: &Setting, derived: &Setting, context: ConfigContext<'_>) ->
     Some(
         Diagnostic::new(builtin::DERIVED_BY_HAND, written.origin.span().unwrap_or(source_span), title)
             .related(source_span, "derived from this")
-            .help("remove the line, or force your value with `{ override = … }`")
+            .help(format!("change {derivation} instead, or force your value with `{{ override = … }}`"))
             .owned_by(context.owner),
     )
 }

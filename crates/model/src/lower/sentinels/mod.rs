@@ -343,15 +343,21 @@ fn lower_sentinel(
 
     let host = &lowering.hosts[bare.host.0];
     derive_announce_ip(host, &mut global_overrides.settings, &global.settings, invalid);
-    let data_dir = declared_data_dir(bare, host, &spec.nodes, spec.data_dir.as_ref()).unwrap_or_else(|| {
+    let platform = spec.platform.map(|platform| platform.value).unwrap_or_default();
+    let is_plain = platform.has_plain_files();
+    let mut data_dir = declared_data_dir(bare, host, platform, &spec.nodes, spec.data_dir.as_ref());
+    if data_dir.is_none() && !is_plain {
         let engine = context.target.engine;
-        Spanned::new(format!("/var/lib/{engine}/sentinel-{}-{}", name.value, bare.port), name.span)
-    });
+        data_dir =
+            Some(Spanned::new(format!("/var/lib/{engine}/sentinel-{}-{}", name.value, bare.port), name.span));
+    }
     let inputs = derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_deref()), data_dir };
     // Derived settings are checked against what the spec writes, for the node and for the set.
     let node_explicit = overrides.clone();
     let mut derived_settings = derived::listen_and_dir_settings(&inputs);
-    derived_settings.extend(first_user_span.map(|span| derived::acl_file(&inputs.data_dir.value, span)));
+    if !is_plain && let (Some(dir), Some(span)) = (&inputs.data_dir, first_user_span) {
+        derived_settings.push(derived::acl_file(dir, span));
+    }
     derived::add(lowering, &mut overrides, &[&node_explicit, explicit], derived_settings, context);
     let node = Node {
         id: bare.id.clone(),
@@ -415,7 +421,7 @@ fn lower_monitor_settings(
             lowering.diagnostics.push(
                 Diagnostic::new(builtin::DERIVED_BY_HAND, written.origin.span().unwrap_or(auth.span), title)
                     .related(auth.span, "derived from this")
-                    .help("remove the line, or force the value with `{ override = … }`")
+                    .help("change `auth` instead, or force your value for this deployment with `{ override = … }`")
                     .owned_by(context.owner),
             );
         }

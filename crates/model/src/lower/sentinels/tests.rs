@@ -98,7 +98,7 @@ fn each_mistake_is_reported_once() {
     assert_eq!(sentinel_set_errors("parallel-syncs = 2"), ["misplaced-key"]);
     assert_eq!(sentinel_set_errors("port = 26380"), ["derived-by-hand"]);
     assert_eq!(sentinel_set_errors("announce-hostnames = \"on\""), ["invalid-value"]);
-    assert_eq!(sentinel_set_errors("myid = \"abc\""), ["derived-by-hand"]);
+    assert_eq!(sentinel_set_errors("current-epoch = 3"), ["derived-by-hand"]);
 }
 
 #[test]

@@ -25,13 +25,14 @@ record! {
     pub struct DeploymentSpec {
         /// The version: a minor (`"7.2"`, any patch of it) or a patch (`"7.2.6"`).
         version: required VersionRange,
-        /// How its nodes work together.
-        topology: required TopologyKind,
+        /// How its nodes work together (`"standalone"` if absent).
+        topology: optional TopologyKind,
         /// Where it runs (the spec's `platform` if absent).
         platform: optional Platform,
         /// The port of its nodes (6379 if absent); further nodes on the same host count up from it.
         port: optional Port,
-        /// The hosts of a standalone or cluster deployment: names under `hosts`. A host can be listed several times.
+        /// The hosts of a standalone or cluster deployment: addresses or names under `hosts`, each with an optional
+        /// `:PORT`. A host can be listed several times.
         hosts: optional Vec<Spanned<String>>,
         /// The number of standalone servers, on platforms without hosts (as many as `hosts` lists if absent, or 1).
         #[validate(range(min = 1, max = 1000, message = "1 to 1000 servers"))]
@@ -58,8 +59,8 @@ record! {
         build: optional BuildSpec,
         /// The modules that its servers load, such as `["json", "search"]`. A table gives a `path` or `args`.
         modules: optional Vec<Spanned<DeclaredModule>>,
-        /// The directory for data on the host (`/var/lib/ENGINE/NAME-PORT` if absent). Nodes whose names end in their
-        /// port get their own directory in it.
+        /// The directory for data on the host (if absent, `/var/lib/ENGINE/NAME-PORT`, and none in plain files). Nodes
+        /// whose names end in their port get their own directory in it, except in plain files.
         data_dir: optional DataDir,
         /// Whether others use the data directory too, such as more servers or a backup job (false if absent). It must
         /// then exist and keeps its mode, and its group can read the data files.
@@ -142,6 +143,23 @@ impl DeploymentSpec {
         Some(keep.map(|keep| keep.0.div_ceil(Seconds::DAY).cast_signed()))
     }
 
+    /// Where it runs, once lowering has copied the spec's `platform` into it.
+    pub(crate) fn platform(&self) -> Platform {
+        self.platform.map_or_else(Platform::default, |platform| platform.value)
+    }
+
+    /// The hosts that it lists, under any key.
+    pub(crate) fn host_entries(&self) -> Vec<&Spanned<String>> {
+        let mut entries = Vec::from_iter(&self.initial_primary);
+        if let Some(hosts) = &self.hosts {
+            entries.extend(&hosts.value);
+        }
+        if let Some(Replicas::Hosts(hosts)) = self.replicas.as_deref() {
+            entries.extend(hosts);
+        }
+        entries
+    }
+
     pub fn shares_data_dir(&self) -> bool {
         self.data_dir_shared.is_some_and(|is_shared| is_shared.value)
     }
@@ -200,7 +218,13 @@ impl Decode for Replicas {
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
-            RawValue::List(_) => Vec::decode(node, decoder).map(Replicas::Hosts),
+            RawValue::List(items) => match items.iter().find(|item| item.value.as_table().is_some()) {
+                Some(table) => {
+                    let help = "write only its host here, and its settings in `nodes.\"HOST\".config`";
+                    report_invalid(table.span, "a replica is a host, not a table", help, decoder)
+                }
+                None => Vec::decode(node, decoder).map(Replicas::Hosts),
+            },
             RawValue::Integer(number) => match u16::try_from(*number) {
                 Ok(number) if number <= MAX_REPLICAS => Some(Replicas::PerShard(number)),
                 _ => {
@@ -286,10 +310,10 @@ record! {
     /// An ACL user.
     "a user"
     pub struct UserSpec {
-        /// Its passwords: one, or a list. Use two while you rotate a password.
-        passwords: optional OneOrMany<UserPassword>,
-        /// Another name for `passwords`.
+        /// Its password, such as `password.env = "NAME"`. While you rotate it, write a list of two.
         password: optional OneOrMany<UserPassword>,
+        /// Another name for `password`.
+        passwords: optional OneOrMany<UserPassword>,
         /// Its ACL rules: a string with spaces between them, or a list. They follow those that are derived from its
         /// keyspaces and libraries.
         rules: optional OneOrMany<String>,

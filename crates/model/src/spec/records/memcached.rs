@@ -19,7 +19,7 @@ record! {
         version: required VersionRange,
         /// Where it runs (the spec's `platform` if absent).
         platform: optional Platform,
-        /// Its hosts: names under `hosts`. A host can be listed several times. Only the platform `hosts` needs it.
+        /// Its hosts: addresses or names under `hosts`, each with an optional `:PORT`. A host can be listed several times.
         hosts: optional Vec<Spanned<String>>,
         /// The number of servers, on platforms without hosts (as many as `hosts` lists if absent, or 1).
         #[validate(range(min = 1, max = 1000, message = "1 to 1000 servers"))]

@@ -7,7 +7,7 @@ use super::common::ConfigTable;
 pub use crate::platform::Platform;
 use crate::spec::decode::{Decode, Decoder, decode_choice, record};
 use crate::spec::raw::RawNode;
-use crate::spec::scalars::{ByteSize, Port};
+use crate::spec::scalars::{ByteSize, HostPort};
 use crate::spec::shape::{DescribeSyntax, Keywords, Shape};
 
 impl DescribeSyntax for Platform {
@@ -43,9 +43,9 @@ record! {
         /// The memory limit of each container (if absent, derived from `maxmemory`; no limit if that is not set
         /// either).
         memory: optional ByteSize,
-        /// Compose: the port on which the machine forwards to the server, on all of its addresses (none if absent). Only
-        /// for a deployment with one server.
-        publish: optional Port,
+        /// Compose: the port on which the machine forwards to the server (none if absent). Only for a deployment with one
+        /// server.
+        publish: optional HostPort,
         /// Kubernetes: the processor time that each pod requests, such as `"500m"` or `"2"` (`"100m"` if absent). There is no
         /// limit, because a throttled server stalls all of its clients.
         cpu: optional String,

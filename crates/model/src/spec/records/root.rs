@@ -18,11 +18,13 @@ record! {
     /// A whole spec.
     "a spec"
     pub struct Spec {
-        /// The version of the language: 1.
-        format: required FormatVersion,
-        /// What the spec describes, in one word. Rendered files mention it.
-        name: required Name,
-        /// Where deployments and sentinels run, unless they have a `platform` of their own (`"hosts"` if absent).
+        /// The version of the language (1 if absent).
+        format: optional FormatVersion,
+        /// What the spec describes, in one word. Only a spec of plain files can leave it out, and is then named after
+        /// its file.
+        name: optional Name,
+        /// Where deployments and sentinels run, unless they have a `platform` of their own (if absent, `"hosts"` in a
+        /// spec with a `hosts` table, and otherwise `"files"`).
         platform: optional Platform,
         /// The Kubernetes namespace (the spec's name if absent).
         namespace: optional String,

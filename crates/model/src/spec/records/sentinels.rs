@@ -21,7 +21,7 @@ record! {
         version: required VersionRange,
         /// Where they run (the spec's `platform` if absent).
         platform: optional Platform,
-        /// Their hosts: names under `hosts`. A host can be listed several times. Only the platform `hosts` needs it.
+        /// Their hosts: addresses or names under `hosts`, each with an optional `:PORT`. A host can be listed several times.
         hosts: optional Vec<Spanned<String>>,
         /// Their number, on platforms without hosts (as many as `hosts` lists if absent, or 3).
         #[validate(range(min = 1, max = 1000, message = "1 to 1000 servers"))]
@@ -36,8 +36,8 @@ record! {
         tls: optional TlsSpec,
         /// What they were compiled with, if it differs from the usual build.
         build: optional BuildSpec,
-        /// The directory with their file (`/var/lib/ENGINE/sentinel-NAME-PORT` if absent). Nodes whose names end in
-        /// their port get their own directory in it.
+        /// The directory with their file (if absent, `/var/lib/ENGINE/sentinel-NAME-PORT`, and none in plain files).
+        /// Nodes whose names end in their port get their own directory in it, except in plain files.
         data_dir: optional DataDir,
         /// The directory on the host where rendered files are installed, one directory for each node
         /// (`/etc/cachewright/sentinels-NAME` if absent).

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use cachewright_diagnostic::output::PrintOptions;
+use cachewright_diagnostic::output::HumanOptions;
 use cachewright_model::spec::Date;
 use cachewright_scan::Stack;
 use cachewright_scan::existing::check_stack;
@@ -21,7 +21,7 @@ fn check_all(corpus: &Corpus) -> Vec<(PathBuf, &'static str)> {
         for finding in compiled.diagnostics.iter() {
             fired.push((path.strip_prefix(&corpus.root).unwrap().to_owned(), finding.rule.name));
         }
-        let options = PrintOptions::default();
+        let options = HumanOptions::default();
         let text =
             cachewright_diagnostic::output::human::render(&compiled.diagnostics, &compiled.sources, &options);
         assert!(!text.contains("corpus-secret"), "{text}");

@@ -4,14 +4,18 @@ use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::{Deployment, Shard, Slots, Topology};
 use cachewright_render::start_script::quote_for_assignment;
 use cachewright_render::{
-    FileLocation, InstallPolicy, RenderErrorKind, Renderer, SCRIPT_MODE, client_binary, meet_address, scripts,
+    FileLocation, InstallPolicy, RenderErrorKind, Renderer, SCRIPT_MODE, Template, client_binary,
+    meet_address, scripts,
 };
 use serde::Serialize;
+
+pub(crate) const TEMPLATE: Template =
+    ("bootstrap-cluster.sh.j2", include_str!("../../../templates/bootstrap-cluster.sh.j2"));
+pub(crate) const FILE_NAME: &str = "bootstrap.sh";
 
 /// The context of `bootstrap-cluster.sh.j2`.
 #[derive(Debug, Clone, Serialize)]
 struct ClusterScript<'a> {
-    spec: &'a str,
     deployment: &'a str,
     /// The deployment name, quoted for sh.
     deployment_word: String,
@@ -23,13 +27,14 @@ struct ClusterScript<'a> {
     arms: String,
     /// Whether any node has a host name, which must be resolved for `CLUSTER MEET`.
     names: bool,
+    /// The part that is the same for every cluster.
+    body: &'a str,
 }
 
 /// Adds the script, if the deployment is a cluster.
-pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
+pub(crate) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
     let Topology::Cluster { shards } = &deployment.topology else { return };
-    renderer.add_scripts([scripts::FORM_CLUSTER]);
-    let location = FileLocation { dir: &deployment.name, node: None, file: "bootstrap.sh" };
+    let location = FileLocation { dir: &deployment.name, node: None, file: FILE_NAME };
     match script(renderer, deployment, shards) {
         Ok(text) => {
             renderer.add(location, InstallPolicy::Replace, SCRIPT_MODE, text.into_bytes(), Vec::new());
@@ -99,7 +104,6 @@ fn script(
     }
 
     let data = ClusterScript {
-        spec: &comment_text(&renderer.model.name),
         deployment: &comment_text(&deployment.name),
         deployment_word: quote_for_assignment(&deployment.name)?,
         client: client_binary(deployment.target.engine),
@@ -107,6 +111,7 @@ fn script(
         nodes: node_count,
         arms,
         names: has_host_names,
+        body: scripts::FORM_CLUSTER.text,
     };
     renderer.render_template("bootstrap-cluster.sh.j2", data)
 }

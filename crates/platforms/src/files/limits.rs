@@ -1,0 +1,78 @@
+//! What plain files cannot have, and what only they can.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Diagnostic, builtin};
+use cachewright_model::{Deployment, Origin, Setting};
+use cachewright_servers::names::{ACLFILE, MYID, USER};
+
+use crate::check::unsupported;
+
+pub(super) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
+    let mut found = Vec::new();
+    if let Some(backup) = &deployment.backup {
+        let help = "set `platform = \"hosts\"`, or remove `backup` and save the data with your own tool";
+        found.push(unsupported(backup.span, "plain files have no job that makes backups", help));
+    }
+    if let Some(user) = deployment.users.first() {
+        for name in [ACLFILE, USER] {
+            let mut settings = deployment.nodes.iter().filter_map(|node| deployment.setting(node, name));
+            let Some(span) = settings.find_map(|setting| setting.origin.span()) else { continue };
+            let title = format!(
+                "`{name}` conflicts with the users of the spec, which a plain file has in `user` lines"
+            );
+            let help = format!("declare all users under `users`, and then remove `{name}`");
+            found.push(unsupported(span, title, help).related(user.name.span, "a user of the spec"));
+        }
+    }
+    found.extend(missing_cluster_admin(deployment));
+    let mut ids = BTreeSet::new();
+    for id in sentinel_ids(deployment) {
+        if !ids.insert(id.first_arg())
+            && let Some(span) = id.origin.span()
+        {
+            let diagnostic = Diagnostic::new(
+                builtin::CONTRADICTORY_SETTINGS,
+                span,
+                "several sentinels have this ID, and would count as one",
+            );
+            found.push(diagnostic.help("give each its own in `nodes.NAME.config`, or remove `myid`"));
+        }
+    }
+    found
+}
+
+/// Reports a cluster that bootstrap.sh could not form, whichever user it logs in as.
+fn missing_cluster_admin(deployment: &Deployment) -> Option<Diagnostic> {
+    let mut users = deployment.users.iter().map(|user| deployment.permissions(user));
+    let can_form = deployment.users.is_empty()
+        || users.any(|user| user.enabled && user.root.allows("cluster", Some("meet")));
+    if !deployment.in_cluster() || can_form {
+        return None;
+    }
+    let title = format!("no user of `{}` may form the cluster", deployment.name.value);
+    let help =
+        "add `users.admin = { password.env = \"ADMIN_PASSWORD\", rules = \"~* +@all\" }`, for bootstrap.sh";
+    Some(Diagnostic::new(builtin::MISSING_KEY, deployment.name.span, title).help(help))
+}
+
+/// Reports what a deployment could only have with plain files.
+pub(crate) fn check_other_platform(deployment: &Deployment) -> Vec<Diagnostic> {
+    let mut found = Vec::new();
+    let node_dirs = deployment.spec.nodes.iter().filter_map(|(_, node)| node.data_dir.as_ref());
+    for dir in node_dirs.chain(&deployment.spec.data_dir).filter(|dir| !dir.0.starts_with('/')) {
+        let help = "write an absolute path, such as \"/srv/redis\"";
+        found.push(unsupported(dir.span, "only plain files can have a relative `data-dir`", help));
+    }
+    for span in sentinel_ids(deployment).map(|id| id.origin).filter_map(Origin::span) {
+        let help = "remove it: a sentinel creates its own ID, and start.sh keeps it";
+        found.push(unsupported(span, "only plain files can set `myid`", help));
+    }
+    found
+}
+
+/// The `myid` of each sentinel that has one.
+fn sentinel_ids(deployment: &Deployment) -> impl Iterator<Item = &Setting> {
+    let directives = deployment.nodes.iter().flat_map(|node| deployment.global_directives_for(node));
+    directives.filter(|setting| setting.name == MYID)
+}

@@ -1,0 +1,48 @@
+//! Plain files: only what the servers themselves read, and the script that forms a cluster. The user's own tools install and
+//! start them. `cachewright-render` writes the configuration, with its users and first roles.
+
+mod limits;
+mod next_step;
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_model::spec::Platform;
+use cachewright_model::{AnyNode, Deployment, Model};
+use cachewright_render::{Artifact, Renderer, Template};
+
+pub(crate) use self::limits::check_other_platform;
+use crate::backend::{Backend, RenderedDir, row};
+use crate::cluster_script;
+
+pub(crate) struct PlainFiles;
+
+impl Backend for PlainFiles {
+    fn platform(&self) -> Platform {
+        row("files")
+    }
+
+    fn templates(&self) -> &'static [Template] {
+        &[cluster_script::TEMPLATE]
+    }
+
+    fn render(&self, renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
+        for deployment in deployments {
+            cluster_script::emit(renderer, deployment);
+        }
+    }
+
+    fn check(&self, _model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
+        limits::check(deployment)
+    }
+
+    fn commands(&self, _model: &Model, _selected: &[AnyNode<'_>], _files: &[Artifact]) -> Vec<String> {
+        vec![
+            "# Install the plain files with your own tool: see `cachewright explain files`.".to_owned(),
+            "# For roles, cluster members and slots, run this command again with `--no-ssh`.".to_owned(),
+            "# To let `apply` install and restart the servers, set `platform = \"hosts\"`.".to_owned(),
+        ]
+    }
+
+    fn next_step(&self, output: &RenderedDir<'_>, deployments: &[&Deployment]) -> String {
+        next_step::text(output, deployments)
+    }
+}
