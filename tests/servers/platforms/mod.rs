@@ -1,6 +1,7 @@
 //! Gives the rendered files for platforms other than hosts to the programs that consume them: the servers, Ansible, Docker Compose, Kubernetes
 //! and `OpenTofu`. Managed services are tested against their vendors' sample responses.
 
+mod ansible;
 mod compose;
 mod files;
 mod hidden_settings;
