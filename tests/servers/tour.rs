@@ -7,6 +7,7 @@ use std::process::Command;
 
 use anstyle_svg::Palette;
 use cachewright_test_servers::files::{repo_path, write};
+use cachewright_test_servers::port::Port;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
 use cachewright_test_servers::tools::tool;
 use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TagEnd};
@@ -83,9 +84,12 @@ fn pattern(printed: &str) -> Regex {
 
 /// Runs all steps of the page at this path in an empty directory, and compares the output of each with the page.
 fn follow(page: &str, server: &Server) {
+    run_steps(page, &steps(&std::fs::read_to_string(repo_path(page)).unwrap()), server);
+}
+
+fn run_steps(page: &str, steps: &[Step], server: &Server) {
     let dir = tempfile::tempdir().unwrap();
     write(&dir.path().join(".gitconfig"), b"[user]\nname = a\nemail = a@example.org\n", 0o644);
-    let steps = steps(&std::fs::read_to_string(repo_path(page)).unwrap());
     let lines: Vec<String> =
         steps.iter().map(|Step { command, .. }| format!("{command}\necho '{SEPARATOR}'")).collect();
     let script = format!(
@@ -112,8 +116,16 @@ fn follow(page: &str, server: &Server) {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn the_readme_works_as_printed() {
-    // What Debian 12 installs.
-    follow("README.md", Servers::get(Engine::Redis, "7.0"));
+    let page = std::fs::read_to_string(repo_path("README.md")).unwrap();
+    // The developer's own Redis may have the default port.
+    let reserved = Port::reserve();
+    let port = reserved.number().to_string();
+    let mut steps = steps(
+        &page.replace("6379", &port).replace("[redis.cache]\n", &format!("[redis.cache]\nport = {port}\n")),
+    );
+    let start = steps.iter_mut().find(|step| step.command.ends_with('&')).unwrap();
+    start.command += " trap \"kill $!\" EXIT; until grep -qs 'Ready to accept' redis.log; do kill -0 $! || exit; sleep 0.1; done";
+    run_steps("README.md", &steps, Servers::get(Engine::Redis, "7.4"));
 }
 
 #[test]
