@@ -31,7 +31,9 @@ fn heavy_one_wrong_token_is_rejected_only_where_check_refuses_it() {
         for path in spec.files.keys() {
             for mutation in mutations(&spec, path, &mut Random::new(random::seed())) {
                 let Some(layer) = layer_as_json(path, &mutation.text) else { continue };
-                let stats = kinds.entry(mutation.kind).or_default();
+                // The schema sees a TOML date as a string, so it must accept one wherever a string fits.
+                let kind = if mutation.text.contains("1979-05-27") { "date" } else { mutation.kind };
+                let stats = kinds.entry(kind).or_default();
                 stats.tried += 1;
                 if schema.accepts(&layer) {
                     continue;
@@ -47,8 +49,8 @@ fn heavy_one_wrong_token_is_rejected_only_where_check_refuses_it() {
     assert!(mismatches.is_empty(), "{mismatches:#?}");
     let rejected_percent = |kind| 100 * kinds[kind].rejected / kinds[kind].tried;
     assert!(kinds["misspelt key"].tried > 300 && rejected_percent("misspelt key") == 100, "{kinds:?}");
-    // The schema cannot reject all of these: it sees TOML dates as strings, and does not know which versions exist.
-    assert!(rejected_percent("wrong type") >= 80 && rejected_percent("out of range") >= 80, "{kinds:?}");
+    // The schema cannot reject all of these: it knows neither every setting nor which versions exist.
+    assert!(rejected_percent("wrong type") >= 95 && rejected_percent("out of range") >= 80, "{kinds:?}");
 }
 
 const BASE: &str = "format = 1\nname = \"x\"\n\
