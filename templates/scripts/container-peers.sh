@@ -87,9 +87,18 @@ are_replicas_in_sync() {
     '
 }
 
+# wait_for_replies HOST PORT: gives large replies a second to leave. Closing their connections would discard them.
+wait_for_replies() {
+    for _ in $(seq 10); do
+        has "$(ask "$1" "$2" CLIENT LIST TYPE normal)" ' events=rw ' || return 0
+        sleep 0.1
+    done
+}
+
 # Pauses writes, which then fail when the server exits. Returns whether the replicas have all earlier writes.
 pause_writes() {
     has "$(own CLIENT PAUSE 600000 WRITE)" '^OK' || return
+    wait_for_replies 127.0.0.1 "$port"
     # Replicas report their offset once a second.
     for _ in $(seq 25); do
         ! are_replicas_in_sync || return 0

@@ -101,6 +101,9 @@ maintain() {
 # switch_roles HOST PORT NEW_HOST NEW_PORT: the primary pauses writes, waits for the replica, and then either follows it or
 # goes on as before.
 switch_roles() {
+    # FAILOVER drops the link to the replica, which then refuses to take over if it may not serve stale data.
+    serves_stale=$(ask "$3" "$4" CONFIG GET replica-serve-stale-data | tail -n 1)
+    [ "$serves_stale" != no ] || ask "$3" "$4" CONFIG SET replica-serve-stale-data yes >/dev/null
     say "handing over to $3: $(ask "$1" "$2" FAILOVER TO "$3" "$4" TIMEOUT 2000)"
     for _ in $(seq 50); do
         ! has "$(ask "$1" "$2" INFO replication)" '^master_failover_state:no-failover' || break
@@ -108,11 +111,13 @@ switch_roles() {
     done
     # Its timeout does not cover a replica that stops answering after it has caught up. ABORT is harmless afterwards.
     ask "$1" "$2" FAILOVER ABORT >/dev/null
+    [ "$serves_stale" != no ] || ask "$3" "$4" CONFIG SET replica-serve-stale-data no >/dev/null
     has "$(ask "$1" "$2" INFO replication)" '^role:slave'
 }
 
 # disconnect_clients HOST PORT: clients only ask the sentinels again when they reconnect, and subscribers get no error.
 disconnect_clients() {
+    wait_for_replies "$1" "$2"
     for type in normal pubsub; do ask "$1" "$2" CLIENT KILL TYPE "$type"; done >/dev/null
 }
 

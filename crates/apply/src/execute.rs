@@ -30,6 +30,7 @@ use cachewright_servers::value::Value;
 
 use super::Console;
 use super::data_dir::Aside;
+use super::disconnect::closes_connections;
 use super::fleet::{Fleet, in_parallel};
 use super::host::{Host, HostError};
 use super::lockout::Lockout;
@@ -334,6 +335,11 @@ impl<'a> Fleet<'a> {
         name: &str,
         mut commands: Vec<Words>,
     ) -> Result<(), StepError> {
+        if let Some(group) = self.group(group)
+            && commands.iter().any(closes_connections)
+        {
+            commands = self.prepare_to_close(group, client, commands)?;
+        }
         let rewrite = words(&["CONFIG", "REWRITE"]);
         if self.is_own_process(group, name) {
             commands.push(rewrite);
@@ -562,6 +568,13 @@ impl<'a> Fleet<'a> {
             self.keep_skipped_writes_out_of_snapshot(group, node, host)?;
         }
         self.allow_shutdown(group, name)?;
+        // A shutdown saves the last writes, but drops their replies. A server that does not respond restarts anyway.
+        if node.node.deployment.is_server()
+            && group.member(name).is_some_and(|member| member.is_running() && member.is_primary())
+            && let Ok(mut primary) = self.connect(&group.name, name)
+        {
+            let _ = self.pause_writes(group, &mut primary);
+        }
         let unit = &node.layout.unit;
         self.watch_stop(group, name, console, || host.start(unit, replaces, Some(deadline)))?;
         // For Redis and Valkey, `start.sh` records the certificates.

@@ -26,6 +26,7 @@
 //! | what is read for a decision, and how | `scope.rs`, `observe.rs` |
 //! | a switchover; a slot move | `switchover.rs` and `election.rs`; `slots/` |
 //! | how sentinels learn of a new primary | `hello.rs` |
+//! | how connections are closed without losing replies | `disconnect.rs` |
 //! | why a late command is harmless | `fence.rs`, `hello.rs` |
 //! | which certificate files are read, and validated before they are loaded; the switch to TLS | `certificates.rs`; `tls_switch.rs` |
 //! | the move to another engine | `migration.rs`, `verify.rs` |
@@ -41,6 +42,7 @@ mod backup_timer;
 mod certificates;
 mod configure;
 mod data_dir;
+mod disconnect;
 mod election;
 mod execute;
 mod fence;

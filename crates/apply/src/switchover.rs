@@ -23,6 +23,7 @@ use cachewright_plan::{Group, Member};
 use cachewright_servers::names::{NOTIFY_KEYSPACE_EVENTS, REPLICA_SERVE_STALE_DATA};
 use signal_hook::consts::{SIGINT, SIGTERM};
 
+use super::disconnect::{KILL_SUBSCRIBERS, kill_clients};
 use super::execute::{StepError, Words, node_id, words};
 use super::fleet::Fleet;
 use super::hello::{Hello, Notice, with_hello_channel};
@@ -44,7 +45,6 @@ const RESUME_TIME: Duration = Duration::from_millis(500);
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(6);
 /// Without `FAILOVER`: how long the last writes get to leave the primary, and to be applied by the replica.
 const DRAIN_TIME: Duration = Duration::from_millis(300);
-const KILL_SUBSCRIBERS: [&str; 4] = ["CLIENT", "KILL", "TYPE", "pubsub"];
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Checks `condition` repeatedly, until it holds or `timeout` has passed. Returns whether it came true in time.
@@ -87,13 +87,6 @@ pub(super) fn uninterrupted<T>(work: impl FnOnce() -> T) -> T {
         let _ = signal_hook::low_level::raise(SIGINT);
     }
     result
-}
-
-/// The commands that disconnect all clients of a demoted primary. Clients only look for the primary again when they
-/// reconnect. Writers would get errors, but subscribers notice nothing, and a replica has no `expired` or `evicted`
-/// events. The type `pubsub` includes sharded subscribers and those with RESP3.
-fn kill_clients() -> Vec<Words> {
-    vec![words(&["CLIENT", "KILL", "TYPE", "normal"]), words(&KILL_SUBSCRIBERS)]
 }
 
 fn transaction(commands: Vec<Words>) -> Vec<Words> {
@@ -188,7 +181,7 @@ impl Fleet<'_> {
 
             // With Sentinel, this disconnects clients a second time: some reconnect before their sentinel knows the
             // new primary. Errors are ignored, because without Sentinel, `CLIENT` may be disabled.
-            let _ = demoted.pipeline(kill_clients());
+            let _ = self.disconnect_clients(group, demoted);
             // Without commands, this only sends `CONFIG REWRITE`.
             self.send_and_save_on(old, &group.name, from, Vec::new())?;
             self.send_and_save_on(&mut new, &group.name, to, Vec::new())?;
@@ -232,11 +225,18 @@ impl Fleet<'_> {
         let mut target = self.connect(&group.name, to)?;
         let mut started = match hello {
             // The message comes first, because `PUBLISH` waits while writes are paused. For a moment, the sentinels name a
-            // server that still refuses writes. `CLIENT KILL` also ends the lease. And it drops the message on its way from
-            // this server to the sentinels, but they get it from the replicas: the target passes it on before it takes over.
+            // server that still refuses writes. `CLIENT KILL` is in the transaction, so that no client stays here even if
+            // this process dies. It also ends the lease. And it drops the message on its way from this server to the
+            // sentinels, but they get it from the replicas: the target passes it on before it takes over.
             Some(hello) => {
                 let commands = [hello.through_server(), vec![failover.clone()], kill_clients()].concat();
-                with_hello_channel(old, transaction(commands)).and_then(|commands| old.pipeline(commands))
+                match with_hello_channel(old, transaction(commands)) {
+                    Ok(commands) => {
+                        let commands = self.prepare_to_close(group, old, commands)?;
+                        old.pipeline(commands)
+                    }
+                    Err(error) => Err(error),
+                }
             }
             None => old.pipeline([&failover]),
         };
@@ -283,7 +283,7 @@ impl Fleet<'_> {
 
     /// How long a handover may take before it is aborted. The sentinels replace a target that does not answer, so
     /// they must have the old primary back before that.
-    fn handover_limit(&self, group: &Group) -> Duration {
+    pub(super) fn handover_limit(&self, group: &Group) -> Duration {
         ABORT_AFTER.min(self.failure_timeout(group) / 2)
     }
 
@@ -311,7 +311,7 @@ impl Fleet<'_> {
             };
         }
         // The pause holds up our own commands too. Other clients may come first after it, but `CLIENT KILL` drops the
-        // replies to their writes.
+        // replies to their writes, and `REPLICAOF` keeps those writes from reaching the replica.
         let pause = words(&["CLIENT", "PAUSE", &DRAIN_TIME.as_millis().to_string()]);
         let demote = transaction([vec![words(&["REPLICAOF", &host, &port])], kill_clients()].concat());
         old.pipeline([vec![pause], demote].concat())?;
@@ -407,7 +407,7 @@ impl Fleet<'_> {
             .running()
             .filter(|member| member.name != primary && is_reported_as_primary(group, &member.name))
         {
-            self.connect(&group.name, &member.name)?.pipeline(kill_clients())?;
+            self.disconnect_clients(group, &mut self.connect(&group.name, &member.name)?)?;
         }
         Ok(())
     }

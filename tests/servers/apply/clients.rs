@@ -106,6 +106,7 @@ fn the_clients_notice_refusals_and_stalls_and_lose_no_write_to_them() {
 
     // The server is down until `apply` starts it again.
     let writer = site.writer_with(small_load());
+    site.query::<()>("h1", "CLIENT PAUSE 60000 WRITE");
     site.stop_with("h1", "TERM");
     assert!(!writer.can_write());
     site.apply("");
@@ -118,6 +119,24 @@ fn the_clients_notice_refusals_and_stalls_and_lose_no_write_to_them() {
     // A client that gets no processor for a while can see the pause in two parts.
     assert!(outcome.longest_stall > Duration::from_millis(400), "{outcome:?}");
     assert!(outcome.symptoms.is_empty(), "{outcome:?}");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_checker_notices_a_lost_reply() {
+    let site = Site::local(Spec::new(newest(Engine::Redis), Topology::Standalone));
+    let is_blocked = |count: &str| site.info("h1", "blocked_clients") == count;
+    for kind in [Kind::List, Kind::Register, Kind::Counter, Kind::Session] {
+        let writer = site.writer_with(Load { keys: vec![b"k".to_vec()], kinds: vec![kind], ..Load::default() });
+        // Paused clients resume in their order, and all in one turn: first the write, and then the kill.
+        site.query::<()>("h1", "CLIENT PAUSE 60000 WRITE");
+        until("the client waits", || is_blocked("1"));
+        let mut killer = site.connect("h1");
+        killer.send_packed_command(b"DEL nothing\r\nCLIENT KILL USER app\r\n").unwrap();
+        until("the kill waits", || is_blocked("2"));
+        site.query::<()>("h1", "CLIENT UNPAUSE");
+        assert_eq!(writer.check().symptoms.into_keys().collect::<Vec<_>>(), [Symptom::LostReply], "{kind:?}");
+    }
 }
 
 #[test]

@@ -199,7 +199,7 @@ fn failover_does_what_sentinel_does_not() {
     // Accepting the risk does not overrule a failover that may still come.
     let refusal = site.run(&["apply", "--yes", "--accept=data-loss", "--wait=1s"]);
     fail_over_as_printed(&site, &refusal, "data-loss");
-    writer.finish();
+    writer.finish_after_fault();
     site.apply("");
     assert_eq!((site.info("h1", "role"), site.key_count()), ("slave".to_owned(), keys));
 }
@@ -364,6 +364,6 @@ fn systemd_does_not_restart_a_crashed_primary_from_its_snapshot_as_root() {
     // With a quorum, Sentinel fails over, and the old primary comes back as a replica.
     control_sentinels(&hosts[..2], "start");
     assert!(try_until(timeout, || site.try_connect(primary).ok()).is_some(), "{}", log());
-    writer.finish();
+    writer.finish_after_fault();
     assert_eq!(site.info(primary, "role"), "slave");
 }

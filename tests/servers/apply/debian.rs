@@ -194,7 +194,7 @@ fn long_run_a_sentinel_set_is_taken_over_and_outlives_its_hosts_as_root() {
     assert_eq!(team.run(&import).code, Some(0));
     let writer = writer(Route::sentinels(team.addresses(&[26379])));
     team.apply("--accept=takeover");
-    writer.finish();
+    writer.finish_after_fault();
     let [first, second, third] = team.hosts() else { unreachable!() };
     assert_backup_works(first, 6379, "dump.rdb");
     let keys = cli(second, 6379, "DBSIZE");
@@ -280,7 +280,7 @@ fn a_cluster_in_shared_directories_is_taken_over_and_outlives_its_hosts_as_root(
     assert_eq!(team.run(&import).code, Some(0));
     let writer = writer(Route::Servers(team.addresses(&CLUSTER_PORTS)));
     team.apply("--accept=takeover");
-    writer.finish();
+    writer.finish_after_fault();
     assert_backup_works(first, 7001, "dump-7001.rdb");
     let mut keys = query_cluster(&[first, second, third], "DBSIZE");
 

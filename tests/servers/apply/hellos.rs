@@ -188,7 +188,7 @@ fn a_late_promotion_loses_no_write(engine: Engine) {
     let has_settled =
         || count_reports(&site, "master", Duration::from_secs(11)) == 3 && site.primaries().len() == 1;
     try_until(Duration::from_mins(1), || has_settled().then_some(())).expect("there is one primary");
-    println!("{:?}", writer.finish());
+    println!("{:?}", writer.finish_after_fault());
     site.apply("");
 }
 

@@ -75,7 +75,7 @@ fn a_sentinel_set_is_deployed_changed_and_upgraded_as_root() {
 
     site.spec.server = newest(Engine::Redis);
     site.apply("irreversible");
-    writer.finish();
+    writer.finish_after_fault();
 
     // sudo logs the commands that it runs, so no password may be in one.
     let logs = host(&site, 1).run("journalctl --no-pager");
@@ -109,7 +109,7 @@ fn long_run_a_cluster_grows_and_shrinks_as_root() {
     // Six servers are left. The data directories of all eight are kept.
     assert_eq!(count_lines_on_all_hosts(&site, "pgrep -u redis || true"), 6);
     assert_eq!(count_lines_on_all_hosts(&site, "ls /var/lib/cache"), 8);
-    writer.finish();
+    writer.finish_after_fault();
 }
 
 #[test]

@@ -21,6 +21,6 @@ mod old_data;
 mod order;
 mod refusals;
 mod slots;
-mod switchovers;
+pub(crate) mod switchovers;
 mod tls;
 pub(crate) mod untrusted;

@@ -45,6 +45,70 @@ fn heavy_the_sentinels_follow_a_switchover() {
     }
 }
 
+/// The servers on which both switchovers are tested: that of `failover`, and that of a stopping container.
+pub(crate) const SERVERS: [(Engine, &str); 4] =
+    [(Engine::Redis, "6.2"), (Engine::Redis, "7.4"), (Engine::Redis, "8.8"), (Engine::Valkey, "9.1")];
+/// The settings that change what a server does during a switchover. Their values are as `CONFIG GET` shows them.
+pub(crate) const SETTINGS: [(&str, &str); 5] = [
+    ("appendfsync", "always"),
+    ("io-threads", "2"),
+    ("min-replicas-to-write", "1"),
+    ("repl-diskless-load", "swapdb"),
+    ("replica-serve-stale-data", "no"),
+];
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_switchover_works_with_unusual_settings() {
+    for server in Servers::get_each(&SERVERS) {
+        let mut spec = Spec { persists: true, ..Spec::new(server, Topology::Sentinel) };
+        for (name, value) in SETTINGS {
+            spec.set(name, format!("'{value}'"));
+        }
+        let site = Site::local(spec);
+        let writer = site.writer();
+        site.succeed(&["failover", "cache", "--to", "h2", "--yes", "--accept=downtime"]);
+        assert_eq!(site.primaries(), ["h2"]);
+        writer.finish();
+        site.succeed(&["drift"]);
+    }
+}
+
+/// Pops an item that does not fit into a socket, and only reads it once `change` has stopped the writes.
+fn assert_large_reply_survives(site: &mut Site, user: &str, change: impl FnOnce(&mut Site)) {
+    let item = vec![b'x'; 6 << 20];
+    let mut admin = site.connect("h1");
+    let mut worker = site.connect("h1");
+    let password = std::fs::read_to_string(site.path("site/secrets/APP")).unwrap();
+    redis::pipe().cmd("AUTH").arg(user).arg(password).rpush("jobs", &item).exec(&mut worker).unwrap();
+    worker.send_packed_command(b"LPOP jobs\r\n").unwrap();
+    site.query::<()>("h1", "CONFIG RESETSTAT");
+    let reader = std::thread::spawn(move || {
+        until("writes are paused, or the connection is closed", || {
+            let stats = redis::cmd("INFO").arg("commandstats").query::<String>(&mut admin);
+            stats.map_or(true, |stats| stats.contains("client|pause"))
+        });
+        worker.recv_response()
+    });
+    change(site);
+    assert!(reader.join().unwrap().unwrap() == redis::Value::BulkString(item));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_large_reply_arrives_before_its_connection_is_closed() {
+    let mut spec = Spec::new(newest(Engine::Redis), Topology::Standalone);
+    spec.extra = "users.old = { password.env = 'APP', rules = '~jobs +rpush +lpop' }".to_owned();
+    let mut site = Site::local(spec);
+    assert_large_reply_survives(&mut site, "old", |site| {
+        site.spec.extra.clear();
+        site.succeed(&["apply", "--yes", "--accept=lockout"]);
+    });
+    assert_large_reply_survives(&mut site, "app", |site| {
+        site.succeed(&["apply", "--restart", "--yes", "--accept=downtime,data-loss"]);
+    });
+}
+
 /// Connects clients with the name `listener` that wait for something, and send nothing more.
 fn listen(site: &Site, node: &str) -> Vec<redis::Connection> {
     // The RESP version and the command of each client.

@@ -17,6 +17,7 @@ use tempfile::TempDir;
 
 use super::{Network, PASSWORD, Topology, VARIABLES, render, spec, use_restic_image};
 use crate::apply::dead_primary::pause_writes;
+use crate::apply::switchovers;
 use crate::containers::Image;
 use crate::memcached::{Feature, PASSWORD_VARIABLE, USER, expect_drift_and_analyze};
 use crate::support::cli::{cachewright, capture, stdout_and_stderr};
@@ -166,6 +167,32 @@ fn a_sentinel_set_loses_no_write_as_root() {
     loses_no_write(Topology::Sentinel, Servers::get(Engine::Redis, "7.4"));
 }
 
+#[test]
+#[ignore = "needs Docker: run scripts/test --faults"]
+fn a_switchover_works_with_unusual_settings_as_root() {
+    // conda-forge's newest 6.2 is 6.2.6, whose Sentinel `check` refuses in containers.
+    let sentinel_image = Image::build(Servers::get(Engine::Redis, "7.2"));
+    for server in Servers::get_each(&switchovers::SERVERS) {
+        let project = Project::new(Image::build(server), |image| {
+            let mut spec: toml::Value = toml::from_str(&spec("compose", Topology::Sentinel, server, image)).unwrap();
+            let config = spec[server.engine.name()]["cache"]["config"].as_table_mut().unwrap();
+            config.extend(switchovers::SETTINGS.map(|(name, value)| (name.to_owned(), value.into())));
+            if server.engine == Engine::Redis {
+                spec["sentinels"]["main"]["version"] = "7.2".into();
+                spec["sentinels"]["main"]["container"]["image"] = sentinel_image.tag.as_str().into();
+            }
+            toml::to_string(&spec).unwrap()
+        });
+        project.network.assign_all(&Topology::Sentinel.nodes(), 10);
+        project.up(&[]);
+        let writer = Writer::start(Topology::Sentinel.route(str::to_owned), project.network.access.clone());
+        project.stop_without_failover("cache-0");
+        writer.finish();
+        project.up(&["cache-0"]);
+        project.assert_no_drift();
+    }
+}
+
 /// A stopping primary announces the switchover to the sentinels with `PUBLISH`. The test makes them miss it by revoking
 /// that command. container.sh reads no reply, so to it a refused message looks like an ignored one.
 #[test]
@@ -225,7 +252,7 @@ fn a_cache_cluster_survives_the_crash_of_most_primaries_as_root() {
     network.assign(primaries[0], 13);
     network.assign(primaries[1], 11);
     project.up(&primaries);
-    writer.finish();
+    writer.finish_after_fault();
 }
 
 #[test]

@@ -75,6 +75,12 @@ pub(super) struct Key {
     delivered: BTreeMap<String, Receipt>,
     /// Whether the last write added a number. Some kinds do something else in between.
     has_added: bool,
+    /// Whether the last `SPOP` of a session with members got no reply.
+    has_unanswered_pop: bool,
+    /// Whether a write without a reply turned out to have run.
+    has_run_without_reply: bool,
+    /// Whether the client has given up on a reply, which is not the server's doing.
+    has_timed_out: bool,
     pub(super) lost: Vec<Write>,
 }
 
@@ -95,8 +101,21 @@ impl Key {
             setup: None,
             delivered: BTreeMap::new(),
             has_added: false,
+            has_unanswered_pop: false,
+            has_run_without_reply: false,
+            has_timed_out: false,
             lost: Vec::new(),
         }
+    }
+
+    /// As `DATABASE/NAME`.
+    pub(super) fn label(&self) -> String {
+        format!("{}/{}", self.database, self.name.escape_ascii())
+    }
+
+    /// Whether a server ran a write, and closed the connection instead of replying.
+    pub(super) fn has_lost_reply(&self) -> bool {
+        self.has_run_without_reply && !self.has_timed_out
     }
 
     /// Sends the next write, and checks its reply.
@@ -175,7 +194,7 @@ impl Key {
     /// Records these writes as lost.
     fn report(&mut self, damage: Damage, receipts: impl IntoIterator<Item = Receipt>) {
         for Receipt { sent, acknowledged } in receipts {
-            let key = format!("{}/{}", self.database, self.name.escape_ascii());
+            let key = self.label();
             self.lost.push(Write { key, has_ttl: self.kind == Kind::Expiring, damage, sent, acknowledged });
         }
     }
@@ -198,6 +217,7 @@ impl Key {
             Err(failure) => {
                 if failure.is_ambiguous() {
                     self.uncertain.insert(number);
+                    self.has_timed_out |= failure.error.is_timeout();
                 }
                 return Err(failure);
             }
@@ -221,7 +241,9 @@ impl Key {
             return self.report(Damage::Corrupt, [receipt]);
         };
         // A write without a reply can arrive after later ones, but only once.
-        if !self.uncertain.remove(&number) {
+        if self.uncertain.remove(&number) {
+            self.has_run_without_reply = true;
+        } else {
             let later = self.written.split_off(&(number + 1));
             self.report(Damage::Missing, later.into_values());
         }
@@ -234,6 +256,8 @@ impl Key {
             let skipped = value.saturating_sub(last + 1);
             if (0..skipped).any(|_| self.uncertain.pop_first().is_none()) {
                 self.report(Damage::Corrupt, [receipt]);
+            } else if skipped > 0 {
+                self.has_run_without_reply = true;
             }
         }
         let repeated = self.written.split_off(&value);
@@ -248,12 +272,15 @@ impl Key {
             Err(failure) => {
                 // The key may have been deleted, so its numbers can no longer be required.
                 if failure.is_ambiguous() {
+                    self.has_unanswered_pop |= !self.written.is_empty();
+                    self.has_timed_out |= failure.error.is_timeout();
                     self.written.clear();
                 }
                 return Err(failure);
             }
         };
         let values: Vec<String> = parse(reply);
+        self.has_run_without_reply |= std::mem::take(&mut self.has_unanswered_pop) && values.is_empty();
         self.compare(&values);
         self.written.clear();
         self.deleted.extend(values.iter().filter_map(|value| Some((value.parse().ok()?, receipt))));
@@ -268,6 +295,7 @@ impl Key {
         if numbers.len() != values.len() {
             self.report(Damage::Corrupt, self.written.values().next_back().copied());
         }
+        self.has_run_without_reply |= !self.uncertain.is_disjoint(&numbers);
         let missing: Vec<_> = self.written.extract_if(.., |number, _| !numbers.contains(number)).collect();
         self.report(Damage::Missing, missing.into_iter().map(|(_, receipt)| receipt));
         let revived: Vec<_> = numbers.iter().filter_map(|number| self.deleted.remove(number)).collect();

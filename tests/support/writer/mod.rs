@@ -179,6 +179,9 @@ impl Writer {
         let mut lost = worker.check();
         lost.sort_by_key(|write| write.acknowledged);
         let mut symptoms = self.symptoms();
+        if let Some(key) = worker.keys.iter().find(|key| key.has_lost_reply()) {
+            symptoms.insert(Symptom::LostReply, key.label());
+        }
         for listening in &self.listeners {
             if !listening.is_reached(&mut worker.client) {
                 symptoms.insert(Symptom::LeftBehind(listening.listener), "it got no message".to_owned());
@@ -201,9 +204,17 @@ impl Writer {
         Written(self.thread.take().unwrap().join().unwrap())
     }
 
-    /// Panics if an acknowledged write was lost, or a listener was left behind.
+    /// Panics if an acknowledged write or a reply was lost, or a listener was left behind.
     #[track_caller]
     pub(crate) fn finish(self) -> Outcome {
+        let outcome = self.finish_after_fault();
+        assert!(!outcome.symptoms.contains_key(&Symptom::LostReply), "{outcome:?}");
+        outcome
+    }
+
+    /// Like [`Self::finish`], after a crash or a stop that was not planned. Those can lose a reply.
+    #[track_caller]
+    pub(crate) fn finish_after_fault(self) -> Outcome {
         let outcome = self.check();
         let Outcome { acknowledged, lost, symptoms, .. } = &outcome;
         let damage = outcome.damage();

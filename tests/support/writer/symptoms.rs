@@ -25,6 +25,8 @@ pub(crate) enum Symptom {
     Outage,
     /// No server took a write, try after try.
     Stuck,
+    /// A write has run, but its connection was closed before the reply. What it popped is lost, and a retry repeats it.
+    LostReply,
     /// The listener waits on a server on which its message does not arrive.
     LeftBehind(Listener),
 }

@@ -38,7 +38,7 @@ pub fn replication_rules(engine: Engine, version: Version, in_cluster: bool) -> 
 /// The rules for what container.sh sends: it probes the server, forms a cluster, and does a switchover before a stop.
 pub(super) fn container_rules(in_cluster: bool, is_monitored: bool) -> Vec<AclRule> {
     let mut rules = vec![allow_command("info", None)];
-    rules.push(allow_command("client", Some("pause")));
+    rules.extend(["list", "pause"].map(|sub| allow_command("client", Some(sub))));
     if in_cluster || is_monitored {
         // For `replica-priority`. ACL rules cannot name a single setting.
         rules.push(allow_command("config", Some("set")));
@@ -49,8 +49,8 @@ pub(super) fn container_rules(in_cluster: bool, is_monitored: bool) -> Vec<AclRu
     } else if is_monitored {
         rules.push(AclRule::Channel(HELLO_CHANNEL.into()));
         rules.extend(["failover", "publish", REPLICAOF, "subscribe"].map(|name| allow_command(name, None)));
-        rules.extend([allow_command("config", Some("rewrite")), allow_command("pubsub", Some("numsub"))]);
-        rules.push(allow_command("client", Some("kill")));
+        rules.extend(["get", "rewrite"].map(|sub| allow_command("config", Some(sub))));
+        rules.extend([allow_command("pubsub", Some("numsub")), allow_command("client", Some("kill"))]);
     }
     rules
 }

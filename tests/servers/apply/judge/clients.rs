@@ -47,7 +47,7 @@ impl Harm {
     pub(super) fn risks(self) -> &'static [&'static str] {
         match self {
             Harm::WrongItem => &[],
-            Harm::Data(_) => &["data-loss"],
+            Harm::Data(_) | Harm::Client(Symptom::LostReply) => &["data-loss"],
             Harm::Evictable | Harm::ColdCache => &["data-loss", "eviction"],
             Harm::Client(Symptom::Denied | Symptom::LeftBehind(_)) => &["lockout"],
             Harm::Client(Symptom::OutOfMemory) => &["eviction"],

@@ -41,7 +41,7 @@ fn at_once<I: Send, T: Send>(items: impl IntoIterator<Item = I>, work: impl Fn(I
 #[track_caller]
 fn assert_no_lost_write(release: &Release, scenario: &str, writer: Writer) {
     wait_for_round(&writer);
-    println!("{}: {scenario}: {:?}", release.namespace, writer.finish());
+    println!("{}: {scenario}: {:?}", release.namespace, writer.finish_after_fault());
 }
 
 /// Moves the primary to the last pod, and then removes one replica from the spec. Kubernetes then removes the primary

@@ -1,0 +1,90 @@
+//! Closes the connections of clients without losing the reply to a write.
+//!
+//! A server sends its replies at the end of a turn of its event loop, and a large one over many turns. `CLIENT KILL`,
+//! `ACL DELUSER` and a shutdown discard what is not sent yet. A job that `BRPOP` has taken then reaches no worker, and
+//! a client that retries writes twice. So writes stop first, then the replies leave, and only then the connections close.
+
+use std::collections::BTreeSet;
+
+use cachewright_live::ClientError;
+use cachewright_live::redis::RedisClient;
+use cachewright_plan::Group;
+
+use super::execute::{StepError, Words, words};
+use super::fleet::Fleet;
+use super::switchover::poll;
+
+/// The type `pubsub` includes sharded subscribers and those with RESP3.
+pub(super) const KILL_SUBSCRIBERS: [&str; 4] = ["CLIENT", "KILL", "TYPE", "pubsub"];
+
+/// The commands that disconnect all clients of a demoted primary. Clients only look for the primary again when they
+/// reconnect. Writers would get errors, but subscribers notice nothing, and a replica has no `expired` or `evicted`
+/// events.
+pub(super) fn kill_clients() -> Vec<Words> {
+    vec![words(&["CLIENT", "KILL", "TYPE", "normal"]), words(&KILL_SUBSCRIBERS)]
+}
+
+pub(super) fn closes_connections(command: &Words) -> bool {
+    [["CLIENT", "KILL"], ["ACL", "DELUSER"]].iter().any(|name| command.starts_with(&words(name)))
+}
+
+impl Fleet<'_> {
+    /// Disconnects all clients of a server that takes no writes, once they have their replies.
+    pub(super) fn disconnect_clients(&self, group: &Group, replica: &mut RedisClient) -> Result<(), StepError> {
+        self.wait_for_replies(group, replica)?;
+        Ok(replica.pipeline(kill_clients()).map(drop)?)
+    }
+
+    /// Prepares a server that may take writes for `commands`, which close connections. Returns the pipeline to send.
+    ///
+    /// The pipeline ends the pause first, because a pause also holds up our own `PUBLISH`. No write gets in between:
+    /// a server runs all commands that it has read from us before it resumes other clients (`processUnblockedClients`).
+    pub(super) fn prepare_to_close(
+        &self,
+        group: &Group,
+        server: &mut RedisClient,
+        mut commands: Vec<Words>,
+    ) -> Result<Vec<Words>, StepError> {
+        if self.pause_writes(group, server)? {
+            commands.insert(0, words(&["CLIENT", "UNPAUSE"]));
+        }
+        Ok(commands)
+    }
+
+    /// Pauses writes, and waits until the replies to earlier ones have left. The pause ends by itself before it could
+    /// cause a failover. Returns false if the server refuses it, as Redis 6.0 does.
+    pub(super) fn pause_writes(&self, group: &Group, server: &mut RedisClient) -> Result<bool, StepError> {
+        let milliseconds = self.handover_limit(group).as_millis().to_string();
+        match server.command(&["CLIENT", "PAUSE", &milliseconds, "WRITE"]) {
+            Ok(_) => self.wait_for_replies(group, server).map(|()| true),
+            Err(ClientError::Rejected(_)) => Ok(false),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Waits until each client has been seen without unsent replies. Reads go on, so there may never be a moment at
+    /// which that holds for all. A client that does not read its replies must not hold up the others for long.
+    fn wait_for_replies(&self, group: &Group, server: &mut RedisClient) -> Result<(), StepError> {
+        let limit = self.handover_limit(group) / 2;
+        let mut waiting = clients_with_unsent_replies(server)?;
+        if !waiting.is_empty() {
+            poll(limit, || {
+                waiting = &waiting & &clients_with_unsent_replies(server)?;
+                Ok(waiting.is_empty())
+            })?;
+        }
+        Ok(())
+    }
+}
+
+/// The IDs of the clients whose replies did not fit into their sockets. All other replies to earlier commands have
+/// left when this returns, also if the server refuses to list its clients.
+fn clients_with_unsent_replies(server: &mut RedisClient) -> Result<BTreeSet<String>, ClientError> {
+    let list = match server.query_strings(&["CLIENT", "LIST", "TYPE", "normal"]) {
+        Err(ClientError::Rejected(_)) => return Ok(BTreeSet::new()),
+        reply => reply?.concat(),
+    };
+    // `oll` counts the queued blocks of replies. With `w`, the server waits for room in the socket.
+    let behind = list.lines().filter(|line| !line.contains(" oll=0 ") || line.contains(" events=rw "));
+    Ok(behind.filter_map(|line| line.split(' ').next()).map(str::to_owned).collect())
+}
