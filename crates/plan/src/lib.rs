@@ -22,10 +22,12 @@
 //! | what a step waits for; when that is a resync loop | `condition.rs`; `resync.rs` |
 //! | what counts as a possible loss of writes | `losses.rs` |
 //! | what is left when there are no more steps | `remaining.rs` |
+//! | the notes on what clients see | `clients.rs` |
 //! | the text and the JSON of a plan | `report.rs` |
 //! | what a step does | `execute.rs` in `cachewright-apply` |
 
 mod backups;
+mod clients;
 mod cluster;
 mod condition;
 mod crashes;
@@ -170,6 +172,7 @@ impl Planner<'_> {
         }
         // Count the memcached servers that join and leave, before the simulation changes them.
         let pool = self.group.pool_change();
+        let had_slots = self.group.members.iter().any(Member::has_slots);
         let is_target = matches!(self.goal, Goal::Failover { group, .. } if *group == self.group.name);
         if is_target || self.group.members.iter().any(|member| member.is_selected) {
             // `Unpredictable` only ends the plan early. The steps up to there are valid.
@@ -181,6 +184,7 @@ impl Planner<'_> {
         }
         self.steps.retain(|step| !step.nodes.is_empty());
         self.add_pool_risk(pool);
+        self.add_client_notes(had_slots);
         self.check_health_first();
     }
 

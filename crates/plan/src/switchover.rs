@@ -155,7 +155,6 @@ impl Planner<'_> {
         let risks = self.switchover_risks(primary, to);
         let health = self.group.health();
         let is_temporary = tenure == Tenure::Temporary;
-        let needs_note = matches!(self.goal, Goal::Failover { .. }) && !self.group.redirects_clients();
 
         let step = self.add_disruptive(
             phase,
@@ -165,9 +164,6 @@ impl Planner<'_> {
         // The step is done once the group is healthy again, except for `Synchronized`, which is `health[0]`. A replica
         // that has not followed the new primary is left to the next plan.
         step.until(&[Condition::Primary]).until(&health[1..]).risks(risks);
-        if needs_note {
-            step.note = Some("without Sentinel, you must point your clients to the new primary yourself");
-        }
         self.simulate_switchover(primary, to, tenure);
     }
 

@@ -30,6 +30,7 @@ use cachewright_servers::names::{
 };
 use cachewright_servers::text::acl::AclRule;
 
+use super::clients::REMOVED_PASSWORD;
 use super::migration::MIGRATION_SETTINGS;
 use super::step::{Blocker, Phase, Warning};
 use super::takeover::Rival;
@@ -345,7 +346,7 @@ impl Work {
             commands,
             phase: phase(change),
             risks: unprevented_risks(model, node, change),
-            note: (*subject == Subject::Certificate).then_some(NEW_CERTIFICATES),
+            note: note(change),
             is_internal_login,
             affects_access: node.kind() == NodeKind::Server
                 && (is_internal_login || may_lock_out_apply(node, change)),
@@ -759,6 +760,18 @@ fn warnings(change: &Change) -> Vec<Warning> {
         .collect()
 }
 
+/// See [`Update::note`].
+fn note(change: &Change) -> Option<&'static str> {
+    if change.subject == Subject::Certificate {
+        return Some(NEW_CERTIFICATES);
+    }
+    let removes_password = match &change.access {
+        Some(access) => !access.removed_passwords.is_empty(),
+        None => change.is_setting(REQUIREPASS) && change.live.is_secret() && change.wanted.is_secret(),
+    };
+    removes_password.then_some(REMOVED_PASSWORD)
+}
+
 impl Update {
     /// Turns `CONFIG SET requirepass` into an update that keeps the old password.
     fn as_additional_password(&self) -> Option<Update> {
@@ -770,6 +783,7 @@ impl Update {
             ],
             phase: Phase::Grant,
             risks: Vec::new(),
+            note: None,
             precedes_restart: true,
             ..self.clone()
         })
@@ -783,6 +797,7 @@ impl Update {
             commands: vec![users::grant(change.subject.name()?, change.access.as_ref()?)],
             phase: Phase::Grant,
             risks,
+            note: None,
             ..self.clone()
         })
     }

@@ -121,6 +121,8 @@ fn a_plan_shows_each_full_sync_and_their_sum() {
       2-3. cache: restart b, c (one at a time) for a changed binary, system user or startup option (full
            sync, about 3GB)
         4. cache: switch the primary from a to b
+           note: clients lose their connections, and may get `READONLY` for a moment. They must ask the
+                 sentinels again, and retry: see `cachewright explain connect`
         5. cache: restart a for a changed binary, system user or startup option (full sync, about 3GB)
       In all, about 9GB of data is copied between servers.
     ");
