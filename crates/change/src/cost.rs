@@ -135,10 +135,9 @@ fn with_argument(
         ConfigValue::Secret { reference: Some(reference), .. } => {
             return Some(command.password("", reference));
         }
-        // These two secrets are from other people's files, and are left out of the command. `diff` only says that a
-        // command would do, and nothing prints or runs it.
-        ConfigValue::Secret { .. } => {}
-        ConfigValue::Known(_) if wanted.is_confidential => {}
+        // These two secrets are from other people's files.
+        ConfigValue::Secret { .. } => command.is_incomplete = true,
+        ConfigValue::Known(_) if wanted.is_confidential => command.is_incomplete = true,
         ConfigValue::Known(value) => command.args.push(print(value)?),
         // An empty value removes it.
         ConfigValue::Unset => command.args.push(String::new()),

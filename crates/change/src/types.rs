@@ -406,6 +406,8 @@ pub struct ServerCommand {
     pub required_secrets: Vec<SecretRef>,
     /// Whether to send the command without `AUTH`, which the server would reject because it has no password yet.
     pub skip_auth: bool,
+    /// Whether it lacks a secret that is written in someone's file. Pasting it would fail, or remove a password.
+    pub is_incomplete: bool,
 }
 
 /// An argument with a password that is looked up when the command runs.

@@ -3,8 +3,10 @@
 //! `Team::run` takes a shell script and the exit code that it must have. `drift` exits with 1 if it finds a
 //! difference, and with 0 if not.
 
+use cachewright_test_servers::servers::{Engine, Servers};
 use serde_json::Value;
 
+use crate::support::cli::run_in;
 use crate::support::team::Team;
 
 /// The production spec of `examples/team`, running on this machine.
@@ -110,4 +112,23 @@ fn each_kind_of_printed_command_runs_as_printed() {
     );
 
     assert!(team.run("cachewright graph prod.toml --local", 0).contains("replica"));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn no_command_is_printed_without_the_secret_that_it_needs() {
+    let lines = "masterauth first\nuser a on >first ~a +get\nuser b on >first ~b +get\nuser c on >first >second ~c +get\n";
+    let server = Servers::get(Engine::Redis, "7.4").launch().line(lines).start();
+    for line in
+        ["CONFIG SET masterauth other", "ACL SETUSER a nopass", "ACL DELUSER b", "ACL SETUSER c <second"]
+    {
+        server.command(&line.split(' ').collect::<Vec<_>>());
+    }
+    std::fs::write(server.dir().join("wanted.conf"), lines).unwrap();
+    let out = run_in(
+        server.dir(),
+        &["drift", "wanted.conf", &format!("--url={}", server.socket_addr()), "--format=json"],
+    )
+    .out;
+    assert_eq!(out.matches("because it needs a secret").count(), 4, "{out}");
 }

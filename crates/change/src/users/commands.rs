@@ -53,9 +53,14 @@ pub(super) fn replace_passwords(name: &str, new: &Account) -> Vec<ServerCommand>
 }
 
 pub(super) fn add_passwords(name: &str, passwords: &[Password]) -> Vec<ServerCommand> {
-    references(passwords)
-        .map(|password| with_password(ServerCommand::new(["ACL", "SETUSER", name]), password))
-        .collect()
+    let add = |password: &Password| {
+        let command = ServerCommand::new(["ACL", "SETUSER", name]);
+        match &password.reference {
+            Some(reference) => with_password(command, reference),
+            None => ServerCommand { is_incomplete: true, ..command },
+        }
+    };
+    passwords.iter().map(add).collect()
 }
 
 /// One `ACL SETUSER` with the keywords in `resets`, followed by the rules of `new` without its passwords.
@@ -69,7 +74,7 @@ fn set_rules(name: &str, resets: &[&str], new: &Account) -> ServerCommand {
 /// that the user always has a password.
 fn with_all_passwords(command: ServerCommand, name: &str, new: &Account) -> Vec<ServerCommand> {
     let Some((Password { reference: Some(first), .. }, others)) = new.passwords.split_first() else {
-        return vec![command];
+        return vec![ServerCommand { is_incomplete: !new.passwords.is_empty(), ..command }];
     };
     let required_secrets = references(others).map(|reference| reference.secret.clone()).collect();
     let command = ServerCommand { required_secrets, ..with_password(command, first) };
@@ -80,7 +85,7 @@ fn with_password(command: ServerCommand, password: &UserPassword) -> ServerComma
     command.password(if password.hashed { "#" } else { ">" }, &password.secret)
 }
 
-/// Only the users of a spec have references, and only their commands are ever printed or run.
+/// Only the users of a spec have references.
 fn references(passwords: &[Password]) -> impl Iterator<Item = &UserPassword> {
     passwords.iter().filter_map(|password| password.reference.as_ref())
 }

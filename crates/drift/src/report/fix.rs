@@ -137,6 +137,12 @@ fn shell_command(
     command: &ServerCommand,
 ) -> Result<String, String> {
     let node = &report.node;
+    if command.is_incomplete {
+        return Err(format!(
+            "use {} with the values in your file; the command is not shown, because it needs a secret",
+            command.name()
+        ));
+    }
     let connection = connection.ok_or_else(|| no_user_advice(command))?;
     let line = match node.kind() {
         NodeKind::Server | NodeKind::Sentinel => redis_cli_command(report, connection, command),
