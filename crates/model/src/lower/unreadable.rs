@@ -73,6 +73,8 @@ impl Lowering<'_> {
     ) -> Option<&'static str> {
         let replication_unreadable = match &spec.replication {
             Some(login) => login.password.is_none(),
+            // A managed service replicates by itself, so the key was dropped on purpose.
+            None if spec.platform().is_managed() => false,
             None => self.may_be_written(deployment, "replication"),
         };
         if replication_unreadable {
