@@ -1,5 +1,6 @@
 //! `cachewright explain`: prints a page about a topic, or the settings of a node and where they come from.
 
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use cachewright_compile::Compiled;
@@ -17,10 +18,10 @@ use super::output::Output;
 #[command(override_usage = "cachewright explain [OPTIONS] [TOPIC]\n       \
     cachewright explain [OPTIONS] [SPEC] <DEPLOYMENT/NODE> [SETTING]")]
 pub(super) struct ExplainArgs {
-    /// A rule, an error or log line of a server, a setting, a command (`config|get`), an ACL category (`@dangerous`),
+    /// A rule, an error of a server or client library, a setting, a command (`config|get`), an ACL category (`@dangerous`),
     /// or a page of the documentation (`rollout`, `rollout#data-files`). Default: a list of all pages
     ///
-    /// With a node, it shows the value that the node gets, and where in the spec that comes from.
+    /// It can be a whole stack trace or log; `-` reads that from standard input. With a node, it shows the value that the node gets, and where in the spec that comes from.
     #[arg(value_name = "TOPIC", allow_hyphen_values = true)]
     first_word: Option<String>,
 
@@ -107,6 +108,13 @@ pub(super) fn run(args: &ExplainArgs, output: &mut Output) -> Exit {
         Some(query) => explain_node(&query, args, output),
         None if args.format == PlainFormat::Json => {
             output.usage_error("`--format json` only works for the settings of a node: add `DEPLOYMENT/NODE`, or remove `--format`")
+        }
+        None if words == ["-"] => {
+            let mut bytes = Vec::new();
+            match std::io::stdin().read_to_end(&mut bytes) {
+                Ok(_) => explain_topic(String::from_utf8_lossy(&bytes).trim(), filter, output),
+                Err(error) => output.usage_error(format!("cannot read standard input: {error}")),
+            }
         }
         None => explain_topic(words.join(" ").trim(), filter, output),
     }

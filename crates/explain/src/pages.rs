@@ -10,7 +10,7 @@ use crate::LookupError;
 
 /// The name and text of each guide. The macro includes `docs/NAME.md`; the empty string selects no subdirectory.
 const GUIDES: &[(&str, &str)] = pages! { "":
-    "analyze" "apply" "apply-reference" "backup" "check" "cluster" "commands" "diff" "drift" "drift-reference" "editor" "eviction" "files" "guide" "hit-rate" "hosts" "import" "install"
+    "analyze" "apply" "apply-reference" "backup" "check" "cluster" "commands" "connect" "diff" "drift" "drift-reference" "editor" "eviction" "files" "guide" "hit-rate" "hosts" "import" "install"
     "integrations" "json" "keyspaces" "language" "leaving-bitnami" "libraries" "memcached" "memory" "modules" "performance" "platforms" "restore" "rollout" "secrets"
     "templates" "tls" "tutorial" "upgrade" "versions"
 };
@@ -72,10 +72,19 @@ pub(crate) fn by_name(topic: &str) -> Result<Option<String>, LookupError> {
     Ok(Some(links_as_commands(&text, name)))
 }
 
-/// The page that explains an error reply or a log line, as Markdown.
+/// The page that explains the last error in a message, a trace or a log, as Markdown. It names those of the others.
 pub(crate) fn by_message(message: &str) -> Option<String> {
-    let (name, page) = errors::find(message)?;
-    Some(links_as_commands(page, name))
+    let found = errors::find(message);
+    let ((name, page), others) = found.split_first()?;
+    let mut text = links_as_commands(page, name);
+    if !others.is_empty() {
+        text.push_str("\n## Also in your text\n\n");
+    }
+    for (name, page) in others {
+        let summary = page.lines().nth(SUMMARY_LINE).unwrap_or_default();
+        text.extend(["- `cachewright explain ", name, "`: ", summary, "\n"]);
+    }
+    Some(text)
 }
 
 /// The heading with this anchor and its text, up to the next heading of the same or a higher level.

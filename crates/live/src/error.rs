@@ -133,7 +133,7 @@ impl Error {
             Error::WrongPass(message)
             | Error::Loading(message)
             | Error::Busy(message)
-            | Error::NoPerm(message) => errors::find(message).map(|(name, _)| name),
+            | Error::NoPerm(message) => errors::find(message).first().map(|(name, _)| *name),
             _ => None,
         }
     }

@@ -1,5 +1,5 @@
-//! Error replies and log lines of Redis, Valkey, Sentinel and memcached. Each has a page in `docs/errors/`, which ends with
-//! the messages that it explains.
+//! Error replies and log lines of Redis, Valkey, Sentinel, memcached and their client libraries. Each has a page in
+//! `docs/errors/`, which ends with the messages that it explains.
 
 /// Embeds Markdown pages from a directory of `docs/`, as a slice of `(name, text)`.
 #[macro_export]
@@ -24,23 +24,47 @@ pub const PAGES: &[(&str, &str)] = pages! { "errors/":
     "replica-cannot-connect" "resolve-hostnames" "rlimit-open-files" "run-as-root" "sdown" "security-attack"
     "slots-not-covered" "switch-master" "sync-interrupted" "tilt" "tls-handshake" "tls-setup"
     "unable-to-failover" "unauthenticated" "unknown-command" "waiting-for-cluster-join" "wrong-cluster-mode"
+    "client-timeout" "cluster-map-failed" "connection-closed" "no-primary-found" "pool-exhausted" "unknown-host"
 };
 
-/// The fixed parts of the messages that a page explains: the lines of its `## Messages` block.
+/// The fixed parts of the messages that a page explains.
 pub fn fragments(page: &str) -> impl Iterator<Item = &str> {
-    let block = page.rsplit_once("## Messages\n\n```text\n").map_or("", |(_, block)| block);
+    server_fragments(page).chain(client_fragments(page))
+}
+
+pub fn server_fragments(page: &str) -> impl Iterator<Item = &str> {
+    block_after(page, "## Messages\n\n```text\n")
+}
+
+pub fn client_fragments(page: &str) -> impl Iterator<Item = &str> {
+    block_after(page, "## Messages of client libraries\n\n```text\n")
+}
+
+fn block_after<'p>(page: &'p str, start: &str) -> impl Iterator<Item = &'p str> + use<'p> {
+    let block = page.rsplit_once(start).map_or("", |(_, block)| block);
     block.lines().take_while(|line| *line != "```")
 }
 
-/// Finds the page that explains a message, and returns its name and text. If several pages match, the one with the
-/// longest matching fragment wins.
-pub fn find(message: &str) -> Option<(&'static str, &'static str)> {
-    let matches = PAGES.iter().filter_map(|&(name, page)| {
-        let matching = fragments(page).filter(|fragment| contains_whole_words(message, fragment));
-        let longest = matching.map(str::len).max()?;
-        Some((longest, (name, page)))
-    });
-    matches.max_by_key(|(length, _)| *length).map(|(_, entry)| entry)
+/// The name and text of each page that explains a line of `text`, from the last line to the first. A trace ends with
+/// its cause, and a log with what stopped the server. Within a line, the longest fragment comes first.
+pub fn find(text: &str) -> Vec<(&'static str, &'static str)> {
+    // A long log has only a few of the fragments, so this keeps the search in each line short.
+    let mut candidates = Vec::new();
+    for &(name, page) in PAGES {
+        let present = fragments(page).filter(|fragment| text.contains(fragment));
+        candidates.extend(present.map(|fragment| (fragment, (name, page))));
+    }
+    candidates.sort_by_key(|(fragment, _)| fragment.len());
+    let mut found = Vec::new();
+    for line in text.lines().rev() {
+        for (_, page) in candidates.iter().rev().filter(|(fragment, _)| contains_whole_words(line, fragment))
+        {
+            if !found.contains(page) {
+                found.push(*page);
+            }
+        }
+    }
+    found
 }
 
 /// Whether `message` contains `fragment` without cutting through a word, so that `BUSY` does not match `BUSYKEY`.
@@ -63,7 +87,7 @@ pub fn explain_hint(name: &str) -> String {
 mod tests {
     #[test]
     fn errors_are_found_by_their_messages() {
-        let name = |text| super::find(text).map(|(name, _)| name);
+        let name = |text| super::find(text).first().map(|(name, _)| *name);
         assert_eq!(name("(error) MOVED 3999 10.0.0.1:6381"), Some("MOVED"));
         assert_eq!(name("ERR max number of clients reached"), Some("max-clients"));
         assert_eq!(name("BUSYKEY Target key name already exists"), None);

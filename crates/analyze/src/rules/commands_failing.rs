@@ -31,7 +31,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let page = match *command {
         "select" if node.observed()?.is_cluster_enabled => Some("wrong-cluster-mode"),
         "select" => Some("database-out-of-range"),
-        _ => cause.and_then(|code| find(code)).map(|(page, _)| page),
+        _ => cause.and_then(|code| find(code).into_iter().next()).map(|(page, _)| page),
     };
 
     let command = command.to_uppercase().replace('|', " ");

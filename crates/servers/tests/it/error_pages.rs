@@ -1,6 +1,7 @@
-//! Checks that every message that a page in `docs/errors/` explains occurs in a real server's binaries.
+//! Checks that every message that a page in `docs/errors/` explains occurs in a real server's binaries, or in the
+//! recorded errors of client libraries.
 
-use cachewright_servers::errors::{PAGES, fragments};
+use cachewright_servers::errors::{PAGES, client_fragments, fragments, server_fragments};
 use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::optional;
 
@@ -8,7 +9,7 @@ use cachewright_test_servers::optional;
 #[ignore = "needs servers: run scripts/test"]
 fn every_fragment_is_in_a_server_binary() {
     optional::require("memcached");
-    let mut missing: Vec<&str> = PAGES.iter().flat_map(|(_, page)| fragments(page)).collect();
+    let mut missing: Vec<&str> = PAGES.iter().flat_map(|(_, page)| server_fragments(page)).collect();
     assert!(PAGES.iter().all(|(_, page)| fragments(page).next().is_some()));
     for pattern in [
         "*/bin/*-server",
@@ -26,4 +27,18 @@ fn every_fragment_is_in_a_server_binary() {
         }
     }
     assert_eq!(missing, [""; 0]);
+}
+
+#[test]
+fn client_errors_lead_to_their_pages() {
+    let file = std::fs::read_to_string(repo_path("tests/data/client-errors.toml")).unwrap();
+    let table: toml::Table = file.parse().unwrap();
+    let mut unused: Vec<&str> = PAGES.iter().flat_map(|(_, page)| client_fragments(page)).collect();
+    for error in table["error"].as_array().unwrap() {
+        let text = error["text"].as_str().unwrap();
+        let pages = cachewright_servers::errors::find(text);
+        assert!(pages.iter().any(|(name, _)| error["page"].as_str() == Some(name)), "{text}");
+        unused.retain(|fragment| !text.contains(fragment));
+    }
+    assert_eq!(unused, [""; 0]);
 }
