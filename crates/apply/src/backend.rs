@@ -108,6 +108,7 @@ impl Backend for Fleet<'_> {
         // Files do no harm when they arrive late, and a step on many hosts takes long to prepare.
         let in_time = if step.operation == Operation::Install { Ok(()) } else { self.check_age(&step.group) };
         let result = in_time.and_then(|()| self.execute(step, console));
+        self.report_slow_readers(&step.group, console);
 
         // Even a step that failed may have changed a host.
         let scope = self.group(&step.group).map(|group| Scope::for_step(group, step));

@@ -5,11 +5,14 @@
 //! a client that retries writes twice. So writes stop first, then the replies leave, and only then the connections close.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
+use cachewright_diagnostic::pluralize;
 use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use cachewright_plan::Group;
 
+use super::Console;
 use super::execute::{StepError, Words, words};
 use super::fleet::Fleet;
 use super::switchover::poll;
@@ -30,7 +33,11 @@ pub(super) fn closes_connections(command: &Words) -> bool {
 
 impl Fleet<'_> {
     /// Disconnects all clients of a server that takes no writes, once they have their replies.
-    pub(super) fn disconnect_clients(&self, group: &Group, replica: &mut RedisClient) -> Result<(), StepError> {
+    pub(super) fn disconnect_clients(
+        &self,
+        group: &Group,
+        replica: &mut RedisClient,
+    ) -> Result<(), StepError> {
         self.wait_for_replies(group, replica)?;
         Ok(replica.pipeline(kill_clients()).map(drop)?)
     }
@@ -73,7 +80,18 @@ impl Fleet<'_> {
                 Ok(waiting.is_empty())
             })?;
         }
+        self.slow_readers.fetch_add(waiting.len(), Ordering::Relaxed);
         Ok(())
+    }
+
+    pub(super) fn report_slow_readers(&self, group: &str, console: &mut dyn Console) {
+        let count = self.slow_readers.swap(0, Ordering::Relaxed);
+        if count > 0 {
+            console.warn(&format!(
+                "{} of {group} did not read a large reply in time, and may have lost it. If that was a popped job, queue it again",
+                pluralize(count, "client")
+            ));
+        }
     }
 }
 

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, ToSocketAddrs};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::atomic::AtomicUsize;
 use std::time::{Duration, SystemTime};
 
 use cachewright_live::redis::RedisClient;
@@ -73,6 +74,8 @@ pub struct Fleet<'a> {
     pub(super) wait: Duration,
     /// Whether a run has [`Risk::Eviction`](cachewright_change::Risk::Eviction) among its accepted risks.
     pub(super) accepts_eviction: bool,
+    /// How many clients had not read their replies when the current step had to go on.
+    pub(super) slow_readers: AtomicUsize,
     /// By group, the [`Group::slot_sizes`] that this run has weighed.
     pub(super) slot_sizes: BTreeMap<String, BTreeMap<u16, DataSize>>,
     /// Whether an atomic slot migration has failed in this run.
@@ -117,6 +120,7 @@ impl<'a> Fleet<'a> {
             data_sizes: BTreeMap::new(),
             wait: Duration::ZERO,
             accepts_eviction: false,
+            slow_readers: AtomicUsize::new(0),
             slot_sizes: BTreeMap::new(),
             moves_slots_by_keys: AtomicBool::new(false),
             groups: Vec::new(),

@@ -37,6 +37,7 @@
 //! | what a finished run leaves | `remaining.rs` |
 //! | the text of errors, and their advice | `report.rs` |
 
+mod applications;
 mod backend;
 mod backup_timer;
 mod certificates;

@@ -41,24 +41,26 @@ impl LocalFleet {
         if path.exists() { Ok(()) } else { write(path, &sha256_hex(&random)[..PASSWORD_DIGITS]) }
     }
 
-    /// Writes the CA, and the certificate and key that all servers share, unless they exist.
-    pub(super) fn create_certificates(&self) -> Result<(), LocalError> {
+    /// Writes the CA, and the certificate and key that all servers share, unless they exist. Most client libraries can
+    /// only verify the address that they connect to, so the certificate has the `addresses` too.
+    pub(super) fn create_certificates(&self, mut addresses: Vec<String>) -> Result<(), LocalError> {
         if self.path(CERT_FILE).exists() {
             return Ok(());
         }
-        let files = generate_certificates().map_err(LocalError::Certificates)?;
+        addresses.insert(0, SERVER_NAME.to_owned());
+        let files = generate_certificates(addresses).map_err(LocalError::Certificates)?;
         files.iter().try_for_each(|(name, text)| write(&self.path(name), text))
     }
 }
 
 /// The name and PEM text of each TLS file. The certificate comes last, because its presence marks the set as complete.
-fn generate_certificates() -> Result<[(&'static str, String); 3], rcgen::Error> {
+fn generate_certificates(names: Vec<String>) -> Result<[(&'static str, String); 3], rcgen::Error> {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.distinguished_name.push(DnType::CommonName, "cachewright up");
     let authority = CertifiedIssuer::self_signed(params, KeyPair::generate()?)?;
 
     let key = KeyPair::generate()?;
-    let certificate = CertificateParams::new([SERVER_NAME.to_owned()])?.signed_by(&key, &authority)?;
+    let certificate = CertificateParams::new(names)?.signed_by(&key, &authority)?;
     Ok([(CA_FILE, authority.pem()), (KEY_FILE, key.serialize_pem()), (CERT_FILE, certificate.pem())])
 }

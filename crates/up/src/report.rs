@@ -49,7 +49,7 @@ pub fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: &Path) -> String 
     text.extend(python_command(model, &nodes, fleet));
     let _ = write!(
         text,
-        "\nPasswords, logs and data are in {}.\nAdd `--local` to other commands, such as plan, drift and analyze. `{}` deletes everything.\n",
+        "\nLogs and data are in {}, and each password is a file in its `secrets` directory.\nAdd `--local` to other commands, such as plan, drift and analyze. `{}` deletes everything.\n",
         fleet.dir.display(),
         command_line("down", spec, [])
     );

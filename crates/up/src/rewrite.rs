@@ -292,7 +292,8 @@ impl LocalFleet {
         }
 
         rewriter.secrets.iter().try_for_each(|path| LocalFleet::create_secret(path))?;
-        if rewriter.has_tls { self.create_certificates() } else { Ok(()) }
+        let addresses = model.hosts.iter().map(|host| self.address(&host.address.value));
+        if rewriter.has_tls { self.create_certificates(addresses.collect()) } else { Ok(()) }
     }
 
     /// Fails if this machine lacks a loopback address that the fleet needs. macOS has only 127.0.0.1 by default.

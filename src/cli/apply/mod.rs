@@ -441,8 +441,17 @@ fn run_on_fleet(
     let exit = match (goal, job.mode) {
         (Ok(goal), Mode::Report(args)) => report(fleet, &goal, skipped, spec, args, invocation, output),
         (Ok(goal), Mode::Execute(args)) => {
+            let introduced = match goal {
+                _ if is_up(spec, job.hosts) => fleet.groups.iter().map(|group| group.name.clone()).collect(),
+                Goal::Everything => fleet.new_groups(),
+                _ => Vec::new(),
+            };
             let options = Options { goal, accepted: args.accept.clone(), wait: args.wait };
-            carry_out(fleet, &options, skipped, args.yes, invocation, output)
+            let exit = carry_out(fleet, &options, skipped, args.yes, invocation, output);
+            if exit == Exit::Clean {
+                output.print(fleet.for_applications(&introduced, output.human_options()));
+            }
+            exit
         }
         (Err(error), _) => output.usage_error(&error),
     };

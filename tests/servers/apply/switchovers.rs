@@ -107,6 +107,12 @@ fn a_large_reply_arrives_before_its_connection_is_closed() {
     assert_large_reply_survives(&mut site, "app", |site| {
         site.succeed(&["apply", "--restart", "--yes", "--accept=downtime,data-loss"]);
     });
+
+    // A client that never reads does not stop the run.
+    let mut stuck = site.connect("h1");
+    stuck.send_packed_command(b"SETRANGE large 9000000 x\r\nGET large\r\n").unwrap();
+    let run = site.run(&["apply", "--restart", "--yes", "--accept=downtime,data-loss"]);
+    assert!(run.err.contains("1 client of cache did not read"), "{}", run.combined_output());
 }
 
 /// Connects clients with the name `listener` that wait for something, and send nothing more.
