@@ -185,7 +185,10 @@ fn diff_says_what_an_edit_costs_and_apply_names_the_command() {
         ),
         ("redis-cloud", "[redis.sessions]\nmanaged.essentials = true"),
         ("redis-cloud", "[redis.sessions]\nconfig = { appendonly = false, save = [] }"),
-        ("redis-cloud", "[redis.catalog]\nconfig.maxmemory = '256mb'\nusers.app.rules = '~product:* +@read'"),
+        (
+            "redis-cloud",
+            "[redis.catalog]\nconfig.maxmemory = '256mb'\nusers.app.rules = '~product:* -@write +keys'",
+        ),
         (
             "kubernetes",
             "[redis.sessions]\ncontainer.volume-size = '20gb'\nconfig.hz = 20\n[memcached.fragments]\nconfig.threads = 2",
@@ -518,7 +521,7 @@ fn terraform_has_the_diff_of_its_specs() {
     let old = render_terraform(dir.path(), "elasticache.toml", "old");
     for layer in [
         "[redis.sessions]\nmanaged = { node-type = 'cache.t4g.medium', snapshot-days = 1 }\nconfig.timeout = 300\n\
-         users.app.passwords.env = 'ROTATED'\n[redis.catalog]\nport = 6380\nusers.app.rules = '~product:* +@read'",
+         users.app.passwords.env = 'ROTATED'\n[redis.catalog]\nport = 6380\nusers.app.rules = '~product:* -@write +keys'",
         "[redis.sessions]\nversion = '7.0'\nmanaged.parameters.reserved-memory-percent = 40\n\
          config.client-output-buffer-limit = 'pubsub 64mb 16mb 60'",
     ] {

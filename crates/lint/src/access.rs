@@ -1,6 +1,7 @@
 //! Helpers for the rules about passwords and ACL users: whether the users could be read, and wording for messages.
 //! Who can do what is computed in [`cachewright_model::access`].
 
+use cachewright_diagnostic::{Span, Spanned};
 use cachewright_model::access::default_user;
 use cachewright_model::{Deployment, ReadConfig, User};
 use cachewright_servers::names::{ACLFILE, BIND, PROTECTED_MODE, REQUIREPASS, USER};
@@ -29,6 +30,21 @@ pub(super) fn has_invalid_auth_settings(deployment: &Deployment) -> bool {
 /// The users whose ACL rules were written by hand, rather than derived by cachewright, and have no errors.
 pub(super) fn handwritten_users(deployment: &Deployment) -> impl Iterator<Item = &User> {
     deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid)
+}
+
+/// Where the spec gives a user `library = "client"`. The rules that are derived from that have this span.
+pub(super) fn general_library_span(deployment: &Deployment, user: &User) -> Option<Span> {
+    let mut libraries = deployment.spec.users.get(&user.name)?.libraries();
+    libraries.find(|library| library.is_general()).map(|library| library.span)
+}
+
+/// The empty span after one of a user's ACL rules, for a fix. `None` unless the rule's span is exact, which it is not
+/// if the rule is derived, or in a TOML string with escapes.
+pub(super) fn end_of_rule(deployment: &Deployment, user: &User, rule: &Spanned<AclRule>) -> Option<Span> {
+    let is_derived = general_library_span(deployment, user) == Some(rule.span);
+    let width = usize::try_from(rule.span.end - rule.span.start).ok()?;
+    (!is_derived && format_acl_rule(&rule.value).len() == width)
+        .then_some(Span { start: rule.span.end, ..rule.span })
 }
 
 /// Help text on how to require a password, for a server that is configured by its own files instead of a spec.

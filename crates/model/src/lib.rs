@@ -132,7 +132,7 @@ pub use self::explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, Set
 pub use self::fingerprint::{Fingerprint, Fingerprints, KeyEdit};
 pub use self::keyspace::{Application, Grant, Keyspace, Tag, identifier, url_variable};
 pub use self::knowledge::Knowledge;
-pub use self::library::{Library, LibraryData};
+pub use self::library::{ClientNeed, Library, LibraryData};
 pub use self::listeners::Listeners;
 pub use self::lower::{
     Assumption, DecidingLines, FoundPassword, LineKey, LoweredServer, ReadLines, ReferencePassword, Refusal,

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use cachewright_diagnostic::Spanned;
-use cachewright_servers::catalog::Version;
+use cachewright_servers::catalog::{Target, Version};
 use serde::Deserialize;
 
 use super::Deployment;
 use crate::spec::{LibraryName, UserSpec};
+use crate::users::existing_commands;
 
 /// One entry of `schemas/libraries.toml`.
 #[derive(Debug, Deserialize)]
@@ -32,11 +33,21 @@ pub struct Library {
     /// The patterns of the channels that it uses. `{db}` expands to the number of each of the 16 default databases.
     #[serde(default)]
     channels: Vec<String>,
+    /// The ACL categories whose commands it may send, except for those that are also in `denied_categories`.
+    #[serde(default)]
+    pub(super) categories: Vec<String>,
+    #[serde(default)]
+    pub(super) denied_categories: Vec<String>,
     /// The commands that it sends, separated by spaces, with `|` before a subcommand.
     pub(super) commands: String,
 }
 
 impl Library {
+    /// Whether the application chooses the keys and commands, and not the library.
+    pub fn is_general(&self) -> bool {
+        self.data == LibraryData::Unknown
+    }
+
     /// The channel patterns with `{db}` expanded. May contain duplicates.
     pub(super) fn channels(&self) -> impl Iterator<Item = String> {
         self.channels
@@ -53,6 +64,47 @@ pub enum LibraryData {
     Jobs,
     Cache,
     None,
+    /// Whatever the application stores.
+    Unknown,
+}
+
+/// Commands that ordinary client libraries send without being asked. tests/servers/libraries/stock runs such libraries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ClientNeed {
+    ClusterMap,
+    /// Predis and redis-rb verify the server that a sentinel names.
+    Role,
+    /// A pipeline of redis-py is a transaction.
+    Transactions,
+    /// Locks are released by a script.
+    Scripts,
+    /// Most libraries carry on if these are refused.
+    Handshake,
+}
+
+impl ClientNeed {
+    /// What applies in any topology.
+    pub const EVERYWHERE: [ClientNeed; 3] =
+        [ClientNeed::Transactions, ClientNeed::Scripts, ClientNeed::Handshake];
+
+    /// What a library needs to find the server of a key.
+    pub fn for_topology(in_cluster: bool, is_monitored: bool) -> Option<Self> {
+        if in_cluster { Some(ClientNeed::ClusterMap) } else { is_monitored.then_some(ClientNeed::Role) }
+    }
+
+    /// Its commands that the oldest target version has, each with its subcommand.
+    pub fn commands(self, target: &Target) -> impl Iterator<Item = (&'static str, Option<&'static str>)> {
+        let names = match self {
+            ClientNeed::ClusterMap => {
+                "cluster|slots cluster|shards cluster|nodes cluster|info command asking readonly"
+            }
+            ClientNeed::Role => "role",
+            ClientNeed::Transactions => "multi exec discard watch unwatch",
+            ClientNeed::Scripts => "eval evalsha script|load script|exists",
+            ClientNeed::Handshake => "info ping client|setinfo client|setname",
+        };
+        existing_commands(names, target)
+    }
 }
 
 static LIBRARIES: LazyLock<BTreeMap<String, Library>> = LazyLock::new(|| {
@@ -98,7 +150,7 @@ mod tests {
             for command in library
                 .commands
                 .split_whitespace()
-                .chain(library.cluster.iter().flat_map(|names| names.split(' ')))
+                .chain(library.cluster.iter().flat_map(|names| names.split_whitespace()))
             {
                 let (command, sub) =
                     command.split_once('|').map_or((command, None), |(command, sub)| (command, Some(sub)));

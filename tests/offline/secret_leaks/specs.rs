@@ -186,9 +186,14 @@ impl CanarySpec {
         text += &observer;
         text += &self.tls_with_key_password();
         let app_passwords = [self.new_secret_ref(), self.new_secret_ref()];
-        text +=
-            &format!("users.app = {{ passwords = [{}], rules = \"~* +@read\" }}\n", app_passwords.join(", "));
-        text += &format!("users.one = {{ password = {}, rules = \"~* +@read\" }}\n", self.new_secret_ref());
+        text += &format!(
+            "users.app = {{ passwords = [{}], rules = \"~* +@read +role +cluster|slots\" }}\n",
+            app_passwords.join(", ")
+        );
+        text += &format!(
+            "users.one = {{ password = {}, rules = \"~* +@read +role +cluster|slots\" }}\n",
+            self.new_secret_ref()
+        );
 
         text += &self.sentinel_set("whole", 26001);
         text += &format!("auth = {{ user = \"sentinel\", password = {} }}\n", self.new_secret_ref());

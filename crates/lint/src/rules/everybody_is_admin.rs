@@ -26,7 +26,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         };
         diagnostics.push(
             Diagnostic::new(RULE, first.name.span, title)
-                .help("give applications only the keys and commands that they use: `~session:* +@read +@write -@dangerous`")
+                .help_for_spec("give applications only their own keys: `library = \"client\"` with `rules = \"~session:*\"`")
+                .help_for_files("give applications only their own keys: `~session:* +@all -@dangerous +info +role`")
                 .owned_by(name),
         );
     }

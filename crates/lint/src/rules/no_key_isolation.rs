@@ -40,7 +40,7 @@ mod tests {
     #[test]
     fn readers_and_admins_do_not_count() {
         let spec = &Example::failing(super::RULE).spec;
-        assert_eq!(rule_names(&spec.replacen(" +@write", "", 1)), [""; 0]);
-        assert_eq!(rule_names(&spec.replacen("~* +@read +@write -@dangerous", "~* +@all", 1)), [""; 0]);
+        assert_eq!(rule_names(&spec.replacen("+@all", "+@read", 1)), [""; 0]);
+        assert_eq!(rule_names(&spec.replacen("~* +@all -@dangerous +info", "~* +@all", 1)), [""; 0]);
     }
 }

@@ -96,7 +96,7 @@ mod tests {
     fn any_command_that_sets_a_ttl_is_enough() {
         assert_eq!(check_acl("~* +@hash +@list", ""), FOUND);
         assert_eq!(check_acl("~* +@all -@string -@keyspace -@dangerous", ""), FOUND);
-        for rule in ["+set", "+@string", "+expire", "+@all", "+getex", "+@write"] {
+        for rule in ["+set", "+@string", "+expire", "+@all", "+getex", "+@write +@transaction +@scripting"] {
             assert_eq!(check_acl(&format!("~* +@hash {rule} -@dangerous"), ""), [""; 0], "{rule}");
         }
     }

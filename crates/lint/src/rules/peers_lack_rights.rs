@@ -281,7 +281,7 @@ mod tests {
     #[test]
     fn derived_permissions_are_enough() {
         assert_eq!(rule_names(&spec(AUTH, LOGIN, "")), NONE);
-        assert_eq!(rule_names(&spec(AUTH, &format!("{LOGIN}{}", user("app", "~* +get")), "")), NONE);
+        assert_eq!(rule_names(&spec(AUTH, &format!("{LOGIN}{}", user("app", "~* +get +role")), "")), NONE);
         assert_eq!(rule_names(&spec("", "", "")), NONE);
         let shared_password = "replication = { password = { env = \"R\" } }\n";
         assert_eq!(rule_names(&spec("auth = { password = { env = \"R\" } }\n", shared_password, "")), NONE);
@@ -293,9 +293,12 @@ mod tests {
         let check = |rules: &str| rule_names(&spec(AUTH, &format!("{explicit}{}", user("hand", rules)), ""));
         assert_eq!(check("+psync +replconf +ping"), NONE);
         assert_eq!(check("+@all"), NONE);
-        assert_eq!(check("~* +@all -@dangerous"), LACKS);
+        assert_eq!(check("~* +@all -@dangerous +role"), LACKS);
         assert_eq!(check("+psync +ping"), LACKS);
-        assert_eq!(rule_names(&spec(AUTH, &format!("{explicit}{}", user("app", "~* +get")), "")), LACKS);
+        assert_eq!(
+            rule_names(&spec(AUTH, &format!("{explicit}{}", user("app", "~* +get +role")), "")),
+            LACKS
+        );
     }
 
     #[test]
@@ -319,7 +322,7 @@ mod tests {
         assert_eq!(check(&format!("&* {enough}")), NONE);
         assert_eq!(check(&format!("&__sentinel__:* {enough}")), NONE);
         assert_eq!(check(&format!("&other:* {enough}")), LACKS);
-        assert_eq!(check("~* &* +@all -@dangerous -publish"), LACKS);
+        assert_eq!(check("~* &* +@all -@dangerous -publish +role"), LACKS);
         let found = diagnose(&spec("", &format!("{LOGIN}{}", user("hand", "~* +@all")), table));
         assert_eq!(found.len(), 1);
         assert_eq!(
@@ -332,9 +335,9 @@ mod tests {
     fn a_disabled_user_cannot_log_in() {
         assert_eq!(rule_names(&spec(AUTH, &format!("{LOGIN}users.r.enabled = false\n"), "")), LACKS);
         let default_login = "replication = { password = { env = \"D\" } }\n\
-                       users.default = { passwords = { env = \"D\" }, rules = \"~* +@read\" }\n";
+                       users.default = { passwords = { env = \"D\" }, rules = \"~* +@read +role\" }\n";
         assert_eq!(rule_names(&spec(AUTH, default_login, "")), LACKS);
-        let by_hand = format!("config.masterauth = {{ env = \"D\" }}\n{}", user("app", "~* +get"));
+        let by_hand = format!("config.masterauth = {{ env = \"D\" }}\n{}", user("app", "~* +get +role"));
         assert_eq!(rule_names(&spec(AUTH, &by_hand, "")), LACKS, "declared users turn the default user off");
     }
 

@@ -1,13 +1,13 @@
 //! Detects an ACL user who is limited to some keys, but may run commands such as `FLUSHALL` that affect all keys.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::access::Power;
 use cachewright_model::users::Permissions;
 use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::catalog::acl;
 use cachewright_servers::text::acl::AclRule;
 
-use crate::access::{abbreviated_quoted_list, format_acl_rule, handwritten_users, has_invalid_users};
+use crate::access::{abbreviated_quoted_list, end_of_rule, handwritten_users, has_invalid_users};
 use crate::rule;
 
 rule!("rights-beyond-keys", group: Security, level: Warning, enabled: ByDefault, needs: Settings & Users);
@@ -47,7 +47,6 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
         return None;
     }
     let pattern = user.rules.iter().find(|rule| matches!(rule.value, AclRule::KeyPattern { .. }))?;
-    let last = user.rules.last()?;
     let name = &user.name.value;
     let title = format!(
         "`{name}` is limited to `{}`, but can run {}",
@@ -56,12 +55,13 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     );
     let mut diagnostic = Diagnostic::new(RULE, pattern.span, title)
         .label("only limits commands that take keys")
-        .help("add `-@dangerous` at the end of its rules")
+        .help("add `-@dangerous` after the last category in its rules")
         .note("key patterns do not limit commands without a key: these affect all keys");
-    // Offer a fix only if the span covers exactly the last ACL rule. A TOML escape in the string makes it inexact.
-    let width = usize::try_from(last.span.end - last.span.start).unwrap_or_default();
-    if format_acl_rule(&last.value).len() == width {
-        diagnostic = diagnostic.unsafe_fix(Span { start: last.span.end, ..last.span }, " -@dangerous");
+    // Commands that come later, such as `+role`, stay allowed.
+    let category =
+        user.rules.iter().rfind(|rule| matches!(rule.value, AclRule::AllCommands | AclRule::Category { .. }));
+    if let Some(end) = category.and_then(|rule| end_of_rule(deployment, user, rule)) {
+        diagnostic = diagnostic.unsafe_fix(end, " -@dangerous");
     }
     Some(diagnostic.owned_by(&deployment.name))
 }
@@ -110,7 +110,9 @@ mod tests {
         for (engine, version) in
             [("redis", "6.0"), ("redis", "6.2"), ("redis", "7.2"), ("redis", "8.0"), ("valkey", "9.1")]
         {
-            let check = |rules: &str| rule_names(&spec(engine, version, rules));
+            let check = |rules: &str| {
+                rule_names(&spec(engine, version, &format!("{rules} -@transaction -@scripting")))
+            };
             assert_eq!(check("~a:* +@write"), ["rights-beyond-keys"], "{engine} {version}");
             assert_eq!(check("~a:* +@all"), ["rights-beyond-keys"]);
             for valid in [

@@ -12,7 +12,9 @@ use cachewright_servers::catalog::acl;
 use cachewright_servers::text::acl::AclRule;
 
 use super::peers_lack_rights::{PeerLogin, peer_logins};
-use crate::access::{abbreviated_quoted_list, format_acl_rule, handwritten_users, has_invalid_users};
+use crate::access::{
+    abbreviated_quoted_list, format_acl_rule, general_library_span, handwritten_users, has_invalid_users,
+};
 use crate::rule;
 
 rule!("undone-rule", group: Acl, level: Warning, enabled: ByDefault, needs: Users);
@@ -58,6 +60,11 @@ fn is_derived_from_keyspace(deployment: &Deployment, user: &User, rule_span: Spa
 /// The index of the later rule that cancels the rule at `index`.
 pub(super) fn cancelling_rule(deployment: &Deployment, user: &User, index: usize) -> Option<usize> {
     let rule = &user.rules[index].value;
+    // `library = "client"` is meant to be adjusted, as with `-@write`. Only dangerous commands come back by mistake.
+    let is_dangerous = matches!(rule, AclRule::Category { name, .. } if name == "dangerous");
+    if general_library_span(deployment, user) == Some(user.rules[index].span) && !is_dangerous {
+        return None;
+    }
     // Servers read rules from left to right, so only the last one that applies counts.
     let (last_index, last) = user
         .rules

@@ -50,7 +50,7 @@ fn check_eviction(library: Spanned<&Library>, deployment: &Deployment, has_jobs:
                 "if all data here can be computed again, choose an `allkeys-…` policy"
             }))
         }
-        LibraryData::None => None,
+        LibraryData::None | LibraryData::Unknown => None,
     }
 }
 

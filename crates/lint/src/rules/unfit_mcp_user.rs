@@ -28,7 +28,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn diagnostic(name: &Spanned<String>, reason: &str) -> Diagnostic {
     Diagnostic::new(RULE, name.span, format!("the MCP user `{}` {reason}", name.value))
-        .help("declare it with a password from `env`, and `rules = \"~* +@read -@dangerous +ping +info\"`")
+        .help("declare it with a password from `env`, and `rules = \"~* +@read -@dangerous +ping +info +role +cluster|slots +command\"`")
 }
 
 fn unsuitable_reason(deployment: &Deployment, user: &User) -> Option<String> {
@@ -36,7 +36,12 @@ fn unsuitable_reason(deployment: &Deployment, user: &User) -> Option<String> {
         return Some("has no password in an environment variable".to_owned());
     }
     let is_mutating = |categories: &[&str]| categories.contains(&"write") || categories.contains(&"admin");
-    let mut commands = deployment.permissions(user).all_selectors().flat_map(AclSelector::commands);
+    // ROLE is in `@admin`, but only reads.
+    let mut commands = deployment
+        .permissions(user)
+        .all_selectors()
+        .flat_map(AclSelector::commands)
+        .filter(|command| command.name != "role");
     let version = deployment.target.versions.first;
     let command =
         commands.find(|command| command.at(version).is_some_and(|facts| is_mutating(facts.categories)))?;

@@ -39,7 +39,7 @@ fn other_way(key: &str, record: &Record) -> Option<&'static str> {
     Some(match key {
         "password" if is(DeploymentSpec::RECORD) => {
             "for clients, write `config.requirepass.env = \"PASSWORD\"`, or give each a user: \
-             `users.app = { password.env = \"APP_PASSWORD\", rules = \"~* +@all -@admin\" }`. Replicas log in with \
+             `users.app = { password.env = \"APP_PASSWORD\", library = \"client\", rules = \"~*\" }`. Replicas log in with \
              `replication.password`"
         }
         "tls" if is(MemcachedSpec::RECORD) => {

@@ -14,9 +14,9 @@ use cachewright_servers::text::acl::AclRule;
 use serde::Deserialize;
 
 use super::derived::{allow_command, supports_channel_acls};
-use super::split_command;
+use super::{UserInputs, split_command};
 use crate::spec::{DataType, KeyTemplate};
-use crate::{Grant, Library};
+use crate::{ClientNeed, Grant, Library};
 
 /// What ordinary clients send when they connect or check a connection. redis-py 8 tries `MAINT_NOTIFICATIONS`, which
 /// Redis 6 logs as a denial and later versions as an unknown command.
@@ -124,7 +124,7 @@ fn command_lists(Grant { keyspace, can_write, .. }: Grant<'_>, in_cluster: bool)
 }
 
 /// Splits names such as `get client|setname`, and leaves out what the oldest target version lacks.
-fn existing_commands(
+pub(crate) fn existing_commands(
     names: &'static str,
     target: &Target,
 ) -> impl Iterator<Item = (&'static str, Option<&'static str>)> {
@@ -149,13 +149,13 @@ struct KeyAccess {
 /// The ACL rules for `grants` and `libraries`. Each has the span of the first one that needs it.
 ///
 /// It collects the key patterns, channels and commands of each, adds the commands that every connection needs, and
-/// drops patterns that a wider one covers. The rules are ordered as channels, keys, commands.
+/// drops patterns that a wider one covers. The rules are ordered as channels, keys, categories, commands.
 pub(super) fn rules(
     grants: &[Grant<'_>],
     libraries: impl Iterator<Item = Spanned<&'static Library>>,
-    target: &Target,
-    in_cluster: bool,
+    inputs: &UserInputs<'_>,
 ) -> Vec<Spanned<AclRule>> {
+    let UserInputs { target, in_cluster, is_watched, .. } = *inputs;
     let version = target.versions.first;
     let mut keys = BTreeMap::new();
     let mut commands = BTreeMap::new();
@@ -173,7 +173,17 @@ pub(super) fn rules(
     }
 
     let mut channels = BTreeMap::new();
+    let mut categories = Vec::new();
+    let mut needs = Vec::new();
     for Spanned { value: library, span } in libraries {
+        for (allow, names) in [(true, &library.categories), (false, &library.denied_categories)] {
+            categories.extend(
+                names.iter().map(|name| Spanned::new(AclRule::Category { allow, name: name.clone() }, span)),
+            );
+        }
+        if library.is_general() {
+            needs.extend(ClientNeed::EVERYWHERE.map(|need| (need, span)));
+        }
         keys.extend(library.keys.iter().map(|pattern| (pattern.clone(), KeyAccess { span, write: true })));
         channels.extend(library.channels().map(|pattern| (pattern, span)));
         let mut lists = vec![&library.commands];
@@ -189,6 +199,15 @@ pub(super) fn rules(
     let Some(first_span) = commands.values().min().copied() else { return Vec::new() };
     for command in existing_commands(CONNECTION_COMMANDS, target) {
         commands.entry(command).or_insert(first_span);
+    }
+    // An exporter has no keys, and connects to each server by its address.
+    if !keys.is_empty() || !needs.is_empty() {
+        needs.extend(ClientNeed::for_topology(in_cluster, is_watched).map(|need| (need, first_span)));
+    }
+    for (need, span) in needs {
+        for command in need.commands(target) {
+            commands.entry(command).or_insert(span);
+        }
     }
 
     remove_redundant_patterns(&mut keys);
@@ -209,6 +228,7 @@ pub(super) fn rules(
         };
         rules.push(Spanned::new(rule, span));
     }
+    rules.extend(categories);
     for ((name, sub), span) in commands {
         rules.push(Spanned::new(allow_command(name, sub), span));
     }

@@ -23,7 +23,7 @@ mod tests;
 mod validate;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin};
-use cachewright_servers::catalog::{Target, acl};
+use cachewright_servers::catalog::{Target, Version, acl};
 use cachewright_servers::text::acl::{AclRule, write_acl_line};
 
 pub use self::accounts::{Account, Password, Users, UsersOrigin};
@@ -34,6 +34,7 @@ pub use self::dialect::AclDialect;
 pub use self::difference::{AccessDifference, UserDifference, compare_users};
 pub(crate) use self::existing::{existing_users, reported_users};
 pub use self::keyspaces::RequiredPermissions;
+pub(crate) use self::keyspaces::existing_commands;
 pub use self::permissions::{AclSelector, Permissions, evaluate_rules};
 pub use self::problem::AclRuleError;
 pub use self::validate::{password_hash, validate_rules};
@@ -169,7 +170,7 @@ fn add_application_rules(
     diagnostics: &mut Diagnostics,
 ) {
     let grants = Grant::all(spec, inputs.deployment, inputs.keyspaces);
-    let derived = keyspaces::rules(&grants, spec.libraries(), inputs.target, inputs.in_cluster);
+    let derived = keyspaces::rules(&grants, spec.libraries(), inputs);
     user.rules.extend(derived.into_iter().filter(|rule| !is_blocked(rule, inputs.platform)));
 
     let errors_before = diagnostics.len();
@@ -214,6 +215,9 @@ fn disabled_default_user(inputs: &UserInputs<'_>, span: Span) -> User {
     let mut rules = vec![Spanned::new(AclRule::Off, span)];
     if inputs.has_aof && !inputs.platform.is_managed() {
         rules.extend(all_permissions(inputs.target).into_iter().map(|rule| Spanned::new(rule, span)));
+    } else if inputs.target.versions.first < Version::new(6, 2, 0) && !inputs.platform.is_managed() {
+        // Many libraries log in with `HELLO 3 AUTH`, which 6.0 checks against this user (measured on 6.0.16).
+        rules.push(Spanned::new(derived::allow_command("hello", None), span));
     }
     User::new(Spanned::new(DEFAULT_USER.to_owned(), span), Vec::new(), rules, Some(Derivation::Users))
 }

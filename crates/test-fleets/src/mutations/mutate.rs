@@ -232,7 +232,7 @@ impl Mutator<'_> {
         if path.last() == Some(&"rules") && entry.value_type == ValueType::Text {
             let span = entry.value.clone();
             let text = &self.text[span.clone()];
-            let offset = ["+@read", "+get", "+@all"].iter().find_map(|rule| text.find(rule)).unwrap();
+            let offset = ["+@read", "+get", "+@all", "~"].iter().find_map(|rule| text.find(rule)).unwrap();
             let start = span.start + offset;
             // Turn the start of a valid rule into an unknown category.
             self.push("acl", start..start + "+@rx".len(), "+@rx");

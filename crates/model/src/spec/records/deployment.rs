@@ -338,6 +338,8 @@ choice! {
     /// A library whose required ACL permissions cachewright knows.
     "a library"
     pub enum LibraryName {
+        /// Any ordinary client library, such as redis-py, ioredis or Jedis. `rules` names its keys.
+        Client = "client",
         /// Background jobs for Ruby.
         Sidekiq = "sidekiq",
         /// Tasks for Python, as broker and as result backend.
