@@ -15,6 +15,7 @@ mod cases;
 mod catalog_cli;
 mod check_formats;
 mod cli;
+mod compose_services;
 mod edit_existing;
 mod environments;
 mod exit_codes;

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use cachewright_diagnostic::{MappedText, Span, Spanned};
 use cachewright_servers::catalog::image::{Image, Retirement};
 
-use crate::Fingerprints;
 use crate::spec::Platform;
+use crate::{Fingerprints, Secret};
 
 /// The default ports of Redis, Sentinel and memcached.
 pub const DEFAULT_PORTS: [u16; 3] = [6379, 26379, 11211];
@@ -75,6 +75,10 @@ pub struct Runtime {
     pub mounts: Vec<Mount>,
     /// Set if everything outside `mounts` is read-only.
     pub read_only_root: Option<Span>,
+    /// Set if the image's entrypoint starts the server as root, without the capability SETUID or SETGID.
+    pub root_without_setuid: Option<Span>,
+    /// The URLs with which other services of its Compose project mean to reach it.
+    pub client_urls: Vec<ClientUrl>,
     pub probes: Vec<Probe>,
     /// Where the input makes the server restart automatically after a crash. `None` with our own scripts, which refuse
     /// to start a primary that has lost its data.
@@ -121,6 +125,42 @@ pub struct Runtime {
     pub other_keys: Fingerprints,
     /// The values of the chart or operator that creates it, if any.
     pub values: Option<Arc<Values>>,
+}
+
+/// A literal `redis://` or `rediss://` URL in the environment of an application. A field is `None` if something else
+/// than the URL may decide it, such as a variable `REDIS_PASSWORD`.
+#[derive(Debug, Clone)]
+pub struct ClientUrl {
+    /// The name of the application's service.
+    pub application: String,
+    /// The name of the variable.
+    pub span: Span,
+    pub host: ClientHost,
+    pub port: Option<u16>,
+    pub uses_tls: Option<bool>,
+    pub login: Option<ClientLogin>,
+}
+
+/// Where the host of a [`ClientUrl`] leads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ClientHost {
+    Server,
+    /// It is a name of the server, but the two share no network.
+    OtherNetwork,
+    /// The application's own container.
+    Loopback,
+    /// No service has that name.
+    Nowhere,
+}
+
+#[derive(Debug, Clone)]
+pub enum ClientLogin {
+    Anonymous,
+    /// `user` is empty in `redis://:PASSWORD@HOST`.
+    Password {
+        user: Secret<String>,
+        password: Secret<Vec<u8>>,
+    },
 }
 
 /// How the commands of its platform name a container. The names may be confidential or unknown.

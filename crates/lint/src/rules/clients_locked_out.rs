@@ -4,6 +4,8 @@
 //! The two cases are independent. [`check_successor`] compares the users of two servers. Protected mode is checked by
 //! [`check_container`] for an existing container, and by [`check_deployment`] for every other input.
 
+mod urls;
+
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Span};
 use cachewright_model::access::{Reachability, node_reachability, refuses_other_hosts};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind};
@@ -27,6 +29,7 @@ inventory::submit!(ObstacleRule { rule: RULE, covers: |kind| kind == ObstacleKin
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(model.links().iter().filter_map(check_successor));
+    diagnostics.extend(model.peers.iter().flat_map(urls::check));
     // The rule also runs on inputs that only show the links between servers. The rest needs their settings.
     if !model.knowledge.known.includes(Facts::of(&[Fact::Settings, Fact::ProtectedMode])) {
         return;

@@ -73,6 +73,7 @@ mod memcached_everywhere;
 mod memory_below_slab_classes;
 mod memory_overcommitted;
 mod min_replicas_off;
+mod missing_capability;
 mod missing_directory;
 mod mute_subscriber;
 mod no_crash_report;

@@ -60,6 +60,20 @@ fn compare(link: &Link<'_>) -> Option<Diagnostic> {
 fn check_address(peers: &Peers, peer: &Peer, name: &str, address: &Spanned<Address>) -> Option<Diagnostic> {
     let siblings = peers.iter().filter(|other| other.name != peer.name && other.is_sibling_of(peer));
     let others: Vec<_> = siblings.filter_map(|other| other.endpoint.monitored.get(name)).collect();
+    // `wrong-primary` reports loopback in a container.
+    if address.is_loopback()
+        && !peer.has_own_network()
+        && let Some(remote) = others.iter().find(|other| !other.is_loopback())
+    {
+        let title = format!("`{}` sends the clients of `{name}` to a loopback address", peer.name.value);
+        let diagnostic = Diagnostic::new(RULE, address.span, title)
+            .related(remote.span, "another sentinel uses this address");
+        return Some(
+            diagnostic
+                .help("monitor the address that the other hosts use")
+                .note("clients and replicas on other hosts then connect to themselves"),
+        );
+    }
     // It takes at least two other sentinels that agree to show which address is the usual one.
     let [usual, _, ..] = others.as_slice() else { return None };
     if usual.value == address.value || others.iter().any(|other| other.value != usual.value) {

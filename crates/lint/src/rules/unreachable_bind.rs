@@ -9,8 +9,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
-use cachewright_model::peers::{Link, LinkEnd, LinkKind, Route};
-use cachewright_model::{Model, Origin, ReadConfig};
+use cachewright_model::peers::{Link, LinkEnd, LinkKind, Peer, Route};
+use cachewright_model::{EffectiveConfig, Model, Origin, ReadConfig};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{
     ANNOUNCE_IP, ANNOUNCE_PORT, BIND, CLUSTER_ANNOUNCE_IP, LISTEN, REPLICA_ANNOUNCE_IP, UNIXSOCKET,
@@ -45,6 +45,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             }
         }
     }
+    let of_sentinels = model.peers.iter().filter_map(check_source_without_link);
+    diagnostics.extend(of_sentinels.filter(|found| reported.iter().all(|(_, span)| *span != found.span())));
 }
 
 /// Whether an address is a loopback one, with or without the dash that makes it optional.
@@ -54,12 +56,12 @@ fn is_loopback(address: &[u8]) -> bool {
 
 /// The addresses and the span of a `bind` that was written by hand. A derived `bind` needs no check: it always has the
 /// host's address first.
-fn written_bind(end: LinkEnd<'_>) -> Option<(&[Vec<u8>], Span)> {
-    let origin = end.config.setting(BIND)?.origin;
+fn written_bind(config: EffectiveConfig<'_>) -> Option<(&[Vec<u8>], Span)> {
+    let origin = config.setting(BIND)?.origin;
     if matches!(origin, Origin::Derived(..)) {
         return None;
     }
-    let Value::Addresses(addresses) = end.config.value(BIND)? else { return None };
+    let Value::Addresses(addresses) = config.value(BIND)? else { return None };
     Some((addresses.as_slice(), origin.span()?))
 }
 
@@ -87,7 +89,7 @@ fn check_bind(link: &Link<'_>) -> Option<Diagnostic> {
     if link.route == Route::MayBeLoopback || matches!(link.kind, LinkKind::LikelyReplication) {
         return None;
     }
-    let (addresses, span) = written_bind(server)?;
+    let (addresses, span) = written_bind(server.config)?;
     if addresses.is_empty() || !addresses.iter().all(|address| is_loopback(address)) {
         return None;
     }
@@ -105,16 +107,36 @@ fn check_bind(link: &Link<'_>) -> Option<Diagnostic> {
 /// Old sentinels connect from the first address in `bind`, and loopback cannot reach another host.
 fn check_source(link: &Link<'_>) -> Option<Diagnostic> {
     let Link { client, server, .. } = *link;
-    let is_old = client.config.deployment.target.versions.first < BIND_SOURCE_ADDR_SINCE;
-    if !client.is_sentinel() || !is_old || link.route <= Route::SameMachine {
+    if !client.is_sentinel() || link.route <= Route::SameMachine {
         return None;
     }
-    let (addresses, span) = written_bind(client)?;
-    let first = String::from_utf8_lossy(addresses.first().filter(|first| is_loopback(first))?);
-    let title =
-        format!("{client} cannot reach {server}: it connects from {first}, the first address in `bind`");
-    let diagnostic = Diagnostic::new(RULE, span, title).help("write the address of its host first");
+    let diagnostic = loopback_source(client.config, &format!("{client} cannot reach {server}"))?;
     Some(Diagnostic { owner: client.owner(), ..diagnostic })
+}
+
+/// Like [`check_source`], if the primary is not among the inputs. It is on another host if the sentinel binds an address
+/// of its own host, and that is not the primary's.
+fn check_source_without_link(sentinel: &Peer) -> Option<Diagnostic> {
+    let own_host: IpAddr = sentinel.endpoint.own_host()?.parse().ok()?;
+    let (name, _) = sentinel.endpoint.monitored.iter().find(|(_, address)| {
+        !address.is_loopback()
+            && address.ip().is_some_and(|ip| ip != own_host)
+            && !sentinel.endpoint.bind.contains(&address.host)
+    })?;
+    loopback_source(
+        sentinel.config(),
+        &format!("`{}` cannot reach the primary of `{name}`", sentinel.name.value),
+    )
+}
+
+fn loopback_source(sentinel: EffectiveConfig<'_>, effect: &str) -> Option<Diagnostic> {
+    if sentinel.deployment.target.versions.first >= BIND_SOURCE_ADDR_SINCE {
+        return None;
+    }
+    let (addresses, span) = written_bind(sentinel)?;
+    let first = String::from_utf8_lossy(addresses.first().filter(|first| is_loopback(first))?);
+    let title = format!("{effect}: it connects from {first}, the first address in `bind`");
+    Some(Diagnostic::new(RULE, span, title).help("write the address of its host first"))
 }
 
 /// Sentinels connect to a replica, and cluster nodes to each other, at the address that the server announces.
@@ -153,7 +175,7 @@ fn check_sentinel(link: &Link<'_>) -> Option<Diagnostic> {
         .sentinel_directive(ANNOUNCE_IP)
         .filter(|setting| !matches!(setting.origin, Origin::Derived(..)))?;
     let announced: IpAddr = single_argument(setting)?.parse().ok().filter(IpAddr::is_loopback)?;
-    let listens_elsewhere = written_bind(server)
+    let listens_elsewhere = written_bind(server.config)
         .is_some_and(|(addresses, _)| addresses.iter().all(|address| is_other_ip(address, announced)));
     if link.route <= Route::SameMachine && !listens_elsewhere {
         return None;
@@ -197,7 +219,7 @@ fn announced_address(sentinel: LinkEnd<'_>) -> Option<(SocketAddr, Span)> {
     let port = sentinel.sentinel_directive(ANNOUNCE_PORT);
     let written =
         port.into_iter().chain(ip).find(|setting| !matches!(setting.origin, Origin::Derived(..)))?;
-    let ip: IpAddr = match (ip, written_bind(sentinel)) {
+    let ip: IpAddr = match (ip, written_bind(sentinel.config)) {
         (Some(ip), _) => single_argument(ip)?.parse().ok()?,
         // Without `announce-ip`, its address is only certain if `bind` has just one.
         (None, Some(([only], _))) => str::from_utf8(only).ok()?.parse().ok()?,

@@ -5,7 +5,7 @@
 //! are compared by identity, with `ptr::eq`. A finding is only a warning where the setup may still work.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Spanned, closest_match};
-use cachewright_model::peers::{Address, Network, Peer, Peers, is_host, same_host};
+use cachewright_model::peers::{Address, Network, Peer, Peers, is_generated_from, is_host, same_host};
 use cachewright_model::{Model, ReadConfig};
 use cachewright_servers::names::{PORT, TLS_PORT};
 
@@ -165,13 +165,6 @@ fn check_name(peers: &Peers, client: &Peer, address: &Spanned<Address>) -> Optio
         None => "use the name of the primary's service".to_owned(),
     };
     Some(Diagnostic { level: Level::Warning, ..Diagnostic::new(RULE, address.span, title).help(help) })
-}
-
-/// Whether `host` is `PROJECT-SERVICE-1` of Compose, or `STACK_SERVICE` of Swarm.
-fn is_generated_from(service: &str, host: &str) -> bool {
-    let unnumbered = host.trim_end_matches(|c: char| c.is_ascii_digit());
-    host.ends_with(&format!("_{service}"))
-        || ['-', '_'].iter().any(|dash| unnumbered.ends_with(&format!("{dash}{service}{dash}")))
 }
 
 /// Reports an address with a port that the primary's Kubernetes Service lacks. `ports` are those that lead to the primary.

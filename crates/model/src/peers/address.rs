@@ -58,3 +58,10 @@ pub fn is_host(text: &str) -> bool {
     let is_name = text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
     text.parse::<IpAddr>().is_ok() || (is_name && !text.is_empty())
 }
+
+/// Whether `host` is `PROJECT-SERVICE-1` of Compose, or `STACK_SERVICE` of Swarm.
+pub fn is_generated_from(service: &str, host: &str) -> bool {
+    let unnumbered = host.trim_end_matches(|c: char| c.is_ascii_digit());
+    host.ends_with(&format!("_{service}"))
+        || ['-', '_'].iter().any(|dash| unnumbered.ends_with(&format!("{dash}{service}{dash}")))
+}

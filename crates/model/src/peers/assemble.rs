@@ -217,7 +217,24 @@ impl Peers {
                 && ((orphans == Orphan::MayBelong && monitored.is_empty())
                     || monitored.contains_key(master_name))
         };
-        self.is_complete(set, &sentinel_indexes(set), may_belong)
+        let members = sentinel_indexes(set);
+        self.is_complete(set, &members, may_belong)
+            || (self.has_sentinel_beside_each_server(set) && !self.others(&members).any(may_belong))
+    }
+
+    /// Whether the files describe whole machines: each binds its own address, and has a server and a sentinel. Such
+    /// files are no templates, so even two are all that there are, unless their quorum needs more.
+    fn has_sentinel_beside_each_server(&self, set: &ReplicaSet) -> bool {
+        let of_servers: BTreeSet<_> = set.servers().map(|index| self.all[index].bound_ip()).collect();
+        let of_sentinels: BTreeSet<_> =
+            set.sentinels.iter().map(|(index, _)| self.all[*index].bound_ip()).collect();
+        let mut monitors = set.sentinels.iter().filter_map(|(index, name)| self.all[*index].monitor(name));
+        of_servers == of_sentinels
+            && of_servers.len() > 1
+            && !of_servers.contains(&None)
+            && monitors.all(|monitor| {
+                usize::try_from(monitor.quorum.value).is_ok_and(|quorum| quorum <= of_sentinels.len())
+            })
     }
 
     /// Whether a server without replicas is meant to have none. A container's project or manifests list what runs

@@ -146,6 +146,7 @@ impl StandIns {
             project: _,
             // Only set if all of it is written in the open.
             project_hosts: _,
+            client_urls: _,
             // No rule reads these, and they only have text that is written in the open.
             other_keys: _,
             values: _,
@@ -170,6 +171,7 @@ impl StandIns {
             sidecars: _,
             open_files_limit: _,
             read_only_root: _,
+            root_without_setuid: _,
             probes: _,
             auto_restart: _,
             may_run_apart: _,

@@ -266,6 +266,11 @@ impl Container {
         if startup.runs_own_script {
             runtime.auto_restart = None;
         }
+        // The entrypoints only leave root for the plain name of their own command.
+        let program = call.process.args.first().map(MappedText::as_str);
+        if !startup.is_started_by_image || image.facts.map(|facts| facts.command.as_str()) != program {
+            runtime.root_without_setuid = None;
+        }
         runtime.is_last_command = call.is_last_command;
         runtime.shell_parent = call.shell_parent.filter(|command| !self.execs_implicitly(*command));
         runtime.placed_files = inspect::placed_files(&server, &call.process);

@@ -1,6 +1,7 @@
 //! One reader for each input format. A reader only knows its format: what an image or a script does is in `process`.
 
 mod ansible;
+mod capabilities;
 pub(super) mod compose;
 mod conf;
 mod dockerfile;

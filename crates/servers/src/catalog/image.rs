@@ -43,6 +43,7 @@ struct NameWords {
 /// A well-known container image of a server.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Image {
     /// Where these facts come from, such as the image's Dockerfile.
     pub source: String,
@@ -59,6 +60,11 @@ pub struct Image {
     #[serde(default)]
     has_own_patch_numbers: bool,
     pub entrypoint: Option<String>,
+    /// Whether its entrypoint, if it runs as root, changes to another user before it runs `command`.
+    #[serde(default)]
+    pub leaves_root: bool,
+    /// From this version on, the entrypoint skips that if it lacks the capabilities, instead of failing.
+    pub stays_root_without_capabilities_since: Option<Version>,
     pub command: String,
     pub working_dir: Option<PathBuf>,
     /// Docker mounts an anonymous volume here.

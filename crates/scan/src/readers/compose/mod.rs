@@ -1,6 +1,7 @@
 //! Compose projects. `project` merges the files into one definition per service, and `service` turns that into a
 //! container. Services of all profiles are read.
 
+mod client_urls;
 mod dotenv;
 mod grouping;
 mod merge;
@@ -87,6 +88,7 @@ fn servers(project: &Project, loader: &mut Loader<'_>) -> Result<Vec<ExistingSer
     // These facts depend on the other services of the project.
     mounts.mark_shared(&mut servers);
     mark_inactive(&mut servers);
+    client_urls::attach(project, &links, &loader.sources, &mut servers);
     let is_disposable = project.services.values().any(Service::is_disposable_database);
     for runtime in servers.iter_mut().flat_map(|(_, server)| &mut server.runtime) {
         runtime.is_in_disposable_stack = is_disposable;

@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use cachewright_diagnostic::{MappedText, Span, Spanned};
+use cachewright_model::peers::{is_generated_from, same_host};
 use cachewright_model::runtime::{NetworkMode, PortScope, PublishedPort};
 use cachewright_model::{Unknown, UnknownScope};
 
@@ -59,6 +60,19 @@ impl<'p> Links<'p> {
             links.project_hosts = Some(Arc::new(service_counts.into_keys().collect()));
         }
         links
+    }
+
+    /// The networks of a service that has its loopback interface to itself. `None` if that or its networks are unknown.
+    pub(super) fn own_networks(&self, service: &Service) -> Option<&[String]> {
+        let networks = self.networks.get(service.name.as_str())?;
+        (!networks.is_empty() && !self.joined.contains_key(service.name.as_str())).then_some(networks)
+    }
+
+    /// Whether it is certain that no container answers to this host name.
+    pub(super) fn lacks_host(&self, host: &str) -> bool {
+        let Some(names) = &self.project_hosts else { return false };
+        !host.contains(['.', ':'])
+            && !names.iter().any(|name| same_host(name, host) || is_generated_from(name, host))
     }
 }
 
@@ -152,7 +166,7 @@ fn network_name(key: &str, project: &Project) -> Option<String> {
 }
 
 /// Reads a mapping, or a list of `NAME:ADDRESS` or `NAME=ADDRESS`.
-fn extra_hosts(hosts: &Yaml) -> Vec<(String, String)> {
+pub(super) fn extra_hosts(hosts: &Yaml) -> Vec<(String, String)> {
     let listed = hosts.items().iter().filter_map(|entry| entry.as_str()?.split_once([':', '=']));
     let mapped =
         hosts.entries().iter().filter_map(|(name, address)| Some((name.as_str(), address.as_str()?)));

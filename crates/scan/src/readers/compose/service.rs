@@ -11,6 +11,7 @@ use super::mounts::Mounts;
 use super::network::{self, Links};
 use super::project::{Project, Service};
 use crate::process::{Container, Environment, ExecProbe, shell};
+use crate::readers::capabilities::dropped_setuid;
 use crate::readers::dockerfile::Build;
 use crate::readers::interpolation::{LimitExceeded, VALUE_OVERHEAD_BYTES};
 use crate::readers::{dockerfile, other_keys, parse_binary_size};
@@ -295,6 +296,12 @@ fn set_limits(service: &Yaml, container: &mut Container) {
     let replicas = service["deploy"]["replicas"].text().or(service["scale"].text());
     runtime.replicas = parse(replicas, |count| count.parse().ok());
     runtime.read_only_root = service["read_only"].is_true().then_some(service["read_only"].span);
+    // A Dockerfile may set a user too.
+    let is_root =
+        service["user"].as_str().is_none_or(|user| matches!(user.split(':').next(), Some("0" | "root")));
+    if is_root && service["build"].is_null() && !service["privileged"].is_true() {
+        runtime.root_without_setuid = dropped_setuid(&service["cap_drop"], &service["cap_add"]);
+    }
     let policy = service["deploy"]["restart_policy"]["condition"].text().or(service["restart"].text());
     runtime.auto_restart = policy.filter(|policy| restarts(policy)).map(MappedText::span);
     runtime.may_run_apart = !service["profiles"].is_null() || !service["deploy"]["placement"].is_null();

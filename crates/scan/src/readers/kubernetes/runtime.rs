@@ -12,6 +12,7 @@ use cachewright_model::runtime::{Probe, ProbeAction, ProbeKind, Runtime};
 use super::network::container_port;
 use super::pod::Pod;
 use crate::process::{Container, Environment, ExecProbe};
+use crate::readers::capabilities::dropped_setuid;
 use crate::readers::{other_keys, scale_decimal};
 use crate::yaml::{Yaml, YamlValue};
 
@@ -48,6 +49,16 @@ impl Pod<'_> {
             read_only_root: read_only.is_true().then_some(read_only.span),
             ..with_limits(&container["resources"])
         };
+        let contexts = [&container["securityContext"], &self.spec["securityContext"]];
+        let user = contexts.iter().find_map(|context| context["runAsUser"].as_str());
+        // With `runAsNonRoot`, the cluster may assign a user, as OpenShift does.
+        let has_other_rules = contexts
+            .iter()
+            .any(|context| context["runAsNonRoot"].is_true() || context["privileged"].is_true());
+        if user.is_none_or(|user| user == "0") && !has_other_rules {
+            let capabilities = &container["securityContext"]["capabilities"];
+            runtime.root_without_setuid = dropped_setuid(&capabilities["drop"], &capabilities["add"]);
+        }
         self.add_other_keys(container, &mut runtime.other_keys);
         runtime
     }
