@@ -2,7 +2,7 @@
 //! Needs the servers of `scripts/fetch`. docs/performance.md has the numbers.
 //!
 //!     cargo bench --bench apply | grep RESULT
-//!     cargo bench --bench apply -- faults     # or `stall`, or `commands`
+//!     cargo bench --bench apply -- faults     # or `stall`, `stock` or `commands`
 //!
 //! It fails if clients stall for too long. The tests have no such limit, because a busy machine can miss it.
 
@@ -40,11 +40,17 @@ mod faults {
     }
 }
 
-use std::time::Duration;
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
 use cachewright_test_servers::servers::{Engine, Server, Servers};
+use cachewright_test_servers::tools::Background;
+use cachewright_test_servers::wait::until;
 use support::cli::capture;
 use support::site::{Site, Spec, Topology};
+use support::stock::{StockClient, Target};
 
 const RESTARTS: usize = 2;
 /// While all servers with data run, clients must hardly notice `apply`, even if it or a sentinel fails.
@@ -63,6 +69,14 @@ fn main() {
     for server in Servers::get_each(&versions) {
         if "stall".contains(&only) {
             stalls.extend(measure_stalls(server, "in a rolling restart", longest_stall));
+        }
+    }
+    if "stock".contains(&only) {
+        for topology in [Topology::Sentinel, Topology::Replicated, Topology::Cluster] {
+            measure_stock_clients(topology, "apply", |site| {
+                site.succeed(&["apply", "--restart", "--yes", "--accept=downtime"]);
+            });
+            measure_stock_clients(topology, "by hand", replace_primary_by_hand);
         }
     }
     if "faults".contains(&only) {
@@ -106,6 +120,80 @@ fn longest_stall(server: &'static Server, topology: Topology) -> Duration {
         site.apply(accepted_risks);
     }
     writer.finish().longest_stall
+}
+
+/// Prints the longest time without a successful round that each library sees during `change`. The result of `change`
+/// is kept until the end.
+fn measure_stock_clients<T>(topology: Topology, way: &str, change: impl FnOnce(&Site) -> T) {
+    let mut spec = Spec { persists: true, ..Spec::new(Servers::get(Engine::Redis, "8.8"), topology) };
+    // The tests shorten this delay of five seconds.
+    spec.set("repl-diskless-sync-delay", 5);
+    spec.extra += "users.web = { library = 'client', rules = '~*', password.env = 'APP' }";
+    let site = Site::local(spec);
+    let target = Target { user: "web".to_owned(), ..Target::from_site(&site) };
+    let is_done = Arc::new(AtomicBool::new(false));
+    let watchers = ["redis_py.py", "redis_rb.rb", "predis.php"].map(|script| {
+        let mut client = StockClient::start(script, &target);
+        client.round().unwrap();
+        let is_done = Arc::clone(&is_done);
+        (script, std::thread::spawn(move || watch(&mut client, &is_done)))
+    });
+    let _kept = change(&site);
+    is_done.store(true, Ordering::Relaxed);
+    for (script, watcher) in watchers {
+        let (stall, errors) = watcher.join().unwrap();
+        println!("RESULT {topology:?}, {way}: {script} stalls {stall:.2?}, with {errors} errors");
+    }
+}
+
+/// Runs rounds until one succeeds after `is_done`. Returns the longest time between two successes, and the number of errors.
+fn watch(client: &mut StockClient, is_done: &AtomicBool) -> (Duration, usize) {
+    let mut longest = Duration::ZERO;
+    let mut errors = 0;
+    let mut last_success = Instant::now();
+    while last_success.elapsed() < Duration::from_mins(1) {
+        let is_last = is_done.load(Ordering::Relaxed);
+        if client.round().is_ok() {
+            longest = longest.max(last_success.elapsed());
+            last_success = Instant::now();
+            if is_last {
+                return (longest, errors);
+            }
+        } else {
+            errors += 1;
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    (last_success.elapsed(), errors)
+}
+
+/// What an operator does so that a primary can restart: a failover or, without one, a restart in place.
+fn replace_primary_by_hand(site: &Site) -> Option<Background> {
+    let primary = &site.primaries()[0];
+    match site.spec.topology {
+        Topology::Sentinel => {
+            let mut sentinel = site.connect_sentinel("h1").unwrap();
+            until("the failover starts", || {
+                redis::cmd("SENTINEL").arg(&["FAILOVER", "cache"]).exec(&mut sentinel).is_ok()
+            });
+        }
+        Topology::Cluster => {
+            let id = site.info(primary, "master_replid");
+            let mut nodes = site.addresses("cache").into_keys();
+            let replica =
+                nodes.find(|node| node != primary && site.info(node, "master_replid") == id).unwrap();
+            site.query::<()>(&replica, "CLUSTER FAILOVER");
+        }
+        Topology::Replicated | Topology::Standalone => {
+            let file = site.info(primary, "config_file");
+            site.stop_with(primary, "TERM");
+            return Some(Background::start(Command::new(&site.spec.server.binary).arg(file)));
+        }
+    }
+    // Sentinel closes all connections to the old primary, also this one.
+    let role = || redis::cmd("INFO").query::<String>(&mut site.try_connect(primary)?);
+    until("the old primary is a replica", || role().is_ok_and(|info| info.contains("role:slave")));
+    None
 }
 
 /// Prints and returns what `-v` logs in a rolling restart of a cluster: commands, connections and calls to hosts.

@@ -13,5 +13,6 @@ pub(crate) mod hosts;
 pub(crate) mod local_dir;
 pub(crate) mod site;
 pub(crate) mod spec_risks;
+pub(crate) mod stock;
 pub(crate) mod team;
 pub(crate) mod writer;

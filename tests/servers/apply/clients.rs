@@ -127,7 +127,8 @@ fn the_checker_notices_a_lost_reply() {
     let site = Site::local(Spec::new(newest(Engine::Redis), Topology::Standalone));
     let is_blocked = |count: &str| site.info("h1", "blocked_clients") == count;
     for kind in [Kind::List, Kind::Register, Kind::Counter, Kind::Session] {
-        let writer = site.writer_with(Load { keys: vec![b"k".to_vec()], kinds: vec![kind], ..Load::default() });
+        let writer =
+            site.writer_with(Load { keys: vec![b"k".to_vec()], kinds: vec![kind], ..Load::default() });
         // Paused clients resume in their order, and all in one turn: first the write, and then the kill.
         site.query::<()>("h1", "CLIENT PAUSE 60000 WRITE");
         until("the client waits", || is_blocked("1"));

@@ -66,7 +66,7 @@ fn accept_loss_as_printed(refusal: &Run) {
 }
 
 /// The name of a replica of `primary`. The nodes of one shard share their replication ID.
-pub(super) fn replica_of(site: &Site, primary: &str) -> String {
+pub(crate) fn replica_of(site: &Site, primary: &str) -> String {
     let replication_id = site.info(primary, "master_replid");
     let mut nodes = site.addresses("cache").into_keys();
     nodes.find(|node| node != primary && site.info(node, "master_replid") == replication_id).unwrap()

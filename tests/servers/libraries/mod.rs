@@ -1,6 +1,9 @@
 //! Runs each library of `schemas/libraries.toml` in each topology that it supports, with exactly the permissions that are
 //! derived for it.
 
+mod jobs;
+mod starters;
+
 use std::process::Command;
 
 use cachewright_test_servers::files::repo_path;
@@ -11,6 +14,7 @@ use cachewright_test_servers::tools::{Background, http_get, python, run_successf
 use cachewright_test_servers::wait;
 
 use crate::support::site::{SENTINELS, Site, Spec, Topology};
+use crate::support::stock::ruby;
 
 /// The libraries that run in Python. Sidekiq and the exporter have tests of their own, because a machine may lack
 /// them.
@@ -67,20 +71,6 @@ fn run(site: &Site, library: &str) {
     }
     command.arg(repo_path(&format!("tests/servers/libraries/use_{library}.{extension}")));
     assert!(run_successfully(&mut command).ends_with("done\n"));
-}
-
-/// The downloaded Ruby. It is not installed, so it needs the paths of its standard library and gems.
-fn ruby() -> Command {
-    let usr = tool_path("sidekiq/root/usr");
-    let native = format!("lib/{}-linux-gnu/ruby/3.3.0", std::env::consts::ARCH);
-    let mut load_path = vec![usr.join("lib/ruby/3.3.0"), usr.join(native)];
-    for gem in std::fs::read_dir(usr.join("share/rubygems-integration/all/gems")).unwrap() {
-        let gem = gem.unwrap().path();
-        load_path.extend([gem.join("lib"), gem.join("lib/concurrent-ruby")]);
-    }
-    let mut ruby = Command::new(tool_path("sidekiq/bin/ruby3.3"));
-    ruby.env("RUBYLIB", std::env::join_paths(load_path).unwrap());
-    ruby
 }
 
 /// Starts the Prometheus exporter for a server, and asserts that it can read the server's state and configuration.

@@ -174,7 +174,8 @@ fn a_switchover_works_with_unusual_settings_as_root() {
     let sentinel_image = Image::build(Servers::get(Engine::Redis, "7.2"));
     for server in Servers::get_each(&switchovers::SERVERS) {
         let project = Project::new(Image::build(server), |image| {
-            let mut spec: toml::Value = toml::from_str(&spec("compose", Topology::Sentinel, server, image)).unwrap();
+            let mut spec: toml::Value =
+                toml::from_str(&spec("compose", Topology::Sentinel, server, image)).unwrap();
             let config = spec[server.engine.name()]["cache"]["config"].as_table_mut().unwrap();
             config.extend(switchovers::SETTINGS.map(|(name, value)| (name.to_owned(), value.into())));
             if server.engine == Engine::Redis {

@@ -59,6 +59,7 @@ pub(crate) enum Damage {
 
 /// A key, with the history of its writes.
 #[derive(Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Key {
     name: Vec<u8>,
     pub(super) database: u8,
