@@ -125,8 +125,8 @@ pub struct NodeAnalysis<'a> {
     pub diagnostics: Vec<Diagnostic>,
     /// Why the rules of `check` did not run, although the node answered.
     unchecked_settings: Option<String>,
-    /// For a cluster node with slots: why we could not check that clients can reach it.
-    unchecked_address: Option<String>,
+    /// A question about it or its set that could not be answered, and why.
+    unanswered: Option<String>,
 }
 
 impl<'a> NodeAnalysis<'a> {
@@ -174,8 +174,10 @@ impl<'a> NodeAnalysis<'a> {
             rules,
             diagnostics,
             unchecked_settings: None,
-            unchecked_address: match clients_find(set, node) {
-                Err(Doubt::Unseen(reason)) if node.has_slots() => Some(reason),
+            unanswered: match clients_find(set, node) {
+                Err(Doubt::Unseen(reason)) if node.has_slots() => {
+                    Some(format!("whether clients can reach the node: {reason}"))
+                }
                 _ => None,
             },
         }
@@ -189,7 +191,7 @@ impl<'a> NodeAnalysis<'a> {
 
     /// Whether every check that detects problems could run on this node.
     pub fn is_fully_checked(&self) -> bool {
-        self.node.is_fully_read() && self.unchecked_address.is_none()
+        self.node.is_fully_read() && self.unanswered.is_none()
     }
 
     pub fn worst_problem(&self) -> Option<&Diagnostic> {
@@ -249,7 +251,20 @@ pub fn analyze<'a>(
             nodes: node_analyses,
         });
     }
+    report_unknown_answers(&mut analyses);
     analyses
+}
+
+/// Keeps a report with an unknown answer from being an all-clear. A problem or an unread node already does that, and
+/// is mostly the cause. What a managed service hides is not the user's to check.
+fn report_unknown_answers(analyses: &mut [Analysis<'_>]) {
+    let mut nodes = analyses.iter().flat_map(|analysis| &analysis.nodes);
+    if nodes.any(|node| !node.is_fully_checked() || node.worst_problem().is_some()) {
+        return;
+    }
+    for analysis in analyses.iter_mut().filter(|analysis| !analysis.nodes[0].node.is_managed()) {
+        analysis.nodes[0].unanswered = analysis.established.first_unknown();
+    }
 }
 
 /// The estimated size of each keyspace, by name. Empty if no keys were read: it is only shown next to measured keys.

@@ -11,14 +11,15 @@ use std::time::{Duration, Instant};
 use cachewright_lint::failover::PeerTask;
 use cachewright_live::memcached::observe_memcached;
 use cachewright_live::{
-    Address, ConnectOptions, ConnectionDetails, Error, FleetAccess, NodeState, PeerAccess, Protocol, Reading,
-    SampledKey, ServerState, Timeouts, is_listening, read_peer_access, run_concurrently,
+    Address, ConnectOptions, ConnectionDetails, Error, FleetAccess, Instance, NodeState, PeerAccess,
+    Protocol, Reading, SampledKey, ServerState, Timeouts, is_listening, read_peer_access, run_concurrently,
     start_hot_key_tracking,
 };
 use cachewright_model::peers::{Endpoint, is_host};
 use cachewright_model::{AnyNode, Keyspace, Model, ReadConfig};
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE};
 
+use crate::established::hands_out_loopback;
 use crate::node::AnnouncedAddress;
 use crate::set::synced_replicas;
 use crate::usage::Coverage;
@@ -189,7 +190,7 @@ async fn read_keys<T>(
 /// The addresses that the nodes of its cluster give to clients for `node` (`clusterNodePreferredEndpoint`).
 fn announced_addresses(node: &MeasuredNode<'_>, all: &[MeasuredNode<'_>]) -> Vec<Address> {
     let Some(myself) = node.own_cluster_line() else {
-        return Vec::new();
+        return addresses_from_sentinels(node, all);
     };
     let mut addresses = Vec::new();
     for asked in all.iter().filter(|other| other.group_name == node.group_name) {
@@ -212,6 +213,22 @@ fn announced_addresses(node: &MeasuredNode<'_>, all: &[MeasuredNode<'_>]) -> Vec
         }
     }
     addresses
+}
+
+/// The addresses at which sentinels reach a server. They give these to clients, now or after a failover.
+fn addresses_from_sentinels(server: &MeasuredNode<'_>, all: &[MeasuredNode<'_>]) -> Vec<Address> {
+    let Some(run_id) = server.observed().and_then(|observed| observed.run_id.as_ref()) else {
+        return Vec::new();
+    };
+    // `stale-address` reports a loopback address, and trying that here would show nothing.
+    let views =
+        all.iter().flat_map(MeasuredNode::monitors).filter(|(_, monitored)| !hands_out_loopback(monitored));
+    let instances = views.flat_map(|(_, monitored)| monitored.replicas().chain([&monitored.primary]));
+    let of_server =
+        instances.filter(|instance| instance.is_reachable() && instance.run_id.as_ref() == Some(run_id));
+    let addresses: BTreeSet<_> =
+        of_server.map(Instance::address).filter(|address| is_host(&address.host)).collect();
+    addresses.into_iter().map(Address::from).collect()
 }
 
 fn reading_or_unknown(reading: Result<Reading, Error>) -> Reading {

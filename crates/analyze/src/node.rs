@@ -55,13 +55,13 @@ pub struct MeasuredNode<'m> {
     pub may_lack_sentinels: bool,
     /// Which commands of replicas and sentinels the server lacks, and which users its sentinels log in as.
     pub peer_access: PeerAccess,
-    /// Where its cluster sends clients for it. Empty outside a cluster, and if we reach it through a tunnel.
+    /// Where its cluster or its sentinels send clients for it. Empty if we reach it through a tunnel.
     pub announced_addresses: Vec<AnnouncedAddress>,
     /// Key names from HOTKEYS, each with its share of the CPU time.
     pub hot_keys: Result<Vec<(String, f64)>, Error>,
 }
 
-/// An address that a cluster gives to clients for one of its nodes.
+/// An address that a cluster or a sentinel gives to clients for a server.
 #[derive(Debug, Clone)]
 pub struct AnnouncedAddress {
     pub(crate) address: Address,

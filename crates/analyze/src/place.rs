@@ -1,4 +1,4 @@
-//! The machine and the zone that a server runs in, for the rule `primaries-gathered`.
+//! The machine and the zone that a server runs in.
 
 use cachewright_live::FleetAccess;
 use cachewright_model::spec::Survives;

@@ -118,7 +118,7 @@ pub use self::observed::{
 pub use self::peer_access::{PeerAccess, is_listening, read_peer_access};
 pub use self::query::{ConnectOptions, Credentials, RequestError, Tunnel};
 pub use self::reading::{Reading, read};
-pub use self::refusals::{refused_writes, refused_writes_once_promoted};
+pub use self::refusals::{out_of_memory_advice, refused_writes, refused_writes_once_promoted};
 pub use self::request::{HELLO_CHANNEL, Request};
 pub use self::route::{AddressOrigin, ConnectionDetails};
 pub use self::sentinel::SentinelState;

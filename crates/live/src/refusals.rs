@@ -48,11 +48,24 @@ pub fn refused_writes_once_promoted(reported: &ServerState) -> Vec<(&'static str
             }
             Some(policy) => format!("memory is full, and {policy} finds nothing to evict"),
         };
-        let fix = "raise `maxmemory` if the host has the memory, or delete keys that are no longer needed"
-            .to_owned();
-        errors.push(("OOM", reason, fix));
+        errors.push(("OOM", reason, out_of_memory_advice(observed).to_owned()));
     }
     errors
+}
+
+/// What to do about a server whose policy cannot free memory. More memory alone does not end the cause.
+pub fn out_of_memory_advice(observed: &Observed) -> &'static str {
+    match observed.eviction_policy.as_deref() {
+        Some(policy) if policy.starts_with("volatile") => {
+            "this policy only evicts keys with a TTL: give the keys one or, if all of them can be computed again, use \
+             `allkeys-lru`. A higher `maxmemory` only delays the error"
+        }
+        Some(policy) if policy.starts_with("allkeys") => "raise `maxmemory` if the host has the memory",
+        _ => {
+            "raise `maxmemory` if the host has the memory, and check which keys grow. Delete those that are no longer \
+             needed or, if all keys can be computed again, use `allkeys-lru`"
+        }
+    }
 }
 
 /// Whether its policy has keys to evict, and an empty server would fit into `maxmemory`. True if that is not known.

@@ -8,7 +8,7 @@ use super::certificate::Certificate;
 use super::config::sentinel_config;
 use super::connection::Timeouts;
 use super::observed::{Instance, Monitored, MonitoredPeers, Observed};
-use super::query::{ConnectOptions, query};
+use super::query::{ConnectOptions, RequestError, query};
 use super::request::Request;
 use super::server_state::identify;
 use super::{Error, Identity};
@@ -20,6 +20,8 @@ pub struct SentinelState {
     pub observed: Observed,
     /// Only 6.2 and later show their own settings and their users.
     pub config: ServerConfig,
+    /// Whether it refuses a client without a password. Only set before 6.2, where no user shows that.
+    pub requires_login: Option<bool>,
     pub certificate: Option<Certificate>,
 }
 
@@ -44,6 +46,7 @@ pub(crate) async fn observe_sentinel(
     let primaries = replies.next::<Vec<BTreeMap<String, String>>>();
     let settings = replies.next();
     let users = replies.next();
+    let lacks_users = users.as_ref().is_err_and(RequestError::is_unknown_command);
     let config = sentinel_config(&identity, primaries.as_deref().unwrap_or_default(), settings, users);
 
     let mut monitored = Monitored::parse_all(primaries);
@@ -58,5 +61,14 @@ pub(crate) async fn observe_sentinel(
         }
     }
     observed.monitored = Some(monitored);
-    Ok(SentinelState { identity, observed, config, certificate: replies.certificate })
+    let mut requires_login = None;
+    if lacks_users {
+        let anonymous = ConnectOptions { login: None, ..server.clone() };
+        requires_login = match query(&anonymous, &[Request::Info], timeouts).await {
+            Ok(_) => Some(false),
+            Err(Error::NoAuth) => Some(true),
+            Err(_) => None,
+        };
+    }
+    Ok(SentinelState { identity, observed, config, requires_login, certificate: replies.certificate })
 }

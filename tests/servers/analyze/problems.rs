@@ -39,6 +39,7 @@ fn refused_writes_name_their_error() {
         assert_fires(&node, "writes-refused", "explain OOM");
         run(&node, "CONFIG SET maxmemory-policy volatile-lru");
         assert_fires(&node, "writes-refused", "volatile-lru finds nothing");
+        assert_fires(&node, "writes-refused", "only evicts keys with a TTL");
         run(&node, "DEL big");
         run(&node, "CONFIG SET maxmemory 0");
 
@@ -365,4 +366,36 @@ fn a_client_that_cannot_select_its_database_is_reported() {
         }
         assert_eq!(check.join().unwrap(), 1);
     });
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_node_without_slots_is_reported_before_and_after_it_is_forgotten() {
+    let nodes = cluster_nodes(Servers::get(Engine::Redis, "7.0"), 4, &[]);
+    join_into_cluster(&nodes[..3]);
+    run(&nodes[3], &format!("CLUSTER MEET 127.0.0.1 {}", nodes[0].port()));
+    wait_for_cluster(&nodes);
+    assert_eq!(assert_fires(&nodes[0], "uneven-shards", "1 of 4 primaries owns no slots"), 0);
+
+    let id = nodes[3].command_text(&["CLUSTER", "MYID"]);
+    nodes[..3].iter().for_each(|node| run(node, &format!("CLUSTER FORGET {id}")));
+    assert_eq!(assert_fires(&nodes[3], "stale-address", "peers that do not list it"), 1);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn an_older_replica_of_valkey_9_1_only_fails_on_field_ttls() {
+    let valkey = Servers::get(Engine::Valkey, "9.1");
+    let mut set = replicated(valkey, 1, &["repl-diskless-sync-delay 0"]);
+    let older = Servers::get(Engine::Redis, "7.2")
+        .launch()
+        .line(format!("replicaof 127.0.0.1 {}", set.primary.port()))
+        .start();
+    wait_for_replica(&older);
+    set.replicas.push(older);
+    let _sentinels = sentinels(valkey, &set, "shop", 3, 2);
+    wait::until("the set is healthy", || analyze(&[&url_arg(&set.primary)]).0 == 0);
+
+    run(&set.primary, "HSETEX session EX 1000 FIELDS 1 name value");
+    assert_fires(&set.primary, "broken-failover", "hashes with field TTLs");
 }

@@ -83,10 +83,16 @@ fn node_entry(node: &MeasuredNode<'_>) -> (Entry, String) {
         config.users.iter().filter(|(_, account)| account.is_ok_and(is_open)).map(|(name, _)| name).collect();
     if config.users.origin == UsersOrigin::NoAcl || config.users.incomplete_reason().is_some() {
         // The users are unknown. But if we got in without a login, so can anyone else.
-        if node.connection.login.is_some() {
-            return (Entry::Unknown, "the users could not be read".to_owned());
+        let requires_login = match &node.last_reading.state {
+            _ if node.connection.login.is_none() => Some(false),
+            NodeState::Sentinel(state) => state.requires_login,
+            _ => None,
+        };
+        match requires_login {
+            Some(true) => {}
+            Some(false) => open.push(DEFAULT_USER),
+            None => return (Entry::Unknown, "the users could not be read".to_owned()),
         }
-        open.push(DEFAULT_USER);
     }
     if open.is_empty() {
         return (Entry::Users, String::new());

@@ -1,16 +1,16 @@
-//! Checks that the redirects of a Redis Cluster lead clients to the right node, now and after a failover.
+//! Checks that the addresses that a cluster or sentinels hand out lead clients to the right node, now and after a failover.
 //!
 //! Each check returns a [`Condition`]: `Ok` if it holds, and otherwise a [`Doubt`]. That is an obstacle which is
 //! `certain()` or only `possible()`, or `Doubt::Unseen` if the data is missing.
 
 use cachewright_lint::failover::{Condition, Doubt, Obstacle, all, whichever};
-use cachewright_live::Address;
+use cachewright_live::{Address, Monitored};
 use cachewright_model::ReadConfig;
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE};
 
 use crate::{MeasuredNode, MeasuredSet};
 
-/// Whether clients that are redirected to `node` reach it. Holds outside a cluster.
+/// Whether clients that are sent to `node` reach it.
 pub(crate) fn clients_find(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Condition {
     if let Some(obstacle) = shared_id(set, node) {
         return Err(obstacle.possible());
@@ -20,8 +20,22 @@ pub(crate) fn clients_find(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Co
     all(conditions.chain([has_hostname_if_needed(set, node)]))
 }
 
-/// What it means that we could not reach `node` at an address that the cluster gives to clients.
+/// Whether a sentinel gives out a loopback address for a primary, although it reaches replicas or peers on other hosts.
+pub(crate) fn hands_out_loopback(monitored: &Monitored) -> bool {
+    let mut peers = monitored.replicas().chain(monitored.sentinels());
+    monitored.primary.address().is_loopback()
+        && peers.any(|peer| peer.is_reachable() && !peer.address().is_loopback())
+}
+
+/// What it means that we could not reach `node` at an address that clients get.
 fn doubt_about_address(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>, address: &Address) -> Doubt {
+    // A sentinel does reach the node there, so clients in its network do too.
+    if !node.is_cluster_enabled() {
+        return Doubt::Unseen(format!(
+            "the sentinels send clients to {address}, which does not lead to {} from this machine",
+            node.full_name()
+        ));
+    }
     // If no announced address works, this machine may just be outside the network of the clients.
     let any_address_works =
         set.nodes.iter().flat_map(|other| &other.announced_addresses).any(|other| other.leads_here);

@@ -23,7 +23,7 @@ use cachewright_live::{
     refused_writes_once_promoted,
 };
 use cachewright_model::{NodeKind, ReadConfig, SettingKey, Topology, sentinels_dir};
-use cachewright_servers::catalog;
+use cachewright_servers::catalog::{self, Version};
 use cachewright_servers::names::{
     CLUSTER_SLOT_STATS_ENABLED, RDB_VERSION_CHECK, REPLICA_ANNOUNCED, REPLICA_PRIORITY, RESOLVE_HOSTNAMES,
     TLS_REPLICATION,
@@ -44,6 +44,8 @@ const RECONNECT_SECONDS: f64 = 2.0;
 pub(super) struct MeasuredShard<'s, 'a> {
     pub(super) set: &'s MeasuredSet<'a>,
     pub(super) primary: &'a MeasuredNode<'a>,
+    /// The nodes that fail together with the primary, because they are on its host.
+    pub(super) lost: BTreeSet<usize>,
 }
 
 impl<'a> MeasuredShard<'_, 'a> {
@@ -54,6 +56,15 @@ impl<'a> MeasuredShard<'_, 'a> {
     /// A certain obstacle of the kind [`ObstacleKind::NoReplica`]: `node` cannot take part in a failover.
     fn unavailable(node: usize, reason: String, help: impl Into<Help>) -> Doubt {
         Obstacle::new(node, ObstacleKind::NoReplica, reason, help).certain()
+    }
+
+    /// Holds unless the node is on the lost host.
+    fn survives(&self, index: usize) -> Condition {
+        if !self.lost.contains(&index) {
+            return Ok(());
+        }
+        let help = "spread the set over at least three hosts, so that the others have a replica and most of the votes";
+        Err(Self::unavailable(index, format!("{} is on that host too", self.name(index)), help))
     }
 
     /// What a node has reported. One that does not answer is only down if its peers do not reach it either.
@@ -115,7 +126,7 @@ impl<'a> MeasuredShard<'_, 'a> {
     fn may_be_connected(&self, replica: usize) -> bool {
         let mut listed =
             self.primary.online_replicas().filter_map(|listed| self.set.at(self.primary, &listed.address()));
-        if listed.any(|listed| listed.is(self.node(replica))) {
+        if listed.any(|listed| listed.is(self.node(replica))) || self.survives(replica).is_err() {
             return true;
         }
         !self.is_chained(replica) && !certainly_fails(&self.is_in_sync(replica))
@@ -348,14 +359,22 @@ impl<'a> MeasuredShard<'_, 'a> {
         if loader_minor.can_load_data_from(writer_minor) {
             return Ok(());
         }
-        let reason = format!("{loader} cannot load the data of {writer}");
+        let mut reason = format!("{loader} cannot load the data of {writer}");
+        // The format of 7.2 holds everything except hashes with field TTLs.
+        if writer.sends_older_snapshots() && loader.version >= Version::new(7, 2, 0) {
+            let mut databases = self.observed(source)?.counters.databases.values();
+            if databases.all(|database| database.hashes_with_field_ttls == Some(0)) {
+                return Ok(());
+            }
+            reason = format!("{loader} cannot load the hashes with field TTLs that {writer} has");
+        }
         let help = "finish the upgrade, so that all servers of the set run the same version";
         let doubt = self.set.obstacle(self.node(replica), reason, help).certain();
         // A replica that is not behind continues without a full sync. A primary that has restarted needs one.
-        // It may also work if the replica skips the version check, or if the source can write an older format.
+        // It may also work if the replica skips the version check.
         let is_relaxed =
             self.node(replica).config().is_some_and(|config| config.has_flag(RDB_VERSION_CHECK, "relaxed"));
-        let may_work = is_relaxed || writer.sends_older_snapshots() || self.node(replica).is_replica();
+        let may_work = is_relaxed || self.node(replica).is_replica();
         Err(if may_work { doubt.uncertain() } else { doubt })
     }
 }
@@ -457,6 +476,7 @@ impl Evidence for MeasuredShard<'_, '_> {
     }
 
     fn watch(&self, sentinel: usize, _primary: usize) -> Result<Watch, Doubt> {
+        self.survives(sentinel)?;
         let monitored = self.monitored(sentinel)?;
         let node = self.node(sentinel);
         if node.info_number("sentinel_tilt") > Some(0.0) {
@@ -479,10 +499,12 @@ impl Evidence for MeasuredShard<'_, '_> {
     }
 
     fn notices(&self, voter: usize, primary: usize) -> Condition {
+        self.survives(voter)?;
         self.listing(voter, primary).map(drop)
     }
 
     fn is_in_sync(&self, replica: usize) -> Condition {
+        self.survives(replica)?;
         let node = self.node(replica);
         let name = node.full_name();
         let observed = match self.observed(replica) {
@@ -535,6 +557,7 @@ impl Evidence for MeasuredShard<'_, '_> {
     }
 
     fn reaches(&self, node: usize, peer: usize) -> Condition {
+        self.survives(peer)?;
         if self.node(node).endpoint.kind == NodeKind::Sentinel {
             return self.sentinel_reaches(node, peer);
         }
@@ -550,7 +573,9 @@ impl Evidence for MeasuredShard<'_, '_> {
     }
 
     fn is_connected(&self, sentinel: usize, server: usize) -> bool {
-        let Ok(monitored) = self.monitored(sentinel) else { return false };
+        let Ok(monitored) = self.survives(server).and_then(|()| self.monitored(sentinel)) else {
+            return false;
+        };
         let sentinel = self.node(sentinel);
         let server = self.node(server);
         // Without a connection, pings get no replies. So a disconnected replica that is not down keeps reconnecting.

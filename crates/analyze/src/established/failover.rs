@@ -1,6 +1,7 @@
 //! Answers "fails over": would each primary of a set be replaced if it failed? `cachewright_lint::failover` decides
 //! that from the facts in `evidence`. This file adds obstacles that only running servers show, and builds the findings.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cachewright_diagnostic::{Diagnostic, Help, declare_rule};
@@ -14,6 +15,7 @@ use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY};
 
 use super::addresses::shared_id;
 use super::evidence::MeasuredShard;
+use super::hosts::Hosts;
 use super::logins::lost_permission;
 use super::{Answer, Verdict};
 use crate::set::SentinelView;
@@ -48,13 +50,14 @@ pub(crate) struct PrimaryFailover {
 pub(super) fn answers(set: &MeasuredSet<'_>) -> Vec<PrimaryFailover> {
     let primaries =
         set.primaries().into_iter().filter(|primary| primary.is_primary() && !primary.is_managed());
-    primaries.map(|primary| answer(set, primary)).collect()
+    let hosts = Hosts::new(set);
+    primaries.map(|primary| answer(set, primary, &hosts)).collect()
 }
 
 /// Whether `primary` would be replaced. Takes the result of `would_fail_over`, adds the obstacles that it does not look
 /// for, and turns the result into a verdict and findings.
-fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>) -> PrimaryFailover {
-    let shard = MeasuredShard { set, primary };
+fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>, hosts: &Hosts) -> PrimaryFailover {
+    let shard = MeasuredShard { set, primary, lost: BTreeSet::new() };
     let mut failover = would_fail_over(&shard, set.index_of(primary));
     // A replica of another set counts its offset in another history, so it can seem to have the most recent data.
     if let Some(foreign) =
@@ -75,10 +78,23 @@ fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>) -> PrimaryFa
         failover.election = Ok(());
         failover.takeover = Err(doubt);
     }
+    // A set on a single host is not meant to survive its loss, so there the answer only says so.
+    let lost = hosts.beside(set.index_of(primary));
+    let is_on_one_host = set.nodes.iter().all(|node| lost.contains(&set.index_of(node)));
+    if failover.answer().is_ok()
+        && !is_on_one_host
+        && let Some(host) = hosts.name(set.index_of(primary))
+        && let Some(failed) = failure_without_host(&MeasuredShard { set, primary, lost }, host)
+    {
+        failover = failed;
+    }
 
     let successors = failover.successors.iter().map(|index| &set.all[*index]);
     let names: Vec<String> = successors.clone().map(MeasuredNode::full_name).collect();
     let mut details = format!("to {}{}", names.join(" or "), describe_delay(failover.delay));
+    if is_on_one_host {
+        details += ", unless the host is lost, which has all servers";
+    }
     let mut findings = findings(set, primary, &failover);
     // A failover that works can still have a flaw. The answer stays yes, but the flaw is reported.
     if failover.answer().is_ok()
@@ -99,6 +115,21 @@ fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>) -> PrimaryFa
         delay: failover.delay,
         findings,
     }
+}
+
+/// The failover after the loss of the primary's whole host. `None` if that works.
+fn failure_without_host(shard: &MeasuredShard<'_, '_>, host: &str) -> Option<Failover> {
+    let mut failover = would_fail_over(shard, shard.set.index_of(shard.primary));
+    for step in [&mut failover.election, &mut failover.takeover] {
+        if let Err(Doubt::No(obstacle) | Doubt::Maybe(obstacle)) = step {
+            obstacle.reason = format!("with its whole host {host} down, {}", obstacle.reason);
+            // The replicas do work, so a set that is only expected to have them gets no finding.
+            if obstacle.kind == ObstacleKind::NoReplica {
+                obstacle.kind = ObstacleKind::Broken;
+            }
+        }
+    }
+    failover.answer().is_err().then_some(failover)
 }
 
 /// The obstacle if another node has the cluster ID of the primary.

@@ -2,7 +2,7 @@
 //! (`failover`), what does a restart keep (`restart`), and who gets in (`access`)? A report without findings says
 //! little unless it also says what was verified.
 //!
-//! `evidence`, `logins` and `addresses` supply the facts for those answers.
+//! `evidence`, `hosts`, `logins` and `addresses` supply the facts for those answers.
 //!
 //! A *set* is the measured nodes of one deployment. What is *established* about it are these answers.
 
@@ -10,6 +10,7 @@ mod access;
 mod addresses;
 mod evidence;
 mod failover;
+mod hosts;
 mod logins;
 mod restart;
 mod writes;
@@ -20,10 +21,12 @@ use cachewright_lint::failover::{Condition, Doubt};
 use cachewright_model::NodeKind;
 
 pub(crate) use self::access::Access;
-pub(crate) use self::addresses::{clients_find, shared_id};
+use self::access::Entry;
+pub(crate) use self::addresses::{clients_find, hands_out_loopback, shared_id};
 pub(crate) use self::failover::PrimaryFailover;
 pub(crate) use self::logins::has_writers;
 pub(crate) use self::restart::Durability;
+use self::restart::Kept;
 use crate::{MeasuredNode, MeasuredSet};
 
 /// The answers for one set.
@@ -92,6 +95,31 @@ impl Established {
             }
         });
         Established { data, access: access::answer(set), unseen: unseen(set) }
+    }
+
+    /// The first question whose answer is unknown, with the reason.
+    pub(crate) fn first_unknown(&self) -> Option<String> {
+        let mut answers = Vec::new();
+        if let Some(DataAnswers { takes_writes, fails_over, restart_keeps, .. }) = &self.data {
+            answers.push((
+                "whether the set takes writes",
+                takes_writes.answer == Answer::Unknown,
+                &takes_writes.reason,
+            ));
+            answers.push((
+                "whether the set fails over",
+                fails_over.answer == Answer::Unknown,
+                &fails_over.reason,
+            ));
+            answers.push((
+                "what a restart keeps",
+                restart_keeps.kept == Kept::Unknown,
+                &restart_keeps.reason,
+            ));
+        }
+        answers.push(("who gets in", self.access.entry == Entry::Unknown, &self.access.reason));
+        let (question, _, reason) = answers.into_iter().find(|(_, is_unknown, _)| *is_unknown)?;
+        Some(format!("{question}: {reason}"))
     }
 }
 

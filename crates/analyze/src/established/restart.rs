@@ -35,7 +35,10 @@ pub(super) fn answer(set: &MeasuredSet<'_>) -> Durability {
         return durability(Kept::Unknown, "no primary could be checked");
     };
     // These answers only differ in their numbers of unsaved changes, so add those up.
-    if answers.iter().all(|answer| answer.kept == worst.kept) && worst.kept == Kept::Snapshot {
+    if answers.iter().all(|answer| answer.kept == worst.kept)
+        && worst.kept == Kept::Snapshot
+        && !primary.is_memcached()
+    {
         return snapshot(primaries.iter().map(|primary| unsaved_changes(primary)).sum());
     }
     if answers.iter().all(|answer| answer == worst) {
@@ -52,11 +55,11 @@ fn primary_durability(primary: &MeasuredNode<'_>) -> Durability {
     if primary.is_memcached() {
         return match config.text(MEMORY_FILE) {
             Some(_) => durability(
-                Kept::Unknown,
+                Kept::Snapshot,
                 "`memory-file` keeps the items after a stop with SIGUSR1, which the rendered systemd unit sends",
             ),
             None if config.hidden_reason().is_some() => {
-                durability(Kept::Unknown, "nothing, unless it has a `memory-file`")
+                durability(Kept::Nothing, "memcached saves no items, unless it has a `memory-file`")
             }
             None => durability(Kept::Nothing, "memcached does not save its items"),
         };
@@ -70,11 +73,11 @@ fn primary_durability(primary: &MeasuredNode<'_>) -> Durability {
 
     let persistence = observed.persistence;
     if persistence.is_aof_enabled {
-        // The first rewrite creates the file, and `INFO` does not show whether this is the first.
         if persistence.has_failed_aof_write || persistence.has_failed_aof_rewrite {
             return durability(Kept::Unknown, "the append-only file could not be written");
         }
-        if persistence.is_rewriting_aof {
+        // The first rewrite creates the file. A later one is routine, and starts from the size of the one before.
+        if persistence.is_rewriting_aof && primary.info_number("aof_base_size") <= Some(0.0) {
             return durability(
                 Kept::Unknown,
                 "the append-only file is being rewritten, and may not exist yet",

@@ -2,13 +2,13 @@
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_lint::failover::{Condition, whichever};
-use cachewright_live::ServerState;
+use cachewright_live::{Address, ServerState};
 use cachewright_model::ReadConfig;
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::CLUSTER_SLOT_STATS_ENABLED;
 
 use super::logins::locked_out_writer;
-use super::{Answer, Verdict, clients_find};
+use super::{Answer, Verdict, clients_find, hands_out_loopback};
 use crate::rules::{WriteEffect, effect_on_writes};
 use crate::{MeasuredNode, MeasuredSet};
 
@@ -110,6 +110,13 @@ fn sentinels_name_a_primary(set: &MeasuredSet<'_>) -> Condition {
         let [sentinel, server] = [view.sentinel, named].map(MeasuredNode::full_name);
         if named.is_replica() {
             let reason = format!("the sentinel {sentinel} sends clients to {server}, which is a replica");
+            return Err(set.obstacle(named, reason, "").certain());
+        }
+        if hands_out_loopback(view.monitored) {
+            let address = Address::from(view.monitored.primary.address());
+            let reason = format!(
+                "the sentinel {sentinel} sends clients to {address}, which only works on its own host"
+            );
             return Err(set.obstacle(named, reason, "").certain());
         }
         // Some client libraries refuse a primary with this flag.

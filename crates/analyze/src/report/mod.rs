@@ -124,9 +124,7 @@ fn missing_measurements(analysis: &NodeAnalysis<'_>) -> Vec<String> {
     if let Some(reason) = &analysis.unchecked_settings {
         missing.push(format!("the server's settings: {reason}"));
     }
-    if let Some(reason) = &analysis.unchecked_address {
-        missing.push(format!("whether clients can reach the node: {reason}"));
-    }
+    missing.extend(analysis.unanswered.clone());
     if let Err(error) = &node.samples {
         let hint = if node.spec_node.is_some() {
             "; to grant it, set `analyze = true` for the `observer` in the spec"

@@ -1,6 +1,7 @@
 //! Detects a nearly full primary whose eviction policy cannot free memory.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_live::out_of_memory_advice;
 use cachewright_model::SettingValue;
 use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 
@@ -33,9 +34,13 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         return Some(node.diagnostic_at_setting(RULE, MAXMEMORY_POLICY, title).help(help));
     }
 
-    // Only a cache may be advised to evict any key.
+    // Only a cache may get a setting that evicts any key.
     let setting = if node.is_cache() { MAXMEMORY_POLICY } else { MAXMEMORY };
-    let diagnostic = node.diagnostic_at_setting(RULE, setting, title).suggest(
+    let mut diagnostic = node.diagnostic_at_setting(RULE, setting, title);
+    if node.eviction_policy().starts_with("volatile") {
+        diagnostic = diagnostic.help(out_of_memory_advice(node.observed()?));
+    }
+    let diagnostic = diagnostic.suggest(
         "raise the limit if the hosts have the memory",
         MAXMEMORY,
         format!("{}mb", ceil_megabytes(HEADROOM * used)),

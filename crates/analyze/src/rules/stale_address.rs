@@ -2,12 +2,12 @@
 
 use cachewright_diagnostic::output::messages::list_nodes;
 use cachewright_diagnostic::{Diagnostic, Help};
-use cachewright_live::{Address, Observed};
+use cachewright_live::{Address, ClusterNodes, Observed};
 use cachewright_model::{ReadConfig, ServerConfig};
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT};
 
 use super::rule;
-use crate::established::{clients_find, shared_id};
+use crate::established::{clients_find, hands_out_loopback, shared_id};
 use crate::{MeasuredNode, MeasuredSet};
 
 rule!("stale-address", group: Health, level: Error, category: "availability", check: check_with_peers);
@@ -21,6 +21,38 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
         .or_else(|| check_upstream(node, set))
         .or_else(|| check_client_address(node, set))
         .or_else(|| check_known_replicas(node, set))
+        .or_else(|| check_monitored_address(node))
+        .or_else(|| check_membership(node, set))
+}
+
+fn check_monitored_address(sentinel: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let (name, monitored) = sentinel.monitors().find(|(_, monitored)| hands_out_loopback(monitored))?;
+    let address = Address::from(monitored.primary.address());
+    let title = format!(
+        "this sentinel monitors `{name}` at {address}, but the set spans hosts: clients and replicas on other hosts are sent to themselves"
+    );
+    let help = "monitor the address that the other hosts use: stop this sentinel, correct `sentinel monitor` in its config file, and start it again";
+    Some(sentinel.diagnostic(RULE, title).help(help))
+}
+
+/// Detects a node that its cluster has forgotten, and that still lists its old peers. If it has slots or is a replica,
+/// other findings say more.
+fn check_membership(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
+    if !node.slots()?.0.is_empty() {
+        return None;
+    }
+    // A node that is just joining is known to its peers by the second reading.
+    let view = node.first_reading.state.observed()?.cluster_nodes()?;
+    let peers: Vec<_> =
+        view.others().filter_map(|line| set.with_cluster_id(line)).filter(|peer| peer.has_slots()).collect();
+    let mut their_lines = peers.iter().filter_map(|peer| peer.cluster_view()).flat_map(ClusterNodes::others);
+    let first = peers.first()?;
+    if their_lines.any(|line| line.id == view.myself().id) {
+        return None;
+    }
+    let title = "this node lists peers that do not list it: the cluster has forgotten it, but it has kept its `nodes.conf`";
+    let help = "stop the node if it was removed for good. Otherwise, add it again with `CLUSTER MEET`, at least a minute after `CLUSTER FORGET`";
+    Some(node.diagnostic(RULE, title).help(Help::with_commands(help, first.meet_command(node))))
 }
 
 /// Checks the address that the cluster gives to clients for a primary. For a replica, the failover check reports it.

@@ -1,8 +1,8 @@
-//! Detects a cluster primary with far more keys than its share of the slots explains.
+//! Detects a cluster primary with far more keys than its share of the slots explains, or without any slots.
 
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::Diagnostic;
+use cachewright_diagnostic::{Diagnostic, Help};
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
@@ -15,6 +15,33 @@ const MIN_KEYS: f64 = 10_000.0;
 const MIN_FACTOR: f64 = 3.0;
 
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
+    check_slots(node, set).or_else(|| check_keys(node, set))
+}
+
+/// Detects a primary that has joined the cluster, but got no slots.
+fn check_slots(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
+    let myself =
+        node.own_cluster_line().filter(|line| line.primary_id.is_none() && line.slots.0.is_empty())?;
+    // The node's own view may be that of a cluster which has forgotten it.
+    let view = set.nodes.iter().find(|other| other.has_slots())?.cluster_view()?;
+    view.others().find(|line| line.id == myself.id)?;
+    let primaries = view.all().iter().filter(|line| line.primary_id.is_none() && !line.is_failing());
+    let empty = primaries.clone().filter(|line| line.slots.0.is_empty()).count();
+    let verb = if empty == 1 { "owns" } else { "own" };
+    let title = format!(
+        "{empty} of {} primaries {verb} no slots: a cluster does not move slots to new nodes by itself",
+        primaries.count()
+    );
+    let help = match node.spec_node {
+        Some(_) => node.help_to_run("give each node its slots or its primary", "apply"),
+        None => Help::from(
+            "if the node is meant to hold keys, rebalance with `--cluster rebalance --cluster-use-empty-masters`; if it is meant as a replica, use `CLUSTER REPLICATE`",
+        ),
+    };
+    Some(node.diagnostic(RULE, title).help(help))
+}
+
+fn check_keys(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
     let (keys, slots) = keys_and_slots(node).filter(|(keys, _)| *keys >= MIN_KEYS)?;
     let others = set.nodes.iter().filter(|other| other.name != node.name).filter_map(keys_and_slots);
     let (other_keys, other_slots) = others.reduce(|a, b| (a.0 + b.0, a.1 + b.1))?;

@@ -1,7 +1,7 @@
 //! Detects a primary that rejects writes because of full memory, a failed save, too few replicas or its users.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_live::refused_writes;
+use cachewright_live::{out_of_memory_advice, refused_writes};
 use cachewright_servers::errors::explain_hint;
 
 use super::rule;
@@ -18,7 +18,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     if node.has_returned("OOM") && node.used_and_max_memory().is_some() {
         let reason =
             format!("memory is full, and the policy {} finds nothing to evict", node.eviction_policy());
-        return Some(finding(node, "OOM", &reason, "raise `maxmemory` if the host has the memory"));
+        return Some(finding(node, "OOM", &reason, out_of_memory_advice(node.observed()?)));
     }
     if node.is_primary() && !has_writers(node) {
         let fix = "check the users with `ACL LIST`; if the server is meant to be read-only, allow the rule `writes-refused`";

@@ -60,6 +60,11 @@ impl Report {
             ];
             target.extend(files.map(|(option, path)| format!("--{option}={path}")));
         }
+        Self::with_arguments(target)
+    }
+
+    /// `target` has the options that lead to the servers.
+    pub(super) fn with_arguments(target: Vec<String>) -> Self {
         let options = ["analyze", "--format=json", "--for=200ms", "--timeout=2s", "--user", ADMIN];
         let run = capture(cachewright().args(options).args(target).env("REDISCLI_AUTH", PASSWORD));
         let document: Value = serde_json::from_str(&run.out).unwrap_or_else(|_| panic!("{}", run.err));
@@ -69,6 +74,25 @@ impl Report {
     /// The answer to a question, such as `takesWrites`, for the set that has this node.
     pub(super) fn claim(&self, node: &Node, question: &str) -> Claim {
         Claim::from_json(&self.set_of(node)["established"][question])
+    }
+
+    /// The answers to a question, for each set to which it applies.
+    pub(super) fn claims(&self, question: &str) -> Vec<Claim> {
+        let answers = self.sets.iter().map(|set| &set["established"][question]);
+        answers.filter(|answer| !answer.is_null()).map(Claim::from_json).collect()
+    }
+
+    pub(super) fn unknown_claims(&self) -> Vec<Claim> {
+        let all =
+            ["takesWrites", "failsOver", "restartKeeps", "whoGetsIn"].map(|question| self.claims(question));
+        all.into_iter().flatten().filter(|claim| claim.answer == "unknown").collect()
+    }
+
+    /// The answer for the primary at this address.
+    pub(super) fn failover_at(&self, address: &str) -> Claim {
+        let mut answers =
+            self.sets.iter().flat_map(|set| list(&set["established"]["failsOver"]["primaries"]));
+        Claim::from_json(answers.find(|answer| answer["node"] == address).unwrap_or(&Value::Null))
     }
 
     /// Whether this primary would be replaced, and after how many seconds.

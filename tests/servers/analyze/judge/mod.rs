@@ -9,7 +9,8 @@
 //! commands first. `trial` checks these laws:
 //!
 //! - No experiment contradicts an answer of yes or no.
-//! - `analyze` does not exit with 0 for a set that refuses writes, or has lost its failover.
+//! - `analyze` does not exit with 0 for a set that refuses writes, or has lost its failover, or with an unknown answer.
+//! - No answer about a healthy set is unknown.
 //! - `check` has a new finding if the files show why there is no failover.
 //! - The commands of a finding remove it.
 //!
@@ -20,10 +21,13 @@
 //! ```
 //!
 //! `CACHEWRIGHT_CHANGE=NAME,NAME` makes each trial start with a change of these kinds.
+//!
+//! `hosts` has trials of its own, with several machines and a stock client.
 
 mod changes;
 mod claims;
 mod experiment;
+mod hosts;
 mod lab;
 mod operations;
 mod tally;

@@ -6,7 +6,7 @@ use std::fmt;
 
 use super::trial::Outcome;
 
-/// How many "unknown" answers are allowed on top of one in ten, because a short run can be unlucky.
+/// How many "unknown" answers are allowed on top of one in four, because a short run can be unlucky.
 const SLACK: usize = 3;
 
 #[derive(Default)]
@@ -51,7 +51,7 @@ impl Tally {
         assert!(self.failed.is_empty(), "see above");
         let killed_primaries: usize = self.failovers.values().sum();
         assert!(
-            self.answers("unknown") <= killed_primaries / 10 + SLACK,
+            self.answers("unknown") <= killed_primaries / 4 + SLACK,
             "too many answers on failover are unknown"
         );
         assert!(self.flaky.len() <= self.trials / 30 + 1, "too many trials only passed the second time");

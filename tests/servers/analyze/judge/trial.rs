@@ -10,6 +10,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use cachewright_test_servers::random::Random;
+use cachewright_test_servers::wait::{self, try_until};
 
 use super::changes;
 use super::claims::{Claim, Fix, Report, check_files};
@@ -97,6 +98,13 @@ impl<'o> Trial<'o> {
         let wants_tls = number % TLS_ONE_IN == TLS_ONE_IN - 1 || kind_names.as_deref() == Some("certificate");
         let mut lab = Lab::start(&mut random, wants_tls);
         lab.save_settings();
+        if try_until(wait::TIMEOUT, || Report::new(&lab).unknown_claims().is_empty().then_some(())).is_none()
+        {
+            outcome.violations.push(format!(
+                "the healthy set has unknown answers: {:?}",
+                Report::new(&lab).unknown_claims()
+            ));
+        }
         // The files of a cluster do not show which node is a replica of which.
         let mut first_findings = (!lab.is_cluster()).then(|| check_files(&lab));
 
@@ -180,6 +188,11 @@ impl<'o> Trial<'o> {
             report.exit_code,
             report.rules()
         ));
+        for claim in report.unknown_claims() {
+            if claim.reason.is_empty() || report.exit_code == 0 {
+                self.violate(&format!("an unknown answer has no reason, or the exit code 0: {claim:?}"));
+            }
+        }
 
         let written = experiment::write(&self.lab);
         // The server that took the write. If none did, any primary, or else node 0.
