@@ -110,11 +110,6 @@ impl Report {
         list(&self.set_of(node)["nodes"]).filter_map(|node| node["name"].as_str()).collect()
     }
 
-    /// Whether two nodes are in different sets.
-    pub(super) fn is_apart(&self, node: &Node, other: &Node) -> bool {
-        !self.set_of(node).is_null() && self.set_of(node) != self.set_of(other)
-    }
-
     /// The set that has this node, or `null`.
     fn set_of(&self, node: &Node) -> &Value {
         let has_node = |set: &&Value| list(&set["nodes"]).any(|other| other["name"] == node.address());

@@ -212,9 +212,7 @@ impl<'o> Trial<'o> {
     fn check_writes(&mut self, report: &Report, primary: usize, written: &Result<(), String>) {
         // Clients ask the sentinels, which may have been pointed at a server outside the set.
         let entry = match self.lab.sentinels().next() {
-            Some(sentinel) if written.is_err() && report.is_apart(sentinel, &self.lab.nodes[primary]) => {
-                sentinel
-            }
+            Some(sentinel) if written.is_err() && self.changes_mention("sentinel monitor") => sentinel,
             _ => &self.lab.nodes[primary],
         };
         let claim = report.claim(entry, "takesWrites");
