@@ -3,10 +3,11 @@
 //! The switchover must still end well.
 
 use std::collections::BTreeMap;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::tools::run_successfully;
 use cachewright_test_servers::wait::{try_until, until};
 use redis::FromRedisValue;
 
@@ -139,27 +140,26 @@ fn heavy_the_oldest_server_is_promoted_if_it_refuses_the_message() {
     assert_eq!(switch_to(&site, "h2"), Learned::FromMessage);
 }
 
-/// A sentinel silently ignores a message with an old epoch. So this test pauses the primary, and raises the sentinels'
-/// epoch while the message waits there.
+/// A sentinel silently ignores a message with an old epoch. So this test suspends the run just before its message,
+/// and raises the sentinels' epoch.
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_a_switchover_finishes_if_the_sentinels_ignore_the_message() {
-    // The pause below also holds up the sentinels, which must not take the primary for dead.
+    // The run's lease on the primary lasts this long.
     let site =
         Site::local(Spec { down_after: 60_000, ..Spec::new(newest(Engine::Redis), Topology::Sentinel) });
     let writer = site.writer();
     let mut command = site.command(&["failover", "cache", "--to", "h2", "--yes"]);
-    site.query::<()>("h1", "CLIENT PAUSE 60000 WRITE");
+    // The switchover waits a second for this client, which never reads its reply.
+    let mut stuck = site.connect("h1");
+    stuck.send_packed_command(b"EVAL \"return string.rep('x', 9000000)\" 0\r\n").unwrap();
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    until("the transaction waits", || {
-        let clients: String = site.query("h1", "CLIENT LIST");
-        // The flag `x` means inside `MULTI`, and `b` means blocked.
-        clients.lines().any(|line| line.contains(" name=cachewright") && line.contains(" flags=xb "))
-    });
-
+    let signal =
+        |name| run_successfully(Command::new("sh").args(["-c", &format!("kill -{name} {}", child.id())]));
+    until("writes are paused", || site.query::<String>("h1", "INFO commandstats").contains("client|pause"));
+    signal("STOP");
     announce(&site, "h1");
-    // The transaction may close this connection before the reply is out.
-    let _ = redis::cmd("CLIENT").arg("UNPAUSE").exec(&mut site.connect("h1"));
+    signal("CONT");
 
     let output = child.wait_with_output().unwrap();
     let err = String::from_utf8(output.stderr).unwrap();
