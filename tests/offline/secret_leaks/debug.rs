@@ -95,7 +95,7 @@ fn literal_secrets_are_redacted() {
         // In place of the reference at another key.
         ("{ env = \"S20\" }", format!("\"{value}\"")),
         // Among the ACL rules of a user.
-        ("~* +@read\"", format!("~* >{value} +@read\"")),
+        ("~* +@read", format!("~* >{value} +@read")),
     ] {
         let compiled = compile_text(canary_spec.text.replacen(from, &to, 1));
         assert!(!compiled.diagnostics.is_empty(), "{to}");

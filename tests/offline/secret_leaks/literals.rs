@@ -380,7 +380,7 @@ fn redacted_in_acl_rules() {
             .replace(">@", &format!(">{}", CANARY.value()))
             .replace("<@", &format!("<{}", CANARY.value()));
         // Replace the rules of a user, and then a whole user. The `#` comments out the rest of the old line.
-        for (from, key) in [("rules = \"~* +@read\"", "rules = "), ("users.one = ", "users.one = ")] {
+        for (from, key) in [("rules = \"~* +@read", "rules = "), ("users.one = ", "users.one = ")] {
             let text = canary_spec.text.replacen(from, &format!("{key}{literal} #"), 1);
             assert_no_leak(&compile(&text), &format!("{key}{rules}"));
         }
