@@ -83,6 +83,8 @@ fn assert_libraries_work((starter, topology, deployment, key_prefix): Starter, s
         scripts.iter().filter(|script| topology != Topology::Sentinel || !WITHOUT_SENTINEL.contains(script));
     let mut clients: Vec<_> = scripts.map(|script| StockClient::start(script, &target)).collect();
     for client in &mut clients {
+        // GLIDE gives up after 250 ms, which a busy machine can exceed. A refusal stays in the ACL log.
+        try_until(TIMEOUT, || client.round().ok());
         assert_eq!(client.round(), Ok(()), "{} with {starter}", client.script);
     }
     printed.assert_nothing_refused(deployment);
