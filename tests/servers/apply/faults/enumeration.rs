@@ -107,10 +107,14 @@ fn check_trace(setup: Setup, job: Job, trace: &[Point]) {
         assert!(trace.iter().any(|point| point.operation.contains(operation)), "{job:?}: {trace:#?}");
     }
 
-    // The pause of `FAILOVER` ends with the handover, but a `CLIENT PAUSE` would go on after a fault of the run.
-    // It is only allowed behind a `MIGRATE`, where it only begins if the `MIGRATE` has failed.
-    let has_pause = trace.iter().any(|point| point.operation.contains("CLIENT PAUSE") && !point.moves_keys());
-    assert!(!has_pause, "{job:?}: {trace:#?}");
+    // A `CLIENT PAUSE` goes on after a fault of the run, until it expires. So the very next change must end it.
+    // Behind a `MIGRATE`, it only begins if the `MIGRATE` has failed.
+    for (index, point) in trace.iter().enumerate() {
+        if point.operation.contains("CLIENT PAUSE") && !point.moves_keys() {
+            let ends_pause = |next: &Point| next.operation.starts_with("CLIENT UNPAUSE") || next.is_stop();
+            assert!(trace.get(index + 1).is_some_and(ends_pause), "{job:?}: {trace:#?}");
+        }
+    }
 }
 
 /// Whether `points` already has this kind of change.

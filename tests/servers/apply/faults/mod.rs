@@ -72,6 +72,8 @@ fn is_regression(Scenario { setup, point, fault, .. }: &Scenario) -> bool {
     match fault {
         Fault::Killed(Victim::Primary) | Fault::Frozen(Victim::Sentinel) => !point.is_after,
         Fault::Killed(Victim::Sentinel) => false,
+        // Just before the handover, this leaves writes paused. The pause must expire, and cause no failover.
+        Fault::ApplyKilled => true,
         _ => point.is_after && fault.spares_servers(),
     }
 }
