@@ -76,9 +76,9 @@ pub(super) enum CliCommand {
     Failover(Box<super::apply::FailoverArgs>),
     /// Restore keys from a backup, snapshot files or another server
     ///
-    /// Stop the clients first. It checks that the keys fit, shows its plan and asks for confirmation. If it is
-    /// interrupted, run it again. It needs the server's binary on this machine. Exit codes: 0 done, 1 refused, failed,
-    /// or done with a warning, 2 wrong usage or a source that cannot be used, 3 a host could not be reached.
+    /// It reads the whole source, tries it on the servers, shows its plan and asks for confirmation. If it is
+    /// interrupted, run it again. Exit codes: 0 done, 1 refused, failed, or done with a loss that you have not accepted,
+    /// 2 wrong usage or a source that cannot be used, 3 a host could not be reached.
     Restore(Box<super::apply::restore::RestoreArgs>),
     /// Run all servers of the spec on this machine
     ///

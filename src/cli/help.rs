@@ -65,6 +65,7 @@ const GROUPS: &[(&str, &[Entry])] = &[
         ("restore", &[
             ("sessions --list", "show its backups"),
             ("sessions", "restore the newest one"),
+            ("sessions --only-missing", "add its keys, and keep the existing ones"),
             ("sessions --local", "rehearse the restore on the servers of `up`"),
             ("sessions --from dump.rdb", "from a snapshot file"),
             ("sessions --from redis://10.0.1.11", "from a running server"),

@@ -52,7 +52,7 @@ const DATA_SETTINGS: [&str; 8] = [
 
 /// Why one attempt at a step has failed. The run decides whether to try again.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum StepError {
+pub enum StepError {
     #[error(transparent)]
     Host(HostError),
     #[error(transparent)]

@@ -121,7 +121,7 @@ impl Leased {
 
 impl Fleet<'_> {
     /// A connection without any check, for commands that are harmless at any time.
-    pub(super) fn connect(&self, group: &str, name: &str) -> Result<RedisClient, StepError> {
+    pub fn connect(&self, group: &str, name: &str) -> Result<RedisClient, StepError> {
         let mut client = RedisClient::open(self.options(group, name)?.clone(), self.access.timeouts)?;
         // The name only matters to `claim`, which reports a server without `CLIENT`.
         if let Err(error @ ClientError::ConnectionLost(_)) =

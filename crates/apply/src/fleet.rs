@@ -38,7 +38,7 @@ pub(super) struct KeptConnection {
 /// The open hosts, the connections and the last observed state of a run. Most other files add methods to it.
 pub struct Fleet<'a> {
     pub(super) model: &'a Checked<Model>,
-    pub(super) access: &'a FleetAccess<'a>,
+    pub access: &'a FleetAccess<'a>,
     /// The servers outside the spec that we may log in to, and whose hosts we may open with ssh.
     pub trusted: &'a TrustedServers,
     /// `None` without ssh.
@@ -71,7 +71,7 @@ pub struct Fleet<'a> {
     /// The last `dataset_size` of each server that was not 0, for when it does not answer.
     pub(super) data_sizes: BTreeMap<MemberKey, u64>,
     /// How long a step may go without progress. A run sets it to its [`Options::wait`](crate::Options::wait).
-    pub(super) wait: Duration,
+    pub wait: Duration,
     /// Whether a run has [`Risk::Eviction`](cachewright_change::Risk::Eviction) among its accepted risks.
     pub(super) accepts_eviction: bool,
     /// How many clients had not read their replies when the current step had to go on.
@@ -302,7 +302,7 @@ impl<'a> Fleet<'a> {
         self.declared(&end.config.deployment.dir_name(), &end.config.node.id.0)
     }
 
-    pub(super) fn observed(&self, group: &str, name: &str) -> Option<&ObservedNode<'a>> {
+    pub fn observed(&self, group: &str, name: &str) -> Option<&ObservedNode<'a>> {
         self.observed.iter().find(|server| server.name == name && server.group == group)
     }
 

@@ -1,4 +1,4 @@
-//! The commands `apply`, `failover` and [`restore`]. This is the only crate that changes a host or a server.
+//! The commands `apply` and `failover`. Only this crate and `cachewright-restore` change a host or a server.
 //!
 //! `cachewright-plan` chooses the steps. A [`run()`] takes only the first one, observes the fleet, and plans again. So there
 //! is no state file, and a run after an interruption is an ordinary run. Within a step, this crate decides when to
@@ -30,7 +30,7 @@
 //! | why a late command is harmless | `fence.rs`, `hello.rs` |
 //! | which certificate files are read, and validated before they are loaded; the switch to TLS | `certificates.rs`; `tls_switch.rs` |
 //! | the move to another engine | `migration.rs`, `verify.rs` |
-//! | the timers for backups; `restore` | `backup_timer.rs`; `restore/` |
+//! | the timers for backups | `backup_timer.rs` |
 //! | what runs over ssh | `host/ssh.rs`, `host/ssh.sh` |
 //! | what stays on a host: previous files, snapshots, journal lines, known warnings | `rollback.rs`, `snapshot.rs`, `records.rs`, `warnings.rs` |
 //! | which password is sent for which user | `logins.rs` |
@@ -60,7 +60,6 @@ mod progress;
 mod records;
 mod remaining;
 pub mod report;
-pub mod restore;
 mod rollback;
 mod run;
 mod scope;
@@ -79,11 +78,13 @@ use cachewright_live::Masked;
 use cachewright_plan::{Goal, Group, Loss, Step, Unmet};
 
 use self::backend::SystemClock;
+pub use self::execute::StepError;
 pub use self::fleet::Fleet;
 pub use self::lockout::Lockout;
+pub use self::preflight::Claim;
 pub use self::progress::{Job, Progress};
 use self::run::Run;
-pub use self::snapshot::UndoInstructions;
+pub use self::snapshot::{SaveKind, UndoInstructions};
 pub use self::warnings::MissingPermissions;
 
 /// What a [`run()`] should achieve, and within which limits.

@@ -189,7 +189,7 @@ impl Fleet<'_> {
     ///
     /// A run whose connections have all been idle for [`CLAIM_TIMEOUT`] counts as abandoned. They are closed, so that
     /// it cannot continue if it wakes up.
-    pub(super) fn claim(&mut self, group: &str) -> Result<Claim, Error> {
+    pub fn claim(&mut self, group: &str) -> Result<Claim, Error> {
         let servers =
             self.observed.iter().filter(|server| server.group == group && server.server().is_some());
         let keys: Vec<_> = servers.map(|server| (server.group.clone(), server.name.clone())).collect();
@@ -255,7 +255,7 @@ fn may_change_login(step: &Step, client: &DeclaredNode<'_>, server: &DeclaredNod
 
 /// The result of [`Fleet::claim`].
 #[derive(Default)]
-pub(super) struct Claim {
+pub struct Claim {
     /// Whether it has closed connections of another run, which may have used them since the last observation.
     pub(super) has_taken_over: bool,
     /// Each server on which another run would go unnoticed, and why.

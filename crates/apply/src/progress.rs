@@ -31,13 +31,13 @@ pub struct Progress {
 
 impl Progress {
     /// `estimate` is the size if the server does not know it.
-    pub(crate) fn from_bytes(bytes: Count, estimate: u64) -> Self {
+    pub fn from_bytes(bytes: Count, estimate: u64) -> Self {
         Progress { done: bytes.done, total: bytes.total.unwrap_or(estimate).max(bytes.done) }
     }
 
     /// Assumes that all keys are equally large. `None` if their number is unknown.
-    pub(crate) fn from_keys(keys: Count, size: u64) -> Option<Self> {
-        let done = u128::from(size) * u128::from(keys.done) / u128::from(keys.total?);
+    pub fn from_keys(keys: Count, size: u64) -> Option<Self> {
+        let done = (u128::from(size) * u128::from(keys.done)).checked_div(keys.total?.into())?;
         Some(Progress { done: u64::try_from(done).ok()?.min(size), total: size })
     }
 }
@@ -51,9 +51,8 @@ pub enum Job {
     Loading,
     CatchingUp,
     MovingSlots,
-    /// `restore` adds up the sizes of the keys.
-    Measuring,
-    Comparing,
+    /// `restore` reads its source, before it changes anything.
+    Checking,
 }
 
 /// A counter that shows whether a job is making progress.

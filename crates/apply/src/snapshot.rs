@@ -42,7 +42,7 @@ const FREE_SPACE: &str = r#"dir=$1; until [ -d "$dir" ]; do dir=$(dirname "$dir"
 df -Pk "$dir" | awk 'END { print $4, $6 }'"#;
 
 #[derive(Debug, Clone, Copy)]
-pub(super) enum SaveKind {
+pub enum SaveKind {
     Snapshot,
     AppendOnlyFile,
 }
@@ -141,7 +141,7 @@ impl Fleet<'_> {
     }
 
     /// Makes a server save a snapshot or rewrite its AOF, and waits for as long as that makes progress.
-    pub(super) fn save(
+    pub fn save(
         &self,
         client: &mut RedisClient,
         group: &Group,

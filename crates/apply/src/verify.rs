@@ -85,7 +85,7 @@ fn suspects(primary: &mut RedisClient, replica: &mut RedisClient) -> Result<Vec<
 }
 
 /// The keys among `keys` that differ in type, value, or whether they have a TTL.
-pub(super) fn differing(
+fn differing(
     primary: &mut RedisClient,
     replica: &mut RedisClient,
     keys: &[Vec<u8>],

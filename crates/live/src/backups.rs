@@ -120,8 +120,8 @@ pub trait Restic {
     }
 
     /// Copies one file out of a backup. restic checks every piece against its hash.
-    fn download(&self, backup: &StoredBackup, file: &str, to: &Path) -> Result<(), RepositoryError> {
-        self.run(&["--no-lock", "dump", &backup.id, file], &File::create(to)?, None)
+    fn download(&self, backup: &StoredBackup, file: &str, to: &File) -> Result<(), RepositoryError> {
+        self.run(&["--no-lock", "dump", &backup.id, file], to, None)
     }
 }
 

@@ -203,7 +203,7 @@ impl Connection {
 
     /// Ignores write errors: a server that rejects a client closes the connection at once, and the next read returns
     /// its reason.
-    async fn send(&mut self, bytes: &[u8]) {
+    pub(super) async fn send(&mut self, bytes: &[u8]) {
         self.reader.get_mut().set_limit(self.max_reply_bytes);
         if self.writer.write_all(bytes).await.is_ok() {
             let _ = self.writer.flush().await;

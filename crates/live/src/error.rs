@@ -168,6 +168,13 @@ pub(super) enum ReplyKind {
 }
 
 impl ErrorReply {
+    /// Parses a line such as `-ERR no such key`. `None` if it is not an error.
+    pub(super) fn from_line(line: &str, known_secrets: &KnownSecrets) -> Option<Self> {
+        let error = line.strip_prefix('-')?;
+        let (code, message) = error.split_once(' ').unwrap_or((error, ""));
+        Some(Self::new(code, message, known_secrets))
+    }
+
     pub(super) fn new(code: &str, message: &str, known_secrets: &KnownSecrets) -> Self {
         let message = message.split(ARGUMENT_ECHO).next().unwrap_or_default().trim_end_matches([' ', ',']);
         let kind = match code {

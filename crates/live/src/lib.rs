@@ -29,7 +29,8 @@
 //! - `observed`, `identity`, `refusals`: the parsed replies.
 //! - `discover`: servers without a spec, and their peers. `trust`: which of those may get a password.
 //! - `reading`, `keys`, `peer_access`: counters, key samples, and what peers depend on, for `analyze`.
-//! - [`redis::RedisClient`]: a synchronous client, for `apply`, `restore` and `learn`. `sync` fetches a snapshot with it.
+//! - [`redis::RedisClient`]: a synchronous client, for `apply`, `restore` and `learn`. `sync` fetches a snapshot with it,
+//!   and [`bulk`] sends many commands.
 //! - [`backups`]: runs restic, and reads its list of backups. `temp_server`: a throwaway server on this machine.
 //! - [`api`]: the HTTP API of a managed service.
 //! - [`learn`]: probes a server or its binary for facts that the catalog lacks.
@@ -51,6 +52,7 @@ pub mod advice;
 pub mod api;
 pub mod backups;
 mod blocking;
+pub mod bulk;
 mod certificate;
 mod command_log;
 mod config;
@@ -125,7 +127,7 @@ pub use self::sentinel::SentinelState;
 pub(crate) use self::sentinel::observe_sentinel;
 pub use self::server_state::{ServerState, observe_server};
 pub use self::sync::SyncError;
-pub use self::temp_server::{ScratchDir, TempServer};
+pub use self::temp_server::TempServer;
 pub use self::tls::{TlsClient, TlsConfigError, TlsSettings, TrustExceptions, crypto_provider};
 pub use self::trust::TrustedServers;
 

@@ -191,8 +191,13 @@ impl ConnectOptions {
 
     /// Starts a command, honoring `rename-command`. `None` if it is disabled.
     pub(super) fn command(&self, name: &str) -> Option<Cmd> {
+        self.wire_name(name).map(::redis::cmd)
+    }
+
+    /// The name that `rename-command` gives a command. `None` if it disables the command.
+    pub(super) fn wire_name<'a>(&'a self, name: &'a str) -> Option<&'a str> {
         let name = self.renamed_commands.get(&name.to_ascii_lowercase()).map_or(name, String::as_str);
-        (!name.is_empty()).then(|| ::redis::cmd(name))
+        (!name.is_empty()).then_some(name)
     }
 
     /// `None` if there is no login, or if `AUTH` is disabled.

@@ -85,9 +85,7 @@ impl RedisClient {
         for words in commands {
             let Some((name, arguments)) = words.as_ref().split_first() else { continue };
             let name = String::from_utf8_lossy(name.as_ref());
-            let Some(mut command) = self.server.command(&name) else {
-                return Err(ClientError::Rejected(format!("{name} is disabled by `rename-command`")));
-            };
+            let mut command = ::redis::cmd(self.wire_name(&name)?);
             for argument in arguments {
                 command.arg(argument.as_ref());
             }
@@ -98,6 +96,11 @@ impl RedisClient {
             .connection
             .block_on(async |connection| Ok(connection.query_first(&pipeline, count).await))?;
         Ok(replies.into_iter().map(|reply| self.check_reply(reply)).collect())
+    }
+
+    pub(super) fn wire_name<'a>(&'a self, name: &'a str) -> Result<&'a str, ClientError> {
+        let disabled = || ClientError::Rejected(format!("{name} is disabled by `rename-command`"));
+        self.server.wire_name(name).ok_or_else(disabled)
     }
 
     /// Turns an error reply into an error. That includes the reply to `EXEC`, which contains the errors of its commands.
@@ -178,8 +181,12 @@ impl RedisClient {
 }
 
 fn rejection(error: &ErrorReply) -> ClientError {
+    ClientError::Rejected(rejection_text(error))
+}
+
+pub(super) fn rejection_text(error: &ErrorReply) -> String {
     // The generic `ERR` prefix adds no information.
-    ClientError::Rejected(error.text.trim_start_matches("ERR ").to_owned())
+    error.text.trim_start_matches("ERR ").to_owned()
 }
 
 fn flatten(value: Value, out: &mut Vec<String>) {

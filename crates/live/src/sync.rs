@@ -2,9 +2,10 @@
 
 use std::io::{self, Write};
 
-use cachewright_servers::catalog::{Engine, Release};
+use cachewright_servers::catalog::Engine;
 
-use crate::redis::RedisClient;
+use crate::error::ErrorReply;
+use crate::redis::{RedisClient, rejection_text};
 use crate::{ClientError, Count};
 
 const CHUNK_BYTES: usize = 256 << 10;
@@ -20,18 +21,18 @@ pub enum SyncError {
 impl RedisClient {
     /// Makes the server take a snapshot now, and writes it to `file`.
     ///
-    /// `reader` is the release that will load the snapshot: Valkey 9.1 chooses the format by it. The reply timeout applies to
-    /// each read, and a server sends a line break every second while it saves.
+    /// The reply timeout applies to each read, and a server sends a line break every second while it saves.
     pub fn fetch_snapshot(
         mut self,
-        reader: Release,
         file: &mut impl Write,
         mut on_progress: impl FnMut(Count),
     ) -> Result<(), SyncError> {
-        let version = reader.versions.first.to_string();
+        let server = self.identity()?;
+        let version = server.version.to_string();
         // Accept a diskless transfer, and ask for the snapshot alone, without the stream of writes after it.
         let mut requests = vec![["REPLCONF", "capa", "eof"], ["REPLCONF", "rdb-only", "1"]];
-        if reader.engine == Engine::Valkey {
+        // Without a version, Valkey 9.1 sends an old format, and fails at the first hash field with a TTL.
+        if server.engine == Engine::Valkey {
             requests.push(["REPLCONF", "version", &version]);
         }
         // Older servers refuse some of these, and then send the snapshot in their own way.
@@ -45,8 +46,8 @@ impl RedisClient {
                 break line;
             }
         };
-        if let Some(error) = header.strip_prefix('-') {
-            return Err(ClientError::Rejected(self.server.known_secrets.mask(error).to_string()).into());
+        if let Some(error) = ErrorReply::from_line(&header, &self.server.known_secrets) {
+            return Err(ClientError::Rejected(rejection_text(&error)).into());
         }
         let (marker, total) = parse_header(&header).ok_or(ClientError::Malformed("SYNC"))?;
 

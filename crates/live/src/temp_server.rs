@@ -1,4 +1,4 @@
-//! A throwaway server on this machine, which `learn` probes and into which `restore` loads a snapshot.
+//! A throwaway server on this machine, which `learn` probes.
 
 use std::fs::{self, File, Permissions};
 use std::io::Read;
@@ -31,14 +31,14 @@ const REASON_LINES: usize = 2;
 const WATCHDOG: &str =
     r#"trap '' HUP INT TERM; read -r _; [ ! -f "$1/pid" ] || kill -9 "$(cat "$1/pid")"; rm -rf "$1""#;
 
-/// A private directory that does not outlive this process. It may hold a copy of all data of a deployment.
-pub struct ScratchDir {
+/// A private directory that does not outlive this process.
+struct ScratchDir {
     dir: TempDir,
     watchdog: Child,
 }
 
 impl ScratchDir {
-    pub fn new() -> std::io::Result<Self> {
+    fn new() -> std::io::Result<Self> {
         let dir = tempfile::Builder::new()
             .prefix("cachewright-")
             .permissions(Permissions::from_mode(0o700))
@@ -49,7 +49,7 @@ impl ScratchDir {
         Ok(ScratchDir { dir, watchdog })
     }
 
-    pub fn path(&self) -> &Path {
+    fn path(&self) -> &Path {
         self.dir.path()
     }
 }
@@ -103,8 +103,9 @@ impl TempServer {
 
     fn start(&mut self, binary: &Path, arguments: &[String]) -> std::io::Result<()> {
         // A bare name is looked up in PATH. A relative path must be resolved before the working directory changes.
+        // Links must stay: Debian's `redis-server` is one to `redis-check-rdb`, and the binary acts by its name.
         let has_dir = binary.components().count() > 1;
-        let binary = if has_dir { fs::canonicalize(binary)? } else { binary.to_owned() };
+        let binary = if has_dir { std::path::absolute(binary)? } else { binary.to_owned() };
         let mut command = Command::new(binary);
         let port = self.address.port.to_string();
         if self.address.protocol == Protocol::Memcached {
@@ -150,7 +151,7 @@ impl TempServer {
     }
 
     /// Why the server has exited, according to the end of its log. `None` while it runs.
-    pub fn exit_reason(&mut self) -> Option<String> {
+    fn exit_reason(&mut self) -> Option<String> {
         if matches!(self.server.as_mut()?.try_wait(), Ok(None)) {
             return None;
         }

@@ -12,6 +12,32 @@ pub const BACKUP_USER: &str = "backup";
 /// How many hosts of a deployment can make its backups. Each needs the memory for one more shard.
 const MAX_BACKUP_HOSTS: usize = 3;
 
+/// The keys in database 0 with which the backup job and `restore` show their state. So `drift` and an exporter can watch
+/// backups without the secrets of the repository. Each holds a time, in seconds since 1970.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StatusKey {
+    /// The start of the newest backup, or 0 if the last attempt has failed.
+    LastBackup,
+    /// The start of a restore that has not finished. backup.sh stores no snapshot that has this key, because the next
+    /// restore would choose that partial data.
+    RestoreInProgress,
+}
+
+impl StatusKey {
+    pub const ALL: [StatusKey; 2] = [Self::LastBackup, Self::RestoreInProgress];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::LastBackup => "cachewright:last-backup",
+            Self::RestoreInProgress => "cachewright:restore-in-progress",
+        }
+    }
+
+    pub fn from_name(name: &[u8]) -> Option<Self> {
+        Self::ALL.into_iter().find(|key| key.name().as_bytes() == name)
+    }
+}
+
 /// The resolved `backup` table of a deployment. restic stores the backups.
 #[derive(Debug, Clone)]
 pub struct Backup {

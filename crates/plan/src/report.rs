@@ -106,12 +106,12 @@ fn describe_restore(step: &RestoreStep, nodes: &str) -> String {
         RestoreStep::LoadFunctions(names) => {
             format!("load the function libraries {} on {nodes}", names.join(", "))
         }
-        RestoreStep::CompareKeys => format!("compare every key of the source with its copy on {nodes}"),
         RestoreStep::Persist => format!("wait until the keys are replicated and saved on {nodes}"),
     }
 }
 
-fn key_count(count: u64) -> String {
+/// Such as `3 keys`.
+pub fn key_count(count: u64) -> String {
     pluralize(usize::try_from(count).unwrap_or(usize::MAX), "key")
 }
 

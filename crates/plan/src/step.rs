@@ -159,15 +159,14 @@ pub enum Operation {
 pub enum RestoreStep {
     /// Gives the servers of `up` the `maxmemory` of the spec, in bytes.
     RaiseMemoryLimit(u64),
+    /// Holds the names of the libraries.
+    LoadFunctions(Vec<String>),
     DeleteKeys(u64),
     /// `bytes` is an estimate of their memory.
     CopyKeys {
         count: u64,
         bytes: u64,
     },
-    /// Holds the names of the libraries.
-    LoadFunctions(Vec<String>),
-    CompareKeys,
     /// Waits for the replicas, and makes the servers that only have snapshots take one.
     Persist,
 }

@@ -29,7 +29,6 @@ pub use self::binaries::Binaries;
 pub(crate) use self::binaries::VersionNote;
 pub use self::deviation::Deviation;
 pub use self::error::LocalError;
-pub use self::modules::module_files;
 
 const DIR_VARIABLE: &str = "CACHEWRIGHT_LOCAL_DIR";
 /// In a fleet's directory, a symlink to its spec.

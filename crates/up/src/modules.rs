@@ -11,7 +11,7 @@ use cachewright_servers::catalog::module::canonical_name;
 pub(super) const MODULES_VARIABLE: &str = "CACHEWRIGHT_MODULES";
 
 /// The absolute paths of the modules that the user has on this machine.
-pub fn module_files() -> Vec<String> {
+fn module_files() -> Vec<String> {
     let list = std::env::var_os(MODULES_VARIABLE).unwrap_or_default();
     let paths = std::env::split_paths(&list).filter_map(|path| std::path::absolute(path).ok());
     paths.filter_map(|path| path.into_os_string().into_string().ok()).collect()

@@ -125,8 +125,7 @@ impl Console for Terminal<'_> {
             Job::Loading => "loading",
             Job::CatchingUp => "catching up",
             Job::MovingSlots => "moving keys",
-            Job::Measuring => "measuring",
-            Job::Comparing => "comparing",
+            Job::Checking => "checking",
         };
         // The bar and the log would overwrite each other.
         let has_bar = std::io::stderr().is_terminal() && !logging::is_enabled();

@@ -7,13 +7,13 @@ use std::time::{Instant, SystemTime};
 use anyhow::{Context, bail, ensure};
 use cachewright_apply::host::ssh::Ssh;
 use cachewright_apply::report::Invocation;
-use cachewright_apply::restore::{Repositories, RestoreError, RestoreOptions, Restored, Source, restore};
+use cachewright_change::Risk;
 use cachewright_diagnostic::escape::escape_controls_inline;
-use cachewright_diagnostic::pluralize;
 use cachewright_live::{Protocol, select};
 use cachewright_model::{Deployment, ReadConfig};
+use cachewright_plan::report::key_count;
+use cachewright_restore::{Mode, Repositories, Restore, RestoreError, RestoreOptions, Restored, Source};
 use cachewright_servers::names::MAXMEMORY;
-use cachewright_up::{Binaries, module_files};
 
 use super::console::Terminal;
 use super::{ExecuteArgs, HostArgs, Reach, fail, with_fleet};
@@ -35,7 +35,7 @@ pub(in crate::cli) struct RestoreArgs {
     deployment: String,
 
     /// List the backups of the deployment, and restore nothing
-    #[arg(long, conflicts_with_all = ["backup", "from"])]
+    #[arg(long, conflicts_with_all = ["backup", "from", "only_missing"])]
     list: bool,
 
     /// The ID of a backup, from `--list`. Default: the newest one of this deployment that has keys
@@ -47,6 +47,10 @@ pub(in crate::cli) struct RestoreArgs {
     /// the password in `REDISCLI_AUTH` are only used for these source servers
     #[arg(long, value_name = "FILE|URL", num_args = 1..)]
     from: Vec<String>,
+
+    /// Only add the keys that the servers lack. Existing keys keep their values
+    #[arg(long)]
+    only_missing: bool,
 
     #[command(flatten)]
     execute: ExecuteArgs,
@@ -216,11 +220,11 @@ fn restore_keys(
         // The login from the command line is for the source servers, not for the deployment.
         access.login = None;
     }
+    let deployment = find_deployment(args, spec)?;
     let options = RestoreOptions {
+        mode: if args.only_missing { Mode::OnlyMissing } else { Mode::Replace },
         accepted: &args.execute.accept,
         wait: args.execute.wait,
-        binaries: &Binaries::find().0,
-        modules: &module_files(),
         declared_memory,
     };
     let reach = Reach { hosts: &args.hosts, access, takes_lock: true };
@@ -228,25 +232,41 @@ fn restore_keys(
     with_fleet(spec, &selected, &rendered, reach, output, |fleet, invocation, output| {
         let start = Instant::now();
         output.print(format!("Checking {}\n", escape_controls_inline(&source.to_string())));
-        let mut terminal = Terminal::new(output, args.execute.yes);
-        let result = restore(fleet, &args.deployment, source, &options, &mut terminal);
-        terminal.end_line();
-        drop(terminal);
+        let checked = with_terminal(args, output, |terminal| {
+            Restore::check(fleet, deployment, source, &options, terminal)
+        });
+        let result = checked.and_then(|restore| {
+            output.print(format!("\n{}\n", restore.source_table(SystemTime::now(), output.human_options())));
+            with_terminal(args, output, |terminal| restore.run(fleet, terminal))
+        });
         match result {
-            Ok(restored) => summarize(&restored, start, output),
+            Ok(restored) => summarize(&restored, options.accepted, start, output),
             Err(error) => print_failure(&error, invocation, output),
         }
     })
 }
 
-fn summarize(Restored { keys, caveats }: &Restored, start: Instant, output: &mut Output) -> Exit {
+fn with_terminal<T>(args: &RestoreArgs, output: &mut Output, work: impl FnOnce(&mut Terminal<'_>) -> T) -> T {
+    let mut terminal = Terminal::new(output, args.execute.yes);
+    let result = work(&mut terminal);
+    terminal.end_line();
+    result
+}
+
+fn summarize(restored: &Restored, accepted: &[Risk], start: Instant, output: &mut Output) -> Exit {
+    let Restored { keys, kept, caveats } = restored;
     for caveat in caveats {
-        output.eprint(format!("warning: {}\n", escape_controls_inline(caveat)));
+        output.eprint(format!("warning: {}\n", escape_controls_inline(&caveat.text)));
     }
-    let keys = pluralize(usize::try_from(*keys).unwrap_or(usize::MAX), "key");
+    let kept = if *kept > 0 { format!(", and skipped {kept} that existed") } else { String::new() };
     let end = if caveats.is_empty() { "" } else { ", but see the warnings" };
-    output.print(format!("\ndone: restored and compared {keys} in {}s{end}\n", start.elapsed().as_secs()));
-    if caveats.is_empty() { Exit::Clean } else { Exit::Findings }
+    output.print(format!(
+        "\ndone: restored {} in {}s{kept}{end}\n",
+        key_count(*keys),
+        start.elapsed().as_secs()
+    ));
+    let is_accepted = caveats.iter().all(|caveat| caveat.risk.is_some_and(|risk| accepted.contains(&risk)));
+    if is_accepted { Exit::Clean } else { Exit::Findings }
 }
 
 /// Prints why the restore stopped, and whether the deployment is unchanged.

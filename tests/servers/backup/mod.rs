@@ -6,15 +6,18 @@
 mod restore;
 mod timer;
 mod traps;
+mod types;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use cachewright_test_servers::files::{tree, write};
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::Server;
 use cachewright_test_servers::tools::tool_path;
 use serde_json::Value;
 
-use crate::support::cli::{Run, capture};
+use crate::support::cli::{Run, cachewright, capture};
 use crate::support::site::{Site, Spec, password_on_hosts};
 
 /// Adds backups to this restic repository, which are kept for two days.
@@ -22,6 +25,53 @@ fn with_backups(spec: Spec, repository: &Path) -> Spec {
     let extra =
         format!("backup = {{ to = {:?}, password.env = \"BACKUP\", keep = \"2d\" }}", repository.display());
     Spec { extra, ..spec }
+}
+
+/// Starts a server without users, which allows `DEBUG`, saves only on demand, and answers `SYNC` at once.
+fn start(server: &Server, lines: &[&str]) -> RunningServer {
+    let mut launch =
+        server.launch().lines(["save \"\"", "repl-diskless-sync-delay 0"]).lines(lines.iter().copied());
+    if server.version.0 >= 7 {
+        launch = launch.line("enable-debug-command yes");
+    }
+    launch.start()
+}
+
+/// Saves, and returns the path of the snapshot.
+fn save(running: &RunningServer) -> String {
+    running.command(&["SAVE"]);
+    running.dir().join("dump.rdb").display().to_string()
+}
+
+/// The command that restores into a single server, on a machine that has no other program.
+fn restore_command(target: &RunningServer, args: &[&str]) -> Command {
+    let server = target.server();
+    let spec = format!(
+        "format = 1\nname = 'shop'\nhosts.a.address = '127.0.0.1'\n[{}.cache]\nversion = '{}'\ntopology = 'standalone'\n\
+         hosts = ['a']\nport = {}\n",
+        server.engine.name(),
+        server.minor(),
+        target.port()
+    );
+    std::fs::write(target.dir().join("cachewright.toml"), spec).unwrap();
+    let mut command = cachewright();
+    command.args(["restore", "cache", "--no-ssh", "--yes"]).args(args).current_dir(target.dir());
+    command.env("PATH", "/nonexistent").env_remove("CACHEWRIGHT_SERVERS");
+    command
+}
+
+/// Expects an exit code, and some words in the output, wherever its lines break.
+#[track_caller]
+fn expect_restore(target: &RunningServer, args: &[&str], code: i32, words: &str) -> Run {
+    let run = capture(&mut restore_command(target, args));
+    let output = run.combined_output();
+    let has_words = output.split_whitespace().collect::<Vec<_>>().join(" ").contains(words);
+    assert!(
+        run.code == Some(code) && has_words,
+        "expected {code} and `{words}` from {}:\n{output}",
+        target.server()
+    );
+    run
 }
 
 /// The rendered backup.sh of a site on this machine.

@@ -1,6 +1,7 @@
-//! `restore --local`, from backups, files and running servers.
+//! `restore`, from backups, files and running servers.
 
-use std::process::Stdio;
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
 
 use cachewright_test_servers::modules;
 use cachewright_test_servers::running_server::RunningServer;
@@ -8,7 +9,7 @@ use cachewright_test_servers::servers::{Engine, Server, Servers};
 use cachewright_test_servers::wait::until;
 use tempfile::TempDir;
 
-use super::{Job, with_backups};
+use super::{Job, expect_restore, restore_command, save, start, with_backups};
 use crate::support::cli::capture;
 use crate::support::site::{Site, Spec, TlsPorts, Topology};
 
@@ -54,27 +55,21 @@ fn heavy_long_run_destroyed_deployments_of_other_versions_come_back_equal() {
 
 /// Runs each line on a new server, and saves. Returns the server and the path of its snapshot.
 fn start_source(server: &Server, lines: &[&str]) -> (RunningServer, String) {
-    let running = server.launch().arg("--repl-diskless-sync-delay").arg("0").start();
-    let mut connection = running.connect().unwrap();
-    for line in lines.iter().chain(&["SAVE"]) {
-        redis::Cmd::new().arg(line.split(' ').collect::<Vec<_>>()).exec(&mut connection).unwrap();
-    }
-    let file = running.dir().join("dump.rdb").display().to_string();
+    let running = start(server, &[]);
+    run_lines(&running, lines);
+    let file = save(&running);
     (running, file)
 }
 
-/// Expects `restore` to refuse these files, and the site to still have only its key `old`.
-fn expect_files_refused(site: &Site, files: &[&str], reason: &str) {
-    let run = site.run(&[&["restore", "cache", "--yes", "--accept=data-loss", "--from"], files].concat());
-    let words = run.err.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(run.code != Some(0) && words.contains(reason), "{reason}: {}", run.combined_output());
-    assert_eq!(site.query::<Vec<String>>("h1", "KEYS *"), ["old"]);
+fn run_lines(running: &RunningServer, lines: &[&str]) {
+    let mut connection = running.connect().unwrap();
+    for line in lines {
+        redis::Cmd::new().arg(line.split(' ').collect::<Vec<_>>()).exec(&mut connection).unwrap();
+    }
 }
 
-/// Like [`expect_files_refused`], for the snapshot of a new server that has run `lines`.
-fn expect_snapshot_refused(site: &Site, server: &Server, lines: &[&str], reason: &str) {
-    let (_running, file) = start_source(server, lines);
-    expect_files_refused(site, &[&file], reason);
+fn query<T: redis::FromRedisValue>(running: &RunningServer, line: &str) -> T {
+    redis::from_redis_value(running.command(&Vec::from_iter(line.split(' ')))).unwrap()
 }
 
 /// The command that loads a library with one function. The code has no spaces, because commands are split at spaces.
@@ -86,53 +81,152 @@ fn load_function(library: &str) -> String {
 #[ignore = "needs servers: run scripts/test"]
 fn what_cannot_be_restored_changes_nothing() {
     let server = Servers::get(Engine::Redis, "7.4");
-    let mut spec = Spec::new(server, Topology::Standalone);
-    spec.set("databases", 2);
-    spec.set("proto-max-bulk-len", "\"1mb\"");
-    let site = Site::local(spec);
-    site.query::<()>("h1", "SET old 1");
+    let target = start(server, &["databases 2", "proto-max-bulk-len 1mb"]);
+    run_lines(&target, &["SET old 1", &load_function("ours")]);
+    let expect_refusal = |files: &[&str], code: i32, reason: &str| {
+        expect_restore(&target, &[&["--accept=data-loss", "--from"], files].concat(), code, reason);
+        assert_eq!(query::<Vec<String>>(&target, "KEYS *"), ["old"]);
+    };
 
-    // A value above the site's `maxmemory` of 32 MB, a value above its `proto-max-bulk-len`, a database that it
-    // lacks, an empty snapshot, and a snapshot of a newer version.
-    expect_snapshot_refused(&site, server, &["SETRANGE large 40000000 x"], "raise `maxmemory`");
-    expect_snapshot_refused(&site, server, &["SETRANGE large 2000000 x"], "proto-max-bulk-len");
-    expect_snapshot_refused(&site, server, &["SELECT 5", "SET key 1"], "database 5");
-    expect_snapshot_refused(&site, server, &[], "no keys");
-    expect_snapshot_refused(
-        &site,
-        Servers::get(Engine::Redis, "8.8"),
-        &["SET key 1"],
-        "cannot read this data",
-    );
-
-    // Two snapshots with the same key, and then a snapshot with a wrong checksum, which is in its last bytes.
+    let sources: [(&[&str], i32, &str); 5] = [
+        (&["CONFIG SET rdbcompression no", "SETRANGE large 2000000 x"], 1, "proto-max-bulk-len"),
+        (&["SELECT 5", "SET key 1"], 1, "database 5"),
+        (&[], 2, "no keys"),
+        (&["DEBUG SET-ACTIVE-EXPIRE 0", "SET key 1 PX 1"], 2, "1 key whose TTL has ended"),
+        // Both libraries have a function `f`.
+        (&["SET key 1", &load_function("theirs")], 1, "delete that library"),
+    ];
+    for (lines, code, reason) in sources {
+        let (_running, file) = start_source(server, lines);
+        expect_refusal(&[&file], code, reason);
+    }
     let (_running, file) = start_source(server, &["SET new 1"]);
-    expect_files_refused(&site, &[&file, &file], "another snapshot has too");
-    let mut bytes = std::fs::read(&file).unwrap();
-    *bytes.last_mut().unwrap() ^= 1;
-    std::fs::write(site.path("damaged.rdb"), bytes).unwrap();
-    expect_files_refused(&site, &["damaged.rdb"], "damaged");
+    expect_refusal(&[&file, &file], 1, "another snapshot has too");
+    run_lines(&target, &["ACL SETUSER default -restore"]);
+    expect_refusal(&[&file], 1, "refuses RESTORE");
+}
 
-    // Both libraries have a function `f`.
-    site.query::<()>("h1", &load_function("ours"));
-    expect_snapshot_refused(&site, server, &["SET key 1", &load_function("theirs")], "delete that library");
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn only_keys_that_differ_from_the_source_need_an_accepted_risk() {
+    let server = Servers::get(Engine::Redis, "7.4");
+    let large_set =
+        format!("SADD set {}", Vec::from_iter((0..200).map(|number| format!("m{number}"))).join(" "));
+    let lines = ["SET a 1", "SET b 1 EX 9000", "XADD jobs 1-1 a b", &large_set, &load_function("ours")];
+    let (_running, file) = start_source(server, &lines);
+    let target = start(server, &[]);
+    expect_restore(&target, &["--from", &file], 0, "restored 4 keys");
+    expect_restore(&target, &["--from", &file], 0, "brings no lost key back");
+    run_lines(&target, &["DEL a"]);
+    expect_restore(&target, &["--from", &file], 0, "restored 1 key in");
 
-    // A valid snapshot still needs `--accept data-loss`, because it replaces the key `old`.
-    let unaccepted = site.run(&["restore", "cache", "--yes", "--from", &file]);
-    assert!(unaccepted.err.contains("--accept data-loss"), "{}", unaccepted.combined_output());
-    site.succeed(&["restore", "cache", "--yes", "--accept=data-loss", "--from", &file]);
-    assert_eq!(site.query::<Vec<String>>("h1", "KEYS *"), ["new"]);
-
-    // A new consumer group or an edited function changes no value, but a restore would lose it.
-    let (_running, file) = start_source(server, &["SET new 1", "XADD jobs 1-1 a b", &load_function("ours")]);
+    let edited = load_function("ours").replace("LOAD", "LOAD REPLACE") + "--edited";
     for edit in [
-        "XGROUP CREATE jobs workers 0".to_owned(),
-        load_function("ours").replace("LOAD", "LOAD REPLACE") + "--edited",
+        "SET c 1",
+        "INCR a",
+        "EXPIRE a 9000",
+        "PERSIST b",
+        "SREM set m1",
+        "XGROUP CREATE jobs workers 0",
+        &edited,
     ] {
-        site.succeed(&["restore", "cache", "--yes", "--accept=data-loss", "--from", &file]);
-        site.query::<()>("h1", &edit);
-        let run = site.run(&["restore", "cache", "--yes", "--from", &file]);
-        assert!(run.err.contains("--accept data-loss"), "{edit}: {}", run.combined_output());
+        run_lines(&target, &[edit]);
+        expect_restore(&target, &["--from", &file], 1, "--accept data-loss");
+        expect_restore(&target, &["--accept=data-loss", "--from", &file], 0, "restored 4 keys");
+    }
+
+    run_lines(&target, &["FLUSHALL", "SET a newer", "SET c newer"]);
+    expect_restore(&target, &["--only-missing", "--from", &file], 0, "skipped 1 that existed");
+    assert_eq!(query::<Vec<String>>(&target, "MGET a b c"), ["newer", "1", "newer"]);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_restore_beside_a_writing_client_finishes_and_names_what_it_overwrote() {
+    let server = Servers::get(Engine::Valkey, "9.1");
+    let (source, file) = start_source(server, &["DEBUG POPULATE 30000", "SELECT 1", "SET counter restored"]);
+    let target = start(server, &[]);
+    let mut command = restore_command(&target, &["--accept=data-loss", "--from", &file]);
+    let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut client = target.connect().unwrap();
+    while child.try_wait().unwrap().is_none() {
+        redis::pipe().cmd("SELECT").arg(1).set_nx("counter", "client").exec(&mut client).unwrap();
+    }
+    let output = child.wait_with_output().unwrap();
+    let warning = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && warning.contains("meanwhile to 1 key, `counter`"), "{warning}");
+    assert_eq!(query::<String>(&target, "DEBUG DIGEST"), query::<String>(&source, "DEBUG DIGEST"));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_server_takes_its_own_snapshot_back() {
+    let settings = ["maxmemory 16mb", "maxmemory-policy allkeys-lru", "rdbcompression no"];
+    let cache = start(Servers::get(Engine::Redis, "8.8"), &settings);
+    let round_trip = |args: &[&str]| {
+        let file = save(&cache);
+        run_lines(&cache, &["FLUSHALL"]);
+        expect_restore(&cache, &[args, &["--from", &file]].concat(), 0, "done: restored");
+    };
+    // One value takes two thirds of the memory.
+    cache.command(&[
+        "EVAL",
+        "for i = 1, 10000 do redis.call('RPUSH', 'jobs', string.rep('x', 1000)) end",
+        "0",
+    ]);
+    run_lines(&cache, &["SET other 1"]);
+    round_trip(&[]);
+    assert_eq!((query(&cache, "LLEN jobs"), query(&cache, "DBSIZE")), (10_000, 2));
+
+    run_lines(&cache, &["FLUSHALL", "DEBUG POPULATE 9000 key 2000"]);
+    until("it is within its limit", || cache.info_field("current_eviction_exceeded_time").unwrap() == "0");
+    let before: usize = query(&cache, "DBSIZE");
+    round_trip(&["--accept=eviction"]);
+    assert!(query::<usize>(&cache, "DBSIZE") > before * 97 / 100);
+
+    // Without eviction, a smaller server stops the restore. The advice then finishes it.
+    run_lines(&cache, &["FLUSHALL", "CONFIG SET maxmemory 8mb maxmemory-policy noeviction"]);
+    expect_restore(&cache, &["--from", "dump.rdb"], 1, "add `--accept eviction`");
+    expect_restore(&cache, &["--accept=eviction", "--from", "dump.rdb"], 1, "raise `maxmemory`");
+    run_lines(&cache, &["CONFIG SET maxmemory 32mb"]);
+    expect_restore(
+        &cache,
+        &["--only-missing", "--from", "dump.rdb"],
+        0,
+        "an earlier restore has not finished",
+    );
+    assert!(!query::<bool>(&cache, "EXISTS cachewright:restore-in-progress"));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_printed_commands_restore_an_append_only_file() {
+    for (version, aof) in [("6.2", "appendonly.aof"), ("7.4", "appendonlydir")] {
+        let server = Servers::get(Engine::Redis, version);
+        let source = start(server, &["appendonly yes"]);
+        run_lines(&source, &["SET early 1"]);
+        let snapshot = save(&source);
+        let target = start(server, &[]);
+        run_lines(&source, &["SET late 1"]);
+        expect_restore(&target, &["--from", &snapshot], 1, &format!("{aof} is newer"));
+
+        let refusal =
+            expect_restore(&target, &["--from", source.dir().join(aof).to_str().unwrap()], 2, "append-only");
+        let commands =
+            &refusal.err[refusal.err.find("dir=").unwrap()..refusal.err.find("\nnothing was").unwrap()];
+        let script =
+            commands.replace("redis-server", "exec timeout 60 \"$0\"") + " --repl-diskless-sync-delay 0";
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &script]).arg(&server.binary).env("TMPDIR", target.dir());
+        let mut child = shell.stdout(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
+        let advice = lines.next().unwrap();
+        let url = advice.split(' ').find(|word| word.starts_with("unix:")).unwrap().trim_end_matches('.');
+        assert!(lines.any(|line| line.to_lowercase().contains("ready to accept")));
+        expect_restore(&target, &["--from", url], 0, "done");
+        assert!(query::<bool>(&target, "EXISTS late"));
+        let _ = redis::cmd("SHUTDOWN").exec(&mut redis::Client::open(url).unwrap());
+        child.wait().unwrap();
     }
 }
 
@@ -213,7 +307,7 @@ fn heavy_the_data_of_a_module_needs_that_module() {
     job.expect_refusal(&mut job.command(&[]), "cannot load");
 
     let without = Site::local(with_backups(plain, repository.path())).run(&["restore", "cache", "--yes"]);
-    assert!(without.code == Some(2) && without.err.contains("must load this module"), "{}", without.err);
+    assert!(without.code == Some(1) && without.err.contains("`search`"), "{}", without.err);
     // This version keeps its indexes in keys, so they come back.
     let restored = Site::local(with_backups(with_module, repository.path()));
     restored.succeed(&["restore", "cache", "--yes"]);

@@ -310,12 +310,7 @@ impl SshHost {
     }
 
     /// Like [`Host::run`], for output of any size. It uses a session of its own on the same connection.
-    pub(crate) fn run_to_file(
-        &self,
-        service: &Service,
-        args: &[&str],
-        mut output: &File,
-    ) -> Result<(), HostError> {
+    pub fn run_to_file(&self, service: &Service, args: &[&str], mut output: &File) -> Result<(), HostError> {
         let words = [&["as_user"][..], &account(service), args].concat();
         let quoted: Result<Vec<_>, _> = words.iter().map(|word| shell::quote(word)).collect();
         let quoted = quoted.map_err(|error| HostError::Failed(error.to_string()))?;

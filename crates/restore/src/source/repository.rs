@@ -2,18 +2,15 @@
 
 use std::fs::File;
 use std::rc::Rc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
-use cachewright_diagnostic::output::HumanOptions;
-use cachewright_diagnostic::output::table::TextTable;
+use cachewright_apply::host::ssh::{Ssh, SshHost};
 use cachewright_live::KnownSecrets;
 use cachewright_live::backups::{LocalRestic, RepositoryError, Restic, StoredBackup};
 use cachewright_model::{AnyNode, Backup, Deployment, Model, SecretSource, Service};
 use cachewright_render::NodeLayout;
-use time::OffsetDateTime;
 
-use super::{RestoreError, Source};
-use crate::host::ssh::{Ssh, SshHost};
+use crate::{RestoreError, Source};
 
 /// The backup script on a host, which has the secrets there.
 struct HostRestic {
@@ -97,16 +94,20 @@ impl Repositories {
         Ok(())
     }
 
+    /// The oldest first.
+    pub(crate) fn all(&self) -> impl DoubleEndedIterator<Item = &StoredBackup> {
+        self.backups.iter().map(|(backup, _)| backup)
+    }
+
     /// The newest backup of the deployment itself.
     pub fn newest(&self) -> Option<&StoredBackup> {
-        self.backups.iter().map(|(backup, _)| backup).rfind(|backup| backup.name == self.own_name)
+        self.all().rfind(|backup| backup.name == self.own_name)
     }
 
     /// The backup with this ID, or without one the newest of the deployment that has keys. A new deployment
     /// stores an empty backup if it cannot see the older ones, as in the directory of another host.
     pub fn choose(&self, id: Option<&str>) -> Result<Source, RestoreError> {
-        let mut backups = self.backups.iter().map(|(backup, _)| backup);
-        let with_keys = backups.rfind(|backup| backup.name == self.own_name && backup.keys > 0);
+        let with_keys = self.all().rfind(|backup| backup.name == self.own_name && backup.keys > 0);
         let wanted = id.or_else(|| Some(&with_keys.or(self.newest())?.id));
         // restic also prints whole IDs, which begin with the short one.
         let found =
@@ -115,26 +116,9 @@ impl Repositories {
             let wanted = id.map_or_else(|| format!("of {}", self.own_name), |id| format!("with the ID {id}"));
             return Err(RestoreError::NoBackup { repository: self.location.clone(), wanted });
         };
-        Ok(Source::Backup { backup: backup.clone(), restic: Rc::clone(restic) })
-    }
-
-    /// A row for each backup. Empty if there are none.
-    pub fn table(&self, now: SystemTime, options: HumanOptions) -> String {
-        if self.backups.is_empty() {
-            return String::new();
-        }
-        let mut table = TextTable::with_header(["ID", "DEPLOYMENT", "STARTED", "AGE", "KEYS", "SHARDS"]);
-        for (backup, _) in &self.backups {
-            table.row([
-                backup.id.clone(),
-                backup.name.clone(),
-                start_time(backup),
-                backup.age(now).rounded().to_string(),
-                backup.keys.to_string(),
-                backup.shards.to_string(),
-            ]);
-        }
-        table.render(options.width)
+        let earlier = self.all().take_while(|other| other.id != backup.id);
+        let earlier = earlier.filter(|other| other.name == backup.name).cloned().collect();
+        Ok(Source::Backup { backup: backup.clone(), earlier, restic: Rc::clone(restic) })
     }
 }
 
@@ -146,12 +130,4 @@ fn connect(model: &Model, node: &AnyNode<'_>, ssh: &Ssh<'_>) -> Result<HostResti
         .map_err(|error| RepositoryError::Failed(error.to_string()))?;
     let script = format!("{}/backup.sh", NodeLayout::new(model, node).install_dir);
     Ok(HostRestic { host, service: node.service().clone(), script })
-}
-
-/// Such as `2026-03-01 06:00:02 UTC`.
-pub(super) fn start_time(backup: &StoredBackup) -> String {
-    let Ok(time) = OffsetDateTime::from_unix_timestamp(backup.started.cast_signed()) else {
-        return "an unknown time".to_owned();
-    };
-    format!("{} {:02}:{:02}:{:02} UTC", time.date(), time.hour(), time.minute(), time.second())
 }

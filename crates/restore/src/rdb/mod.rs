@@ -1,0 +1,98 @@
+//! The snapshot format of Redis and Valkey (RDB). Nothing here knows about servers or files.
+//!
+//! A value has the same bytes in a snapshot as in the payload of `RESTORE`. So the [`Reader`] only finds where each
+//! value ends. A value is decoded only if the target lacks its encoding, or if it is too large for one command.
+//!
+//! | file | job |
+//! |---|---|
+//! | `reader.rs`, `writer.rs` | the records of a file |
+//! | `layout.rs` | the parts of each type. A new type is usually one more row there |
+//! | `value.rs` | payloads, and the elements of a collection |
+//! | `convert.rs` | rewrites a value for a target that lacks its type |
+//! | `input.rs`, `packed.rs` | numbers and strings; listpacks and ziplists |
+//!
+//! Source: rdb.c and rdb.h of Redis 7.4 and Valkey 8.0, and for newer types the files that Redis 8.8 and Valkey 9.1
+//! write. `tests/servers/backup/types.rs` checks every type with real servers.
+
+mod convert;
+mod input;
+mod layout;
+mod packed;
+mod reader;
+#[cfg(test)]
+mod tests;
+mod value;
+mod writer;
+
+use std::io;
+
+use cachewright_diagnostic::io_error_message;
+use crc::{CRC_64_REDIS, Crc, Table};
+
+pub use self::convert::{Converted, Feature};
+pub use self::reader::{Key, Metadata, Reader, Usage};
+pub use self::value::{Collection, Value};
+pub(crate) use self::writer::{Writer, functions_payload};
+
+static CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_REDIS);
+
+/// The first bytes of the records that are not keys.
+mod opcode {
+    /// Only in Valkey. Redis uses this byte for the metadata that modules attach to keys.
+    pub(super) const SLOT_IMPORT: u8 = 243;
+    pub(super) const SLOT_SIZES: u8 = 244;
+    pub(super) const FUNCTION: u8 = 245;
+    pub(super) const MODULE_AUX: u8 = 247;
+    pub(super) const IDLE: u8 = 248;
+    pub(super) const FREQUENCY: u8 = 249;
+    pub(super) const AUX: u8 = 250;
+    pub(super) const DATABASE_SIZES: u8 = 251;
+    pub(super) const EXPIRY_MILLISECONDS: u8 = 252;
+    pub(super) const EXPIRY_SECONDS: u8 = 253;
+    pub(super) const DATABASE: u8 = 254;
+    pub(super) const END: u8 = 255;
+}
+
+/// An RDB version. Redis and Valkey share those up to 11. Then Redis counts on from 12, and Valkey from 80.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Format(pub u16);
+
+impl Format {
+    const LAST_SHARED: Format = Format(11);
+    pub const LAST_OF_REDIS: Format = Format(79);
+    const FIRST_OF_VALKEY: Format = Format(80);
+    pub const LAST_OF_VALKEY: Format = Format(u16::MAX);
+
+    fn is_valkey(self) -> bool {
+        self >= Self::FIRST_OF_VALKEY
+    }
+
+    /// The newest format that servers of both formats read.
+    #[must_use]
+    pub fn common_with(self, other: Format) -> Format {
+        let older = self.min(other);
+        if self.is_valkey() == other.is_valkey() { older } else { older.min(Self::LAST_SHARED) }
+    }
+
+    fn includes(self, other: Format) -> bool {
+        self.common_with(other) == other
+    }
+}
+
+/// Why a snapshot cannot be read. The text follows "cannot read FILE:".
+#[derive(Debug, thiserror::Error)]
+pub enum ReadError {
+    #[error("{}", io_error_message(.0))]
+    Io(#[from] io::Error),
+    #[error("it is not a snapshot (RDB file)")]
+    NotSnapshot,
+    #[error("it is an append-only file or a part of one, and not a complete snapshot")]
+    AppendOnly,
+    #[error("it is incomplete or damaged: the data ends too early")]
+    Truncated,
+    /// Names the part that is wrong.
+    #[error("it is damaged: it has an invalid {0}")]
+    Damaged(&'static str),
+    #[error("it has the record type {kind} of RDB version {}, which this cachewright does not know", .format.0)]
+    UnknownType { kind: u8, format: Format },
+}

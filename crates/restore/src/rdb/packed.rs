@@ -1,0 +1,71 @@
+//! Listpacks, and the ziplists that came before them: small collections in one string. Source: listpack.c and
+//! ziplist.c.
+
+use super::ReadError;
+use super::input::{Input, decimal};
+
+pub(super) const EMPTY_LISTPACK_BYTES: u64 = 7;
+pub(super) const EMPTY_ZIPLIST_BYTES: u64 = 11;
+const END: u8 = 0xff;
+/// A listpack entry ends with its own size, which takes one more byte from each of these sizes on.
+const BACK_LENGTH_STEPS: [usize; 5] = [0, 128, 16_383, 2_097_151, 268_435_455];
+
+pub(super) fn listpack_entries(mut input: &[u8]) -> Result<Vec<Vec<u8>>, ReadError> {
+    input.take(EMPTY_LISTPACK_BYTES - 1)?;
+    let mut entries = Vec::new();
+    loop {
+        let before = input.len();
+        entries.push(match input.byte()? {
+            first @ 0..0x80 => decimal(&[first]),
+            first @ 0x80..0xc0 => input.take((first & 0x3f).into())?.to_vec(),
+            first @ 0xc0..0xe0 => {
+                // An integer of 13 bits. The shifts extend its sign.
+                let number = i16::from_be_bytes([first, input.byte()?]) << 3 >> 3;
+                decimal(&number.to_le_bytes())
+            }
+            first @ 0xe0..0xf0 => {
+                let length = u16::from_be_bytes([first & 0xf, input.byte()?]);
+                input.take(length.into())?.to_vec()
+            }
+            0xf0 => {
+                let length = u32::from_le_bytes(input.array()?);
+                input.take(length.into())?.to_vec()
+            }
+            0xf1 => decimal(input.take(2)?),
+            0xf2 => decimal(input.take(3)?),
+            0xf3 => decimal(input.take(4)?),
+            0xf4 => decimal(input.take(8)?),
+            END if input.is_empty() => return Ok(entries),
+            _ => return Err(ReadError::Damaged("listpack")),
+        });
+        let size = before - input.len();
+        input.take(BACK_LENGTH_STEPS.partition_point(|step| *step <= size) as u64)?;
+    }
+}
+
+pub(super) fn ziplist_entries(mut input: &[u8]) -> Result<Vec<Vec<u8>>, ReadError> {
+    input.take(EMPTY_ZIPLIST_BYTES - 1)?;
+    let mut entries = Vec::new();
+    loop {
+        // An entry begins with the size of the one before it.
+        match input.byte()? {
+            END if input.is_empty() => return Ok(entries),
+            END => return Err(ReadError::Damaged("ziplist")),
+            0xfe => _ = input.take(4)?,
+            _ => {}
+        }
+        entries.push(match input.byte()? {
+            first @ 0..=0x80 => {
+                let length = input.number_after(first)?;
+                input.take(length)?.to_vec()
+            }
+            0xfe => decimal(input.take(1)?),
+            0xc0 => decimal(input.take(2)?),
+            0xf0 => decimal(input.take(3)?),
+            0xd0 => decimal(input.take(4)?),
+            0xe0 => decimal(input.take(8)?),
+            first @ 0xf1..=0xfd => decimal(&[first - 0xf1]),
+            _ => return Err(ReadError::Damaged("ziplist")),
+        });
+    }
+}

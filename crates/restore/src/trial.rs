@@ -1,0 +1,239 @@
+//! Asks the primaries whether they accept the source. This changes no key.
+//!
+//! To *try* a value, it is restored under a scratch name with an expiry time in 1970. The server then loads the value,
+//! but neither stores nor replicates it.
+
+use std::collections::BTreeSet;
+
+use cachewright_apply::{Console, Fleet, Job};
+use cachewright_change::Risk;
+use cachewright_live::ClientError;
+use cachewright_live::bulk::{BulkWriter, Refusal};
+use cachewright_live::contents::{KeyCount, select};
+use cachewright_live::redis::RedisClient;
+use cachewright_servers::catalog::module;
+
+use crate::functions::Functions;
+use crate::pass::for_each_key;
+use crate::source::{Origin, Snapshot};
+use crate::survey::Survey;
+use crate::target::Target;
+use crate::validation::{VALIDATES_SINCE, Validation};
+use crate::{Mode, RestoreError, RestoreOptions, pieces};
+
+/// How servers refuse a value that they cannot load.
+pub(crate) const BAD_VALUE_REPLY: &str = "Bad data format";
+
+#[derive(Default)]
+pub(crate) struct Trial {
+    pub(crate) functions: Functions,
+    /// Whether a primary is out of memory, and so refuses to try anything.
+    pub(crate) is_full: bool,
+    pub(crate) warnings: Vec<String>,
+    obstacles: BTreeSet<String>,
+    damaged: KeyCount,
+}
+
+impl Trial {
+    /// Fails with all obstacles at once, including those of the survey.
+    pub(crate) fn run(
+        fleet: &Fleet<'_>,
+        target: &Target,
+        snapshots: &[Snapshot],
+        survey: &Survey,
+        options: &RestoreOptions<'_>,
+        console: &mut dyn Console,
+    ) -> Result<Self, RestoreError> {
+        let mut trial = Trial { obstacles: survey.obstacles.clone(), ..Trial::default() };
+        let validation = Validation::start(fleet, target, survey)?;
+        let unverified = files_without_checksum(snapshots, survey);
+        for snapshot in &unverified {
+            trial.warnings.push(check_unverified(snapshot, survey, &validation)?);
+        }
+        for (index, mut client) in target.connect(fleet)?.into_iter().enumerate() {
+            let name = &target.primaries[index].name;
+            trial.obstacles.extend(trial.functions.compare(
+                &survey.libraries,
+                name,
+                &mut client,
+                options.mode,
+            )?);
+            trial.try_samples(target, index, &mut client, survey)?;
+            trial.try_databases(&mut client, survey)?;
+        }
+        if !trial.obstacles.is_empty() {
+            return Err(target.refusal(trial.obstacles));
+        }
+
+        // A checksum does not show damage from before the snapshot. The copy would find it, but after the old keys are gone.
+        let deletes_keys = options.mode == Mode::Replace
+            && options.accepted.contains(&Risk::DataLoss)
+            && target.count_keys(fleet)? > 0;
+        if validation.gap.is_none() && (deletes_keys || !unverified.is_empty() || trial.damaged.count > 0) {
+            trial.try_all_values(fleet, target, snapshots, console)?;
+        }
+        drop(validation);
+        if trial.damaged.count > 0 {
+            return Err(RestoreError::DamagedValues(trial.damaged));
+        }
+        if trial.is_full {
+            trial.warnings.push(
+                "a server is out of memory, so it could not try the values of the source beforehand"
+                    .to_owned(),
+            );
+        }
+        Ok(trial)
+    }
+
+    /// Tries one value of each type on the primary with this index.
+    fn try_samples(
+        &mut self,
+        target: &Target,
+        index: usize,
+        client: &mut RedisClient,
+        survey: &Survey,
+    ) -> Result<(), ClientError> {
+        let primary = &target.primaries[index];
+        let name = &primary.name;
+        let scratch = target.scratch_name_on(index);
+        for ((kind, module_type), sample) in &survey.samples {
+            let key = sample.key.escape_ascii();
+            if let Some(module_type) = module_type
+                && let Some(reason) = missing_module(target, module_type)
+            {
+                self.obstacles.insert(format!("keys such as `{key}` have the type {module_type}: {reason}"));
+                continue;
+            }
+            // The server would close the connection. The survey has an obstacle for this.
+            if sample.payload.len() as u64 > primary.max_value_bytes {
+                continue;
+            }
+            let command = [b"RESTORE", scratch.as_bytes(), b"1", &sample.payload, b"ABSTTL"];
+            let reply = match client.command(&command) {
+                Ok(_) => continue,
+                Err(ClientError::Rejected(reply)) => reply,
+                Err(error) => return Err(error),
+            };
+            if reply.starts_with("OOM") {
+                self.is_full = true;
+            } else if !sample.is_built_in {
+                let type_name = module_type.clone().unwrap_or_else(|| kind.to_string());
+                self.obstacles.insert(format!(
+                    "{name} cannot load keys of the type {type_name}, such as `{key}` ({reply}): the deployment needs \
+                     the version and the modules of the source"
+                ));
+            } else if reply.starts_with(BAD_VALUE_REPLY) {
+                self.damaged.add(&sample.key);
+            } else {
+                self.obstacles.insert(format!("{name} refuses RESTORE: {reply}"));
+            }
+        }
+        Ok(())
+    }
+
+    fn try_databases(&mut self, client: &mut RedisClient, survey: &Survey) -> Result<(), ClientError> {
+        for database in &survey.databases {
+            match select(client, *database) {
+                Err(ClientError::Rejected(_)) => {
+                    self.obstacles.insert(format!(
+                        "the source has keys in database {database}, which the servers do not have. A cluster has only \
+                         database 0, unless it runs Valkey 9 with `cluster-databases`; other servers need a higher \
+                         `databases`"
+                    ));
+                }
+                result => result?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Replaces [`Self::damaged`] with all damaged keys.
+    fn try_all_values(
+        &mut self,
+        fleet: &Fleet<'_>,
+        target: &Target,
+        snapshots: &[Snapshot],
+        console: &mut dyn Console,
+    ) -> Result<(), RestoreError> {
+        self.damaged = KeyCount::default();
+        let mut writers = target.bulk_writers(fleet)?;
+        let prefixes: Vec<String> = (0..writers.len()).map(|index| target.scratch_name_on(index)).collect();
+        for numbered in snapshots.iter().enumerate() {
+            for_each_key(numbered, target, Job::Checking, console, |index, key| {
+                // The survey has decoded the values that are sent in pieces.
+                if key.value.is_plain_string() || pieces::are_needed(&key.value, &target.primaries[index]) {
+                    return Ok(());
+                }
+                let scratch = [prefixes[index].as_bytes(), &key.name].concat();
+                writers[index].push(&[&scratch, b"1", &key.value.payload(), b"ABSTTL"])?;
+                self.read_refusals(&mut writers[index], &prefixes[index])
+            })?;
+        }
+        for (writer, prefix) in writers.iter_mut().zip(&prefixes) {
+            writer.flush()?;
+            self.read_refusals(writer, prefix)?;
+        }
+        Ok(())
+    }
+
+    fn read_refusals(&mut self, writer: &mut BulkWriter, prefix: &str) -> Result<(), RestoreError> {
+        while let Some(Refusal { reply, arguments }) = writer.next_refusal() {
+            if reply.starts_with("OOM") {
+                self.is_full = true;
+            } else if reply.starts_with(BAD_VALUE_REPLY) {
+                self.damaged.add(&arguments[0][prefix.len()..]);
+            } else {
+                return Err(ClientError::Rejected(reply).into());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A backup was loaded before it was stored, and a running server has just written its snapshot.
+fn files_without_checksum<'s>(snapshots: &'s [Snapshot], survey: &Survey) -> Vec<&'s Snapshot> {
+    let mut files = Vec::new();
+    for (snapshot, contents) in snapshots.iter().zip(&survey.contents) {
+        if matches!(snapshot.origin, Origin::File(_)) && !contents.summary.metadata.has_checksum {
+            files.push(snapshot);
+        }
+    }
+    files
+}
+
+/// Fails if damage in a file without a checksum could crash a server. Otherwise returns a warning.
+fn check_unverified(
+    snapshot: &Snapshot,
+    survey: &Survey,
+    validation: &Validation<'_, '_>,
+) -> Result<String, RestoreError> {
+    let label = snapshot.label.clone();
+    let reason = match &validation.gap {
+        Some(gap) => gap.clone(),
+        None if survey.samples.values().any(|sample| !sample.is_built_in) => {
+            "servers do not validate the values of modules".to_owned()
+        }
+        None => return Ok(format!("{label} has no checksum, so damage inside a value could go unnoticed")),
+    };
+    Err(RestoreError::Unverified { label, origin: snapshot.origin.clone(), reason })
+}
+
+/// Why values of this type must not be sent. A trial is no answer: it does not reach the replicas, a full server
+/// refuses it, and Redis 6.0 exits on an unknown type.
+fn missing_module(target: &Target, module_type: &str) -> Option<String> {
+    let has_type = |module: &&module::KnownModule| module.key_types.iter().any(|name| name == module_type);
+    let is_loaded = |name: &str| target.modules.iter().any(|loaded| module::canonical_name(loaded) == name);
+    match module::all().iter().find(has_type) {
+        Some(module) if is_loaded(&module.name) => None,
+        Some(module) => {
+            Some(format!("every server of the deployment must load the module `{}`", module.name))
+        }
+        None if target.modules.is_empty() => {
+            Some("every server of the deployment must load its module".to_owned())
+        }
+        None if target.release.versions.first < VALIDATES_SINCE => {
+            Some(format!("{} would exit if it lacks that module, so upgrade to 6.2 first", target.release))
+        }
+        None => None,
+    }
+}
