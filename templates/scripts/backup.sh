@@ -1,6 +1,6 @@
 #!/bin/sh
 # Makes a backup of a Redis or Valkey deployment with restic. This script is part of cachewright; see
-# `cachewright explain backup`. Run it as the user of the server.
+# `cachewright explain backup`. On a host, run it as root.
 #
 #   backup.sh                        makes a backup now
 #   backup.sh --accept-fewer-keys    the same, even if most keys of the last backup are gone
@@ -10,6 +10,8 @@
 #   backup.sh restic ARGUMENT...     runs restic with the repository and its secrets
 #
 # A backup is only stored after a temporary server has loaded each snapshot. Old backups only expire after that.
+# On a host, the server's user does all that touches a server or its data, and another user runs restic. Root only
+# passes the files and three numbers from one to the other.
 # To use other programs, set CACHE_CLI and CACHE_RESTIC.
 #
 # Exit codes: 0 done, or not due · 1 no backup was made; the last line says why · 2 wrong usage
@@ -23,7 +25,9 @@ cd / || exit
 : "${name:?}" "${runner:?}"                    # the name of these backups in the repository; who makes this one
 : "${repository:?}" "${every_seconds:?}" "${keep_hours:?}"
 : "${password_source:?}" "${key_id_source?}" "${key_secret_source?}" # each a variable or an absolute path
-: "${secrets_file=}"                           # NAME=value lines, for the variables that are not set
+: "${user_password_source?}"                   # the same for the ACL user `backup`; empty if there is no login
+: "${install_dir=}" "${server_user=}" "${server_group=}" "${repository_user=}" # only on hosts
+: "${server_secrets_file=}" "${repository_secrets_file=}" # NAME=value lines, for the variables that are not set
 : "${kind:?}" "${is_queue?}"                   # standalone, replicated or cluster; whether its keys come and go
 : "${members:?}"                               # a list of HOST PORT
 : "${client:?}" "${tls_options?}"              # the options are a list
@@ -31,7 +35,11 @@ cd / || exit
 
 newline='
 '
-work='' server_pid=''
+# The temporary directories of the server's user and of the repository's user. With only one user, they are the same.
+work='' store=''
+server_pid='' switches_user=''
+# The start of the newest backup, or 0 after a failure. `drift` and the alerts read it.
+status_key=cachewright:last-backup
 # In a container or a hardened unit, /tmp is read-only.
 temp_dir=${TMPDIR:-/var/tmp}
 # A replica that needs more seconds than this to catch up is not used.
@@ -48,43 +56,63 @@ fail() {
     exit 1
 }
 
-clean_up() {
-    [ -z "$server_pid" ] || kill -9 "$server_pid" 2>/dev/null
-    [ -z "$work" ] || rm -rf "$work"
+as_server() {
+    [ -n "$switches_user" ] || { "$@"; return; }
+    # The environment may have the secrets of the repository, so it is cleared before the user changes.
+    env -i PATH="$PATH" CACHE_CLI="${CACHE_CLI-}" setpriv --no-new-privs --reuid "$server_user" \
+        --regid "${server_group:-$(id -g -- "$server_user")}" --init-groups "$@"
 }
 
-# secret SOURCE: prints a secret, from where start.sh would take it.
+as_repository() {
+    [ -n "$switches_user" ] || { "$@"; return; }
+    setpriv --no-new-privs --reuid "$repository_user" --regid "$(id -g -- "$repository_user")" --init-groups "$@"
+}
+
+# server_part OPTION ARGUMENT: runs this script again, as the server's user. The password stays out of the arguments.
+server_part() {
+    printf '%s\n' "$user_password" | as_server sh "$here/backup.sh" "$@"
+}
+
+# secret SOURCE AS FILE: prints a secret, from where start.sh would take it. AS is the function that may read FILE.
 secret() {
     case $1 in
-        /*) value=$(cat "$1") ;;
-        *) value=$(printenv "$1") || value=$(sed -n "s/^$1=//p" "$secrets_file" 2>/dev/null | tail -n 1) ;;
+        '') return ;;
+        /*) value=$("$2" cat "$1") ;;
+        *)
+            provided=${CACHEWRIGHT_SECRETS:-${CREDENTIALS_DIRECTORY:+$CREDENTIALS_DIRECTORY/secrets.env}}
+            value=$(printenv "$1") ||
+                value=$({ "$2" cat "$3"; echo; cat "$provided"; } 2>/dev/null | sed -n "s/^$1=//p" | tail -n 1)
+            ;;
     esac
-    [ -n "$value" ] || fail "the secret $1 is missing"
+    [ -n "$value" ] || fail "the secret $1 is missing, or the user $(id -u) cannot read it"
     printf '%s' "$value"
 }
 
-read_secrets() {
-    [ ! -e "${CREDENTIALS_DIRECTORY-}/secrets.env" ] || secrets_file=$CREDENTIALS_DIRECTORY/secrets.env
-    secrets_file=${CACHEWRIGHT_SECRETS:-$secrets_file}
-    password=$(secret "$password_source") || exit
-    [ -n "$key_id_source" ] || return 0
-    key_id=$(secret "$key_id_source") && key_secret=$(secret "$key_secret_source") || exit
-}
-
-find_programs() {
+prepare_restic() {
     restic=${CACHE_RESTIC:-restic}
     command -v "$restic" >/dev/null || fail 'restic is missing: install it'
+    [ -z "$switches_user" ] || id -- "$repository_user" >/dev/null || fail "the system user $repository_user is missing"
+    password=$(secret "$password_source" as_repository "$repository_secrets_file") &&
+        key_id=$(secret "$key_id_source" as_repository "$repository_secrets_file") &&
+        key_secret=$(secret "$key_secret_source" as_repository "$repository_secrets_file") || exit
+}
+
+prepare_client() {
+    IFS= read -r user_password
     [ ! -x "${server%/*}/$client" ] || client=${server%/*}/$client
     client=${CACHE_CLI:-$client}
 }
 
 # run_restic SECONDS ARGUMENT...: 0 is no time limit. restic itself would retry an unreachable server for 15 minutes.
+# It runs in the directory of the snapshots, if there is one.
 run_restic() (
     limit=$1 && shift
-    export RESTIC_REPOSITORY="$repository" RESTIC_PASSWORD="$password" GOMAXPROCS=2 TMPDIR="${work:-$temp_dir}"
+    export RESTIC_REPOSITORY="$repository" RESTIC_PASSWORD="$password" GOMAXPROCS=2 TMPDIR="${store:-$temp_dir}"
     [ -z "$key_id_source" ] || export AWS_ACCESS_KEY_ID="$key_id" AWS_SECRET_ACCESS_KEY="$key_secret"
-    [ "$limit" != 0 ] || exec "$restic" --no-cache "$@"
-    timeout "$limit" "$restic" --no-cache "$@" </dev/null
+    # shellcheck disable=SC2016 # for the inner shell
+    set -- sh -c 'cd "$0" && exec "$@"' "${store:+$store/set}/" "$restic" --no-cache "$@"
+    [ "$limit" != 0 ] || { as_repository "$@"; exit; }
+    as_repository timeout "$limit" "$@" </dev/null
     status=$?
     [ "$status" != 124 ] || echo "no answer within $limit seconds" >&2
     exit "$status"
@@ -102,7 +130,7 @@ with_lock() {
 open_repository() {
     # The directory is not created here, because a network file system may be missing.
     case $repository in
-        /*) [ -w "$repository/." ] || fail "the user $(id -u) cannot write to the directory $repository" ;;
+        /*) as_repository test -w "$repository/." || fail "the user $(as_repository id -u) cannot write to the directory $repository" ;;
     esac
     error=$(run_restic 30 --no-lock cat config 2>&1 >/dev/null) && return
     case $error in *'wrong password'*) fail "$password_source is not the password of $repository" ;; esac
@@ -133,9 +161,10 @@ call() (
     limit=$1 host=$2 port=$3 IFS=$newline
     shift 3
     set -f
-    export REDISCLI_AUTH="$password"
+    unset -v REDISCLI_AUTH
+    [ -z "$user_password" ] || { export REDISCLI_AUTH="$user_password" && set -- --user backup "$@"; }
     # shellcheck disable=SC2086 # one option per line
-    exec timeout "$limit" "$client" -h "$host" -p "$port" --user backup $tls_options "$@" </dev/null
+    exec timeout "$limit" "$client" -h "$host" -p "$port" $tls_options "$@" </dev/null
 )
 
 # Prints `HOST PORT ROLE HISTORY OFFSET BYTES` for each server that has its data, and notes why the others are left out.
@@ -196,6 +225,8 @@ choose_source() {
 
 # check_room BYTES: a server on this machine must keep its memory, and the disk space for its own next snapshot.
 check_room() {
+    # The number comes from a server, and bash would run a command in it.
+    case $1 in '' | *[!0-9]*) fail 'a server does not report its memory' ;; esac
     free=$(awk '$1 == "MemAvailable:" { print $2 }' /proc/meminfo)
     [ "$free" -gt $(($1 * 5 / 4 / 1024)) ] ||
         fail "checking a snapshot needs $(($1 * 5 / 4 / 1048576)) MB of memory, but only $((free / 1024)) MB are available"
@@ -243,10 +274,35 @@ load() {
     keys=$(ask_temporary_server INFO keyspace | awk -F '[=,]' '/^# Keyspace/ { ok = 1 } /^db/ { n += $2 } END { print n + 0; exit !ok }') ||
         fail "the temporary server has stopped after loading $1"
     [ "$(ask_temporary_server EXISTS cachewright:restore-in-progress)" = 0 ] ||
-        fail 'a restore has not finished, so the servers have only a part of the keys: run cachewright restore again'
+        fail 'a restore has not finished, so the servers have only a part of the keys: see cachewright explain restore#if-it-stops'
+    [ "$(ask_temporary_server EXISTS "$status_key")" != 1 ] || keys=$((keys - 1))
     kill -9 "$server_pid"
     wait "$server_pid" 2>/dev/null
     server_pid=''
+}
+
+# The server's part of a backup. Loads every file, and prints the number of shards, of keys, and of keys in the smallest shard.
+fetch_and_test() {
+    trap '[ -z "$server_pid" ] || kill -9 "$server_pid" 2>/dev/null' EXIT
+    trap 'exit 1' HUP INT TERM
+    mkdir "$work/set" || exit
+    fetch_snapshots
+    total=0 smallest=''
+    for shard in $(seq "$shards"); do
+        load "shard-$shard.rdb"
+        total=$((total + keys))
+        [ "${smallest:-$keys}" -lt "$keys" ] || smallest=$keys
+    done
+    echo "$shards $total $smallest"
+}
+
+# record TIME: sets the status key on each primary. In a cluster, only the owner of its slot accepts it.
+record() {
+    primaries=$(survey | awk '$3 == "master"')
+    # A stray primary must stay empty. Otherwise it would seem to have data that is worth keeping.
+    [ "$kind" != replicated ] || [ "$(printf '%s' "$primaries" | grep -c .)" = 1 ] || return 1
+    replies=$(printf '%s\n' "$primaries" | while read -r host port _; do call 5 "$host" "$port" SET "$status_key" "$1" 2>&1; done)
+    printf '%s\n' "$replies" | grep -qx OK
 }
 
 # has_collapsed NOW BEFORE: whether nine tenths of the keys are gone.
@@ -254,16 +310,17 @@ has_collapsed() {
     [ -z "$is_queue" ] && [ "$2" -ge "$few_keys" ] && [ $(($1 * 10)) -lt "$2" ]
 }
 
-# Loads every file, and sets `total` and `smallest`. Refuses what looks like servers that have come back empty.
-check_snapshots() {
-    total=0 smallest=''
-    for shard in $(seq "$shards"); do
-        load "shard-$shard.rdb"
-        total=$((total + keys))
-        [ "${smallest:-$keys}" -lt "$keys" ] || smallest=$keys
+# Sets `shards`, `total` and `smallest`. Refuses what looks like servers that have come back empty.
+get_snapshots() {
+    counts=$(server_part --fetch "$work") || exit
+    read -r shards total smallest <<COUNTS
+$counts
+COUNTS
+    for count in "$shards" "$total" "$smallest"; do
+        case $count in '' | *[!0-9]*) fail 'the test of the snapshots has reported no numbers' ;; esac
     done
     [ "$option" != --accept-fewer-keys ] || return 0
-    advice="The older backups stay. If keys were lost, run cachewright restore. If not, run: sh $here/backup.sh --accept-fewer-keys"
+    advice="The older backups stay. If keys were lost, run cachewright restore. If not, run: ${switches_user:+sudo }sh $here/backup.sh --accept-fewer-keys"
     if { [ "$total" = 0 ] && [ "$last_keys" != 0 ]; } || has_collapsed "$total" "$last_keys"; then
         fail "the servers have $total keys, but the last backup has $last_keys. $advice"
     elif has_collapsed "$smallest" "$last_smallest"; then
@@ -271,10 +328,21 @@ check_snapshots() {
     fi
 }
 
+# Sets `store`. Each user only opens its own files, so a link among them reaches nothing of the other user.
+hand_over_snapshots() {
+    [ -n "$switches_user" ] || { store=$work && return; }
+    store=$(as_repository mktemp -d "$temp_dir/cachewright-backup.XXXXXX") && as_repository mkdir "$store/set" || exit
+    for file in slots $(seq "$shards" | sed 's/.*/shard-&.rdb/'); do
+        # The status of a pipeline is only that of its end, so a file that is still there shows a failed read.
+        { as_server cat "$work/set/$file" && as_server rm "$work/set/$file"; } | as_repository tee "$store/set/$file" >/dev/null ||
+            fail "cannot copy $file to $store"
+        as_server test ! -e "$work/set/$file" || fail "cannot read $file"
+    done
+}
+
 store_snapshots() {
     # This only removes the locks of jobs that are gone.
     run_restic 300 --quiet unlock >/dev/null
-    cd "$work/set" || exit
     tags="started=$started,keys=$total,smallest=$smallest,shards=$shards,by=$runner"
     with_lock backup --host "$name" --tag "$tags" . && return
     error=$output
@@ -292,26 +360,42 @@ expire_old_backups() {
         say "warning: could not remove old backups: $output"
 }
 
+# finish STATUS: records the result on the servers, and removes the temporary files.
+finish() {
+    [ "$1" = 0 ] || newest=0
+    # After a failure, its reason must stay the last line.
+    server_part --record "$work" "$newest" || [ "$1" != 0 ] ||
+        say "warning: could not set the key $status_key, so drift and the alerts do not see this backup"
+    as_server rm -rf "$work"
+    [ -z "$store" ] || as_repository rm -rf "$store"
+}
+
 back_up() {
     started=$(date +%s)
+    user_password=$(secret "$user_password_source" as_server "$server_secrets_file") || exit
+    work=$(as_server mktemp -d "$temp_dir/cachewright-backup.XXXXXX") || exit
+    trap 'finish $?' EXIT
+    trap 'exit 1' HUP INT TERM
+    prepare_restic
     open_repository
     read_last_backup
+    # A run that is not due records the last backup again, because the servers may have lost the key.
+    newest=$last_started
     if [ "$option" = --take-turn ] && [ "$last_runner" != "$runner" ] && is_recent 10; then
-        say "$last_runner has made a backup $age seconds ago. To make another one, run: sh $here/backup.sh"
-        return
+        say "$last_runner has made a backup $age seconds ago. To make another one, run: ${switches_user:+sudo }sh $here/backup.sh"
+        exit 0
     fi
-    [ "$option" != --loop ] || ! is_recent 11 || return 0
+    [ "$option" != --loop ] || ! is_recent 11 || exit 0
 
-    trap clean_up EXIT
-    trap 'exit 1' HUP INT TERM
     # If memory runs out, the kernel ends this job and not a server.
     { echo 1000 >/proc/self/oom_score_adj; } 2>/dev/null
-    work=$(mktemp -d "$temp_dir/cachewright-backup.XXXXXX") && mkdir "$work/set" || exit
-    fetch_snapshots
-    check_snapshots
+    get_snapshots
+    hand_over_snapshots
     store_snapshots
     expire_old_backups
+    newest=$started
     say "$name: stored $total keys in $repository"
+    exit 0
 }
 
 loop() {
@@ -329,15 +413,19 @@ loop() {
 
 option=${1-}
 case $option:$# in
-    :0 | --accept-fewer-keys:1 | --take-turn:1 | --loop:1 | --init:1 | restic:*) ;;
+    :0 | --accept-fewer-keys:1 | --take-turn:1 | --loop:1 | --init:1 | restic:* | --fetch:2 | --record:3) ;;
     --help:1 | -h:1) awk 'NR == 1 { next } /^$/ { exit } { sub(/^# ?/, ""); print }' "$here/backup.sh"; exit ;;
     *) say "wrong arguments; see $0 --help"; exit 2 ;;
 esac
-read_secrets
-find_programs
+# A copy in another place is not on its host, so the two users may not exist.
+if [ "$(id -u)" = 0 ] && [ -n "$install_dir" ] && [ "$(cd "$install_dir" 2>/dev/null && pwd -P)" = "$(cd "$here" && pwd -P)" ]; then
+    switches_user=yes
+fi
 case $option in
-    restic) shift && run_restic 0 "$@" ;;
-    --init) open_repository ;;
+    restic) shift && prepare_restic && run_restic 0 "$@" ;;
+    --init) prepare_restic && open_repository ;;
+    --fetch) work=$2 && prepare_client && fetch_and_test ;;
+    --record) work=$2 && prepare_client && record "$3" ;;
     --loop) loop ;;
     *) back_up ;;
 esac

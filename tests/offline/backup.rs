@@ -7,7 +7,7 @@ use crate::support::cli::transcript;
 fn spec(platform: &str, backup: &str) -> String {
     format!(
         "format = 1\nname = 'shop'\nplatform = '{platform}'\n[redis.jobs]\nversion = '7.4'\ntopology = 'standalone'\n\
-         config = {{ maxmemory = '1gb', requirepass.env = 'PASSWORD' }}\nbackup = {{ password.env = 'BACKUP', {backup} }}\n"
+         config = {{ maxmemory = '1gb', requirepass.env = 'PASSWORD' }}\nbackup = {{ password.env = 'BACKUP', user-password.env = 'LOGIN', {backup} }}\n"
     )
 }
 
@@ -19,6 +19,22 @@ fn another_destination_and_a_shorter_keep_are_risks() {
     let dir = temp_dir_with(&[("old.toml", &old), ("moved.toml", &moved), ("shorter.toml", &shorter)]);
     let diffs = ["moved.toml", "shorter.toml"].map(|new| transcript(dir.path(), &["diff", "old.toml", new]));
     insta::assert_snapshot!(diffs.concat());
+}
+
+#[test]
+fn no_server_gets_a_secret_of_the_repository() {
+    let good = spec("compose", "to = '/mnt/backups'");
+    let shared = good.replace("'LOGIN'", "'BACKUP'");
+    let no_login = good.replace("user-password.env = 'LOGIN', ", "");
+    let dir = temp_dir_with(&[("good.toml", &good), ("shared.toml", &shared), ("no-login.toml", &no_login)]);
+    insta::assert_snapshot!(transcript(dir.path(), &["check", "shared.toml", "no-login.toml"]));
+
+    transcript(dir.path(), &["render", "good.toml", "-o", "out"]);
+    let compose = std::fs::read_to_string(dir.path().join("out/compose.yaml")).unwrap();
+    let compose: serde_json::Value = serde_yaml_ng::from_str(&compose).unwrap();
+    let mut services = compose["services"].as_object().unwrap().clone();
+    services.retain(|_, service| service["environment"].get("BACKUP").is_some());
+    assert_eq!(Vec::from_iter(services.keys()), ["jobs-backup"]);
 }
 
 #[test]

@@ -321,7 +321,7 @@ impl Site {
         let mut command = self.dir.cachewright(self.spec.server);
         command.env("CACHEWRIGHT_MODULES", std::env::join_paths(&self.spec.modules).unwrap());
         let rotated = ["ADMIN", "REPLICA", "SENTINEL"].map(|name| format!("{name}_{}", self.spec.secrets));
-        for name in rotated.iter().map(String::as_str).chain(["APP", "BACKUP"]) {
+        for name in rotated.iter().map(String::as_str).chain(["APP", "BACKUP", "BACKUP_USER"]) {
             command.env(name, password_on_hosts(name));
         }
         command.env("PATH", path_with_restic());

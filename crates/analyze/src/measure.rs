@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 use cachewright_lint::failover::PeerTask;
 use cachewright_live::memcached::observe_memcached;
 use cachewright_live::{
-    Address, ConnectOptions, ConnectionDetails, Error, FleetAccess, Instance, NodeState, PeerAccess,
-    Protocol, Reading, SampledKey, ServerState, Timeouts, is_listening, read_peer_access, run_concurrently,
-    start_hot_key_tracking,
+    Address, BackupStatus, ConnectOptions, ConnectionDetails, Error, FleetAccess, Instance, NodeState,
+    PeerAccess, Protocol, Reading, SampledKey, ServerState, Timeouts, is_listening, read_backup_status,
+    read_peer_access, run_concurrently, start_hot_key_tracking,
 };
 use cachewright_model::peers::{Endpoint, is_host};
 use cachewright_model::{AnyNode, Keyspace, Model, ReadConfig};
@@ -119,6 +119,7 @@ pub fn measure<'m>(
     measurement.read_hot_keys();
     measurement.read_memcached_settings();
     measurement.read_peer_access();
+    measurement.read_backup_status();
     measurement.try_announced_addresses();
     if options.sample_keys {
         measurement.sample();
@@ -264,6 +265,7 @@ impl<'m> MeasureTarget<'m> {
             has_failed_scan: false,
             may_lack_sentinels: self.may_lack_sentinels,
             peer_access: PeerAccess::default(),
+            backup_status: BackupStatus::default(),
             announced_addresses: Vec::new(),
             hot_keys: Ok(Vec::new()),
         }
@@ -384,6 +386,20 @@ impl<'r, 'm> Measurement<'r, 'm> {
         for (index, access) in replies {
             if let Ok(access) = access {
                 self.nodes[index].peer_access = access;
+            }
+        }
+    }
+
+    fn read_backup_status(&mut self) {
+        let timeouts = self.options.timeouts;
+        let has_keys =
+            |node: &MeasuredNode<'_>| node.server().is_some_and(|server| server.observed.has_keys());
+        let replies = self.query(has_keys, async |server, node| {
+            read_backup_status(server, node.server().ok_or(Error::Timeout)?, timeouts).await
+        });
+        for (index, status) in replies {
+            if let Ok(status) = status {
+                self.nodes[index].backup_status = status;
             }
         }
     }

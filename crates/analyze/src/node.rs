@@ -7,9 +7,9 @@ use cachewright_diagnostic::{Diagnostic, Help, Location, Rule, Syntax};
 use cachewright_lint::failover::Doubt;
 use cachewright_live::shell::{CommandLogin, renamed};
 use cachewright_live::{
-    Address, CertificateProblem, ClusterNode, ClusterNodes, ConnectionDetails, Error, KeySample,
-    ListedReplica, Monitored, NodeState, Observed, PasswordSource, PeerAccess, Reading, RequestError,
-    SampledKey, ServerState, Usage,
+    Address, BackupStatus, CertificateProblem, ClusterNode, ClusterNodes, ConnectionDetails, Error,
+    KeySample, ListedReplica, Monitored, NodeState, Observed, PasswordSource, PeerAccess, Reading,
+    RequestError, SampledKey, ServerState, Usage,
 };
 use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Deployment, Keyspace, ReadConfig, ServerConfig, Slots};
@@ -55,6 +55,7 @@ pub struct MeasuredNode<'m> {
     pub may_lack_sentinels: bool,
     /// Which commands of replicas and sentinels the server lacks, and which users its sentinels log in as.
     pub peer_access: PeerAccess,
+    pub backup_status: BackupStatus,
     /// Where its cluster or its sentinels send clients for it. Empty if we reach it through a tunnel.
     pub announced_addresses: Vec<AnnouncedAddress>,
     /// Key names from HOTKEYS, each with its share of the CPU time.

@@ -4,23 +4,45 @@
 //! [`Fleet::check_backup_hosts`] checks the hosts before a run, and [`Fleet::schedule_backups`] carries out the step.
 //! The *repository* is where restic stores the backups.
 
-use cachewright_model::{Backup, SecretSource};
+use cachewright_model::{Backup, REPOSITORY_USER, Service};
 use cachewright_plan::{BackupTimer, Group, Operation, Step, UnitState};
-use cachewright_render::{BackupUnits, sha256_hex};
+use cachewright_render::BackupUnits;
 
 use crate::execute::StepError;
 use crate::host::{Host, HostError, HostFile};
 use crate::node::DeclaredNode;
 use crate::{Error, Fleet, HostProblem};
 
-/// Beside the secrets file, a hash of the secrets with which the repository was last opened.
-const CHECKED_FILE: &str = ".backup-checked";
+const PRIVATE_MODE: u32 = 0o600;
 
-/// Prints what the service's user lacks. Arguments: the server's program, its client, and a directory or nothing.
+/// Runs as the server's user, and prints what the host lacks, and what that user must not be able to do. Arguments: the
+/// server's binary, its client, the install directory, the repository's directory or nothing, and the repository's user.
+///
+/// Whoever can write to a directory can rename what is in it, unless the directory is sticky.
 const CHECK_HOST: &str = r#"command -v restic >/dev/null || echo 'restic is missing, and backups need it: install the package restic'
 [ -x "${1%/*}/$2" ] || command -v "$2" >/dev/null || echo "$2 is missing, and backups need it: install it"
-[ -z "$3" ] || { [ -d "$3" ] && [ -w "$3" ]; } ||
-    echo "$(id -un) cannot write backups to $3: mount it, or create it with \`sudo install -d -m 700 -o $(id -un) -g $(id -gn) $3\`""#;
+id "$5" >/dev/null 2>&1 ||
+    echo "backups need a system user of their own: create it with \`sudo useradd --system --user-group --shell /usr/sbin/nologin $5\`"
+[ -z "$4" ] || [ -e "$4" ] || id "$5" >/dev/null 2>&1 ||
+    echo "backups need the directory $4: mount it, or create it after the user, with \`sudo install -d -m 700 -o $5 -g $5 $4\`"
+can_change() {
+    dir=$1
+    while [ -n "$dir" ]; do
+        if [ -O "$dir" ] || { [ -w "$dir" ] && [ ! -k "$dir" ]; }; then return 0; fi
+        dir=${dir%/*}
+    done
+    return 1
+}
+[ "$(id -u)" != 0 ] || exit 0
+! can_change "$3" || echo "$(id -un) can change $dir, but root runs the backup script from there: choose another \`install-dir\`"
+! can_change "$4" || echo "$(id -un) can change $dir, so a break-in through the server could delete the backups: use a directory that only $5 can write to""#;
+
+/// Runs as the repository's user. The argument is the repository's directory.
+const CHECK_DIRECTORY: &str = r#"if [ ! -e "$1" ]; then
+    echo "backups need the directory $1: mount it, or create it with \`sudo install -d -m 700 -o $(id -un) -g $(id -gn) $1\`"
+elif [ ! -w "$1/." ]; then
+    echo "$(id -un) cannot write backups to $1: make that user its owner, or choose a new directory in it"
+fi"#;
 
 impl DeclaredNode<'_> {
     /// The backup settings of the deployment. `None` unless this node is one that makes the backups.
@@ -31,7 +53,7 @@ impl DeclaredNode<'_> {
 
     /// The service and the timer, where systemd reads them. Empty unless its host makes backups.
     fn backup_unit_files(&self, host: &dyn Host) -> Vec<HostFile> {
-        let BackupUnits { service, timer } = BackupUnits::beside(&self.layout.unit);
+        let BackupUnits { service, timer, .. } = BackupUnits::beside(&self.layout.unit);
         let mut files = Vec::new();
         for name in [service, timer] {
             if let Some(file) = self.files.get(&name) {
@@ -45,19 +67,25 @@ impl DeclaredNode<'_> {
         files
     }
 
-    /// The contents that [`CHECKED_FILE`] should have.
-    fn hash_of_backup_secrets(&self) -> Vec<u8> {
-        let references = self.own_backup().into_iter().flat_map(Backup::secrets);
-        let values: Vec<Vec<u8>> = references
-            .filter_map(|(_, reference)| self.secrets.get(reference))
-            .map(|secret| secret.0)
-            .collect();
-        sha256_hex(&values.join(&b'\n')).into_bytes()
-    }
-
-    fn has_backup_secrets_in_drop_in(&self) -> bool {
-        let mut references = self.own_backup().into_iter().flat_map(Backup::secrets);
-        references.any(|(_, reference)| self.secrets.is_from_drop_in(reference))
+    /// Installs the secrets of the repository, once they have opened it. So a wrong key or address fails this run, and
+    /// not a timer at night.
+    fn install_repository_secrets(&self, host: &dyn Host) -> Result<(), HostError> {
+        let account = self.service().as_repository_user();
+        let path = BackupUnits::beside(&self.layout.unit).secrets_file;
+        let new_path = format!("{path}.new");
+        let file =
+            HostFile { path: new_path.clone(), mode: PRIVATE_MODE, bytes: self.secrets.repository_file() };
+        host.write_private(&account, &[file])?;
+        // Only systemd reads a drop-in, so such secrets cannot be tried.
+        let mut references = self.own_backup().into_iter().flat_map(Backup::repository_secrets);
+        if !references.any(|(_, reference)| self.secrets.is_from_drop_in(reference)) {
+            let script = format!("{}/backup.sh", self.layout.install_dir);
+            host.run(
+                &account,
+                &["env", &format!("CACHEWRIGHT_SECRETS={new_path}"), "sh", &script, "--init"],
+            )?;
+        }
+        host.run(&account, &["mv", "-f", &new_path, &path]).map(drop)
     }
 
     /// Reads the installed backup policy, and whether the units need to be installed, replaced or removed.
@@ -66,9 +94,8 @@ impl DeclaredNode<'_> {
             return Ok(BackupTimer::default());
         }
         let units = BackupUnits::beside(&self.layout.unit);
-        let checked_file = self.data_file(CHECKED_FILE).unwrap_or_default();
-        let paths = [&*host.unit_path(&units.service), &*host.unit_path(&units.timer), &*checked_file];
-        let found = host.read(self.service(), &paths)?;
+        let paths = [&*host.unit_path(&units.service), &*host.unit_path(&units.timer)];
+        let mut found = host.read(self.service(), &paths)?;
         let service_file = &found[0];
         let timer_file = &found[1];
         let policy =
@@ -77,9 +104,10 @@ impl DeclaredNode<'_> {
         if self.own_backup().is_none() {
             return Ok(BackupTimer { policy, is_outdated: service_file.is_some() || timer_file.is_some() });
         }
-        // `wanted` is in the order of `paths`.
+        found.extend(host.read(&self.service().as_repository_user(), &[&units.secrets_file])?);
+        // `wanted` is in the order of `found`.
         let unit_texts = self.backup_unit_files(host).into_iter().map(|file| file.bytes);
-        let wanted = unit_texts.chain([self.hash_of_backup_secrets()]).map(Some);
+        let wanted = unit_texts.chain([self.secrets.repository_file()]).map(Some);
         let timer = host.unit(&units.timer)?;
         // A timer whose state is changing counts as running: the step has just queued its start.
         let is_running = timer.is_enabled && timer.state != UnitState::Stopped;
@@ -90,14 +118,12 @@ impl DeclaredNode<'_> {
     fn check_backup_host(&self, host: &dyn Host, backup: &Backup) -> Result<Vec<String>, HostError> {
         let client = cachewright_render::client_binary(self.node.target().engine);
         let dir = backup.policy.repository.directory().unwrap_or_default();
-        let args = ["sh", "-c", CHECK_HOST, "sh", &self.service().binary, client, dir];
-        let mut problems: Vec<String> = match host.run(self.service(), &args) {
-            Ok(text) => text.lines().map(str::to_owned).collect(),
-            // The user is missing, which the check of the server's own files reports.
-            Err(HostError::Failed(_)) => Vec::new(),
-            Err(error) => return Err(error),
-        };
-        if self.has_backup_secrets_in_drop_in() {
+        let args = [&self.service().binary, client, &self.layout.install_dir, dir, REPOSITORY_USER];
+        let mut problems = run_check(host, self.service(), CHECK_HOST, &args)?;
+        if !dir.is_empty() {
+            problems.extend(run_check(host, &self.service().as_repository_user(), CHECK_DIRECTORY, &[dir])?);
+        }
+        if backup.user_password.as_ref().is_some_and(|password| self.secrets.is_from_drop_in(password)) {
             let service = BackupUnits::beside(&self.layout.unit).service;
             let provided = host.provided_secrets(&service)?;
             if provided.secrets_file.is_none() && provided.environment.is_empty() {
@@ -110,6 +136,21 @@ impl DeclaredNode<'_> {
             }
         }
         Ok(problems)
+    }
+}
+
+/// The lines that a script prints.
+fn run_check(
+    host: &dyn Host,
+    account: &Service,
+    script: &str,
+    args: &[&str],
+) -> Result<Vec<String>, HostError> {
+    match host.run(account, &[&["sh", "-c", script, "sh"], args].concat()) {
+        Ok(text) => Ok(text.lines().map(str::to_owned).collect()),
+        // The user is missing, which another check reports.
+        Err(HostError::Failed(_)) => Ok(Vec::new()),
+        Err(error) => Err(error),
     }
 }
 
@@ -138,19 +179,11 @@ impl Fleet<'_> {
     ) -> Result<(), StepError> {
         for name in names {
             let (node, host) = self.on_host(&group.name, name)?;
-            // Open the repository first, so that a wrong key or address fails this run, and not a timer at night.
-            // That is impossible if the secrets are in a drop-in, which only systemd reads.
-            if !node.has_backup_secrets_in_drop_in() {
-                host.run(
-                    node.service(),
-                    &["sh", &format!("{}/backup.sh", node.layout.install_dir), "--init"],
-                )?;
-            }
+            node.install_repository_secrets(host)?;
             let timer = BackupUnits::beside(&node.layout.unit).timer;
             host.install(node.service(), &node.backup_unit_files(host))?;
             host.reload(&timer, true)?;
             host.start(&timer, None, None)?;
-            node.write_data_file(host, CHECKED_FILE, node.hash_of_backup_secrets())?;
         }
         if starts_one && let Some(name) = names.last() {
             let (node, host) = self.on_host(&group.name, name)?;

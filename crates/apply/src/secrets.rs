@@ -6,6 +6,9 @@
 //! The first are called *provided*, and the last *installed*. [`NodeSecrets::read`] reads both from a host, and
 //! [`resolve`] then chooses the *wanted* values.
 //!
+//! The secrets of a backup repository come from the same kinds of places, but from those of the backup job. Nothing that
+//! the server's user can read or write ever has them.
+//!
 //! The installed files also give the *previous logins*: the admin passwords that a running server may still have
 //! after the spec has changed them. `apply` needs those to connect. The *working file* is the copy of its
 //! configuration that a server runs on.
@@ -17,14 +20,15 @@ use cachewright_files::parse_secrets;
 use cachewright_live::Credentials;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{Secret, SecretSource, Service};
+use cachewright_model::{Backup, REPOSITORY_USER, Secret, SecretSource, Service};
+use cachewright_render::BackupUnits;
 use cachewright_render::start_script::passwords_in_start_vars;
 use cachewright_servers::names::REQUIREPASS;
 use cachewright_servers::text::conf::ConfDoc;
 use cachewright_servers::text::env_file::EnvFile;
 
 use super::data_dir::is_working_file;
-use super::host::{Host, HostError, command_line};
+use super::host::{Host, HostError, ProvidedSecrets, command_line};
 use super::logins::listed_rules;
 use super::node::DeclaredNode;
 use super::rollback::PREVIOUS_DIR;
@@ -46,6 +50,10 @@ pub(super) struct NodeSecrets {
     is_file_provided: bool,
     /// What an earlier run has written to the secrets file.
     installed: Secrets,
+    /// The references of the secrets of its backup repository.
+    of_repository: Vec<SecretRef>,
+    /// Those among them that the host also provides to the server.
+    exposed: Vec<SecretRef>,
     /// The wanted values that come from another host. Its own host must not see them before a plan is approved.
     pub(super) borrowed: Vec<Secret>,
     /// The logins of admins that the server may still have. The spec may no longer have these users.
@@ -61,6 +69,18 @@ impl SecretSource for NodeSecrets {
 /// Parses the `NAME=value` lines of a secrets file.
 fn parse(text: &[u8]) -> Secrets {
     parse_secrets(text).into_iter().map(|(name, value)| (SecretRef::Env(name), value)).collect()
+}
+
+/// The variables that the drop-ins of a unit provide.
+fn parse_provided(from_unit: &ProvidedSecrets) -> Secrets {
+    let mut provided = from_unit.secrets_file.as_deref().map(parse).unwrap_or_default();
+    for entry in EnvFile::parse(from_unit.environment.clone()).entries() {
+        provided.insert(
+            SecretRef::Env(entry.name.to_string_lossy().into_owned()),
+            Secret(entry.value.value.clone()),
+        );
+    }
+    provided
 }
 
 /// Writes a secrets file. Secrets that are files of their own are left out.
@@ -155,22 +175,41 @@ impl NodeSecrets {
                 .provided
                 .extend(installation.read_secret(reference).map(|value| (reference.clone(), value)));
         }
+        if let Some(backup) = &node.node.deployment.backup {
+            secrets.read_for_repository(&installation, backup)?;
+        }
         Ok(secrets)
+    }
+
+    /// Replaces what the server has under the names of the repository's secrets with what the backup job has.
+    fn read_for_repository(&mut self, server: &Installation<'_>, backup: &Backup) -> Result<(), HostError> {
+        let units = BackupUnits::beside(server.unit);
+        let job = Installation { service: &server.service.as_repository_user(), ..*server };
+        let provided = parse_provided(&job.host.provided_secrets(&units.service)?);
+        let installed = parse(&job.read(&units.secrets_file).unwrap_or_default());
+        self.of_repository =
+            backup.repository_secrets().into_iter().map(|(_, secret)| secret.clone()).collect();
+        self.exposed =
+            self.of_repository.iter().filter(|secret| self.provided.contains_key(secret)).cloned().collect();
+        for reference in &self.of_repository {
+            self.provided.remove(reference);
+            self.installed.remove(reference);
+            if let Some(value) = provided.get(reference).cloned().or_else(|| job.read_secret(reference)) {
+                self.provided.insert(reference.clone(), value);
+            }
+            if let Some(value) = installed.get(reference) {
+                self.installed.insert(reference.clone(), value.clone());
+            }
+        }
+        Ok(())
     }
 
     /// Reads the variables that a unit gets, and the logins of its admins. `node` says who the admin of the spec is.
     fn read_installed(installation: &Installation<'_>, node: &DeclaredNode<'_>) -> Result<Self, HostError> {
         let Installation { host, unit, service, install_dir, working_file } = *installation;
         let from_unit = host.provided_secrets(unit)?;
-        let mut provided = from_unit.secrets_file.as_deref().map(parse).unwrap_or_default();
-        for entry in EnvFile::parse(from_unit.environment).entries() {
-            provided.insert(
-                SecretRef::Env(entry.name.to_string_lossy().into_owned()),
-                Secret(entry.value.value.clone()),
-            );
-        }
         let mut secrets = NodeSecrets {
-            provided,
+            provided: parse_provided(&from_unit),
             is_file_provided: from_unit.secrets_file.is_some(),
             installed: working_file.map(|path| installation.read_secrets_file(path)).unwrap_or_default(),
             ..NodeSecrets::default()
@@ -214,7 +253,32 @@ impl NodeSecrets {
         all.extend(
             self.wanted.clone().into_iter().filter(|(reference, _)| !self.provided.contains_key(reference)),
         );
+        all.retain(|reference, _| !self.of_repository.contains(reference));
         Some(to_file(&all)).filter(|after| *after != before)
+    }
+
+    /// The secrets file of the backup job.
+    pub(super) fn repository_file(&self) -> Vec<u8> {
+        let mut secrets = self.wanted.clone();
+        secrets.retain(|reference, _| {
+            self.of_repository.contains(reference) && !self.provided.contains_key(reference)
+        });
+        to_file(&secrets)
+    }
+
+    /// The secrets of the repository that the server can read, or has under another name.
+    fn known_to_server(&self) -> impl Iterator<Item = &SecretRef> {
+        let of_server = self.of_server();
+        self.of_repository.iter().filter(move |reference| {
+            self.exposed.contains(reference)
+                || of_server.values().any(|value| Some(value) == self.wanted.get(reference))
+        })
+    }
+
+    fn of_server(&self) -> Secrets {
+        let mut secrets = self.wanted.clone();
+        secrets.retain(|reference, _| !self.of_repository.contains(reference));
+        secrets
     }
 
     /// Whether a drop-in of the node's unit has this variable, so that it is not in the secrets file.
@@ -222,9 +286,9 @@ impl NodeSecrets {
         matches!(reference, SecretRef::Env(_)) && self.provided.contains_key(reference)
     }
 
-    /// A secrets file with all wanted variables, including those that the host provides.
+    /// A secrets file with all variables of the server, including those that the host provides.
     pub(super) fn complete_file(&self) -> Vec<u8> {
-        to_file(&self.wanted)
+        to_file(&self.of_server())
     }
 
     /// Like [`Self::complete_file`], but without the values.
@@ -294,6 +358,13 @@ pub(super) fn resolve(nodes: &mut [DeclaredNode<'_>], local: &dyn SecretSource) 
         }
         nodes[index].secrets.wanted = wanted;
         nodes[index].secrets.borrowed = borrowed;
+        for reference in nodes[index].secrets.known_to_server() {
+            let problem = format!(
+                "the secret {reference} opens the backups, but the server can read it, or has a password with the \
+                 same value: see `cachewright explain backup#keep-the-repository-safe`"
+            );
+            problems.push((index, problem));
+        }
     }
 
     // Clients and replicas use one password for all servers of a group, whichever is the primary.
@@ -348,6 +419,7 @@ fn choose_value(
 ) -> Result<Secret, String> {
     let is_set = |secret: &Secret| !secret.0.is_empty();
     let local = local.get(reference).filter(is_set);
+    let is_of_repository = |node: &DeclaredNode<'_>| node.secrets.of_repository.contains(reference);
     match (reference, node.secrets.provided.get(reference).cloned().filter(is_set)) {
         (SecretRef::Env(name), Some(provided)) if local.as_ref().is_some_and(|local| *local != provided) => {
             Err(format!(
@@ -362,17 +434,20 @@ fn choose_value(
             Some(value) if node.host.is_none() => Ok(value),
             _ => Err(format!(
                 "the secret file {path} is missing or empty, or the user {} cannot read it",
-                node.service().user
+                if is_of_repository(node) { REPOSITORY_USER } else { &node.service().user }
             )),
         },
-        (SecretRef::Env(name), None) if node.secrets.is_file_provided => Err(format!(
-            "the secret {name} is missing from the secrets file that the unit's systemd drop-in \
+        (SecretRef::Env(name), None) if node.secrets.is_file_provided && !is_of_repository(node) => {
+            Err(format!(
+                "the secret {name} is missing from the secrets file that the unit's systemd drop-in \
                 names: add {name} to that file"
-        )),
+            ))
+        }
         (SecretRef::Env(name), None) => {
             // Look at the node itself first (`false` sorts first), then at its group, then at all others. So a new
             // node, which has nothing installed, gets the value of another.
-            let mut others: Vec<&DeclaredNode<'_>> = all.iter().collect();
+            let mut others: Vec<&DeclaredNode<'_>> =
+                all.iter().filter(|other| is_of_repository(other) == is_of_repository(node)).collect();
             others.sort_by_key(|other| {
                 (other.node.name() != node.node.name(), other.node.group_dir() != node.node.group_dir())
             });

@@ -3,12 +3,16 @@
 use std::time::SystemTime;
 
 use cachewright_live::backups::{RepositoryError, StoredBackup};
-use cachewright_model::{Backup, BackupPolicy};
+use cachewright_live::{BackupStatus, Counters, LastBackup};
+use cachewright_model::spec::Seconds;
+use cachewright_model::{Backup, BackupPolicy, StatusKey};
 
 use crate::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 
 const LOOK_AT_JOB: &str =
     "read the log of the backup job: see `cachewright explain backup#when-a-backup-fails`";
+const FINISH_RESTORE: &str =
+    "unless the restore is still running, finish it: see `cachewright explain restore#if-it-stops`";
 
 /// The risk of replacing the `old` policies with a new one, or with none. Each host that makes backups has its own old one.
 pub fn hazard(old: &[&BackupPolicy], new: Option<&BackupPolicy>) -> Option<Hazard> {
@@ -65,28 +69,83 @@ fn describe(backup: Option<&Backup>) -> ComparedValue {
     ))
 }
 
-/// Reports backups that are missing or overdue, for `drift`. `newest` is the deployment's newest backup in its
-/// repository.
+/// What one server knows about the backups of its deployment.
+pub struct Recorded<'a> {
+    pub status: BackupStatus,
+    pub counters: &'a Counters,
+}
+
+impl Recorded<'_> {
+    /// Whether the server has no record, although it has neither restarted nor evicted since one was due.
+    fn lacks_due_record(&self, max_age: Seconds) -> bool {
+        self.status.last_backup == Some(LastBackup::NotRecorded)
+            && self.counters.integer("uptime_in_seconds") > Some(max_age.0)
+            && self.counters.integer("evicted_keys") == Some(0)
+    }
+}
+
+/// Reports backups that are suspended, failing, missing or overdue, for `drift`. `newest` is the deployment's newest
+/// backup in its repository.
 pub fn compare_stored(
     backup: &Backup,
+    recorded: &[Recorded<'_>],
     newest: Result<Option<&StoredBackup>, &RepositoryError>,
     now: SystemTime,
 ) -> Option<Change> {
-    let live = match newest {
-        Ok(Some(newest)) if newest.age(now) <= backup.policy.max_age() => return None,
-        Ok(Some(newest)) => format!("overdue: the newest is {} old", newest.age(now).rounded()),
-        Ok(None) => format!("none in {}", backup.policy.repository),
-        Err(error) => {
-            let mut change = Change::unreadable(Subject::Backup, error.to_string());
-            // The repository's password opens all data, so the machine that runs `drift` may lack it on purpose. That
-            // must not fail the run.
-            if error.is_about_this_machine() {
-                change.class = ChangeClass::Skipped;
+    if recorded.iter().any(|server| server.status.has_unfinished_restore) {
+        return Some(difference(backup, "suspended: a restore has not finished", FINISH_RESTORE));
+    }
+    let mut recorded_start = None;
+    for server in recorded {
+        match server.status.last_backup {
+            Some(LastBackup::Failed) => {
+                return Some(difference(backup, "the last backup has failed", LOOK_AT_JOB));
             }
-            return Some(change.with_span(Some(backup.span)));
+            Some(LastBackup::Stored(time)) => recorded_start = recorded_start.max(Some(time)),
+            Some(LastBackup::NotRecorded) | None => {}
         }
+    }
+    let started = match (newest, recorded_start) {
+        (Ok(Some(newest)), _) => newest.started,
+        (Ok(None), _) => {
+            return Some(difference(backup, &format!("none in {}", backup.policy.repository), LOOK_AT_JOB));
+        }
+        (Err(error), _) if !error.is_about_this_machine() => {
+            return Some(Change::unreadable(Subject::Backup, error.to_string()).with_span(Some(backup.span)));
+        }
+        (Err(_), Some(time)) => time,
+        (Err(_), None) => return Some(without_record(backup, recorded)),
     };
+    let now = now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let age = Seconds(now.as_secs().saturating_sub(started));
+    if age <= backup.policy.max_age() {
+        return None;
+    }
+    Some(difference(backup, &format!("overdue: the newest is {} old", age.rounded()), LOOK_AT_JOB))
+}
+
+fn without_record(backup: &Backup, recorded: &[Recorded<'_>]) -> Change {
+    if recorded.iter().any(|server| server.lacks_due_record(backup.policy.max_age())) {
+        return difference(backup, "the servers have no record of any backup", LOOK_AT_JOB);
+    }
+    let key = StatusKey::LastBackup.name();
+    let reason = if recorded.iter().any(|server| server.status.last_backup.is_some()) {
+        format!("the key `{key}` is not set yet, or was evicted")
+    } else {
+        format!("could not read the key `{key}` on its primary")
+    };
+    let mut change = Change::unreadable(
+        Subject::Backup,
+        format!("{reason}; `cachewright restore --list` shows the backups"),
+    );
+    // A new deployment has no backup yet, and that must not fail the run.
+    change.class = ChangeClass::Skipped;
+    change.with_span(Some(backup.span))
+}
+
+fn difference(backup: &Backup, live: &str, advice: &str) -> Change {
     let wanted = ComparedValue::Text(format!("one every {}", backup.policy.every));
-    let change = Change::new(Subject::Backup, ChangeClass::Changed, wanted, ComparedValue::Text(live));
-    Some(change.action(Action::Manual(LOOK_AT_JOB.to_owned())).with_span(Some(backup.span)))
+    let change =
+        Change::new(Subject::Backup, ChangeClass::Changed, wanted, ComparedValue::Text(live.to_owned()));
+    change.action(Action::Manual(advice.to_owned())).with_span(Some(backup.span))
 }

@@ -9,7 +9,7 @@
 //! | accepted drift | `baseline/` |
 //! | the reports; the commands that fix a difference | `report/`; `report/fix.rs` |
 //! | the comparison of a server with its own file, or with its peers | `without_spec.rs` |
-//! | whether a backup is overdue | `backups.rs` |
+//! | whether backups fail, or are overdue | `backups.rs` |
 //! | the warnings about running versions | `versions.rs` |
 
 mod backups;
@@ -92,7 +92,7 @@ pub fn detect<'m>(
         let outcome = compare_reported(node.deployment, report).map_err(Error::Service);
         nodes.push(NodeReport { node, outcome, accepted: Vec::new() });
     }
-    backups::add_changes(model, access.secrets, &mut nodes);
+    backups::add_changes(model, access, &states, &mut nodes);
 
     let baseline_warnings = match baseline {
         Some(baseline) => baseline.apply(model, &mut nodes, today),

@@ -170,7 +170,7 @@ impl LocalRestic {
             return Err(RepositoryError::NotHere(dir.to_owned()));
         }
         let mut secrets = Vec::new();
-        for (variable, reference) in backup.secrets() {
+        for (variable, reference) in backup.repository_secrets() {
             let value =
                 source.get(reference).ok_or_else(|| RepositoryError::MissingSecret(reference.clone()))?;
             secrets.push((variable, value));

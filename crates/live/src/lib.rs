@@ -31,7 +31,8 @@
 //! - `reading`, `keys`, `peer_access`: counters, key samples, and what peers depend on, for `analyze`.
 //! - [`redis::RedisClient`]: a synchronous client, for `apply`, `restore` and `learn`. `sync` fetches a snapshot with it,
 //!   and [`bulk`] sends many commands.
-//! - [`backups`]: runs restic, and reads its list of backups. `temp_server`: a throwaway server on this machine.
+//! - [`backups`]: runs restic, and reads its list of backups. `backup_status`: what the servers know about them.
+//! - `temp_server`: a throwaway server on this machine.
 //! - [`api`]: the HTTP API of a managed service.
 //! - [`learn`]: probes a server or its binary for facts that the catalog lacks.
 //! - [`advice`]: what to do about a node that could not be checked.
@@ -50,6 +51,7 @@
 
 pub mod advice;
 pub mod api;
+mod backup_status;
 pub mod backups;
 mod blocking;
 pub mod bulk;
@@ -80,6 +82,7 @@ pub mod select;
 mod sentinel;
 mod server_state;
 pub mod shell;
+mod slot;
 mod sync;
 mod temp_server;
 mod tls;
@@ -94,6 +97,7 @@ use std::time::Duration;
 use cachewright_model::peers;
 use cachewright_servers::text::shell::printable_word;
 
+pub use self::backup_status::{BackupStatus, LastBackup, read_backup_status};
 pub use self::certificate::{Authorities, Certificate, CertificateProblem, EXPIRY_WARNING_DAYS, Usage};
 pub use self::connection::Timeouts;
 pub use self::discover::{
@@ -126,6 +130,7 @@ pub use self::route::{AddressOrigin, ConnectionDetails};
 pub use self::sentinel::SentinelState;
 pub(crate) use self::sentinel::observe_sentinel;
 pub use self::server_state::{ServerState, observe_server};
+pub use self::slot::key_slot;
 pub use self::sync::SyncError;
 pub use self::temp_server::TempServer;
 pub use self::tls::{TlsClient, TlsConfigError, TlsSettings, TrustExceptions, crypto_provider};

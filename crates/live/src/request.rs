@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use cachewright_model::StatusKey;
+
 /// The channel on which sentinels announce themselves.
 pub const HELLO_CHANNEL: &str = "__sentinel__:hello";
 
@@ -29,6 +31,7 @@ pub enum Request {
     /// The part of `CLIENT LIST` that subscribes to a channel.
     Subscribers,
     CommandInfo(Vec<&'static str>),
+    GetStatus(StatusKey),
 }
 
 impl Request {
@@ -52,6 +55,7 @@ impl Request {
             Request::ClientList => vec!["CLIENT", "LIST"],
             Request::Subscribers => vec!["CLIENT", "LIST", "TYPE", "pubsub"],
             Request::CommandInfo(names) => [&["COMMAND", "INFO"], names.as_slice()].concat(),
+            Request::GetStatus(key) => vec!["GET", key.name()],
         };
         words.into_iter().map(Cow::Borrowed).collect()
     }

@@ -9,6 +9,8 @@ use crate::{Deployment, Node};
 
 /// The derived user that fetches the snapshots.
 pub const BACKUP_USER: &str = "backup";
+/// The system user that runs restic on a host. No server runs as this user, so none can reach the repository.
+pub const REPOSITORY_USER: &str = "cachewright-backup";
 /// How many hosts of a deployment can make its backups. Each needs the memory for one more shard.
 const MAX_BACKUP_HOSTS: usize = 3;
 
@@ -44,6 +46,8 @@ pub struct Backup {
     pub policy: BackupPolicy,
     /// The password of the restic repository.
     pub password: Spanned<SecretRef>,
+    /// The password of [`BACKUP_USER`]. `None` if the job does not log in.
+    pub user_password: Option<Spanned<SecretRef>>,
     /// `None` if the repository is a directory, or if the machine has a role that lets it use the bucket.
     pub access_key: Option<AccessKey>,
     /// The span of the `backup` table.
@@ -71,8 +75,15 @@ impl Backup {
     pub const DEFAULT_EVERY: Seconds = Seconds(Seconds::DAY);
     pub const DEFAULT_KEEP: Seconds = Seconds(14 * Seconds::DAY);
 
-    /// Its secrets, each with the variable in which restic expects it.
+    /// All secrets of the job, each with the variable in which restic or the client expects it.
     pub fn secrets(&self) -> Vec<(&'static str, &SecretRef)> {
+        let mut secrets = self.repository_secrets();
+        secrets.extend(self.user_password.iter().map(|password| ("REDISCLI_AUTH", &password.value)));
+        secrets
+    }
+
+    /// The part of [`Self::secrets`] that can read or delete backups. No server gets these.
+    pub fn repository_secrets(&self) -> Vec<(&'static str, &SecretRef)> {
         let mut secrets = vec![("RESTIC_PASSWORD", &self.password.value)];
         if let Some(AccessKey { id, secret }) = &self.access_key {
             secrets.extend([("AWS_ACCESS_KEY_ID", id), ("AWS_SECRET_ACCESS_KEY", secret)]);

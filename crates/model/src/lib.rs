@@ -124,7 +124,7 @@ pub mod users;
 
 pub use self::any_node::{AnyNode, NodeLookupError};
 pub use self::artifacts::{CustomArtifact, CustomTemplates};
-pub use self::backup::{AccessKey, BACKUP_USER, Backup, BackupPolicy, StatusKey};
+pub use self::backup::{AccessKey, BACKUP_USER, Backup, BackupPolicy, REPOSITORY_USER, StatusKey};
 pub use self::checked::Checked;
 pub use self::checksum::sha256_hex;
 pub use self::effective_config::EffectiveConfig;

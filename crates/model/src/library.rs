@@ -112,6 +112,11 @@ static LIBRARIES: LazyLock<BTreeMap<String, Library>> = LazyLock::new(|| {
 });
 
 impl UserSpec {
+    pub(crate) fn is_exporter(&self) -> bool {
+        let mut libraries = self.library.iter().flat_map(|names| &names.value.0);
+        libraries.any(|library| library.value == LibraryName::RedisExporter)
+    }
+
     pub fn libraries(&self) -> impl Iterator<Item = Spanned<&'static Library>> {
         let names = self.library.iter().flat_map(|names| &names.value.0);
         names.map(|name| name.map(|name: LibraryName| &LIBRARIES[name.name()]))
@@ -121,13 +126,7 @@ impl UserSpec {
 impl Deployment {
     /// The name of the first user with `library = "redis-exporter"`.
     pub fn exporter_user(&self) -> Option<&str> {
-        for (user_name, user) in self.spec.users.iter() {
-            let mut libraries = user.library.iter().flat_map(|names| &names.value.0);
-            if libraries.any(|library| library.value == LibraryName::RedisExporter) {
-                return Some(&user_name.value);
-            }
-        }
-        None
+        self.spec.users.iter().find(|(_, user)| user.is_exporter()).map(|(name, _)| name.as_str())
     }
 
     /// The libraries of its users, each once.

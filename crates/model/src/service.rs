@@ -22,6 +22,12 @@ impl Service {
     /// The lower bound for `LimitNOFILE=` in rendered units, which is systemd's default.
     pub const MIN_OPEN_FILES: u64 = 1024;
 
+    /// The same paths, with the account that holds the secrets of the backups.
+    #[must_use]
+    pub fn as_repository_user(&self) -> Self {
+        Service { user: crate::REPOSITORY_USER.to_owned(), group: None, ..self.clone() }
+    }
+
     /// The defaults of the engine's Debian package. `dir` is the deployment's output directory.
     pub(crate) fn package_defaults(engine: Engine, dir: &str) -> Self {
         let (user, binary) = match engine {

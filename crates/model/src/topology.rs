@@ -415,7 +415,7 @@ impl Deployment {
     /// Whether a script can log in as this user and run `INFO`.
     fn can_run_probes(&self, user: &User) -> bool {
         let permissions = self.permissions(user);
-        // The password of `backup` also opens the backups, so probes do not send it.
+        // Otherwise adding or removing backups would change the login of the probes.
         user.derived_from != Some(Derivation::Backup)
             && permissions.enabled
             && permissions.allows("info", None)

@@ -1,17 +1,20 @@
 //! Backups on hosts and in containers: the variables of `templates/scripts/backup.sh`, its schedule, and the settings
 //! that it cannot work with.
 
-use cachewright_diagnostic::Diagnostic;
 use cachewright_diagnostic::escape::comment_text;
+use cachewright_diagnostic::{Diagnostic, builtin};
+use cachewright_model::access::{Authentication, authentication, default_user};
 use cachewright_model::spec::{Purpose, Seconds};
-use cachewright_model::{AnyNode, Backup, Deployment, Model, Node, ReadConfig, Topology};
+use cachewright_model::{AnyNode, Backup, Deployment, Model, Node, REPOSITORY_USER, ReadConfig, Topology};
 use cachewright_render::start_script::{Variables, assignments, flag, list};
 use cachewright_render::{
-    FileLocation, InstallPolicy, NodeLayout, Renderer, SecretLocation, SecretSlot, WORLD_READABLE_MODE,
-    client_binary, scripts,
+    BackupUnits, FileLocation, InstallPolicy, NodeLayout, Renderer, SecretLocation, SecretSlot,
+    WORLD_READABLE_MODE, client_binary, scripts, secrets,
 };
+use cachewright_servers::catalog::directive;
 use cachewright_servers::names::{
-    CLUSTER_DATABASES, DATABASES, LOADMODULE, TLS_CLIENT_KEY_FILE_PASS, TLS_KEY_FILE_PASS,
+    CLUSTER_DATABASES, DATABASES, LOADMODULE, SANITIZE_DUMP_PAYLOAD, TLS_CLIENT_KEY_FILE_PASS,
+    TLS_KEY_FILE_PASS,
 };
 use cachewright_servers::text::conf::write_directive;
 
@@ -67,6 +70,7 @@ fn variables(model: &Model, node: &AnyNode<'_>, backup: &Backup) -> Variables {
         ("every_seconds", backup.policy.every.0.to_string()),
         ("keep_hours", (backup.policy.keep.0 / Seconds::HOUR).to_string()),
         ("password_source", source(Some(&backup.password))),
+        ("user_password_source", source(backup.user_password.as_deref())),
         ("key_id_source", source(access_key.map(|key| &key.id))),
         ("key_secret_source", source(access_key.map(|key| &key.secret))),
         ("kind", kind.to_owned()),
@@ -77,11 +81,17 @@ fn variables(model: &Model, node: &AnyNode<'_>, backup: &Backup) -> Variables {
         ("server_settings", list(temporary_server_settings(node))),
     ];
     if node.platform().has_hosts() {
-        let work_dir = NodeLayout::new(model, node).work_dir.unwrap_or_default();
+        let layout = NodeLayout::new(model, node);
+        let work_dir = layout.work_dir.unwrap_or_default();
         variables.extend([
             ("runner", node.id().to_string()),
             ("server", node.service().binary.clone()),
-            ("secrets_file", format!("{work_dir}/secrets.env")),
+            ("install_dir", layout.install_dir),
+            ("server_user", node.service().user.clone()),
+            ("server_group", node.service().group.clone().unwrap_or_default()),
+            ("server_secrets_file", format!("{work_dir}/secrets.env")),
+            ("repository_user", REPOSITORY_USER.to_owned()),
+            ("repository_secrets_file", BackupUnits::beside(&layout.unit).secrets_file),
         ]);
     } else {
         variables.extend([("runner", "job".to_owned()), ("server", format!("{engine}-server"))]);
@@ -106,6 +116,13 @@ fn temporary_server_settings(node: &AnyNode<'_>) -> Vec<String> {
     let config = node.deployment.config_for(node.node);
     let databases = [DATABASES, CLUSTER_DATABASES].into_iter().filter_map(|name| config.number(name)).max();
     let mut lines = Vec::from_iter(databases.map(|count| format!("{DATABASES} {count}")));
+    // Without this, a server loads a malformed value, and only crashes when a client reads it.
+    let target = node.target();
+    if directive(target.engine, SANITIZE_DUMP_PAYLOAD)
+        .is_some_and(|known| known.at(target.versions.first).is_some())
+    {
+        lines.push(format!("{SANITIZE_DUMP_PAYLOAD} yes"));
+    }
     for module in node.setting(LOADMODULE).iter().flat_map(|setting| setting.value.values()) {
         // A line that cannot be written is skipped here. Rendering the node's redis.conf reports it.
         lines.extend(write_directive(LOADMODULE, &module.to_args()));
@@ -151,6 +168,40 @@ pub(crate) fn check(deployment: &Deployment) -> Option<Diagnostic> {
         renamed_command(&node, &SCRIPT_COMMANDS, "backups").or_else(|| encrypted_key(&node))
     })?;
     Some(problem.related(backup.span, "the backups are declared here"))
+}
+
+/// Reports a job that cannot log in, and each secret of the repository that a server would get.
+pub(crate) fn check_secrets(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
+    let Some(backup) = &deployment.backup else { return Vec::new() };
+    let mut found = Vec::new();
+    if backup.user_password.is_none() && needs_login(deployment) && !deployment.spec_partially_parsed {
+        let title = format!(
+            "the backups of `{}` need `user-password`, to log in to the servers",
+            deployment.name.value
+        );
+        let help =
+            "add `user-password.env = \"BACKUP_USER_PASSWORD\"`, with another value than that of `password`";
+        found.push(Diagnostic::new(builtin::MISSING_KEY, backup.span, title).help(help));
+    }
+    for (_, secret) in backup.repository_secrets() {
+        let has_secret = |node: &AnyNode<'_>| secrets(model, node.deployment, node.node).contains(&secret);
+        if let Some(node) = AnyNode::all(model).find(has_secret) {
+            let title = format!(
+                "the secret {secret} opens the backups, but the servers of `{}` get it too",
+                node.group_name().value
+            );
+            let help = "give the repository secrets of its own, so that a break-in through a server cannot reach the backups";
+            found.push(Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, backup.span, title).help(help));
+        }
+    }
+    found
+}
+
+fn needs_login(deployment: &Deployment) -> bool {
+    let is_restricted =
+        default_user(deployment).is_some_and(|user| !deployment.permissions(user).allows("sync", None));
+    is_restricted
+        || deployment.nodes.iter().any(|node| authentication(deployment, node) != Authentication::NotRequired)
 }
 
 fn encrypted_key(node: &AnyNode<'_>) -> Option<Diagnostic> {

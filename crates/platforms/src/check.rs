@@ -7,7 +7,8 @@ use cachewright_servers::names::RENAME_COMMAND;
 use crate::backend::by_platform;
 use crate::{backup, files};
 
-/// The findings of the rule `unsupported-on-platform`, apart from those that lowering reports.
+/// The findings of the rule `unsupported-on-platform`, apart from those that lowering reports, and what keeps
+/// the backup job from working.
 pub fn check(model: &Model) -> Vec<Diagnostic> {
     let mut found = Vec::new();
     for (backend, deployments) in by_platform(&model.deployments) {
@@ -16,6 +17,7 @@ pub fn check(model: &Model) -> Vec<Diagnostic> {
             let mut diagnostics = backend.check(model, deployment);
             diagnostics.extend(sentinels(model, deployment));
             diagnostics.extend(backup::check(deployment));
+            diagnostics.extend(backup::check_secrets(model, deployment));
             if model.knowledge.known.has(Fact::Rendered) && !deployment.platform().has_plain_files() {
                 diagnostics.extend(files::check_other_platform(deployment));
             }

@@ -1,8 +1,8 @@
 //! Names the systemd units that make backups. Also writes and reads their label: a line in the service unit from which
 //! `apply` learns the backup policy that is installed on a host.
 
-use cachewright_model::BackupPolicy;
 use cachewright_model::spec::{Repository, Seconds};
+use cachewright_model::{BackupPolicy, REPOSITORY_USER};
 
 const LABEL_KEY: &str = "X-Cachewright-Backup=";
 
@@ -11,6 +11,8 @@ const LABEL_KEY: &str = "X-Cachewright-Backup=";
 pub struct BackupUnits {
     pub service: String,
     pub timer: String,
+    /// The path of the file with the secrets of the repository. It belongs to [`REPOSITORY_USER`].
+    pub secrets_file: String,
 }
 
 impl BackupUnits {
@@ -23,6 +25,7 @@ impl BackupUnits {
         BackupUnits {
             service: format!("{stem}{}", Self::SERVICE_SUFFIX),
             timer: format!("{stem}-backup.timer"),
+            secrets_file: format!("/var/lib/{REPOSITORY_USER}/{stem}-backup.env"),
         }
     }
 

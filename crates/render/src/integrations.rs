@@ -1,7 +1,7 @@
 //! Files for other tools: Prometheus, Grafana, and coding assistants.
 
 use cachewright_model::spec::{McpSpec, Purpose, SecretRef};
-use cachewright_model::{AnyNode, Deployment, Model, NodeKind, ReadConfig};
+use cachewright_model::{AnyNode, Deployment, Model, NodeKind, ReadConfig, StatusKey};
 use cachewright_servers::names::{APPENDONLY, MAXCLIENTS, MAXMEMORY_POLICY, MIN_REPLICAS_MAX_LAG};
 use serde_json::{Value, json};
 
@@ -86,6 +86,10 @@ fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
         let needed = usize::try_from(monitor.quorum.value).unwrap_or(0).max(set.nodes.len() / 2 + 1);
         Some(json!({ "folder": set.dir_name(), "master_name": monitor.master_name, "needed": needed }))
     });
+    let backup = deployment
+        .backup
+        .as_ref()
+        .map(|backup| json!({ "key": StatusKey::LastBackup.name(), "max_age": backup.policy.max_age().0 }));
     json!({
         "name": deployment.name.value,
         "never_evicts": has_policy("noeviction"),
@@ -98,6 +102,7 @@ fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
         "max_lag": min_positive(MIN_REPLICAS_MAX_LAG).unwrap_or(DEFAULT_MAX_LAG_SECONDS),
         "replicas": replicas,
         "sentinels": sentinels,
+        "backup": backup,
     })
 }
 

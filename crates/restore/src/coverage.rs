@@ -57,8 +57,9 @@ impl SeenSlots {
 
 #[cfg(test)]
 mod tests {
+    use cachewright_live::key_slot;
+
     use super::*;
-    use crate::target::key_slot;
 
     fn gaps(slots: impl Iterator<Item = u16>) -> String {
         let mut seen = SeenSlots::default();

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use cachewright_apply::{Console, Job, Progress};
 use cachewright_live::contents::KeyCount;
+use cachewright_live::key_slot;
 use cachewright_model::StatusKey;
 
 use crate::RestoreError;
 use crate::coverage::SeenSlots;
 use crate::rdb::{Converted, Feature, Key, Metadata, Value};
 use crate::source::{Origin, Snapshot};
-use crate::target::{SCRATCH_PREFIX, Target, key_slot};
+use crate::target::{SCRATCH_PREFIX, Target};
 
 const PROGRESS_STEP_BYTES: u64 = 1 << 20;
 /// About what a server needs for a key, besides its name and its value.

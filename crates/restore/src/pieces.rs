@@ -6,10 +6,11 @@
 
 use ::redis::Value as Reply;
 use cachewright_live::ClientError;
+use cachewright_live::key_slot;
 use cachewright_live::redis::RedisClient;
 
 use crate::rdb::{Collection, Key, ReadError, Value};
-use crate::target::{Primary, key_slot, scratch_name};
+use crate::target::{Primary, scratch_name};
 
 /// A value is large if it takes this fraction of the server's memory limit, within the two bounds below.
 const LARGE_FRACTION: u64 = 64;

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 use cachewright_apply::Fleet;
 use cachewright_live::bulk::BulkWriter;
 use cachewright_live::redis::RedisClient;
-use cachewright_live::{ClientError, Identity, Link, ServerState};
+use cachewright_live::{ClientError, Identity, Link, ServerState, key_slot};
 use cachewright_model::{Deployment, ReadConfig, SLOT_COUNT, StatusKey};
 use cachewright_plan::{Condition, Evictable, Group, GroupKind, Member};
 use cachewright_servers::catalog::{Engine, Release, minor};
@@ -346,29 +346,5 @@ impl Primary {
             can_evict: maxmemory.is_some() && member.evictable != Evictable::Nothing,
             max_value_bytes: limits.into_iter().flatten().min().unwrap_or(DEFAULT_MAX_VALUE_BYTES),
         }
-    }
-}
-
-/// The slot of a key in a cluster. If it has text between its first `{` and the next `}`, only that counts.
-pub(crate) fn key_slot(key: &[u8]) -> u16 {
-    let after_brace = key.splitn(2, |byte| *byte == b'{').nth(1).unwrap_or_default();
-    let hashed = match after_brace.iter().position(|byte| *byte == b'}') {
-        Some(length @ 1..) => &after_brace[..length],
-        _ => key,
-    };
-    crc16::State::<crc16::XMODEM>::calculate(hashed) % SLOT_COUNT
-}
-
-#[cfg(test)]
-mod tests {
-    use super::key_slot;
-
-    #[test]
-    fn only_the_first_tag_counts() {
-        // The first is the example of the cluster specification.
-        assert_eq!(key_slot(b"123456789"), 0x31C3);
-        assert_eq!(key_slot(b"a{123456789}{b}"), 0x31C3);
-        assert_eq!(key_slot(b"a{{b}}"), key_slot(b"{b"));
-        assert_ne!(key_slot(b"a{}{123456789}"), 0x31C3);
     }
 }

@@ -233,9 +233,10 @@ impl CanarySpec {
 
         text += &self.monitored_deployment("third", "noded", 6006);
         text += &format!("replication.password = {}\n", self.new_secret_ref());
-        // Only the backup's password is rendered (as a user's password), so the other two share its secret.
+        // The secrets of the repository are never rendered, so they need no values.
         text += &format!(
-            "backup = {{ to = \"s3:s3.invalid/bucket\", password = {0}, access-key-id = {0}, secret-access-key = {0} }}\n",
+            "backup = {{ to = \"s3:s3.invalid/bucket\", user-password = {}, password.env = \"REPOSITORY\", \
+             access-key-id.env = \"KEY_ID\", secret-access-key.env = \"KEY\" }}\n",
             self.new_secret_ref()
         );
         text

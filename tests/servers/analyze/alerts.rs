@@ -32,6 +32,7 @@ initial-primary = "a"
 replicas = ["b", "c"]
 sentinel = { set = "main", quorum = 2 }
 config = { maxmemory = "1gb", appendonly = true }
+backup = { to = "/mnt/backups", password.env = "BACKUP", user-password.env = "LOGIN", every = "1h" }
 "#;
 
 /// A running Prometheus and exporter. Both stop when this is dropped.
@@ -72,6 +73,7 @@ impl Monitoring {
             "scrape_configs": [{
                 "job_name": "redis",
                 "metrics_path": "/scrape",
+                "params": { "check-single-keys": ["cachewright:last-backup"] },
                 "static_configs": targets,
                 "relabel_configs": [
                     { "source_labels": ["__address__"], "target_label": "__param_target" },
@@ -125,6 +127,16 @@ fn heavy_alerts_fire_when_a_set_loses_its_failover_or_its_data() {
         let reply = monitoring.get("/api/v1/query?query=sum(redis_up)");
         reply.is_some_and(|reply| reply["data"]["result"][0]["value"][1] == "6")
     });
+    let record = |time: u64| run(&set.primary, &format!("SET cachewright:last-backup {time}"));
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    record(now - 3 * 3600);
+    monitoring.expect(&["orders: no recent backup is recorded"]);
+    record(now);
+    monitoring.expect(&[]);
+    record(0);
+    monitoring.expect(&["orders: the last backup has failed, or an unfinished restore suspends the backups"]);
+    // Prometheus remembers the backup, also if the servers lose the key.
+    run(&set.primary, "FLUSHALL");
     monitoring.expect(&[]);
 
     // No replica may be promoted, and the primary stops persisting its data.

@@ -22,8 +22,10 @@ use crate::support::site::{Site, Spec, password_on_hosts};
 
 /// Adds backups to this restic repository, which are kept for two days.
 fn with_backups(spec: Spec, repository: &Path) -> Spec {
-    let extra =
-        format!("backup = {{ to = {:?}, password.env = \"BACKUP\", keep = \"2d\" }}", repository.display());
+    let extra = format!(
+        "backup = {{ to = {:?}, password.env = \"BACKUP\", user-password.env = \"BACKUP_USER\", keep = \"2d\" }}",
+        repository.display()
+    );
     Spec { extra, ..spec }
 }
 
@@ -74,6 +76,12 @@ fn expect_restore(target: &RunningServer, args: &[&str], code: i32, words: &str)
     run
 }
 
+/// The rules of a user in a rendered ACL file, without its passwords.
+fn rendered_rules(acl_file: &str, user: &str) -> String {
+    let line = acl_file.lines().find_map(|line| line.strip_prefix(&format!("user {user} "))).unwrap();
+    Vec::from_iter(line.split(' ').filter(|rule| !rule.starts_with(['>', '#']))).join(" ")
+}
+
 /// The rendered backup.sh of a site on this machine.
 struct Job {
     script: PathBuf,
@@ -93,13 +101,11 @@ impl Job {
         };
 
         // The user gets the rendered permissions, but the password of this test.
-        let users = file("users.acl");
-        let user = users.lines().find_map(|line| line.strip_prefix("user backup ")).unwrap();
-        let rules: Vec<&str> = user.split(' ').filter(|rule| !rule.starts_with(['>', '#'])).collect();
+        let rules = rendered_rules(&file("users.acl"), "backup");
         let addresses = site.addresses("cache");
         for node in addresses.keys() {
-            let password = password_on_hosts("BACKUP");
-            site.query::<()>(node, &format!("ACL SETUSER backup {} >{password}", rules.join(" ")));
+            let password = password_on_hosts("BACKUP_USER");
+            site.query::<()>(node, &format!("ACL SETUSER backup {rules} >{password}"));
         }
 
         // backup.vars is shell code, so this last `members` overrides the rendered addresses. Each line is `HOST
@@ -118,7 +124,9 @@ impl Job {
     fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new("sh");
         command.arg(&self.script).args(args).env("BACKUP", password_on_hosts("BACKUP"));
-        command.env("CACHE_RESTIC", tool_path("restic/bin/restic"));
+        command
+            .env("BACKUP_USER", password_on_hosts("BACKUP_USER"))
+            .env("CACHE_RESTIC", tool_path("restic/bin/restic"));
         command
     }
 

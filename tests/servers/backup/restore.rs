@@ -240,8 +240,8 @@ fn heavy_a_killed_restore_is_not_backed_up_and_can_be_run_again() {
     let mut written = site.writer().stop();
     // 12 MB in values of 100 bytes: enough keys that a restore can be killed half way.
     site.fill(12, 100);
-    let keys = site.key_count();
     job.back_up();
+    let keys = site.key_count();
     site.query::<()>("h1", "FLUSHALL");
 
     let wrong_password = capture(site.command(&["restore", "cache", "--yes"]).env("BACKUP", "another"));

@@ -1,58 +1,123 @@
-//! Backups on hosts with systemd, and a restore over ssh.
+//! Backups on hosts with systemd and Debian's packages, and a restore from a machine that has only ssh.
 
-use std::path::Path;
 use std::time::Duration;
 
-use cachewright_test_servers::servers::{Engine, Servers};
 use cachewright_test_servers::tools::tool_path;
 use cachewright_test_servers::wait::try_until;
+use regex::Regex;
+use tempfile::TempDir;
 
-use super::with_backups;
-use crate::support::hosts::TestHost;
-use crate::support::site::{Site, Spec, Topology};
+use crate::support::cli::{Run, cachewright, capture};
+use crate::support::hosts::{TestHost, TestHosts};
+use crate::support::site::password_on_hosts;
 
-const REPOSITORY: &str = "/var/lib/backups";
+const SECRETS: [&str; 3] = ["PASSWORD", "LOGIN", "REPOSITORY"];
+const SCRIPT: &str = "/etc/cachewright/cache/h2/backup.sh";
 
-fn backup_log(host: &TestHost) -> String {
-    host.run("journalctl -q -o cat -u '*-backup.service' || true")
+/// The operator's machine: a spec, and a `PATH` with nothing but ssh.
+struct Laptop<'h> {
+    all: &'h TestHosts,
+    dir: TempDir,
 }
 
-fn count_backups(hosts: &[TestHost]) -> usize {
-    hosts.iter().map(|host| backup_log(host).matches("cache: stored").count()).sum()
+impl<'h> Laptop<'h> {
+    fn new(all: &'h TestHosts) -> Self {
+        let dir = TempDir::new().unwrap();
+        let spec = format!(
+            "format = 1\nname = 'shop'\nhosts = {{ h1.address = '{}', h2.address = '{}' }}\n[redis.cache]\nversion = '7.0'\n\
+             topology = 'replicated'\nport = 7000\ninitial-primary = 'h1'\nreplicas = ['h2']\nreplication.password.env = 'PASSWORD'\n\
+             config = {{ maxmemory = '64mb', appendonly = true, repl-diskless-sync-delay = 0 }}\n\
+             backup = {{ to = '/var/lib/backups', password.env = 'REPOSITORY', user-password.env = 'LOGIN', every = '1m' }}\n",
+            all.hosts[0].address, all.hosts[1].address
+        );
+        std::fs::write(dir.path().join("cachewright.toml"), spec).unwrap();
+        std::os::unix::fs::symlink("/usr/bin/ssh", dir.path().join("ssh")).unwrap();
+        Laptop { all, dir }
+    }
+
+    /// Runs `cachewright` with the words of `line` and with these secrets, and expects an exit code.
+    #[track_caller]
+    fn run(&self, line: &str, secrets: &[&str], code: i32) -> Run {
+        let mut command = cachewright();
+        command.args(line.split(' ')).current_dir(&self.dir).env("PATH", self.dir.path());
+        command.envs(secrets.iter().map(|name| (name, password_on_hosts(name))));
+        if line != "drift" {
+            command.arg("--ssh-config").arg(self.all.ssh_config());
+        }
+        let run = capture(&mut command);
+        assert_eq!(run.code, Some(code), "{line}: {}", run.combined_output());
+        run
+    }
+}
+
+fn cli(host: &TestHost, command: &str) -> String {
+    host.run(&format!("REDISCLI_AUTH={} redis-cli -p 7000 {command}", password_on_hosts("PASSWORD")))
+}
+
+#[track_caller]
+fn wait_for_log(hosts: &[TestHost], text: &str) {
+    let log = || {
+        hosts.iter().map(|host| host.run("journalctl -q -o cat -u '*-backup.service'")).collect::<String>()
+    };
+    assert!(
+        try_until(Duration::from_secs(100), || log().contains(text).then_some(())).is_some(),
+        "{}",
+        log()
+    );
 }
 
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults"]
-fn a_timer_saves_a_sentinel_set_that_is_then_destroyed_as_root() {
-    let server = Servers::get(Engine::Redis, "8.8");
-    let spec = Spec { persists: true, ..Spec::new(server, Topology::Sentinel) };
-    let mut site = Site::on_hosts(spec.clone(), 3);
-    site.apply("");
-    let mut written = site.writer().stop();
+fn a_timer_saves_servers_that_are_then_destroyed_as_root() {
+    let all = TestHosts::with_debian_packages(2);
+    let hosts = &all.hosts;
+    let laptop = Laptop::new(&all);
+    let apply = "apply --yes --accept=exposure";
 
-    // Add a backup every minute. The plan reports that the hosts lack restic.
-    site.spec = with_backups(spec, Path::new(REPOSITORY));
-    site.spec.extra = site.spec.extra.replace("keep =", "every = \"1m\", keep =");
-    let refused = site.run(&["plan"]).combined_output();
-    assert!(refused.contains("restic"), "{refused}");
-    let hosts = &site.hosts.as_ref().unwrap().hosts;
+    // The refusal names all that the hosts lack, with the commands.
+    let refusal = laptop.run(apply, &SECRETS, 1).err.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(refusal.contains("restic is missing"), "{refusal}");
     for host in hosts {
         host.install_program(&tool_path("restic/bin/restic"));
-        host.run(&format!("install -d -o redis {REPOSITORY}"));
+        for program in ["useradd", "install"] {
+            host.run(
+                &Regex::new(&format!("`sudo ({program} [^`]*backups?)`"))
+                    .unwrap()
+                    .captures(&refusal)
+                    .unwrap()[1],
+            );
+        }
     }
-    site.apply("exposure");
+    hosts[0].run("chown redis /var/lib/backups");
+    assert!(laptop.run(apply, &SECRETS, 1).err.contains("redis can change /var/lib/backups"));
+    hosts[0].run("chown cachewright-backup /var/lib/backups");
+    laptop.run(apply, &SECRETS, 0);
+    laptop.run("plan", &[], 0);
 
     // `apply` starts the first backup itself, so only a later one shows that the timer works.
-    let before = count_backups(hosts).max(1);
-    let timer_backup = try_until(Duration::from_mins(3), || (count_backups(hosts) > before).then_some(()));
-    assert!(timer_backup.is_some(), "{}", backup_log(&hosts[0]));
+    wait_for_log(hosts, "stored 0 keys");
+    cli(&hosts[0], "EVAL \"for i = 1, 1000 do redis.call('HSET', i, 'n', i) end\" 0");
+    wait_for_log(hosts, "stored 1000 keys");
+    assert!(!laptop.run("drift", &["PASSWORD", "LOGIN"], 0).out.contains("backup"));
 
-    // Destroy the deployment, deploy it again without data, and restore it.
+    // The server's user reaches neither the repository nor its password. Root can run the script by hand.
+    let search = format!("grep -rls {} /etc /var /run /tmp || true", password_on_hosts("REPOSITORY"));
+    let as_server = "setpriv --reuid redis --regid redis --init-groups";
+    assert_eq!(hosts[1].run(&search), "/var/lib/cachewright-backup/redis-cache-7000-backup.env");
+    assert_eq!(hosts[1].run(&format!("{as_server} {search}")), "");
+    assert!(!hosts[1].try_run(&format!("{as_server} sh {SCRIPT} restic snapshots")).status.success());
+    hosts[1].run(&format!("sh {SCRIPT}"));
+
+    // Destroy the deployment, and deploy it again without data. The job refuses to store that.
     for host in hosts {
-        host.run("systemctl stop 'redis-*' && rm -rf /var/lib/cache /var/lib/redis /etc/cachewright /etc/systemd/system/redis-* && systemctl daemon-reload");
+        host.run(
+            "systemctl stop 'redis-*' && rm -rf /var/lib/redis/* /var/lib/cachewright* /etc/cachewright \
+             /etc/systemd/system/redis-cache-* && systemctl daemon-reload",
+        );
     }
-    site.apply("exposure");
-    assert_eq!(site.key_count(), 0);
-    site.succeed(&["restore", "cache", "--yes"]);
-    written.assert_on(site.route(), site.app());
+    laptop.run(apply, &SECRETS, 0);
+    assert_eq!(cli(&hosts[0], "EXISTS 1"), "0");
+    assert!(!hosts[1].try_run(&format!("sh {SCRIPT}")).status.success());
+    assert!(laptop.run("restore cache --yes", &[], 0).out.contains("restored 1000 keys"));
+    assert_eq!(cli(&hosts[1], "HGET 1000 n"), "1000");
 }

@@ -1,18 +1,13 @@
 //! A backup can be damaged, stale or incomplete without any program reporting an error. backup.sh must notice each
 //! case.
 
-use std::path::Path;
-use std::process::Command;
-use std::time::SystemTime;
-
 use cachewright_test_servers::servers::{Engine, Servers};
-use cachewright_test_servers::tools::{run_successfully, tool_path};
 use cachewright_test_servers::wait::until;
 use tempfile::TempDir;
 
-use super::{Job, with_backups};
+use super::{Job, rendered_rules, start, with_backups};
 use crate::support::cli::{cachewright, capture};
-use crate::support::site::{Site, Spec, Topology, path_with_restic};
+use crate::support::site::{Site, Spec, Topology, password_on_hosts, path_with_restic};
 
 /// A wrapper for redis-cli that runs the shell code `damage` after each `--rdb` transfer. `damage` can use `$file`,
 /// the fetched file: the empty `for` loop leaves the client's last argument in it.
@@ -108,7 +103,7 @@ fn heavy_a_cluster_is_not_saved_while_slots_move() {
     let spec = Spec { replicas: 0, ..Spec::new(Servers::get(Engine::Redis, "8.8"), Topology::Cluster) };
     let site = Site::local(with_backups(spec, repository.path()));
     let job = Job::install(&site);
-    job.back_up();
+    assert!(!job.back_up().contains("warning"));
     let id = |node: &str| site.query::<String>(node, "CLUSTER MYID");
     site.query::<()>("h1-7000", &format!("CLUSTER SETSLOT 0 MIGRATING {}", id("h2-7000")));
     job.expect_refusal(&mut job.command(&[]), "slots are moving");
@@ -150,54 +145,56 @@ fn a_server_with_an_append_only_file_ignores_a_snapshot() {
 
 #[test]
 #[ignore = "needs servers and restic: run scripts/test --faults"]
-fn heavy_drift_reports_a_backup_that_is_missing_or_overdue() {
+fn heavy_drift_and_analyze_see_stopped_backups_without_the_repository() {
     let server = Servers::get(Engine::Redis, "7.4");
-    let running = server.launch().start();
+    let running = start(server, &[]);
     let dir = TempDir::new().unwrap();
-    let repository = dir.path().join("repository");
+    let repository = TempDir::new().unwrap();
     let spec = format!(
         "format = 1\nname = 'shop'\nhosts.here.address = '127.0.0.1'\n[redis.jobs]\nversion = '7.4'\ntopology = 'standalone'\n\
-         hosts = ['here']\nport = {}\nbackup = {{ to = {:?}, password.env = 'RESTIC_PASSWORD', every = '1h' }}\n",
+         hosts = ['here']\nport = {}\nservice.program = {:?}\nobserver = {{ user = 'ci', password.env = 'CI', analyze = true }}\n\
+         backup = {{ to = {:?}, password.env = 'BACKUP', every = '1h' }}\n",
         running.port(),
-        repository.display()
+        server.binary.display(),
+        repository.path().display()
     );
     std::fs::write(dir.path().join("cachewright.toml"), spec).unwrap();
+    let run = |args: &[&str]| {
+        capture(cachewright().args(args).env("CI", "observes").current_dir(&dir)).combined_output()
+    };
+    run(&["render", "-o", "out"]);
+    let files = dir.path().join("out/jobs/here");
+    std::fs::copy(dir.path().join("out/scripts/backup.sh"), files.join("backup.sh")).unwrap();
+    let job = Job { script: files.join("backup.sh"), client: server.client.clone().unwrap() };
+    let rules = rendered_rules(&std::fs::read_to_string(files.join("users.acl")).unwrap(), "ci");
+    running.command(&Vec::from_iter(format!("ACL SETUSER ci {rules} >observes").split(' ')));
+    assert_ne!(running.command(&["ACL", "DRYRUN", "ci", "GET", "order:1"]), redis::Value::Okay);
+    let expect = |command: &[&str], words: &str| {
+        let output = run(command);
+        assert!(output.split_whitespace().collect::<Vec<_>>().join(" ").contains(words), "{words}: {output}");
+    };
 
-    let project = Project { dir: dir.path(), repository: &repository };
-    project.restic(&["init"]);
-    assert!(project.has_backup_drift(), "there is no backup");
-    project.store_backup(3);
-    assert!(project.has_backup_drift(), "the only backup is overdue");
-    project.store_backup(1);
-    assert!(!project.has_backup_drift());
-}
+    expect(&["drift"], "is not set yet");
+    running.command(&["SET", "order:1", "1"]);
+    job.back_up();
+    assert!(!run(&["drift", "--format=json"]).contains(r#""kind": "backup""#));
 
-/// A directory with a spec, and the restic repository that the spec names.
-struct Project<'p> {
-    dir: &'p Path,
-    repository: &'p Path,
-}
+    assert_eq!(capture(job.command(&[]).env("BACKUP", "another")).code, Some(1));
+    expect(&["drift"], "the last backup has failed");
+    expect(&["analyze"], "the last backup has failed");
 
-impl Project<'_> {
-    fn with_repository(&self, mut command: Command) -> Command {
-        command.env("RESTIC_PASSWORD", "0123456789abcdef").env("RESTIC_REPOSITORY", self.repository);
-        command.env("PATH", path_with_restic()).current_dir(self.dir);
-        command
-    }
+    running.command(&["SET", "cachewright:last-backup", "1700000000"]);
+    expect(&["drift"], "overdue");
+    // With its password, the repository has the last word.
+    let mut drift = cachewright();
+    drift
+        .arg("drift")
+        .env("CI", "observes")
+        .env("BACKUP", password_on_hosts("BACKUP"))
+        .env("PATH", path_with_restic());
+    assert!(!capture(drift.current_dir(&dir)).out.contains("overdue"));
 
-    fn restic(&self, args: &[&str]) {
-        run_successfully(self.with_repository(Command::new(tool_path("restic/bin/restic"))).args(args));
-    }
-
-    /// Stores any file, with the tags of a backup that started this long ago.
-    fn store_backup(&self, hours_ago: u64) {
-        let started = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() - 3600 * hours_ago;
-        let tags = format!("started={started},keys=1,shards=1");
-        self.restic(&["--no-cache", "backup", "--host=shop/jobs", "--tag", &tags, "cachewright.toml"]);
-    }
-
-    fn has_backup_drift(&self) -> bool {
-        let run = capture(self.with_repository(cachewright()).args(["drift", "--format=json"]));
-        run.out.contains(r#""kind": "backup""#)
-    }
+    running.command(&["SET", "cachewright:restore-in-progress", "1700000000"]);
+    expect(&["drift"], "a restore has not finished");
+    expect(&["analyze"], "a restore has not finished");
 }

@@ -170,7 +170,12 @@ fn describe(connection: &mut Connection, key: &[u8]) -> String {
             let fields: BTreeMap<Vec<u8>, Vec<u8>> = query(connection, "HGETALL", key, "");
             let mut command = cmd("HPEXPIRETIME");
             command.arg(key).arg("FIELDS").arg(fields.len()).arg(Vec::from_iter(fields.keys()));
-            let times = command.query(connection).unwrap_or_else(|_| vec![-1_i64; fields.len()]);
+            let info: Vec<Value> = query(connection, "COMMAND INFO", b"HPEXPIRETIME", "");
+            let times = if info == [Value::Nil] {
+                vec![-1_i64; fields.len()]
+            } else {
+                command.query(connection).unwrap()
+            };
             format!("{fields:?} {times:?}")
         }
         "zset" => {

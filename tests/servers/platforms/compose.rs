@@ -353,7 +353,7 @@ fn a_backup_service_saves_a_cluster_that_is_then_destroyed_as_root() {
     let image = Image::build(server);
     let restic = image.with_restic();
     let keys = format!(
-        "backup = {{ to = {:?}, password.env = 'OBSERVER_PASSWORD' }}\nusers.app =",
+        "backup = {{ to = {:?}, password.env = 'BACKUP_PASSWORD', user-password.env = 'OBSERVER_PASSWORD' }}\nusers.app =",
         repository.path().display()
     );
     let project = Project::new(image, |image| {
@@ -377,7 +377,7 @@ fn a_backup_service_saves_a_cluster_that_is_then_destroyed_as_root() {
     command.args(["restore", "cache", "--yes"]).envs(VARIABLES.map(|name| (name, PASSWORD)));
     command
         .args(network.addresses().iter().map(|(name, address)| format!("--via={name}:6379={address}:6379")));
-    command.env("PATH", path_with_restic()).env("CACHEWRIGHT_SERVERS", server.binary.parent().unwrap());
+    command.env("PATH", path_with_restic());
     let run = capture(command.current_dir(&project.dir));
     assert_eq!(run.code, Some(0), "{}", run.combined_output());
     written.assert_on(route(), network.access.clone());

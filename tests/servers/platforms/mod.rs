@@ -26,7 +26,8 @@ use crate::support::writer::{Access, Route};
 /// The value of all `VARIABLES`.
 const PASSWORD: &str = "0123456789abcdef";
 /// The environment variables with the secrets of [`spec`].
-const VARIABLES: [&str; 4] = ["APP_PASSWORD", "OBSERVER_PASSWORD", "REPLICA_PASSWORD", "SENTINEL_PASSWORD"];
+const VARIABLES: [&str; 5] =
+    ["APP_PASSWORD", "BACKUP_PASSWORD", "OBSERVER_PASSWORD", "REPLICA_PASSWORD", "SENTINEL_PASSWORD"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Topology {

@@ -2,6 +2,7 @@
 //! `docs/rules/NAME.md`.
 
 mod attacked_server;
+mod backup_stopped;
 mod big_keys;
 mod busy_script;
 mod cannot_evict;

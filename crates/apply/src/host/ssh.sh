@@ -150,6 +150,7 @@ start() {
 remove_backup_units() {
     local name=${1%.service}-backup
     [ ! -e "/etc/systemd/system/$name.timer" ] || remove "$name.timer" || return
+    rm -f "/var/lib/cachewright-backup/$name.env"{,.new}
     [ ! -e "/etc/systemd/system/$name.service" ] || remove "$name.service"
 }
 

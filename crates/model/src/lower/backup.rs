@@ -32,7 +32,12 @@ pub(super) fn backup(
     };
     let both_parts = table.access_key_id.clone().zip(table.secret_access_key.clone());
     let access_key = both_parts.map(|(id, secret)| AccessKey { id: id.value, secret: secret.value });
-    Some(Backup { policy, password: table.password.clone()?, access_key, span: table.span })
+    // An invalid `user-password` has its own error, and must not be reported as missing too.
+    let user_password = table.user_password.clone();
+    if user_password.is_none() && lowering.has_raw_backup_key(deployment, "user-password") {
+        return None;
+    }
+    Some(Backup { policy, password: table.password.clone()?, user_password, access_key, span: table.span })
 }
 
 /// The error for a required key, at the span of the table. `None` if the key may be written but could not be read,

@@ -18,6 +18,7 @@ mod keyspaces;
 mod permissions;
 mod problem;
 mod rules;
+mod status_keys;
 #[cfg(test)]
 mod tests;
 mod validate;
@@ -113,6 +114,7 @@ pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User
         }
     }
 
+    status_keys::grant(&mut users, inputs);
     users.sort_by(|a, b| a.name.value.cmp(&b.name.value));
     // A managed service lacks some commands, so generated rules must not name them.
     for user in users.iter_mut().filter(|user| user.derived_from.is_some()) {
@@ -301,9 +303,9 @@ fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<
     if inputs.platform.has_containers() {
         replication.extend(derived::container_rules(inputs.in_cluster, inputs.is_watched));
     }
-    let backup = inputs.backup.map(|backup| Login {
-        user: Some(Spanned::new(BACKUP_USER.to_owned(), backup.span)),
-        password: backup.password.clone(),
+    let backup = inputs.backup.and_then(|backup| {
+        let user = Some(Spanned::new(BACKUP_USER.to_owned(), backup.span));
+        Some(Login { user, password: backup.user_password.clone()? })
     });
     let logins = [
         (inputs.replication, Derivation::Replication, replication),

@@ -1,7 +1,7 @@
 //! The exporter for Prometheus that runs beside a server in its pod.
 
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, ReadConfig, Setting};
+use cachewright_model::{AnyNode, ReadConfig, Setting, StatusKey};
 use cachewright_servers::names::{REQUIREPASS, TLS_CERT_FILE, TLS_KEY_FILE};
 use serde::Serialize;
 
@@ -68,6 +68,9 @@ impl Exporter {
         let scheme = if node.tls().is_some() { "rediss" } else { "redis" };
         let mut arguments = vec![format!("--redis.addr={scheme}://{address}")];
         arguments.extend(user.map(|user| format!("--redis.user={user}")));
+        if node.deployment.backup.is_some() {
+            arguments.push(format!("--check-single-keys={}", StatusKey::LastBackup.name()));
+        }
         let mut files = Vec::new();
         if node.tls().is_some() {
             // The certificate is not for `localhost`, and the connection never leaves the pod.

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::sizing::footprint::backup_memory;
-use cachewright_model::{AnyNode, Backup, Deployment};
+use cachewright_model::{AnyNode, Backup, Deployment, REPOSITORY_USER};
 use cachewright_render::{
     BackupUnits, FileLocation, InstallPolicy, NodeLayout, RenderErrorKind, Renderer, UnitDirs,
     WORLD_READABLE_MODE, backup_dirs,
@@ -23,7 +23,7 @@ struct Context<'a> {
     server_unit: &'a str,
     label: String,
     user: &'a str,
-    group: Option<&'a str>,
+    repository_user: &'a str,
     /// The path of backup.sh, quoted for systemd.
     script: String,
     /// `None` if the servers have no limit either.
@@ -77,15 +77,16 @@ fn context<'a>(
         server_unit: &layout.unit,
         label: BackupUnits::label(&backup.policy),
         user: &node.service().user,
-        group: node.service().group.as_deref(),
+        repository_user: REPOSITORY_USER,
         script: quote_exec(&format!("{}/backup.sh", layout.install_dir)).map_err(unrepresentable)?,
         memory_mib: backup_memory(node.deployment).map(|bytes| bytes.div_ceil(1 << 20)),
         calendar: systemd_calendar(backup.policy.every, delay),
         dirs: backup_dirs(renderer.model, node, backup).map_err(unrepresentable)?,
         privileges: Privileges {
             low_port: false,
+            switches_user: true,
             modules: node.setting(LOADMODULE).is_some(),
-            system_calls: Vec::new(),
+            system_calls: vec!["@setuid", "capset"],
         },
     })
 }

@@ -81,6 +81,7 @@ pub(super) fn render_unit(
         memory_file: option_value(node, MEMORY_FILE).map(comment_text),
         dirs,
         privileges: Privileges {
+            switches_user: false,
             low_port: (1..FIRST_UNPRIVILEGED_PORT).contains(&u64::from(node.port)),
             modules: false,
             system_calls: Vec::new(),

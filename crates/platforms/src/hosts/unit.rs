@@ -65,6 +65,8 @@ struct ServerUnit<'a> {
 pub(super) struct Privileges {
     /// Whether it listens on a port below 1024.
     pub(super) low_port: bool,
+    /// Whether it starts as root, in order to run programs as other users.
+    pub(super) switches_user: bool,
     /// Whether it loads modules, which may generate code at run time.
     pub(super) modules: bool,
     /// The system calls that its settings need, and that other servers must not make.
@@ -159,6 +161,7 @@ fn privileges(server: &EffectiveConfig<'_>) -> Privileges {
     }
     Privileges {
         low_port: ports.iter().any(|port| (1..FIRST_UNPRIVILEGED_PORT).contains(port)),
+        switches_user: false,
         modules,
         system_calls,
     }

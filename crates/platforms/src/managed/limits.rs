@@ -120,7 +120,7 @@ fn backup(deployment: &Deployment, managed: &Managed) -> Vec<Diagnostic> {
         )];
     }
     let mut found = Vec::new();
-    let secrets = [&table.password, &table.access_key_id, &table.secret_access_key];
+    let secrets = [&table.password, &table.user_password, &table.access_key_id, &table.secret_access_key];
     let mut storage =
         table.to.iter().map(|to| to.span).chain(secrets.into_iter().flatten().map(|secret| secret.span));
     if let Some(span) = storage.next() {

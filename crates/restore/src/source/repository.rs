@@ -129,5 +129,5 @@ fn connect(model: &Model, node: &AnyNode<'_>, ssh: &Ssh<'_>) -> Result<HostResti
         .connect(&declared.name, &declared.address, may_prompt, &KnownSecrets::default())
         .map_err(|error| RepositoryError::Failed(error.to_string()))?;
     let script = format!("{}/backup.sh", NodeLayout::new(model, node).install_dir);
-    Ok(HostRestic { host, service: node.service().clone(), script })
+    Ok(HostRestic { host, service: node.service().as_repository_user(), script })
 }

@@ -59,11 +59,12 @@ fn back_up_destroy_and_restore() {
     let route = || Topology::Sentinel.route(|pod| release.host(pod));
     let mut written = Writer::start(route(), access()).stop();
 
-    let secret = "{ env = 'OBSERVER_PASSWORD' }";
+    let secret = "{ env = 'BACKUP_PASSWORD' }";
     release.write_spec(&spec.replace(
         "users.app =",
         &format!(
-            "backup = {{ to = '{}', password = {secret}, access-key-id = {secret}, secret-access-key = {secret}, every = '1m' }}\nusers.app =",
+            "backup = {{ to = '{}', password = {secret}, access-key-id = {secret}, secret-access-key = {secret}, \
+             user-password.env = 'OBSERVER_PASSWORD', every = '1m' }}\nusers.app =",
             store.repository
         ),
     ));

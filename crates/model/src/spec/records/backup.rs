@@ -14,9 +14,10 @@ record! {
     pub struct BackupSpec {
         /// The restic repository. It is required, except on a managed service, which has its own storage.
         to: optional Repository,
-        /// The password that encrypts the backups. It is also the password of the user `backup`, which fetches the
-        /// snapshots. It is required with `to`.
+        /// The password that encrypts the backups. No server gets it. It is required with `to`.
         password: optional SecretRef,
+        /// The password of the ACL user `backup`, which fetches the snapshots. It is required if the servers need a login.
+        user_password: optional SecretRef,
         /// The time between two backups: one that divides an hour or a day, such as `"15m"` or `"6h"`, or `"7d"`
         /// (`"1d"` if absent).
         every: optional Seconds,
