@@ -178,7 +178,11 @@ fn write_imported_servers(
         let variables: Vec<_> = imported.secrets.variables().collect();
         write_secrets(path, &variables)?;
         missing_variables.retain(|missing| variables.iter().all(|(name, _)| name != missing));
-        output.eprint(format!("wrote {} to {}\n", pluralize(variables.len(), "password"), path.display()));
+        output.eprint(format!(
+            "wrote {} to {}: keep that file out of git\n",
+            pluralize(variables.len(), "password"),
+            path.display()
+        ));
     }
 
     let mut text = imported.text.clone();

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::path::Path;
 
 use cachewright_compile::Compiled;
 use cachewright_diagnostic::{Level, Provenance, Sources, Span, Tag, quoted_list};
@@ -11,6 +12,7 @@ use cachewright_model::{ReadConfig, Setting, UnknownScope};
 use cachewright_scan::existing::{ImportedSecrets, stated_release};
 use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 use cachewright_servers::catalog::Release;
+use cachewright_servers::catalog::image::ImageReference;
 use cachewright_servers::names::{AUTH_FILE, DIR, ENABLE_SASL, RENAME_COMMAND, REQUIREPASS};
 
 use super::ImportedSpec;
@@ -284,6 +286,7 @@ pub(super) fn about_server(
     notes.check_data_dir(instances, node);
     if let Some(node) = node {
         notes.check_image_modules(node);
+        notes.check_module_files(node, sources);
     }
     notes.check_security(sources);
     notes.check_runtime();
@@ -380,6 +383,41 @@ impl ServerNotes<'_> {
                 quoted_list(&names)
             );
             self.add(Severity::Warning, &message);
+        }
+    }
+
+    /// A `loadmodule` line names a file in the old container, which the new one only has if its image does.
+    fn check_module_files(&mut self, node: &Rendered<'_>, sources: &Sources) {
+        let instance = self.instance;
+        if !instance.platform.has_containers() {
+            return;
+        }
+        let release = instance.target.release();
+        let image = node.node.deployment.spec.image(release);
+        let facts = ImageReference::parse(&image).image();
+        let in_image: Vec<_> =
+            facts.into_iter().flat_map(|facts| facts.modules(Some(release.versions.first))).collect();
+        let runtime = instance.server.runtime.as_ref();
+        let old_image = runtime.and_then(|runtime| runtime.image).map(|image| sources.mapped(image.span));
+        let is_same_image = old_image.is_some_and(|old| old.as_str().trim_matches(['"', '\'']) == image);
+        for (name, module) in instance.config.known_modules().into_iter().flatten() {
+            let Some(path) = module.line.first().map(|path| String::from_utf8_lossy(path)) else { continue };
+            let is_mounted =
+                runtime.is_some_and(|runtime| runtime.mount_containing(Path::new(&*path)).is_some());
+            if module.is_bundled
+                || in_image.iter().any(|own| own.path == path)
+                || (is_same_image && !is_mounted)
+            {
+                continue;
+            }
+            let fix = match in_image.iter().find(|own| own.name() == name) {
+                Some(own) => format!("in `modules`, replace its `path` with `name = \"{}\"`", own.name()),
+                None => "set `container.image` to an image that has that file".to_owned(),
+            };
+            let message = format!(
+                "the file of a module is only in the old container, and not in the image `{image}`: {fix}"
+            );
+            self.add(Severity::Error, &message);
         }
     }
 

@@ -5,7 +5,9 @@ use std::path::Path;
 use std::process::Command;
 
 use cachewright_test_servers::files::{set_mode, write};
-use cachewright_test_servers::servers::{Engine, Server, Servers};
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::sampling::is_exhaustive;
+use cachewright_test_servers::servers::{Engine, Servers};
 use cachewright_test_servers::tools::{run_successfully, tool_path};
 use cachewright_test_servers::wait::until;
 use regex::Regex;
@@ -33,16 +35,15 @@ pub(super) fn import(dir: &Path, file: &str, image: &str) -> String {
     block.captures(&run.err).unwrap_or_else(|| panic!("{}", run.err))[1].to_owned()
 }
 
-/// Runs a script with `cachewright` and `docker compose`, and returns what it prints. The only server binary that
-/// `restore` can find is `server`.
+/// Runs a script with `cachewright` and `docker compose`, and returns what it prints.
 #[track_caller]
-pub(super) fn paste(dir: &Path, script: &str, server: &Server, variables: &[(&str, &str)]) -> String {
+pub(super) fn paste(dir: &Path, script: &str) -> String {
     // `docker compose …` becomes a call of the downloaded Compose binary: `shift` drops the word `compose`.
     let functions = r#"cachewright() { "$BINARY" "$@"; }; docker() { shift && "$COMPOSE" "$@"; }"#;
     let mut command = Command::new("bash");
-    command.arg("-c").arg(format!("{functions}\n{script}")).current_dir(dir).envs(variables.iter().copied());
+    command.arg("-c").arg(format!("{functions}\n{script}")).current_dir(dir);
     command.env("BINARY", BINARY).env("COMPOSE", tool_path("compose/bin/docker-compose"));
-    let output = command.env("CACHEWRIGHT_SERVERS", server.binary.parent().unwrap()).output().unwrap();
+    let output = command.output().unwrap();
     assert!(output.status.success(), "{script}\n{}", stdout_and_stderr(&output));
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
@@ -102,7 +103,7 @@ fn an_imported_compose_project_keeps_its_keys_names_and_logins_as_root() {
     let on_our_image = Regex::new("image: .*").unwrap().replace_all(PROJECT, format!("image: {}", image.tag));
     write(&dir.join("compose.yaml"), on_our_image.as_bytes(), 0o644);
 
-    let shell = |script: &str| paste(dir, script, server, &[]);
+    let shell = |script: &str| paste(dir, script);
     let cli = |host: &str, password: &str, command: &str| {
         shell(&format!(
             "docker compose exec -T -e REDISCLI_AUTH={password} app redis-cli -h {host} {command} || true"
@@ -115,7 +116,7 @@ fn an_imported_compose_project_keeps_its_keys_names_and_logins_as_root() {
     }
 
     // If `restore` fails, the old containers must be back.
-    let failed = shell(&format!("{}\ntrue", steps.replace("--from old-keys", "--from missing")));
+    let failed = shell(&format!("{}\ntrue", steps.replace("restore_into new", "false")));
     assert!(failed.contains("The switch has failed"), "{failed}");
     for (host, password) in logins {
         until("the old server answers", || cli(host, password, &format!("GET {host}")) == "kept\n");
@@ -136,4 +137,69 @@ fn an_imported_compose_project_keeps_its_keys_names_and_logins_as_root() {
         assert_eq!(cli(host, password, &format!("GET {host}")), "kept\n");
     }
     assert_eq!(cli("jobs-1", "literal-0123456789", "GET jobs"), "kept\n");
+}
+
+/// The port makes the old server stop before the restore, and it saves nothing.
+const VOLATILE_PROJECT: &str = r#"
+services:
+  cache:
+    image: redis:7.4
+    command: [--requirepass, literal-0123456789, --maxmemory, 64mb, --save, "", --repl-diskless-sync-delay, "0"]
+    ports: ["127.0.0.1:PORT:6379"]
+"#;
+
+#[test]
+#[ignore = "needs Docker: run scripts/test --faults"]
+fn a_switch_can_be_interrupted_at_every_line_as_root() {
+    let image = Image::build(Servers::get(Engine::Redis, "7.4"));
+    let port = Port::reserve();
+    let text = VOLATILE_PROJECT.replace("PORT", &port.number().to_string());
+    let client =
+        redis::Client::open(format!("redis://:literal-0123456789@127.0.0.1:{}", port.number())).unwrap();
+    let query = |words: &[&str]| redis::Cmd::new().arg(words).query::<i64>(&mut client.clone());
+
+    // `exit` runs the trap, as a failed command or Ctrl-C does.
+    for interruption in ["exit 1", "kill -9 $BASHPID"] {
+        let project = Project(TempDir::with_prefix("cachewright-").unwrap());
+        let dir = project.0.path();
+        set_mode(dir, 0o755);
+        write(&dir.join("compose.yaml"), text.as_bytes(), 0o644);
+        let steps = import(dir, "compose.yaml", &image.tag);
+        write(&dir.join("compose.yaml"), text.replace("redis:7.4", &image.tag).as_bytes(), 0o644);
+        paste(dir, "git init -q && docker compose up --wait");
+        until("the key is written", || query(&["SETNX", "first", "1"]).is_ok());
+
+        let failed = paste(dir, &format!("{}\ntrue", steps.replace("cachewright restore", "false")));
+        assert!(failed.contains("No old server was stopped"), "{failed}");
+        assert_eq!(query(&["EXISTS", "first"]), Ok(1));
+
+        // Each paste gets one line further than the one before. In between, a client writes to whatever answers.
+        let mut written = vec!["first".to_owned()];
+        let line_ends = steps.match_indices('\n').map(|(end, _)| end);
+        for end in line_ends.filter(|end| (steps.find("mkdir -p").unwrap()..steps.len() - 2).contains(end)) {
+            let (before, after) = steps.split_at(end);
+            let is_inside_command = before.ends_with('\\') || before.matches('\'').count() % 2 == 1;
+            let is_swapping =
+                before.contains("old stop --timeout 300 cache\nnew up") || after.starts_with("\nnew up");
+            if is_inside_command || !(is_swapping || is_exhaustive()) {
+                continue;
+            }
+            paste(dir, &format!("{before}\n{interruption}{after}\ntrue"));
+            if query(&["SETNX", &end.to_string(), "1"]).is_ok() {
+                written.push(end.to_string());
+            }
+        }
+        assert!(written.len() > 2);
+
+        let output = paste(dir, &format!("exec 2>&1\n{steps}"));
+        assert!(output.contains("secrets.env has passwords, and git does not ignore it"), "{output}");
+        assert_eq!(paste(dir, "docker compose ps --services"), "cache-0\n");
+        for key in &written {
+            assert_eq!(query(&["DEL", key]), Ok(1), "{interruption}: {key} of {written:?}");
+        }
+        // A paste after the switch brings no deleted key back.
+        paste(dir, &steps);
+        assert_eq!(query(&["DBSIZE"]), Ok(0));
+        assert!(!paste(dir, "git add --all --dry-run").contains("old-keys"));
+    }
 }

@@ -3,6 +3,9 @@
 //! Each old service stays in the project with no container, and depends on its successors. So the `depends_on` and `links` of the
 //! applications keep working, and going back only takes the override file away.
 //!
+//! A paste finds out how far an earlier one got. `COMPOSE_FILE` in `.env` means that the switch is done, and
+//! [`SWAP_MARKER`] that the new servers may already have keys of this switch.
+//!
 //! A [`Move`], usually called `pair`, is an old container and its *successor*: the node of the spec that replaces it.
 
 use std::collections::BTreeSet;
@@ -15,10 +18,12 @@ use cachewright_model::spec::command_line;
 use cachewright_model::{AnyNode, Deployment};
 use cachewright_servers::names::DIR;
 
-use super::{KEYS_DIR, Move, OUT_DIR, Steps, Switch};
+use super::{DONE, KEYS_DIR, Move, NEWEST, OUT_DIR, Steps, Switch, block, create_keys_dir, keys_dir};
 use crate::Note;
 
 const OVERRIDE_FILE: &str = "compose.caches.yaml";
+/// This file exists from the first stop of an old server until the switch is done or rolled back.
+const SWAP_MARKER: &str = "old-keys/.swapping";
 /// The data directory in the official images.
 const DATA_DIR: &str = "/data";
 /// How long an old server gets to stop. It saves its keys first, which can take minutes.
@@ -26,26 +31,196 @@ const STOP_SECONDS: u32 = 300;
 /// The user and group that the new containers run as.
 const SERVER_USER: &str = "999:999";
 
-/// The parts that many commands share.
+/// The parts that many commands share. The block defines the shell functions `old` and `new`, which run
+/// `docker compose` without and with the override file.
 struct Project<'a> {
+    switch: &'a Switch<'a>,
     /// The old service of each of [`Switch::moves`].
     services: Vec<&'a ComposeService>,
     /// The directory of the first Compose file.
     dir: &'a Path,
     /// `docker compose -f …`, with the user's files.
     old_compose: String,
-    /// The same with the override file.
-    new_compose: String,
+    /// The names of all old and all new services, separated by spaces.
+    old_names: String,
+    new_names: String,
+    /// The deployments that keep their volume.
+    in_place: Vec<&'a Deployment>,
+    /// Those whose keys are copied with snapshots and `restore`.
+    copied: Vec<&'a Deployment>,
 }
 
 impl<'a> Project<'a> {
-    fn new(services: Vec<&'a ComposeService>) -> Self {
+    fn new(switch: &'a Switch<'a>) -> Result<Self, String> {
+        let services = services(switch)?;
         let first = services[0];
         let files: Vec<String> = first.files.iter().map(|file| file.display().to_string()).collect();
-        let dir = first.files[0].parent().unwrap_or(Path::new(""));
-        let old_compose = format!("docker compose -f {}", files.join(" -f "));
-        let new_compose = format!("{old_compose} -f {}", dir.join(OVERRIDE_FILE).display());
-        Project { services, dir, old_compose, new_compose }
+        let new_names: Vec<String> = AnyNode::all(switch.model).map(|node| node.id().to_string()).collect();
+        let (in_place, copied) = switch.stores().partition(|deployment| {
+            switch.moves_of(deployment).all(|(_, pair)| reusable_volume(pair).is_some())
+        });
+        Ok(Project {
+            switch,
+            dir: first.files[0].parent().unwrap_or(Path::new("")),
+            old_compose: format!("docker compose -f {}", files.join(" -f ")),
+            old_names: service_names(services.iter().copied()),
+            new_names: new_names.join(" "),
+            services,
+            in_place,
+            copied,
+        })
+    }
+
+    /// See [`Steps::exec_commands`].
+    fn exec_commands(&self, compose: &str) -> Vec<String> {
+        self.services.iter().map(|service| format!("{compose} exec -T {}", service.name)).collect()
+    }
+
+    /// The shell functions that the other commands call.
+    fn functions(&self) -> Vec<String> {
+        let env_file = self.path(".env");
+        let mut finish = vec![
+            format!("old stop --timeout {STOP_SECONDS} {}", self.old_names),
+            format!("rm -f {SWAP_MARKER}"),
+        ];
+        for dir in self.copied.iter().map(|deployment| keys_dir(deployment)) {
+            // After going back, another switch must not restore these snapshots.
+            finish.push(format!("[ ! -e {dir} ] || mv {dir} \"{dir}.$(date +%s)\""));
+        }
+        finish.extend(self.switch.git_check(Some(&env_file)));
+        finish.push(DONE.to_owned());
+        let roll_back = [
+            format!("new stop {}", self.new_names),
+            format!("old start {} || return", self.old_names),
+            format!("rm -f {SWAP_MARKER}"),
+            format!(
+                "echo The switch has failed, and the old servers are running. If one has come back empty, its keys are in {KEYS_DIR}, and the next paste restores them."
+            ),
+        ];
+        let mut functions = vec![
+            format!("old() {{ {} \"$@\"; }}", self.old_compose),
+            format!("new() {{ old -f {} \"$@\"; }}", self.path(OVERRIDE_FILE)),
+            // A project of its own, so its volumes can be deleted.
+            format!(
+                "trial() {{ docker compose -p \"cachewright-trial-$(pwd | cksum | tr -dc 0-9)\" -f {}/compose.yaml -f {KEYS_DIR}/trial.yaml \"$@\"; }}",
+                self.path(OUT_DIR)
+            ),
+            format!("is_done() {{ grep -qs '^COMPOSE_FILE=.*{OVERRIDE_FILE}' {env_file}; }}"),
+            block("finish() {", &finish, "}"),
+            block("roll_back() {", &roll_back, "}"),
+        ];
+        if !self.copied.is_empty() {
+            let loops: Vec<String> =
+                self.copied.iter().map(|deployment| self.restore_loop(deployment)).collect();
+            functions.push(block("restore_into() {", &loops, "}"));
+        }
+        functions
+    }
+
+    /// Restores a deployment in the project `$1`. After a failed switch, a server without persistence only has the newer
+    /// writes. So the snapshots from before each stop then add the other keys, the newest first.
+    fn restore_loop(&self, deployment: &Deployment) -> String {
+        let is_persistent = self.switch.moves_of(deployment).all(|(_, pair)| keeps_keys_when_stopped(pair));
+        let limit = if is_persistent { " | head -n 1" } else { "" };
+        let mut words = vec![self.switch.restore_command(deployment, "$dir") + " --only-missing"];
+        words.extend(via_options(self.switch, deployment));
+        block(
+            &format!("for dir in $(command ls -dr {}/*{limit}); do", keys_dir(deployment)),
+            &[words.join(" \\\n")],
+            "done",
+        )
+    }
+
+    /// Saves the keys of the old servers. In the middle of a swap, those that have stopped already have a snapshot.
+    fn snapshots(&self) -> Vec<String> {
+        let mut commands = Vec::new();
+        for deployment in &self.copied {
+            let services: Vec<_> =
+                self.switch.moves_of(deployment).map(|(index, _)| self.services[index]).collect();
+            let are_running = format!(
+                "[ \"$(old ps -q {} | wc -l)\" -ge {} ]",
+                service_names(services.iter().copied()),
+                services.len()
+            );
+            let body = self.switch.snapshot_commands(deployment, &self.exec_commands("old"));
+            commands.push(block(&format!("if [ ! -e {SWAP_MARKER} ] || {are_running}; then"), &body, "fi"));
+        }
+        commands
+    }
+
+    /// Does the whole switch once in a project without ports, while the old servers keep running.
+    fn rehearsal(&self) -> String {
+        let exec_commands = self.exec_commands("old");
+        let mut commands = Vec::new();
+        for (index, pair) in self.in_place.iter().flat_map(|deployment| self.switch.moves_of(deployment)) {
+            // Otherwise a wrong password, or the name of another project, would only show to the clients.
+            commands.push(pair.run_logged_in(&exec_commands[index], &pair.ping_script()));
+        }
+        let remove = "trial down --volumes --timeout 0";
+        commands.extend([
+            "echo Trying the new servers in a project of their own.".to_owned(),
+            format!("{{ echo services:; printf '  \"%s\": {{ ports: !reset [] }}\\n' {}; }} >{KEYS_DIR}/trial.yaml", self.new_names),
+            remove.to_owned(),
+            format!("trap '{remove}; echo The trial has failed. No old server was stopped.' EXIT"),
+            format!("trial up --wait {}", self.new_names),
+        ]);
+        if !self.copied.is_empty() {
+            commands.push("restore_into trial".to_owned());
+        }
+        commands.extend([remove.to_owned(), "trap - EXIT".to_owned()]);
+        commands.extend(self.set_earlier_data_aside());
+        block(&format!("if [ ! -e {SWAP_MARKER} ]; then"), &commands, "fi")
+    }
+
+    /// A switch that was taken back has left keys in the new volumes, which would win over those of the old servers.
+    fn set_earlier_data_aside(&self) -> Vec<String> {
+        let nodes = self.copied.iter().flat_map(|deployment| with_sentinels(self.switch, deployment));
+        let names =
+            Vec::from_iter(nodes.map(|node| node.id().to_string()).collect::<BTreeSet<_>>()).join(" ");
+        if names.is_empty() {
+            return Vec::new();
+        }
+        let command = format!(
+            "new run -T --rm --no-deps --entrypoint sh $name -ec </dev/null \\\n    \
+             'cd {DATA_DIR}; to=.earlier/$(date +%s); for file in $(ls -A | grep -vx .earlier); do mkdir -p $to; mv $file $to; done'"
+        );
+        vec![format!("new stop {names}"), block(&format!("for name in {names}; do"), &[command], "done")]
+    }
+
+    /// Replaces the containers. If a command fails from here on, the trap starts the old servers again.
+    fn swap(&self) -> Vec<String> {
+        let mut commands = vec!["trap 'is_done || { set +e; roll_back; }' EXIT".to_owned()];
+        // The other old servers run until the end, because one without persistence loses its keys when it stops.
+        let mut to_stop = Vec::new();
+        for (pair, service) in self.switch.moves.iter().zip(&self.services) {
+            if is_in_the_way(pair) || reusable_volume(pair).is_some() {
+                to_stop.push(*service);
+            }
+        }
+        for deployment in &self.copied {
+            // These snapshots are about to become the only copy, so the next paste must not replace them.
+            if self.switch.moves_of(deployment).any(|(_, pair)| is_in_the_way(pair)) {
+                let dir = keys_dir(deployment);
+                commands.push(format!("[ ! -e {dir}/{NEWEST} ] || mv {dir}/{NEWEST} \"$(mktemp -u {dir}/\"$(date +%s)\".XXXXXX)\""));
+            }
+        }
+        commands.push(format!("touch {SWAP_MARKER}"));
+        if !to_stop.is_empty() {
+            commands
+                .push(format!("old stop --timeout {STOP_SECONDS} {}", service_names(to_stop.into_iter())));
+        }
+        for (index, _) in self.in_place.iter().flat_map(|deployment| self.switch.moves_of(deployment)) {
+            // A server that a shell has started has written its files as root.
+            let name = &self.services[index].name;
+            commands.push(format!(
+                "old run -T --rm --no-deps --user 0 --entrypoint chown {name} -R {SERVER_USER} {DATA_DIR} </dev/null"
+            ));
+        }
+        commands.push(format!("new up --wait --no-deps {}", self.new_names));
+        if !self.copied.is_empty() {
+            commands.push("restore_into new".to_owned());
+        }
+        commands
     }
 
     /// The path of a file in the project's directory.
@@ -71,77 +246,35 @@ impl<'a> Project<'a> {
     }
 }
 
-/// The shell commands in three phases: prepare while the old servers run, swap the containers under a trap that rolls
+/// The shell commands in three phases: rehearse while the old servers run, swap the containers under a trap that rolls
 /// back, and make the result permanent in `.env`.
 ///
 /// Fails if the switch must be done by hand. The error completes the sentence "… because …".
 pub(super) fn steps(switch: &Switch<'_>) -> Result<Steps, String> {
-    let project = Project::new(services(switch)?);
-    let Project { services, old_compose, new_compose, .. } = &project;
-    let new_names: Vec<String> = AnyNode::all(switch.model).map(|node| node.id().to_string()).collect();
-    let new_names = new_names.join(" ");
-    let old_names = service_names(services.iter().copied());
+    let project = Project::new(switch)?;
     let render = command_line("render", switch.paths.spec, ["-o", &project.path(OUT_DIR)]);
-    let exec_commands: Vec<String> =
-        services.iter().map(|service| format!("{old_compose} exec -T {}", service.name)).collect();
-    // A deployment either keeps its volume, or its keys are copied with snapshots and `restore`.
-    let (in_place, copied): (Vec<&Deployment>, Vec<&Deployment>) = switch
-        .stores()
-        .partition(|deployment| switch.moves_of(deployment).all(|(_, pair)| reusable_volume(pair).is_some()));
-
-    // Prepare and check, while the old servers keep running.
     let mut notes = Vec::new();
-    let mut commands = vec![render.clone(), format!("cat >{} <<'END'", project.path(OVERRIDE_FILE))];
-    commands.extend(override_file(switch, services, &mut notes));
-    commands.push("END".to_owned());
-    commands.push(format!("{new_compose} config --quiet"));
-    commands.extend(switch.secrets.names().into_iter().map(|name| check_env_file(name, old_compose)));
-    let in_place_moves: Vec<(usize, &Move<'_>)> =
-        in_place.iter().flat_map(|deployment| switch.moves_of(deployment)).collect();
-    for (index, pair) in &in_place_moves {
-        // Otherwise a wrong password, or the name of another project, would only show to the clients.
-        let ping = format!(
-            "[ \"$({} PING)\" = PONG ] || {{ echo cannot log in to the old server: check its password and the Compose project >&2; exit 1; }}",
-            pair.client()
-        );
-        commands.push(pair.run_logged_in(&exec_commands[*index], &ping));
-    }
-    for deployment in &copied {
-        commands.extend(switch.snapshot_commands(deployment, &exec_commands));
-    }
+    let mut commands = project.functions();
+    commands.push("if is_done; then finish; exit; fi\n".to_owned());
 
-    // Switch. If a command fails from here on, the trap starts the old servers again.
-    commands.push(format!(
-        "trap 'set +e\n    {new_compose} stop {new_names}\n    {old_compose} start {old_names}\n    echo The switch has failed, and \
-         the old servers are running. If an old server without persistence had to stop, its keys are only in {KEYS_DIR}.' EXIT"
-    ));
-    for (index, _) in in_place_moves {
-        let name = &services[index].name;
-        commands.push(format!("{old_compose} stop --timeout {STOP_SECONDS} {name}"));
-        // A server that a shell has started has written its files as root.
-        commands.push(format!(
-            "{old_compose} run -T --rm --no-deps --user 0 --entrypoint chown {name} -R {SERVER_USER} {DATA_DIR} </dev/null"
-        ));
-    }
-    // The other old servers run for as long as possible, because one without persistence loses its keys when it stops.
-    let in_the_way = switch.moves.iter().zip(services).filter(|(pair, _)| is_in_the_way(pair));
-    let in_the_way = service_names(in_the_way.map(|(_, service)| *service));
-    if !in_the_way.is_empty() {
-        commands.push(format!("{old_compose} stop {in_the_way}"));
-    }
-    commands.push(format!("{new_compose} up --wait --no-deps {new_names}"));
-    for deployment in &copied {
-        commands.push(switch.restore_command(deployment) + " \\");
-        commands.push(via_options(switch, deployment, new_compose).join(" \\\n"));
-    }
-    commands.push(format!("{old_compose} stop {old_names}"));
+    commands.extend([render.clone(), format!("cat >{} <<'END'", project.path(OVERRIDE_FILE))]);
+    commands.extend(override_file(switch, &project.services, &mut notes));
+    commands.extend([
+        "END".to_owned(),
+        "new config --quiet".to_owned(),
+        format!(": >>{}", project.path(".env")),
+    ]);
+    commands.extend(switch.secrets.names().into_iter().map(check_env_file));
+    commands.extend(create_keys_dir());
+    commands.extend(project.snapshots());
+    commands.push(project.rehearsal() + "\n");
 
-    // The switch has succeeded.
-    commands.push("trap - EXIT".to_owned());
-    commands.extend(env_file_commands(switch, services[0], project.dir, &mut notes));
+    commands.extend(project.swap());
+    commands.extend(env_file_commands(switch, project.services[0], project.dir, &mut notes));
+    commands.push("finish".to_owned());
 
-    let afterwards = project.afterwards(&render);
-    Ok(Steps { exec_commands, commands, restores: !copied.is_empty(), afterwards, notes })
+    let exec_commands = project.exec_commands(&project.old_compose);
+    Ok(Steps { exec_commands, commands, afterwards: project.afterwards(&render), notes })
 }
 
 /// The distinct names of the services, separated by spaces.
@@ -157,11 +290,24 @@ fn is_in_the_way(pair: &Move<'_>) -> bool {
     has_port || pair.new.deployment.nodes.len() > 1
 }
 
+/// Whether the old container certainly has all its keys after a stop and a start.
+fn keeps_keys_when_stopped(pair: &Move<'_>) -> bool {
+    let server = pair.old.server;
+    let Some(runtime) = &server.runtime else { return false };
+    let may_use_tmpfs =
+        runtime.mounts.iter().any(|mount| matches!(mount.storage, Storage::Memory | Storage::Unknown));
+    // As the child of a shell, the server never gets the signal to save.
+    pair.old.config.persists() == Some(true)
+        && server.unknowns.is_empty()
+        && runtime.shell_parent.is_none()
+        && !may_use_tmpfs
+}
+
 /// Commands that fail if the variable has different values in `.env` and in the shell. The next `docker compose up` would
-/// otherwise change the password. `compose` is the `docker compose` command with its `-f` options.
-fn check_env_file(name: &str, compose: &str) -> String {
+/// otherwise change the password.
+fn check_env_file(name: &str) -> String {
     format!(
-        "in_file=$(unset {name}; {compose} config --environment 2>/dev/null | sed -n 's/^{name}=//p')\n\
+        "in_file=$(unset {name}; old config --environment 2>/dev/null | sed -n 's/^{name}=//p')\n\
          [ \"${{in_file:-${name}}}\" = \"${name}\" ] || {{ echo {name} has different values in .env and in this shell: make them equal >&2; exit 1; }}"
     )
 }
@@ -326,7 +472,8 @@ fn env_file_commands(
         files.push(file.strip_prefix(dir).unwrap_or(file).display().to_string());
     }
     files.push(OVERRIDE_FILE.to_owned());
-    let mut commands = vec![format!("printf '\\n%s\\n' COMPOSE_FILE={} >>{env_file}", files.join(":"))];
+    // The file may not end with a line break.
+    let mut commands = vec![format!("echo >>{env_file}")];
     // The other passwords come from the environment, as they did before.
     for (name, password) in switch.secrets.variables() {
         // The value is written between single quotes, without escaping.
@@ -340,20 +487,26 @@ fn env_file_commands(
             ));
         }
     }
+    // This line completes the switch, so it comes last.
+    commands.push(format!("echo COMPOSE_FILE={} >>{env_file}", files.join(":")));
     commands
 }
 
-/// The `--via` options that give `restore` the IP address of each server and sentinel, because only containers can
-/// resolve their names.
-fn via_options(switch: &Switch<'_>, deployment: &Deployment, compose: &str) -> Vec<String> {
+/// The nodes of a deployment, and those of its sentinels.
+fn with_sentinels<'a>(switch: &Switch<'a>, deployment: &'a Deployment) -> impl Iterator<Item = AnyNode<'a>> {
     let groups = std::iter::once(deployment).chain(switch.model.sentinels_of(deployment));
-    let nodes = groups.flat_map(|group| group.nodes.iter().map(move |node| AnyNode::new(group, node)));
+    groups.flat_map(|group| group.nodes.iter().map(move |node| AnyNode::new(group, node)))
+}
+
+/// The `--via` options that give `restore` the IP address of each server and sentinel in the project `$1`, because only
+/// containers can resolve their names.
+fn via_options(switch: &Switch<'_>, deployment: &Deployment) -> Vec<String> {
     let mut options = Vec::new();
-    for node in nodes {
+    for node in with_sentinels(switch, deployment) {
         let name = node.id();
         let port = node.client_port();
         options.push(format!(
-            "    --via \"{name}:{port}=$({compose} exec -T {name} getent hosts {name} </dev/null | awk '{{ print $1; exit }}'):{port}\""
+            "    --via \"{name}:{port}=$($1 exec -T {name} getent hosts {name} </dev/null | awk '{{ print $1; exit }}'):{port}\""
         ));
     }
     options

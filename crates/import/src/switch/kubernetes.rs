@@ -9,7 +9,7 @@ use cachewright_model::spec::command_line;
 use cachewright_platforms::kubernetes::{create_secret, group_selector, pod_selector, secret_name};
 use serde_json::json;
 
-use super::{Move, OUT_DIR, Steps, Switch};
+use super::{DONE, KEYS_DIR, Move, NEWEST, OUT_DIR, Steps, Switch, block, create_keys_dir, keys_dir};
 use crate::Note;
 
 /// An old container, and a Service that forwards to it.
@@ -22,13 +22,14 @@ pub(super) fn steps(switch: &Switch<'_>) -> Result<Steps, String> {
     let pods = pods(switch)?;
     let namespace = switch.model.namespace.as_ref().map_or("", |name| name.as_str());
     let kubectl = format!("kubectl -n {namespace}");
-    let mut steps = Steps { restores: switch.stores().next().is_some(), ..Steps::default() };
+    let mut steps = Steps::default();
     for pod in &pods {
         let container = pod.container.as_ref().map(|name| format!(" -c {name}")).unwrap_or_default();
         steps.exec_commands.push(format!("{kubectl} exec -i {}{container} --", pod.exec_target));
     }
 
     let mut commands = vec![command_line("render", switch.paths.spec, ["-o", OUT_DIR])];
+    commands.extend(create_keys_dir());
     for deployment in switch.stores() {
         commands.extend(switch.snapshot_commands(deployment, &steps.exec_commands));
     }
@@ -44,11 +45,27 @@ pub(super) fn steps(switch: &Switch<'_>) -> Result<Steps, String> {
     for workload in workloads {
         commands.push(format!("{kubectl} rollout status statefulset/{workload} --timeout=10m"));
     }
-    commands.extend(switch.stores().map(|deployment| switch.restore_command(deployment)));
+    for deployment in switch.stores() {
+        commands.push(switch.restore_command(deployment, &format!("{}/{NEWEST}", keys_dir(deployment))));
+    }
 
-    steps.commands = commands;
-
+    // Once clients may have reached the new pods, another restore would bring deleted keys back.
+    let has_switched = match services(switch, &pods).iter().find_map(|selected| successor(selected)) {
+        Some((pair, service)) => {
+            let get = format!("{kubectl} get service {} -o 'jsonpath={{.spec.selector}}'", service.name);
+            steps.commands.push(format!("selector=$({get})"));
+            format!("[ \"$selector\" = '{}' ]", selector(pair))
+        }
+        None => {
+            let marker = format!("{KEYS_DIR}/.restored-{}", secret_name(switch.model));
+            commands.push(format!("touch {marker}"));
+            format!("[ -e {marker} ]")
+        }
+    };
+    steps.commands.push(block(&format!("if ! {has_switched}; then"), &commands, "fi"));
     redirect_services(switch, &pods, namespace, &mut steps);
+    steps.commands.extend(switch.git_check(None));
+    steps.commands.push(DONE.to_owned());
     steps.afterwards.extend([
         "The new pods have other labels: extend each NetworkPolicy and monitor that selects the old ones."
             .to_owned(),
@@ -164,12 +181,16 @@ fn successor<'a>(selected: &[Selected<'a>]) -> Option<Selected<'a>> {
     sentinel.or_else(|| selected.iter().find(|(pair, _)| !pair.new.deployment.is_monitored())).copied()
 }
 
-/// A JSON patch that points the Service at the new pods. A merge patch would keep the old keys of the selector.
-fn patch(pair: Move<'_>, service: &PodService) -> serde_json::Value {
+/// The labels of the new pods, sorted as `kubectl` prints them.
+fn selector(pair: Move<'_>) -> serde_json::Value {
     let deployment = pair.new.deployment;
     let are_pods_interchangeable = !deployment.is_server() || deployment.in_cluster();
-    let selector = if are_pods_interchangeable { group_selector(&pair.new) } else { pod_selector(&pair.new) };
-    let mut operations = vec![json!({ "op": "replace", "path": "/spec/selector", "value": selector })];
+    json!(if are_pods_interchangeable { group_selector(&pair.new) } else { pod_selector(&pair.new) })
+}
+
+/// A JSON patch that points the Service at the new pods. A merge patch would keep the old keys of the selector.
+fn patch(pair: Move<'_>, service: &PodService) -> serde_json::Value {
+    let mut operations = vec![json!({ "op": "replace", "path": "/spec/selector", "value": selector(pair) })];
     // The Service may refer to a port by a name that the new pods do not have.
     for (index, target) in service.target_ports.iter().enumerate() {
         if *target == Some(pair.old.port) {

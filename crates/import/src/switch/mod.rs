@@ -1,8 +1,8 @@
 //! Generates the commands that switch from the imported containers to those of the spec. Afterwards, clients reach their
 //! keys under the old names.
 //!
-//! The steps are one block for a shell, which stops at the first error. They change nothing before the old keys are in files,
-//! and they delete neither a volume nor a workload.
+//! The steps are one block for a shell, which stops at the first error. They stop no server before a restore of its keys
+//! has worked, and they delete neither a volume nor a workload. The block can be interrupted anywhere, and pasted again.
 
 mod compose;
 mod kubernetes;
@@ -24,8 +24,11 @@ use crate::to_spec::ImportedInstance;
 
 /// Where the steps put the snapshots of the old servers.
 const KEYS_DIR: &str = "old-keys";
+/// The directory of a deployment's newest snapshots. It sorts after the older ones, which are named by their time.
+const NEWEST: &str = "new";
 /// Where the steps render the spec.
 const OUT_DIR: &str = "caches";
+const DONE: &str = "echo The switch is done.";
 
 /// The files of the user that the steps name.
 #[derive(Debug, Clone, Copy)]
@@ -79,8 +82,6 @@ struct Steps {
     /// such as `docker compose exec -T redis`.
     exec_commands: Vec<String>,
     commands: Vec<String>,
-    /// Whether the commands include `restore`.
-    restores: bool,
     /// What the user has to do after the commands have succeeded.
     afterwards: Vec<String>,
     /// What the clients must change.
@@ -161,25 +162,37 @@ impl<'a> Move<'a> {
     fn run_logged_in(&self, exec: &str, script: &str) -> String {
         match self.login() {
             Some(Login { password_variable: name, .. }) => format!(
-                "printf '%s\\n' \"${name}\" | {exec} sh -c \\\n    'IFS= read -r REDISCLI_AUTH; export REDISCLI_AUTH; {script}'"
+                "printf '%s\\n' \"${name}\" | {exec} sh -c \\\n    'IFS= read -r REDISCLI_AUTH; export REDISCLI_AUTH\n    {script}'"
             ),
             // `true |` keeps the container from reading the rest of the pasted block as its input.
             None => format!("true | {exec} sh -c \\\n    '{script}'"),
         }
     }
 
-    /// A script that prints an RDB snapshot. On a replica in a cluster, it prints nothing.
+    /// A script that fails unless the old server accepts the login, and has loaded its data.
+    fn ping_script(&self) -> String {
+        format!(
+            "[ \"$({} PING)\" = PONG ] || {{ echo the old server is not ready, or has another password >&2; exit 1; }}",
+            self.client()
+        )
+    }
+
+    /// A script that prints an RDB snapshot. On an empty server, and on a replica in a cluster, it prints nothing.
     fn snapshot_script(&self) -> String {
         let client = self.client();
         let is_read_only = self.old.server.runtime.iter().any(|runtime| runtime.read_only_root.is_some());
         // With a read-only root file system, use the working directory, which is a volume in the images.
         let file = if is_read_only { "old-keys.rdb" } else { "/tmp/old-keys.rdb" };
-        let script = format!("{client} --rdb {file} >&2 && cat {file} && rm {file}");
+        let mut lines = vec![self.ping_script()];
         if self.new.deployment.in_cluster() {
-            format!("[ \"$({client} ROLE | head -n 1)\" != slave ] || exit 0; {script}")
-        } else {
-            script
+            lines.push(format!("[ \"$({client} ROLE | head -n 1)\" != slave ] || exit 0"));
         }
+        // Only the exact reply of an empty server counts, and not an error.
+        lines.push(format!(
+    "[ \"$({client} INFO keyspace | tr -d \"\\r\")\" != \"# Keyspace\" ] || {client} FUNCTION LIST | grep -q ^library_name || exit 0"
+));
+        lines.push(format!("{client} --rdb {file} >&2 && cat {file} && rm {file}"));
+        lines.join("\n    ")
     }
 }
 
@@ -215,32 +228,46 @@ impl<'a> Switch<'a> {
         self.moves.iter().enumerate().filter(move |(_, pair)| std::ptr::eq(pair.new.deployment, deployment))
     }
 
-    /// The commands that save a snapshot of each shard below [`KEYS_DIR`].
+    /// The commands that save a snapshot of each shard in [`NEWEST`]. That directory is complete, or does not exist.
     fn snapshot_commands(&self, deployment: &Deployment, exec_commands: &[String]) -> Vec<String> {
-        let dir = format!("{KEYS_DIR}/{}", deployment.name.value);
-        let mut commands = vec![
-            // After a failed switch, the files of that run may be the only copy.
-            format!("[ ! -e {dir} ] || mv {dir} \"{dir}.$(date +%s)\""),
-            format!("mkdir -p -m 700 {KEYS_DIR} {dir}"),
-        ];
+        let parent = keys_dir(deployment);
+        let dir = format!("{parent}/.partial");
+        let mut commands = vec![format!("rm -rf {dir} {parent}/{NEWEST}"), format!("mkdir -p {dir}")];
         // While no client writes, any server of a replicated set has all keys.
         let count = if deployment.in_cluster() { usize::MAX } else { 1 };
         for (index, pair) in self.moves_of(deployment).take(count) {
             let command = pair.run_logged_in(&exec_commands[index], &pair.snapshot_script());
             commands.push(format!("{command} >{dir}/{}.rdb", pair.new.id()));
         }
-        if deployment.in_cluster() {
-            // The replicas have left empty files.
-            commands.push(format!("find {dir} -type f -empty -delete"));
-        }
+        commands.push(format!("find {dir} -type f -empty -delete"));
+        commands.push(format!("mv {dir} {parent}/{NEWEST}"));
         commands
     }
 
-    /// The command that loads the snapshots into the new servers. It has no `--accept`, so it overwrites no key.
-    fn restore_command(&self, deployment: &Deployment) -> String {
-        let name = deployment.name.as_str();
-        let command = command_line("restore", self.paths.spec, [name, "--yes"]);
-        format!("{command} --from {KEYS_DIR}/{name}/*.rdb")
+    /// The command that loads the snapshots in `dir`, if there are any. It overwrites no key. The new servers have the
+    /// limits of the old ones, so a full cache may evict as it did before.
+    fn restore_command(&self, deployment: &Deployment, dir: &str) -> String {
+        let command = command_line(
+            "restore",
+            self.paths.spec,
+            [deployment.name.as_str(), "--yes", "--accept=eviction"],
+        );
+        format!("[ -z \"$(command ls {dir})\" ] || {command} --from {dir}/*.rdb")
+    }
+
+    /// A command that names the files with passwords which `git add` would stage. Outside a repository, git exits with 128.
+    fn git_check(&self, env_file: Option<&str>) -> Option<String> {
+        self.secrets.variables().next()?;
+        let mut files = Vec::from_iter(env_file.map(str::to_owned));
+        files.extend(self.paths.secrets.map(|path| printable_word(&path.to_string_lossy())));
+        if files.is_empty() {
+            return None;
+        }
+        Some(format!(
+            "for file in {}; do\n    git check-ignore -q \"$file\" 2>/dev/null || [ $? != 1 ] ||\n        \
+             echo \"warning: $file has passwords, and git does not ignore it: add it to .gitignore\" >&2\ndone",
+            files.join(" ")
+        ))
     }
 
     /// A command that prints the password for a variable: from the environment of an old container that has it, or else from
@@ -248,13 +275,19 @@ impl<'a> Switch<'a> {
     fn password_source(&self, name: &str, exec_commands: &[String]) -> Option<String> {
         let password = self.secrets.get(&SecretRef::Env(name.to_owned()))?;
         let password = String::from_utf8_lossy(&password.0);
+        let mut sources = Vec::new();
         for (pair, exec) in self.moves.iter().zip(exec_commands) {
             if pair.old.server.env.names_with_value(&password).any(|variable| variable == name) {
-                return Some(format!("true | {exec} printenv {name}"));
+                sources.push(format!("true | {exec} printenv {name}"));
+                break;
             }
         }
-        let file = printable_word(&self.paths.secrets?.to_string_lossy());
-        self.is_known(name).then(|| format!("sed -n 's/^{name}=//p' {file}"))
+        if let Some(path) = self.paths.secrets
+            && self.is_known(name)
+        {
+            sources.push(format!("sed -n 's/^{name}=//p' {}", printable_word(&path.to_string_lossy())));
+        }
+        (!sources.is_empty()).then(|| sources.join(" || "))
     }
 
     /// Whether the input shows the value of a variable.
@@ -268,12 +301,11 @@ impl<'a> Switch<'a> {
             "To switch to the new containers, fix each `error` above, look into each `unknown`, and stop the applications that write."
                 .to_owned(),
         ];
-        if steps.restores {
-            lines.push(
-                "The commands run `cachewright restore`, which needs a server binary of the same version on this machine: see `cachewright explain restore`.".to_owned(),
-            );
-        }
-        lines.push("Then paste this into bash:\n".to_owned());
+        lines.push(
+            "If the commands fail or are interrupted, keep the applications stopped, and paste them again."
+                .to_owned(),
+        );
+        lines.push("Paste this into bash:\n".to_owned());
         // Each password is exported unless it is already set. A guard stops the block if one is still missing.
         let mut guards = Vec::new();
         for name in self.secrets.names() {
@@ -290,6 +322,24 @@ impl<'a> Switch<'a> {
         lines.extend(steps.commands.iter().cloned());
         lines.extend([")\n".to_owned(), "Then start the applications again.".to_owned()]);
         lines.extend(steps.afterwards.iter().map(|line| format!("- {line}")));
+        if self.stores().next().is_some() {
+            lines.push(format!("- Any snapshots of the old servers stay in {KEYS_DIR}, which git ignores. Delete it when all is well."));
+        }
         lines.join("\n") + "\n"
     }
+}
+
+/// The directory with all snapshots of a deployment.
+fn keys_dir(deployment: &Deployment) -> String {
+    format!("{KEYS_DIR}/{}", deployment.name.value)
+}
+
+/// The commands that create [`KEYS_DIR`], hidden from other users and from git.
+fn create_keys_dir() -> [String; 2] {
+    [format!("mkdir -p -m 700 {KEYS_DIR}"), format!("echo '*' >{KEYS_DIR}/.gitignore")]
+}
+
+/// A compound command, with its body indented.
+fn block(start: &str, body: &[String], end: &str) -> String {
+    format!("{start}\n    {}\n{end}", body.join("\n").replace('\n', "\n    "))
 }

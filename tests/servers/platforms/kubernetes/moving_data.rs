@@ -98,7 +98,9 @@ fn switch_from_a_deployment() {
     let mut written = Writer::start(route(), login()).stop();
 
     let steps = import(dir, "store.yaml", &image(Engine::Redis));
-    paste(dir, &steps, server(Engine::Redis), &[]);
+    paste(dir, &steps);
+    // Once the Service has switched, another paste restores nothing.
+    assert!(!paste(dir, &steps).contains("restored"));
     release.kubectl("delete deployment store --cascade=foreground");
     until("the Service leads to the new pod", || login().connect("store.moving.svc:7000", true).is_ok());
     written.assert_on(route(), login());
