@@ -8,8 +8,9 @@
 // Benchmarks print, and panic on errors.
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
-use std::io::{Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
+mod latency;
+
+use std::net::{TcpListener, TcpStream};
 use std::ops::Range;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -23,8 +24,6 @@ use cachewright_servers::catalog::{Build, Engine, Modules, Target};
 const SERVERS: u16 = 64;
 /// How often each command runs. The median time is reported.
 const ROUNDS: usize = 9;
-/// The added delay for each direction: half of a round trip.
-const ONE_WAY_DELAY: Duration = Duration::from_millis(10);
 
 fn main() {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
@@ -179,46 +178,10 @@ fn start_proxies(first_port: u16) -> (u16, Vec<String>) {
     for index in 0..SERVERS {
         let listener = TcpListener::bind(("127.0.0.1", proxy_port + index)).unwrap();
         let server_port = first_port + index;
-        thread::spawn(move || {
-            while let Ok((client, _)) = listener.accept() {
-                thread::spawn(move || proxy_connection(client, server_port));
-            }
-        });
+        latency::start_proxy(listener, server_port);
         via.push(format!("127.0.0.1:{server_port}=127.0.0.1:{}", proxy_port + index));
     }
     (proxy_port, via)
-}
-
-/// A proxy cannot delay the round trip for connecting, so this delay is added before the first byte.
-fn proxy_connection(client: TcpStream, server_port: u16) {
-    let Ok(server) = TcpStream::connect(("127.0.0.1", server_port)) else { return };
-    let from_server = server.try_clone().unwrap();
-    let to_client = client.try_clone().unwrap();
-    thread::spawn(move || forward_with_delay(from_server, to_client));
-    thread::sleep(2 * ONE_WAY_DELAY);
-    forward_with_delay(client, server);
-}
-
-/// Forwards each chunk `ONE_WAY_DELAY` after it was read. Reading continues meanwhile, so the delays do not add up.
-fn forward_with_delay(mut from: TcpStream, mut to: TcpStream) {
-    let (send, receive) = std::sync::mpsc::channel::<(Instant, Vec<u8>)>();
-    let sender = thread::spawn(move || {
-        for (due, bytes) in receive {
-            thread::sleep(due.saturating_duration_since(Instant::now()));
-            if to.write_all(&bytes).is_err() {
-                break;
-            }
-        }
-        let _ = to.shutdown(Shutdown::Write);
-    });
-    let mut buffer = vec![0; 64 << 10];
-    while let Ok(read @ 1..) = from.read(&mut buffer) {
-        if send.send((Instant::now() + ONE_WAY_DELAY, buffer[..read].to_vec())).is_err() {
-            break;
-        }
-    }
-    drop(send);
-    let _ = sender.join();
 }
 
 /// The requests that drift sends for a server outside a cluster.

@@ -1,22 +1,20 @@
 //! How long `restore` takes for a gigabyte, compared with a server that loads the same file, and how much memory it needs.
+//! It runs on loopback, and with 20 ms of added latency.
 //! Needs the servers of `scripts/fetch`, and 5 GB of memory. docs/performance.md has the numbers.
 //!
 //!     cargo bench --bench restore | grep RESULT
 
 // Benchmarks print, and panic on errors.
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr, missing_docs)]
-// As in the tests, whose modules this shares.
-#![allow(clippy::format_push_string, clippy::format_collect)]
 
-#[path = "../tests/support/mod.rs"]
-mod support;
+mod latency;
 
-use std::process::Stdio;
+use std::net::TcpListener;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
-use support::site::{Site, Spec, Topology};
 
 const GIGABYTE: usize = 1 << 30;
 const BATCH_KEYS: usize = 1000;
@@ -36,11 +34,13 @@ fn main() {
         let source = fill(server, shape);
         let file = source.dir().join("dump.rdb");
         let load = time_to_load(server, &source);
-        let (restore, peak_kib) = time_to_restore(server, file.to_str().unwrap());
+        let (restore, peak_kib) = time_to_restore(server, file.to_str().unwrap(), |port| port);
+        let (remote, remote_peak_kib) = time_to_restore(server, file.to_str().unwrap(), delayed_port);
         println!(
-            "RESULT {shape:?}: the server loads it in {load:.1?}; restore takes {restore:.1?} ({:.1} times) and {} MB",
+            "RESULT {shape:?}: the server loads it in {load:.1?}; restore takes {restore:.1?} ({:.1} times), \
+             {remote:.1?} across 20 ms, and {} MB",
             restore.as_secs_f64() / load.as_secs_f64(),
-            peak_kib / 1024
+            peak_kib.max(remote_peak_kib) / 1024
         );
     }
 }
@@ -78,14 +78,28 @@ fn time_to_load(server: &Server, source: &RunningServer) -> Duration {
     start.elapsed()
 }
 
-/// Also returns the most memory that the process has had.
-fn time_to_restore(server: &'static Server, file: &str) -> (Duration, u64) {
-    let mut spec = Spec::new(server, Topology::Standalone);
-    spec.set("maxmemory", "\"2gb\"");
-    let site = Site::local(spec);
+/// The port of a new proxy for a server.
+fn delayed_port(server_port: u16) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    latency::start_proxy(listener, server_port);
+    port
+}
+
+/// Also returns the most memory that the process has had. `route` maps the server's port to the one to connect to.
+fn time_to_restore(server: &Server, file: &str, route: fn(u16) -> u16) -> (Duration, u64) {
+    let target = server.launch().lines(["save \"\"", "maxmemory 2gb"]).start();
+    let port = target.port();
+    let spec = format!(
+        "format = 1\nname = 'bench'\nhosts.a.address = '127.0.0.1'\n\
+         redis.cache = {{ version = '8.8', topology = 'standalone', hosts = ['a'], port = {port} }}\n"
+    );
+    std::fs::write(target.dir().join("cachewright.toml"), spec).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+    command.args(["restore", "cache", "--no-ssh", "--yes", "--from", file]).current_dir(target.dir());
+    command.arg(format!("--via=127.0.0.1:{port}=127.0.0.1:{}", route(port)));
     let start = Instant::now();
-    let mut command = site.command(&["restore", "cache", "--yes", "--from", file]);
-    let mut child = command.stdout(Stdio::inherit()).spawn().unwrap();
+    let mut child = command.spawn().unwrap();
     let mut peak_kib = 0;
     while child.try_wait().unwrap().is_none() {
         let status = std::fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap_or_default();
