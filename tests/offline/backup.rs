@@ -34,7 +34,7 @@ fn no_server_gets_a_secret_of_the_repository() {
     let compose: serde_json::Value = serde_yaml_ng::from_str(&compose).unwrap();
     let mut services = compose["services"].as_object().unwrap().clone();
     services.retain(|_, service| service["environment"].get("BACKUP").is_some());
-    assert_eq!(Vec::from_iter(services.keys()), ["jobs-backup"]);
+    assert_eq!(services.keys().collect::<Vec<_>>(), ["jobs-backup"]);
 }
 
 #[test]

@@ -41,7 +41,7 @@ pub async fn read_backup_status(
         match (key, value.map(|text| text.parse())) {
             (StatusKey::RestoreInProgress, time) => status.has_unfinished_restore = time.is_some(),
             (StatusKey::LastBackup, None | Some(Err(_))) => {
-                status.last_backup = Some(LastBackup::NotRecorded)
+                status.last_backup = Some(LastBackup::NotRecorded);
             }
             (StatusKey::LastBackup, Some(Ok(0))) => status.last_backup = Some(LastBackup::Failed),
             (StatusKey::LastBackup, Some(Ok(time))) => status.last_backup = Some(LastBackup::Stored(time)),

@@ -140,6 +140,7 @@ fn memory_is_unused_after_a_week() {
         has_failed_scan: false,
         may_lack_sentinels: false,
         peer_access: cachewright_live::PeerAccess::default(),
+        backup_status: cachewright_live::BackupStatus::default(),
         announced_addresses: Vec::new(),
         hot_keys: Ok(Vec::new()),
     }];

@@ -79,7 +79,7 @@ fn expect_restore(target: &RunningServer, args: &[&str], code: i32, words: &str)
 /// The rules of a user in a rendered ACL file, without its passwords.
 fn rendered_rules(acl_file: &str, user: &str) -> String {
     let line = acl_file.lines().find_map(|line| line.strip_prefix(&format!("user {user} "))).unwrap();
-    Vec::from_iter(line.split(' ').filter(|rule| !rule.starts_with(['>', '#']))).join(" ")
+    line.split(' ').filter(|rule| !rule.starts_with(['>', '#'])).collect::<Vec<_>>().join(" ")
 }
 
 /// The rendered backup.sh of a site on this machine.

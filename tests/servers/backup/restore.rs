@@ -69,7 +69,7 @@ fn run_lines(running: &RunningServer, lines: &[&str]) {
 }
 
 fn query<T: redis::FromRedisValue>(running: &RunningServer, line: &str) -> T {
-    redis::from_redis_value(running.command(&Vec::from_iter(line.split(' ')))).unwrap()
+    redis::from_redis_value(running.command(&line.split(' ').collect::<Vec<_>>())).unwrap()
 }
 
 /// The command that loads a library with one function. The code has no spaces, because commands are split at spaces.
@@ -111,7 +111,7 @@ fn what_cannot_be_restored_changes_nothing() {
 fn only_keys_that_differ_from_the_source_need_an_accepted_risk() {
     let server = Servers::get(Engine::Redis, "7.4");
     let large_set =
-        format!("SADD set {}", Vec::from_iter((0..200).map(|number| format!("m{number}"))).join(" "));
+        format!("SADD set {}", (0..200).map(|number| format!("m{number}")).collect::<Vec<_>>().join(" "));
     let lines = ["SET a 1", "SET b 1 EX 9000", "XADD jobs 1-1 a b", &large_set, &load_function("ours")];
     let (_running, file) = start_source(server, &lines);
     let target = start(server, &[]);

@@ -167,7 +167,7 @@ fn heavy_drift_and_analyze_see_stopped_backups_without_the_repository() {
     std::fs::copy(dir.path().join("out/scripts/backup.sh"), files.join("backup.sh")).unwrap();
     let job = Job { script: files.join("backup.sh"), client: server.client.clone().unwrap() };
     let rules = rendered_rules(&std::fs::read_to_string(files.join("users.acl")).unwrap(), "ci");
-    running.command(&Vec::from_iter(format!("ACL SETUSER ci {rules} >observes").split(' ')));
+    running.command(&format!("ACL SETUSER ci {rules} >observes").split(' ').collect::<Vec<_>>());
     assert_ne!(running.command(&["ACL", "DRYRUN", "ci", "GET", "order:1"]), redis::Value::Okay);
     let expect = |command: &[&str], words: &str| {
         let output = run(command);

@@ -83,7 +83,10 @@ impl Feature {
 
 fn query<T: FromRedisValue>(connection: &mut Connection, words: &str, key: &[u8], more: &str) -> T {
     let mut command = Cmd::new();
-    command.arg(Vec::from_iter(words.split(' '))).arg(key).arg(Vec::from_iter(more.split_terminator(' ')));
+    command
+        .arg(words.split(' ').collect::<Vec<_>>())
+        .arg(key)
+        .arg(more.split_terminator(' ').collect::<Vec<_>>());
     command.query(connection).unwrap_or_else(|error| panic!("{words} {more}: {error}"))
 }
 
@@ -169,7 +172,7 @@ fn describe(connection: &mut Connection, key: &[u8]) -> String {
         "hash" => {
             let fields: BTreeMap<Vec<u8>, Vec<u8>> = query(connection, "HGETALL", key, "");
             let mut command = cmd("HPEXPIRETIME");
-            command.arg(key).arg("FIELDS").arg(fields.len()).arg(Vec::from_iter(fields.keys()));
+            command.arg(key).arg("FIELDS").arg(fields.len()).arg(fields.keys().collect::<Vec<_>>());
             let info: Vec<Value> = query(connection, "COMMAND INFO", b"HPEXPIRETIME", "");
             let times = if info == [Value::Nil] {
                 vec![-1_i64; fields.len()]
@@ -245,7 +248,7 @@ fn every_type_arrives_equal_or_is_refused_before_any_change() {
         for feature in FEATURES.iter().filter(|feature| feature.is_in(server)) {
             reset(&source);
             for line in feature.commands {
-                source.command(&Vec::from_iter(line.split(' ')));
+                source.command(&line.split(' ').collect::<Vec<_>>());
             }
             save(&source);
             for target in &targets {

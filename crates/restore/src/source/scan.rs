@@ -44,7 +44,7 @@ pub(super) fn dump_all(
         while let Some(names) = scan.next_batch(dumper.client)? {
             // If the server's table has shrunk, `SCAN` repeats the end of the previous batch.
             let names = HashSet::from_iter(names);
-            dumper.dump(&Vec::from_iter(names.difference(&previous)))?;
+            dumper.dump(&names.difference(&previous).collect::<Vec<_>>())?;
             keys.done += names.len() as u64;
             previous = names;
             if let Some(progress) = Progress::from_keys(keys, memory) {
