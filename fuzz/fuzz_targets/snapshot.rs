@@ -25,7 +25,7 @@ fn decode(payload: &[u8]) {
         let converted = Value::from_payload(payload).and_then(|value| value.convert(Format(target), 1));
         if let Ok(Converted::Value(value)) = converted {
             let _ = (value.payload(), value.module_type(), value.is_plain_string(), value.string());
-            let _ = value.for_each_element(|_| Ok::<_, ReadError>(()));
+            let _ = value.check_structure();
         }
     }
 }

@@ -58,8 +58,9 @@ fail() {
 
 as_server() {
     [ -n "$switches_user" ] || { "$@"; return; }
-    # The environment may have the secrets of the repository, so it is cleared before the user changes.
-    env -i PATH="$PATH" CACHE_CLI="${CACHE_CLI-}" setpriv --no-new-privs --reuid "$server_user" \
+    # The environment may have the secrets of the repository, so it is cleared before the user changes. In root's
+    # session, the user could type into root's terminal.
+    env -i PATH="$PATH" CACHE_CLI="${CACHE_CLI-}" setsid -w setpriv --no-new-privs --reuid "$server_user" \
         --regid "${server_group:-$(id -g -- "$server_user")}" --init-groups "$@"
 }
 
@@ -298,10 +299,15 @@ fetch_and_test() {
 
 # record TIME: sets the status key on each primary. In a cluster, only the owner of its slot accepts it.
 record() {
-    primaries=$(survey | awk '$3 == "master"')
-    # A stray primary must stay empty. Otherwise it would seem to have data that is worth keeping.
+    servers=$(survey)
+    primaries=$(printf '%s\n' "$servers" | awk '$3 == "master"')
     [ "$kind" != replicated ] || [ "$(printf '%s' "$primaries" | grep -c .)" = 1 ] || return 1
-    replies=$(printf '%s\n' "$primaries" | while read -r host port _; do call 5 "$host" "$port" SET "$status_key" "$1" 2>&1; done)
+    healthy=$(printf '%s\n' "$servers" | grep -cE ' (master|slave) ')
+    replies=$(printf '%s\n' "$primaries" | while read -r host port _; do
+        # Unless all is well, an empty primary may be a stray one. With a key, start.sh would take it for the real one.
+        [ "$healthy" = "$(printf '%s' "$members" | grep -c .)" ] || call 5 "$host" "$port" INFO keyspace | grep -q ^db || continue
+        call 5 "$host" "$port" SET "$status_key" "$1"
+    done 2>&1)
     printf '%s\n' "$replies" | grep -qx OK
 }
 
@@ -371,6 +377,9 @@ finish() {
 }
 
 back_up() {
+    # The server's user inherits these, and must not read what root types.
+    exec </dev/null >/dev/null
+    [ -z "$switches_user" ] || [ ! -t 2 ] || exec 2>/dev/stderr
     started=$(date +%s)
     user_password=$(secret "$user_password_source" as_server "$server_secrets_file") || exit
     work=$(as_server mktemp -d "$temp_dir/cachewright-backup.XXXXXX") || exit

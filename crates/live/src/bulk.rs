@@ -95,6 +95,11 @@ impl BulkWriter {
         Ok(())
     }
 
+    /// See [`RedisClient::keep_alive`].
+    pub fn keep_alive(&mut self) {
+        self.clients.iter_mut().for_each(RedisClient::keep_alive);
+    }
+
     pub fn next_refusal(&mut self) -> Option<Refusal> {
         self.refusals.pop_front()
     }
@@ -120,10 +125,7 @@ impl BulkWriter {
     fn send(&mut self) -> Result<(), ClientError> {
         let next = Batch { client: (self.unsent.client + 1) % self.clients.len(), ..Batch::default() };
         let batch = std::mem::replace(&mut self.unsent, next);
-        self.clients[batch.client].connection.block_on(async |connection| {
-            connection.send(&batch.bytes).await;
-            Ok(())
-        })?;
+        self.clients[batch.client].send_bytes(&batch.bytes)?;
         self.sent.push_back(batch);
         Ok(())
     }

@@ -40,6 +40,18 @@ impl RedisClient {
         self.connection.allow_replies_of(bytes);
     }
 
+    /// Sends an empty line, which has no reply but resets the server's `timeout`. The next command reports any error.
+    pub fn keep_alive(&mut self) {
+        let _ = self.send_bytes(b"\r\n");
+    }
+
+    pub(super) fn send_bytes(&mut self, bytes: &[u8]) -> Result<(), ClientError> {
+        self.connection.block_on(async |connection| {
+            connection.send(bytes).await;
+            Ok(())
+        })
+    }
+
     pub fn command<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Value, ClientError> {
         self.pipeline([arguments])?.pop().ok_or(ClientError::Malformed("a command"))
     }

@@ -106,7 +106,7 @@ fn describe_restore(step: &RestoreStep, nodes: &str) -> String {
         RestoreStep::LoadFunctions(names) => {
             format!("load the function libraries {} on {nodes}", names.join(", "))
         }
-        RestoreStep::Persist => format!("wait until the keys are replicated and saved on {nodes}"),
+        RestoreStep::Persist => format!("wait until the keys are on {nodes}, and in any data files"),
     }
 }
 

@@ -1,20 +1,20 @@
 //! Copies the keys, and accounts for each: by its reply, and then by the servers' counts of keys and evictions.
 
-use std::time::{Duration, Instant};
-
 use ::redis::Value as Reply;
 use cachewright_apply::{Console, Fleet, Job};
 use cachewright_change::Risk;
 use cachewright_change::compatibility::describe_keys;
 use cachewright_live::ClientError;
 use cachewright_live::bulk::{BulkWriter, Refusal};
-use cachewright_live::contents::KeyCount;
+use cachewright_live::contents::{KeyCount, select};
+use cachewright_live::redis::RedisClient;
 use cachewright_plan::report::key_count;
 
-use crate::pass::{for_each_key, weight};
-use crate::pieces::{self, PieceError};
+use crate::large::{self, PieceError};
+use crate::pass::{Ticker, for_each_key, weight};
 use crate::rdb::{Key, Usage};
-use crate::target::{Primary, server_time};
+use crate::source::Snapshot;
+use crate::target::{Primary, Target, server_time};
 use crate::trial::BAD_VALUE_REPLY;
 use crate::validation::Validation;
 use crate::{Caveat, Mode, Restore, RestoreError, Restored};
@@ -24,8 +24,6 @@ use crate::{Caveat, Mode, Restore, RestoreError, Restored};
 const REPLICA_WINDOW_BYTES: u64 = 16 << 20;
 /// The longest such wait, in milliseconds.
 const REPLICA_PAUSE: &str = "1000";
-/// A full cache evicts the marker like any other key, so it is set again at this interval.
-const MARKER_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) fn copy_keys(
     restore: &Restore<'_>,
@@ -34,32 +32,10 @@ pub(crate) fn copy_keys(
 ) -> Result<Restored, RestoreError> {
     let Restore { target, survey, .. } = restore;
     let evicted_before = target.count_evictions(fleet)?;
-    let mut clients = target.connect(fleet)?;
-    target.set_marker(&mut clients)?;
-    let mut marked_at = Instant::now();
-    let validation = Validation::start(fleet, target, survey)?;
-
-    let mut tally = Tally::default();
-    let mut senders = Vec::new();
-    for (primary, writer) in target.primaries.iter().zip(target.bulk_writers(fleet)?) {
-        senders.push(Sender { primary, writer, mode: restore.mode(), database: 0, unreplicated_bytes: 0 });
-    }
-    for (index, snapshot) in restore.fetched.snapshots.iter().enumerate() {
-        for_each_key((index, snapshot), target, Job::Copying, console, |primary, key| {
-            if marked_at.elapsed() > MARKER_INTERVAL {
-                target.set_marker(&mut clients)?;
-                marked_at = Instant::now();
-            }
-            senders[primary].send(&key, &mut tally).map_err(|error| match error {
-                PieceError::Read(error) => snapshot.error(error),
-                PieceError::Server(error) => target.primaries[primary].error(error),
-            })
-        })?;
-    }
-    for mut sender in senders {
-        sender.flush(&mut tally).map_err(|error| sender.primary.error(error))?;
-    }
-    drop(validation);
+    let tally = send_all(restore, fleet, console).inspect_err(|_| {
+        // The server may have evicted the marker just before it failed.
+        let _ = target.connect(fleet).and_then(|mut clients| target.set_marker(&mut clients));
+    })?;
 
     // Keys may disappear at any time, so they are counted before the reasons why they may be gone.
     let present = target.count_keys(fleet)?;
@@ -68,6 +44,133 @@ pub(crate) fn copy_keys(
     let missing = tally.sent.saturating_sub(present + evicted + expired + tally.failed());
     let keys = tally.sent - tally.kept - tally.failed();
     Ok(Restored { keys, kept: tally.kept, caveats: tally.caveats(evicted, missing) })
+}
+
+fn send_all(
+    restore: &Restore<'_>,
+    fleet: &Fleet<'_>,
+    console: &mut dyn Console,
+) -> Result<Tally, RestoreError> {
+    let target = &restore.target;
+    let mut clients = target.connect(fleet)?;
+    target.set_marker(&mut clients)?;
+    let _validation = Validation::start(fleet, target, &restore.survey)?;
+    let mut senders = Vec::new();
+    for (primary, writer) in target.primaries.iter().zip(target.bulk_writers(fleet)?) {
+        senders.push(Sender::new(primary, writer, restore.mode()));
+    }
+    let mut copier =
+        Copier { fleet, target, clients, senders, ticker: Ticker::new(), tally: Tally::default() };
+    for (index, snapshot) in restore.fetched.snapshots.iter().enumerate() {
+        for_each_key((index, snapshot), target, Job::Copying, console, |primary, key| {
+            copier.copy(primary, &key, snapshot)
+        })?;
+    }
+    for sender in &mut copier.senders {
+        sender.flush(&mut copier.tally).map_err(|error| sender.primary.error(error))?;
+    }
+    Ok(copier.tally)
+}
+
+struct Copier<'a, 'f> {
+    fleet: &'a Fleet<'f>,
+    target: &'a Target,
+    /// For each primary, a connection for the marker and for settings.
+    clients: Vec<RedisClient>,
+    senders: Vec<Sender<'a>>,
+    ticker: Ticker,
+    tally: Tally,
+}
+
+impl Copier<'_, '_> {
+    /// Sends a key to the primary with this index.
+    fn copy(&mut self, index: usize, key: &Key<'_>, snapshot: &Snapshot) -> Result<(), RestoreError> {
+        let primary = &self.target.primaries[index];
+        self.tick();
+        self.tally.sent += 1;
+        if !large::is_large(&key.value, primary) {
+            return self.senders[index].send(key, &mut self.tally).map_err(|error| primary.error(error));
+        }
+        let client = self.target.connect_to(self.fleet, primary)?;
+        self.copy_large(index, key, client).map_err(|error| match error {
+            PieceError::Read(error) => snapshot.error(error),
+            PieceError::Server(error) => primary.error(error),
+        })
+    }
+
+    /// `client` is a connection only for this key, because a server keeps the buffers of a connection until it closes.
+    fn copy_large(&mut self, index: usize, key: &Key<'_>, mut client: RedisClient) -> Result<(), PieceError> {
+        let Sender { primary, mode, .. } = self.senders[index];
+        select(&mut client, key.database)?;
+        if mode == Mode::OnlyMissing && client.command(&[&b"EXISTS"[..], &key.name])? == Reply::Int(1) {
+            self.tally.kept += 1;
+            return Ok(());
+        }
+        if large::goes_in_pieces(&key.value, primary) {
+            match large::build(&mut client, key, &mut || self.tick())? {
+                Some(scratch) => rename(&mut client, &scratch, key, mode, &mut self.tally)?,
+                None => self.tally.incomplete.add(&key.name),
+            }
+            return Ok(pause_for_replicas(&mut client, primary)?);
+        }
+        self.senders[index].flush(&mut self.tally)?;
+        Ok(large::with_headroom(&mut self.clients[index], &key.value, || {
+            let mut sender = Sender::new(primary, BulkWriter::new(vec![client], "RESTORE", 0)?, mode);
+            sender.send(key, &mut self.tally)?;
+            sender.flush(&mut self.tally)?;
+            sender.writer.client()?.command(&["QUIT"]).map(drop)
+        })?)
+    }
+
+    /// Now and then, keeps all connections open, and sets the marker again: a full cache evicts it like any other key.
+    fn tick(&mut self) {
+        if self.ticker.is_due() {
+            self.clients.iter_mut().for_each(RedisClient::keep_alive);
+            self.senders.iter_mut().for_each(|sender| sender.writer.keep_alive());
+            // If the server has a fault, the next key finds it too.
+            let _ = self.target.set_marker(&mut self.clients);
+        }
+    }
+}
+
+/// Gives a value that was built under the name `scratch` the name and the TTL of its key.
+fn rename(
+    client: &mut RedisClient,
+    scratch: &str,
+    key: &Key<'_>,
+    mode: Mode,
+    tally: &mut Tally,
+) -> Result<(), ClientError> {
+    let name = key.name.as_slice();
+    if let Some(time) = key.expires_at {
+        client.command(&["PEXPIREAT", scratch, &to_argument(time)])?;
+    }
+    let mut result = client.command(&[b"RENAMENX", scratch.as_bytes(), name]);
+    if result == Ok(Reply::Int(0)) {
+        result = match mode {
+            Mode::Replace => {
+                tally.overwritten.add(name);
+                client.command(&[b"RENAME", scratch.as_bytes(), name])
+            }
+            Mode::OnlyMissing => {
+                tally.kept += 1;
+                client.command(&["UNLINK", scratch])
+            }
+        };
+    }
+    match result {
+        // It has just expired or was evicted, which the counts at the end cover.
+        Err(ClientError::Rejected(reply)) if reply.starts_with("no such key") => Ok(()),
+        result => result.map(drop),
+    }
+}
+
+/// The last step waits for the replicas in any case, so a refusal does no harm.
+fn pause_for_replicas(client: &mut RedisClient, primary: &Primary) -> Result<(), ClientError> {
+    if primary.replicas > 0 {
+        client.pipeline_each([["WAIT", &primary.replicas.to_string(), REPLICA_PAUSE]])?;
+    }
+    Ok(())
 }
 
 /// What has become of the keys.
@@ -98,8 +201,10 @@ impl Tally {
             caveats.push(Caveat { text, risk: Some(Risk::Eviction) });
         }
         if self.damaged.count > 0 {
-            let text =
-                format!("not restored, because the value is damaged: {}", describe_keys(&self.damaged));
+            let text = format!(
+                "not restored, because the server calls the value damaged (an older version may be less strict): {}",
+                describe_keys(&self.damaged)
+            );
             caveats.push(Caveat { text, risk: None });
         }
         if self.incomplete.count > 0 {
@@ -118,7 +223,7 @@ impl Tally {
     }
 }
 
-/// Sends the keys of one primary.
+/// Sends keys to one primary, each with one `RESTORE`.
 struct Sender<'a> {
     primary: &'a Primary,
     writer: BulkWriter,
@@ -128,36 +233,30 @@ struct Sender<'a> {
     unreplicated_bytes: u64,
 }
 
-impl Sender<'_> {
-    fn send(&mut self, key: &Key<'_>, tally: &mut Tally) -> Result<(), PieceError> {
+impl<'a> Sender<'a> {
+    fn new(primary: &'a Primary, writer: BulkWriter, mode: Mode) -> Self {
+        Sender { primary, writer, mode, database: 0, unreplicated_bytes: 0 }
+    }
+
+    fn send(&mut self, key: &Key<'_>, tally: &mut Tally) -> Result<(), ClientError> {
         if key.database != self.database {
             self.flush(tally)?;
             self.writer.select(key.database)?;
             self.database = key.database;
         }
-        tally.sent += 1;
-        if pieces::are_needed(&key.value, self.primary) {
-            self.send_in_pieces(key, tally)?;
-        } else {
-            self.send_whole(key)?;
-        }
+        self.push(key)?;
         self.read_refusals(tally)?;
 
         self.unreplicated_bytes += weight(key);
         if self.primary.replicas > 0 && self.unreplicated_bytes > REPLICA_WINDOW_BYTES {
-            // The last step waits for the replicas in any case, so a refusal does no harm.
-            self.writer.client()?.pipeline_each([[
-                "WAIT",
-                &self.primary.replicas.to_string(),
-                REPLICA_PAUSE,
-            ]])?;
+            pause_for_replicas(self.writer.client()?, self.primary)?;
             self.unreplicated_bytes = 0;
         }
         Ok(())
     }
 
     /// Without `REPLACE`, so that the reply shows whether the key exists.
-    fn send_whole(&mut self, key: &Key<'_>) -> Result<(), ClientError> {
+    fn push(&mut self, key: &Key<'_>) -> Result<(), ClientError> {
         let expiry = to_argument(key.expires_at.unwrap_or(0));
         let expiry = expiry.as_bytes();
         let payload = key.value.payload();
@@ -167,40 +266,6 @@ impl Sender<'_> {
             Some(Usage::Frequency(counter)) => ("FREQ", counter.to_string()),
         };
         self.writer.push(&[&key.name, expiry, &payload, b"ABSTTL", option.as_bytes(), amount.as_bytes()])
-    }
-
-    fn send_in_pieces(&mut self, key: &Key<'_>, tally: &mut Tally) -> Result<(), PieceError> {
-        let client = self.writer.client()?;
-        let name = key.name.as_slice();
-        if self.mode == Mode::OnlyMissing && client.command(&[b"EXISTS", name])? == Reply::Int(1) {
-            tally.kept += 1;
-            return Ok(());
-        }
-        let Some(scratch) = pieces::build(client, key)? else {
-            tally.incomplete.add(name);
-            return Ok(());
-        };
-        if let Some(time) = key.expires_at {
-            client.command(&["PEXPIREAT", &scratch, &to_argument(time)])?;
-        }
-        let mut result = client.command(&[b"RENAMENX", scratch.as_bytes(), name]);
-        if result == Ok(Reply::Int(0)) {
-            result = match self.mode {
-                Mode::Replace => {
-                    tally.overwritten.add(name);
-                    client.command(&[b"RENAME", scratch.as_bytes(), name])
-                }
-                Mode::OnlyMissing => {
-                    tally.kept += 1;
-                    client.command(&["UNLINK", &scratch])
-                }
-            };
-        }
-        match result {
-            // It has just expired or was evicted, which the counts at the end cover.
-            Err(ClientError::Rejected(reply)) if reply.starts_with("no such key") => Ok(()),
-            result => Ok(result.map(drop)?),
-        }
     }
 
     fn read_refusals(&mut self, tally: &mut Tally) -> Result<(), ClientError> {

@@ -38,7 +38,7 @@ pub enum RestoreError {
     Snapshot { label: String, origin: Origin, error: ReadError },
     #[error("{label} has no checksum, and {reason}. So damage in the file could crash a server")]
     Unverified { label: String, origin: Origin, reason: String },
-    #[error("the source is damaged: the servers refuse the value of {}", describe_keys(.0))]
+    #[error("the source has damaged values in {}", describe_keys(.0))]
     DamagedValues(KeyCount),
     #[error("cannot write a temporary file: {}", io_error_message(.0))]
     TempFile(io::Error),
@@ -133,8 +133,7 @@ impl RestoreError {
             Self::Obstacles { reasons, .. } => reasons.clone(),
             Self::Empty { expired_keys: 0, omissions } => omissions.clone(),
             Self::Empty { expired_keys, omissions } => {
-                [&[format!("it had {} whose TTL has ended", key_count(*expired_keys))], &omissions[..]]
-                    .concat()
+                [&[format!("expired or empty: {}", key_count(*expired_keys))], &omissions[..]].concat()
             }
             Self::Unfinished(_, cause) => [vec![cause.to_string()], cause.details()].concat(),
             _ => Vec::new(),
@@ -174,7 +173,8 @@ impl RestoreError {
             Self::TempFile(_) => "set TMPDIR to a directory with room for all snapshots",
             Self::Source(..) => {
                 "if the source needs a login, set REDISCLI_AUTH to the password, and name the user with `--user`. \
-                 That user needs INFO, and either SYNC or SCAN, DUMP, PTTL and SELECT"
+                 That user needs `+info +command|info`, in a cluster `+cluster|nodes`, and either `+sync` or \
+                 `~* +scan +dump +pttl +select +function|list`"
             }
             Self::Sentinel(_) => {
                 "pass the URL of the primary to `--from` instead, as `redis://HOST:PORT` \

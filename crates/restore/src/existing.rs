@@ -7,11 +7,11 @@ use cachewright_live::ClientError;
 use cachewright_live::contents::select;
 use cachewright_live::redis::RedisClient;
 
-use crate::pass::{for_each_key, weight};
+use crate::pass::{Ticker, for_each_key, weight};
 use crate::rdb::{Key, Value};
 use crate::source::Snapshot;
 use crate::target::{Target, server_time};
-use crate::{Mode, RestoreError, RestoreOptions, pieces};
+use crate::{Mode, RestoreError, RestoreOptions, large};
 
 const BATCH_KEYS: usize = 5000;
 /// Replies count towards `maxmemory` until they are sent.
@@ -45,10 +45,16 @@ impl Existing {
         existing.match_source = options.mode == Mode::Replace && !options.accepted.contains(&Risk::DataLoss);
         let mut batches: Vec<Batch> =
             target.connect(fleet)?.into_iter().enumerate().map(Batch::new).collect();
+        let mut ticker = Ticker::new();
         for numbered in snapshots.iter().enumerate() {
             for_each_key(numbered, target, Job::Checking, console, |index, key| {
+                if ticker.is_due() {
+                    for batch in &mut batches {
+                        batch.client.keep_alive();
+                    }
+                }
                 // Dumping a large value would block the server.
-                let is_large = pieces::are_needed(&key.value, &target.primaries[index]);
+                let is_large = large::is_large(&key.value, &target.primaries[index]);
                 Ok(existing.add(&mut batches[index], key, is_large)?)
             })?;
         }

@@ -15,7 +15,7 @@
 //! | `trial.rs`, `validation.rs`, `functions.rs` | asks the target whether it accepts all that |
 //! | `existing.rs` | which keys of the source the target already has |
 //! | `plan.rs` | the steps, and their risks |
-//! | `steps.rs`, `copy.rs`, `pieces.rs` | carries out the steps. Only these change any key |
+//! | `steps.rs`, `copy.rs`, `large.rs` | carries out the steps. Only these change any key |
 //! | `report.rs`, `error.rs` | the tables of sources; the errors, and advice on what to do |
 
 mod copy;
@@ -23,8 +23,8 @@ mod coverage;
 mod error;
 mod existing;
 mod functions;
+mod large;
 mod pass;
-mod pieces;
 mod plan;
 pub mod rdb;
 mod report;
@@ -110,6 +110,13 @@ impl<'a> Restore<'a> {
         let target = Target::new(fleet, deployment, options)?;
         let fetched = source.fetch(&target, console)?;
         let survey = Survey::take(&target, &fetched.snapshots, console)?;
+        // This would only delete keys, so it is more likely the wrong source.
+        if survey.is_empty() && options.mode == Mode::Replace {
+            return Err(RestoreError::Empty {
+                expired_keys: survey.expired_keys(),
+                omissions: survey.omissions,
+            });
+        }
         // The trial changes a setting for a while, which another run must not see or undo.
         fleet.claim(&target.deployment)?;
         let trial = Trial::run(fleet, &target, &fetched.snapshots, &survey, options, console)?;

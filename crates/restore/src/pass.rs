@@ -1,10 +1,10 @@
 //! One pass through a snapshot. The survey, the trial and the copy all use it, so they see the same keys.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use cachewright_apply::{Console, Job, Progress};
 use cachewright_live::contents::KeyCount;
-use cachewright_live::key_slot;
 use cachewright_model::StatusKey;
 
 use crate::RestoreError;
@@ -16,6 +16,26 @@ use crate::target::{SCRATCH_PREFIX, Target};
 const PROGRESS_STEP_BYTES: u64 = 1 << 20;
 /// About what a server needs for a key, besides its name and its value.
 const KEY_OVERHEAD_BYTES: u64 = 48;
+
+/// Says when to keep connections alive. A pass has no keys for most primaries while it reads one shard, and a server
+/// closes idle connections after its `timeout`, which can be one second.
+pub(crate) struct Ticker(Instant);
+
+impl Ticker {
+    const INTERVAL: Duration = Duration::from_millis(500);
+
+    pub(crate) fn new() -> Self {
+        Ticker(Instant::now())
+    }
+
+    pub(crate) fn is_due(&mut self) -> bool {
+        let is_due = self.0.elapsed() > Self::INTERVAL;
+        if is_due {
+            self.0 = Instant::now();
+        }
+        is_due
+    }
+}
 
 /// What a pass has found besides the keys to restore.
 #[derive(Default)]
@@ -59,7 +79,10 @@ pub(crate) fn for_each_key(
         if snapshot.origin == Origin::Scan {
             key.value = key.value.string().and_then(|dump| Value::from_payload(&dump)).map_err(unreadable)?;
         }
-        let slot = key_slot(&key.name);
+        let slot = key.slot;
+        if key.is_importing {
+            continue;
+        }
         summary.slots.add(slot);
         summary.weight += weight(&key);
 

@@ -146,9 +146,7 @@ fn needed_memory(restore: &Restore<'_>, index: usize) -> u64 {
         Mode::Replace => primary.overhead,
         Mode::OnlyMissing => primary.used_memory,
     };
-    // After a large argument, a server allocates a buffer of the same size for the next one.
-    let buffers = BUFFER_BYTES + restore.survey.shares[index].largest_argument;
-    added_memory(restore, index).saturating_add(base + buffers)
+    added_memory(restore, index).saturating_add(base + BUFFER_BYTES)
 }
 
 pub(crate) fn warnings(restore: &Restore<'_>) -> Vec<String> {
@@ -165,8 +163,10 @@ pub(crate) fn warnings(restore: &Restore<'_>) -> Vec<String> {
         );
     }
     if survey.expired_keys() > 0 {
-        lines
-            .push(format!("the restore leaves out {} whose TTL has ended", key_count(survey.expired_keys())));
+        lines.push(format!(
+            "the restore leaves out what has expired or is empty: {}",
+            key_count(survey.expired_keys())
+        ));
     }
 
     let metadata = || survey.contents.iter().map(|contents| &contents.summary.metadata);

@@ -16,7 +16,7 @@ use crate::pass::{Summary, for_each_key, weight};
 use crate::rdb::{Key, ReadError};
 use crate::source::{Origin, Snapshot};
 use crate::target::{Primary, Target};
-use crate::{RestoreError, pieces};
+use crate::{RestoreError, large};
 
 const MILLISECONDS_PER_MINUTE: u64 = 60_000;
 /// No restore takes a week, so later expiry times need no counting. In milliseconds.
@@ -56,18 +56,18 @@ pub(crate) struct Share {
     /// Their part of the memory that the source used, in bytes. That is 1.0 to 1.1 times the real need on the same
     /// version, but 0.5 to 4.5 times with other versions and settings.
     pub(crate) memory: u64,
-    /// In bytes, the largest argument of a command.
-    pub(crate) largest_argument: u64,
 }
 
 pub(crate) struct Sample {
     pub(crate) key: Vec<u8>,
-    pub(crate) payload: Vec<u8>,
+    /// `None` if the value is large. Trying it could make the server evict.
+    pub(crate) payload: Option<Vec<u8>>,
+    bytes: u64,
     pub(crate) is_built_in: bool,
 }
 
 impl Survey {
-    /// Fails if a snapshot cannot be read, or if there is nothing to restore. Obstacles are only collected.
+    /// Fails if a snapshot cannot be read. Obstacles are only collected.
     pub(crate) fn take(
         target: &Target,
         snapshots: &[Snapshot],
@@ -91,13 +91,11 @@ impl Survey {
         if snapshots.iter().all(|snapshot| matches!(snapshot.origin, Origin::File(_))) {
             survey.find_missing_shards();
         }
-        if survey.keys() == 0 && survey.libraries.is_empty() && survey.obstacles.is_empty() {
-            return Err(RestoreError::Empty {
-                expired_keys: survey.expired_keys(),
-                omissions: survey.omissions,
-            });
-        }
         Ok(survey)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.keys() == 0 && self.libraries.is_empty() && self.obstacles.is_empty()
     }
 
     pub(crate) fn keys(&self) -> u64 {
@@ -132,11 +130,7 @@ impl Survey {
             if argument > server.max_value_bytes {
                 oversized.add(&key.name);
             }
-            let share = &mut self.shares[primary];
-            share.keys += 1;
-            if !pieces::are_needed(&key.value, server) {
-                share.largest_argument = share.largest_argument.max(argument);
-            }
+            self.shares[primary].keys += 1;
             Ok(())
         })?;
 
@@ -181,14 +175,19 @@ impl Survey {
 
     /// Keeps the value if it is a better sample. Returns the bytes of the longest string that the server must accept.
     fn note_value(&mut self, Key { name, value, .. }: &Key<'_>, primary: &Primary) -> Result<u64, ReadError> {
-        if pieces::are_needed(value, primary) {
-            return pieces::longest_string(value);
+        if large::goes_in_pieces(value, primary) {
+            return large::longest_string(value);
         }
         self.has_structures |= !value.is_string();
         let id = (value.kind(), value.module_type());
-        if self.samples.get(&id).is_none_or(|sample| value.payload_bytes() < sample.payload.len() as u64) {
-            let sample =
-                Sample { key: name.clone(), payload: value.payload(), is_built_in: value.is_built_in() };
+        if self.samples.get(&id).is_none_or(|sample| value.payload_bytes() < sample.bytes) {
+            let payload = if large::is_large(value, primary) { None } else { Some(value.payload()) };
+            let sample = Sample {
+                key: name.clone(),
+                payload,
+                bytes: value.payload_bytes(),
+                is_built_in: value.is_built_in(),
+            };
             self.samples.insert(id, sample);
         }
         Ok(value.payload_bytes())

@@ -7,14 +7,15 @@ use cachewright_live::bulk::BulkWriter;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, Identity, Link, ServerState, key_slot};
 use cachewright_model::{Deployment, ReadConfig, SLOT_COUNT, StatusKey};
-use cachewright_plan::{Condition, Evictable, Group, GroupKind, Member};
+use cachewright_plan::{Condition, Group, GroupKind, Member};
 use cachewright_servers::catalog::{Engine, Release, minor};
 use cachewright_servers::names::{
-    CLIENT_QUERY_BUFFER_LIMIT, MAXMEMORY, PROTO_MAX_BULK_LEN, REPL_BACKLOG_SIZE, SANITIZE_DUMP_PAYLOAD,
+    CLIENT_QUERY_BUFFER_LIMIT, MAXMEMORY, MAXMEMORY_POLICY, PROTO_MAX_BULK_LEN, REPL_BACKLOG_SIZE,
+    SANITIZE_DUMP_PAYLOAD,
 };
 
 use crate::rdb::Format;
-use crate::{RestoreError, RestoreOptions};
+use crate::{RestoreError, RestoreOptions, large};
 
 /// The start of the names under which values are tried, or built from pieces.
 pub(crate) const SCRATCH_PREFIX: &str = "cachewright:restore-scratch:";
@@ -71,6 +72,8 @@ pub(crate) struct Primary {
     /// The `sanitize-dump-payload` of the spec.
     pub(crate) declared_validation: String,
     pub(crate) can_evict: bool,
+    /// See [`large::accepts_pieces`].
+    pub(crate) accepts_pieces: bool,
     /// The largest argument that it accepts, in bytes.
     pub(crate) max_value_bytes: u64,
 }
@@ -117,6 +120,9 @@ impl Target {
         let mut clients = target.connect(fleet)?;
         target.started_at = server_time(&mut clients[0])?;
         target.has_unfinished_restore = target.count_copies(StatusKey::RestoreInProgress, &mut clients)? > 0;
+        for (primary, client) in target.primaries.iter_mut().zip(&mut clients) {
+            primary.accepts_pieces = large::accepts_pieces(client);
+        }
         Ok(target)
     }
 
@@ -343,7 +349,8 @@ impl Primary {
             overhead: counter("used_memory_startup").unwrap_or(0) + backlog,
             used_memory: counter("used_memory").unwrap_or(0),
             declared_validation: validation.unwrap_or_else(|| "no".to_owned()),
-            can_evict: maxmemory.is_some() && member.evictable != Evictable::Nothing,
+            can_evict: maxmemory.is_some() && !server.config.has_flag(MAXMEMORY_POLICY, "noeviction"),
+            accepts_pieces: true,
             max_value_bytes: limits.into_iter().flatten().min().unwrap_or(DEFAULT_MAX_VALUE_BYTES),
         }
     }

@@ -11,15 +11,16 @@ use cachewright_live::ClientError;
 use cachewright_live::bulk::{BulkWriter, Refusal};
 use cachewright_live::contents::{KeyCount, select};
 use cachewright_live::redis::RedisClient;
-use cachewright_servers::catalog::module;
+use cachewright_servers::catalog::{Engine, module};
 
 use crate::functions::Functions;
-use crate::pass::for_each_key;
+use crate::pass::{Ticker, for_each_key};
+use crate::rdb::Value;
 use crate::source::{Origin, Snapshot};
 use crate::survey::Survey;
 use crate::target::Target;
 use crate::validation::{VALIDATES_SINCE, Validation};
-use crate::{Mode, RestoreError, RestoreOptions, pieces};
+use crate::{Mode, RestoreError, RestoreOptions, large};
 
 /// How servers refuse a value that they cannot load.
 pub(crate) const BAD_VALUE_REPLY: &str = "Bad data format";
@@ -50,6 +51,13 @@ impl Trial {
         for snapshot in &unverified {
             trial.warnings.push(check_unverified(snapshot, survey, &validation)?);
         }
+        // This comes before any value is sent, because Redis 6.0 exits on a damaged one.
+        if let Some(gap) = &validation.gap {
+            check_structures(target, snapshots, console)?;
+            trial
+                .warnings
+                .push(format!("{gap}, so only cachewright has checked the structure of the values"));
+        }
         for (index, mut client) in target.connect(fleet)?.into_iter().enumerate() {
             let name = &target.primaries[index].name;
             trial.obstacles.extend(trial.functions.compare(
@@ -77,10 +85,10 @@ impl Trial {
             return Err(RestoreError::DamagedValues(trial.damaged));
         }
         if trial.is_full {
-            trial.warnings.push(
-                "a server is out of memory, so it could not try the values of the source beforehand"
-                    .to_owned(),
-            );
+            check_structures(target, snapshots, console)?;
+            trial
+                .warnings
+                .push("a server is out of memory, so it could not try the values beforehand".to_owned());
         }
         Ok(trial)
     }
@@ -96,6 +104,14 @@ impl Trial {
         let primary = &target.primaries[index];
         let name = &primary.name;
         let scratch = target.scratch_name_on(index);
+        match try_value(client, &scratch, &Value::empty_string().payload())? {
+            None => {}
+            Some(reply) if reply.starts_with("OOM") => self.is_full = true,
+            Some(reply) => {
+                self.obstacles.insert(format!("{name} refuses RESTORE: {reply}"));
+                return Ok(());
+            }
+        }
         for ((kind, module_type), sample) in &survey.samples {
             let key = sample.key.escape_ascii();
             if let Some(module_type) = module_type
@@ -104,16 +120,14 @@ impl Trial {
                 self.obstacles.insert(format!("keys such as `{key}` have the type {module_type}: {reason}"));
                 continue;
             }
-            // The server would close the connection. The survey has an obstacle for this.
-            if sample.payload.len() as u64 > primary.max_value_bytes {
+            let Some(payload) = &sample.payload else {
+                if !sample.is_built_in {
+                    self.warnings
+                        .push(format!("`{key}` is too large to try beforehand whether {name} has its type"));
+                }
                 continue;
-            }
-            let command = [b"RESTORE", scratch.as_bytes(), b"1", &sample.payload, b"ABSTTL"];
-            let reply = match client.command(&command) {
-                Ok(_) => continue,
-                Err(ClientError::Rejected(reply)) => reply,
-                Err(error) => return Err(error),
             };
+            let Some(reply) = try_value(client, &scratch, payload)? else { continue };
             if reply.starts_with("OOM") {
                 self.is_full = true;
             } else if !sample.is_built_in {
@@ -158,10 +172,20 @@ impl Trial {
         self.damaged = KeyCount::default();
         let mut writers = target.bulk_writers(fleet)?;
         let prefixes: Vec<String> = (0..writers.len()).map(|index| target.scratch_name_on(index)).collect();
+        let mut ticker = Ticker::new();
         for numbered in snapshots.iter().enumerate() {
             for_each_key(numbered, target, Job::Checking, console, |index, key| {
-                // The survey has decoded the values that are sent in pieces.
-                if key.value.is_plain_string() || pieces::are_needed(&key.value, &target.primaries[index]) {
+                if ticker.is_due() {
+                    writers.iter_mut().for_each(BulkWriter::keep_alive);
+                }
+                if key.value.is_plain_string() {
+                    return Ok(());
+                }
+                // Its buffers could make the server evict.
+                if large::is_large(&key.value, &target.primaries[index]) {
+                    if key.value.check_structure().is_err() {
+                        self.damaged.add(&key.name);
+                    }
                     return Ok(());
                 }
                 let scratch = [prefixes[index].as_bytes(), &key.name].concat();
@@ -188,6 +212,33 @@ impl Trial {
         }
         Ok(())
     }
+}
+
+/// Returns the server's reply if it refuses the value.
+fn try_value(client: &mut RedisClient, scratch: &str, payload: &[u8]) -> Result<Option<String>, ClientError> {
+    match client.command(&[b"RESTORE", scratch.as_bytes(), b"1", payload, b"ABSTTL"]) {
+        Ok(_) => Ok(None),
+        Err(ClientError::Rejected(reply)) => Ok(Some(reply)),
+        Err(error) => Err(error),
+    }
+}
+
+/// Looks for damaged values without a server.
+fn check_structures(
+    target: &Target,
+    snapshots: &[Snapshot],
+    console: &mut dyn Console,
+) -> Result<(), RestoreError> {
+    let mut damaged = KeyCount::default();
+    for numbered in snapshots.iter().enumerate() {
+        for_each_key(numbered, target, Job::Checking, console, |_, key| {
+            if key.value.check_structure().is_err() {
+                damaged.add(&key.name);
+            }
+            Ok(())
+        })?;
+    }
+    if damaged.count > 0 { Err(RestoreError::DamagedValues(damaged)) } else { Ok(()) }
 }
 
 /// A backup was loaded before it was stored, and a running server has just written its snapshot.
@@ -227,6 +278,11 @@ fn missing_module(target: &Target, module_type: &str) -> Option<String> {
         Some(module) if is_loaded(&module.name) => None,
         Some(module) => {
             Some(format!("every server of the deployment must load the module `{}`", module.name))
+        }
+        // This module is part of the server, so `target.modules` leaves it out.
+        None if module_type == "vectorset" => {
+            let has_it = target.release.engine == Engine::Redis && target.release.versions.first.major >= 8;
+            if has_it { None } else { Some("vector sets need Redis 8.0".to_owned()) }
         }
         None if target.modules.is_empty() => {
             Some("every server of the deployment must load its module".to_owned())

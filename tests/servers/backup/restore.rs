@@ -92,7 +92,7 @@ fn what_cannot_be_restored_changes_nothing() {
         (&["CONFIG SET rdbcompression no", "SETRANGE large 2000000 x"], 1, "proto-max-bulk-len"),
         (&["SELECT 5", "SET key 1"], 1, "database 5"),
         (&[], 2, "no keys"),
-        (&["DEBUG SET-ACTIVE-EXPIRE 0", "SET key 1 PX 1"], 2, "1 key whose TTL has ended"),
+        (&["DEBUG SET-ACTIVE-EXPIRE 0", "SET key 1 PX 1"], 2, "expired or empty: 1 key"),
         // Both libraries have a function `f`.
         (&["SET key 1", &load_function("theirs")], 1, "delete that library"),
     ];
@@ -178,6 +178,18 @@ fn a_server_takes_its_own_snapshot_back() {
     round_trip(&[]);
     assert_eq!((query(&cache, "LLEN jobs"), query(&cache, "DBSIZE")), (10_000, 2));
 
+    // So does a stream, which cannot be split. Checking it evicts nothing.
+    run_lines(&cache, &["DEL jobs"]);
+    cache.command(&[
+        "EVAL",
+        "for i = 1, 10000 do redis.call('XADD', 'jobs', i, 'a', string.rep('x', 1000)) end",
+        "0",
+    ]);
+    round_trip(&[]);
+    expect_restore(&cache, &["--from", "dump.rdb"], 1, "nothing was changed");
+    assert_eq!((query(&cache, "XLEN jobs"), query(&cache, "DBSIZE")), (10_000, 2));
+    assert_eq!(cache.info_field("maxmemory").unwrap(), (16 << 20).to_string());
+
     run_lines(&cache, &["FLUSHALL", "DEBUG POPULATE 9000 key 2000"]);
     until("it is within its limit", || cache.info_field("current_eviction_exceeded_time").unwrap() == "0");
     let before: usize = query(&cache, "DBSIZE");
@@ -196,6 +208,32 @@ fn a_server_takes_its_own_snapshot_back() {
         "an earlier restore has not finished",
     );
     assert!(!query::<bool>(&cache, "EXISTS cachewright:restore-in-progress"));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_hardened_server_gets_large_values_and_no_damaged_one() {
+    let server = Servers::get(Engine::Redis, "7.4");
+    let target =
+        start(server, &["rename-command CONFIG \"\"", "rename-command RENAMENX \"\"", "maxmemory 16mb"]);
+    let (source, file) = start_source(
+        server,
+        &["CONFIG SET rdbcompression no", "SETRANGE large 900000 x", "HSET h field value"],
+    );
+    expect_restore(&target, &["--from", &file], 0, "restored 2 keys");
+
+    // The source takes a wrong length into its memory, and saves it with a valid checksum.
+    let mut payload: Vec<u8> = query(&source, "DUMP h");
+    let position = payload.windows(6).position(|bytes| bytes == b"\x85value").unwrap();
+    payload[position] = 0xbf;
+    run_lines(&source, &["DEBUG SET-SKIP-CHECKSUM-VALIDATION 1"]);
+    redis::cmd("RESTORE").arg("bad").arg(0).arg(payload).exec(&mut source.connect().unwrap()).unwrap();
+    expect_restore(
+        &target,
+        &["--only-missing", "--from", &save(&source)],
+        2,
+        "damaged values in 1 key, `bad`",
+    );
 }
 
 #[test]

@@ -94,6 +94,11 @@ fn heavy_only_a_replica_that_is_in_sync_is_a_source() {
     expect_source("h2", 2);
     site.crash("h1");
     expect_source("h2", 2);
+
+    // While another server is down, an empty primary may be a stray one, and must not get the status key.
+    site.query::<()>("h2", "FLUSHALL");
+    job.expect_refusal(&mut job.command(&[]), "the servers have 0 keys");
+    assert_eq!(site.query::<u64>("h2", "DBSIZE"), 0);
 }
 
 #[test]

@@ -142,7 +142,17 @@ impl<'a> Project<'a> {
                 service_names(services.iter().copied()),
                 services.len()
             );
-            let body = self.switch.snapshot_commands(deployment, &self.exec_commands("old"));
+            let exec_commands = self.exec_commands("old");
+            let mut body = self.switch.snapshot_commands(deployment, &exec_commands);
+            for (index, pair) in self.switch.moves_of(deployment) {
+                // After a failed switch, it would come back with an older snapshot, whose values would count as newer.
+                if is_in_the_way(pair)
+                    && !keeps_keys_when_stopped(pair)
+                    && pair.old.config.persists() != Some(false)
+                {
+                    body.push(pair.run_logged_in(&exec_commands[index], &format!("{} SAVE", pair.client())));
+                }
+            }
             commands.push(block(&format!("if [ ! -e {SWAP_MARKER} ] || {are_running}; then"), &body, "fi"));
         }
         commands

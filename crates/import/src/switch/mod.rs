@@ -250,7 +250,7 @@ impl<'a> Switch<'a> {
         let command = command_line(
             "restore",
             self.paths.spec,
-            [deployment.name.as_str(), "--yes", "--accept=eviction"],
+            [deployment.name.as_str(), "--yes", "--accept", "eviction"],
         );
         format!("[ -z \"$(command ls {dir})\" ] || {command} --from {dir}/*.rdb")
     }

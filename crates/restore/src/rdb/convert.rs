@@ -9,7 +9,7 @@ use super::writer::{push_number, push_string};
 use super::{Collection, Format, ReadError, Value};
 
 /// The oldest first.
-const STREAM_KINDS: [u8; 5] = [
+pub(super) const STREAM_KINDS: [u8; 5] = [
     kind::STREAM,
     kind::STREAM_WITH_LAG,
     kind::STREAM_WITH_ACTIVE_TIME,

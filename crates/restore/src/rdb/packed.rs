@@ -11,7 +11,12 @@ const END: u8 = 0xff;
 const BACK_LENGTH_STEPS: [usize; 5] = [0, 128, 16_383, 2_097_151, 268_435_455];
 
 pub(super) fn listpack_entries(mut input: &[u8]) -> Result<Vec<Vec<u8>>, ReadError> {
-    input.take(EMPTY_LISTPACK_BYTES - 1)?;
+    let length = input.remaining();
+    let stated_length = u32::from_le_bytes(input.array()?);
+    let stated_count = u16::from_le_bytes(input.array()?);
+    if length != u64::from(stated_length) {
+        return Err(ReadError::Damaged("listpack"));
+    }
     let mut entries = Vec::new();
     loop {
         let before = input.len();
@@ -35,25 +40,60 @@ pub(super) fn listpack_entries(mut input: &[u8]) -> Result<Vec<Vec<u8>>, ReadErr
             0xf2 => decimal(input.take(3)?),
             0xf3 => decimal(input.take(4)?),
             0xf4 => decimal(input.take(8)?),
-            END if input.is_empty() => return Ok(entries),
+            END if input.is_empty() && has_count(&entries, stated_count) => return Ok(entries),
             _ => return Err(ReadError::Damaged("listpack")),
         });
         let size = before - input.len();
-        input.take(BACK_LENGTH_STEPS.partition_point(|step| *step <= size) as u64)?;
+        let back_length = input.take(BACK_LENGTH_STEPS.partition_point(|step| *step <= size) as u64)?;
+        // Each byte holds seven bits, and all but the first have the eighth set.
+        let is_marked = back_length.iter().enumerate().all(|(index, byte)| (index > 0) == (*byte >= 0x80));
+        if !is_marked || back_length.iter().fold(0, |sum, byte| sum << 7 | usize::from(byte & 0x7f)) != size {
+            return Err(ReadError::Damaged("listpack"));
+        }
     }
 }
 
+/// The largest count stands for any number.
+fn has_count(entries: &[Vec<u8>], stated: u16) -> bool {
+    stated == u16::MAX || usize::from(stated) == entries.len()
+}
+
+/// An intset is the width of its integers, their count, and the integers.
+pub(super) fn check_intset(mut input: &[u8]) -> Result<(), ReadError> {
+    let width = u64::from(u32::from_le_bytes(input.array()?));
+    let count = u64::from(u32::from_le_bytes(input.array()?));
+    let is_valid = matches!(width, 2 | 4 | 8) && width * count == input.remaining();
+    if is_valid { Ok(()) } else { Err(ReadError::Damaged("intset")) }
+}
+
 pub(super) fn ziplist_entries(mut input: &[u8]) -> Result<Vec<Vec<u8>>, ReadError> {
-    input.take(EMPTY_ZIPLIST_BYTES - 1)?;
+    let length = input.remaining();
+    let stated_length = u64::from(u32::from_le_bytes(input.array()?));
+    let stated_last_start = u64::from(u32::from_le_bytes(input.array()?));
+    let stated_count = u16::from_le_bytes(input.array()?);
+    let mut last_start = length - input.remaining();
     let mut entries = Vec::new();
     loop {
         // An entry begins with the size of the one before it.
-        match input.byte()? {
-            END if input.is_empty() => return Ok(entries),
-            END => return Err(ReadError::Damaged("ziplist")),
-            0xfe => _ = input.take(4)?,
-            _ => {}
+        let start = length - input.remaining();
+        let previous_size = match input.byte()? {
+            END => {
+                let is_as_stated = length == stated_length
+                    && last_start == stated_last_start
+                    && has_count(&entries, stated_count);
+                return if is_as_stated && input.is_empty() {
+                    Ok(entries)
+                } else {
+                    Err(ReadError::Damaged("ziplist"))
+                };
+            }
+            0xfe => u32::from_le_bytes(input.array()?),
+            size => size.into(),
+        };
+        if start - last_start != u64::from(previous_size) {
+            return Err(ReadError::Damaged("ziplist"));
         }
+        last_start = start;
         entries.push(match input.byte()? {
             first @ 0..=0x80 => {
                 let length = input.number_after(first)?;

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, BufReader};
+use std::ops::RangeInclusive;
 
+use cachewright_live::key_slot;
 use crc::{Digest, Table};
 
 use super::input::{Input, parse};
-use super::layout::Part::{Many, ModuleData, Number, Text};
+use super::layout::Part::{ModuleData, Number};
 use super::layout::{Layout, skip};
 use super::value::module_type_name;
 use super::{CRC, Format, ReadError, Value, opcode};
@@ -24,6 +26,9 @@ const AOF_STARTS: [&[u8]; 3] = [b"*", b"#TS", b"file "];
 pub struct Key<'a> {
     pub database: u32,
     pub name: Vec<u8>,
+    pub slot: u16,
+    /// Whether Valkey was still importing this slot. The key then belongs to another shard.
+    pub is_importing: bool,
     /// In milliseconds since 1970.
     pub expires_at: Option<u64>,
     pub usage: Option<Usage>,
@@ -62,6 +67,7 @@ pub struct Reader<R> {
     input: Recorder<R>,
     format: Format,
     database: u32,
+    importing_slots: Vec<RangeInclusive<u64>>,
     /// Complete once [`Self::next_key`] has returned `None`.
     pub metadata: Metadata,
 }
@@ -76,7 +82,7 @@ impl<R: io::Read> Reader<R> {
             return Err(ReadError::AppendOnly);
         }
         let format = parse_header(header).ok_or(ReadError::NotSnapshot)?;
-        Ok(Reader { input, format, database: 0, metadata: Metadata::default() })
+        Ok(Reader { input, format, database: 0, importing_slots: Vec::new(), metadata: Metadata::default() })
     }
 
     pub fn remaining_bytes(&self) -> u64 {
@@ -112,8 +118,12 @@ impl<R: io::Read> Reader<R> {
                     self.metadata.is_shard = true;
                     skip(input, kind, &[Number, Number, Number])?;
                 }
-                kind @ opcode::SLOT_IMPORT if self.format.is_valkey() => {
-                    skip(input, kind, &[Text, Many(&[Number, Number])])?;
+                opcode::SLOT_IMPORT if self.format.is_valkey() => {
+                    // The name of the migration.
+                    input.stored_string()?;
+                    for _ in 0..input.number()? {
+                        self.importing_slots.push(input.number()?..=input.number()?);
+                    }
                 }
                 kind => break kind,
             }
@@ -130,7 +140,9 @@ impl<R: io::Read> Reader<R> {
         let start = self.input.record.len();
         skip(&mut self.input, kind, layout.parts)?;
         let value = Value { kind, format, body: self.input.record[start..].into() };
-        Ok(Some(Key { database: self.database, name, expires_at, usage, value }))
+        let slot = key_slot(&name);
+        let is_importing = self.importing_slots.iter().any(|range| range.contains(&slot.into()));
+        Ok(Some(Key { database: self.database, name, slot, is_importing, expires_at, usage, value }))
     }
 
     fn read_aux(&mut self) -> Result<(), ReadError> {
@@ -176,9 +188,10 @@ impl<R: io::Read> Reader<R> {
 
 /// Parses `REDIS0011` or `VALKEY080`.
 fn parse_header(header: &[u8]) -> Option<Format> {
-    let digits = header.strip_prefix(b"REDIS").or(header.strip_prefix(b"VALKEY"))?;
-    let format = Format(parse(digits)?);
-    (format.is_valkey() == header.starts_with(b"VALKEY")).then_some(format)
+    if let Some(digits) = header.strip_prefix(b"REDIS") {
+        return Some(Format(parse(digits)?).min(Format::LAST_OF_REDIS));
+    }
+    Some(Format(parse(header.strip_prefix(b"VALKEY")?)?).max(Format::FIRST_OF_VALKEY))
 }
 
 fn is_aof(bytes: &[u8]) -> bool {

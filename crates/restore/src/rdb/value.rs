@@ -2,9 +2,12 @@
 
 use std::borrow::Cow;
 
+use super::convert::STREAM_KINDS;
 use super::input::{Input, StoredString};
-use super::layout::{Layout, kind};
-use super::packed::{EMPTY_LISTPACK_BYTES, EMPTY_ZIPLIST_BYTES, listpack_entries, ziplist_entries};
+use super::layout::{Layout, Part, kind};
+use super::packed::{
+    EMPTY_LISTPACK_BYTES, EMPTY_ZIPLIST_BYTES, check_intset, listpack_entries, ziplist_entries,
+};
 use super::writer::push_footer;
 use super::{Format, ReadError};
 
@@ -49,6 +52,28 @@ impl Value<'_> {
         };
         let format = Format(u16::from_le_bytes([footer[0], footer[1]]));
         Ok(Value { kind: *kind, format, body: body.to_vec().into() })
+    }
+
+    pub(crate) fn empty_string() -> Value<'static> {
+        Value { kind: kind::STRING, format: Format::LAST_SHARED, body: vec![0].into() }
+    }
+
+    /// Decodes the compressed strings, listpacks, ziplists and intsets of the value. That is less than a server's validation,
+    /// which also finds duplicate members, and streams whose counts are wrong.
+    pub fn check_structure(&self) -> Result<(), ReadError> {
+        let mut input = &*self.body;
+        match self.kind {
+            kind::STRING => input.string().map(drop),
+            kind::SET_INTSET => check_intset(&input.string()?),
+            kind if STREAM_KINDS.contains(&kind) && self.is_built_in() => {
+                (0..input.number()?).try_for_each(|_| {
+                    // Each listpack follows the ID of its first entry.
+                    input.string()?;
+                    listpack_entries(&input.string()?).map(drop)
+                })
+            }
+            _ => self.for_each_element(|_| Ok(())),
+        }
     }
 
     /// The argument of `RESTORE`. It claims the first format that has the type, so that older servers accept it too.
@@ -154,14 +179,15 @@ impl Value<'_> {
         })
     }
 
-    /// `None` unless [`Self::for_each_element`] can decode the value. That covers the encodings of large collections,
-    /// and those that older servers lack.
+    /// `None` unless [`Self::for_each_element`] can decode the value.
     pub fn collection(&self) -> Option<Collection> {
         match self.kind {
-            kind::LIST | kind::LIST_OF_ZIPLISTS | kind::LIST_OF_LISTPACKS => Some(Collection::List),
+            kind::LIST | kind::LIST_ZIPLIST | kind::LIST_OF_ZIPLISTS | kind::LIST_OF_LISTPACKS => {
+                Some(Collection::List)
+            }
             kind::SET | kind::SET_LISTPACK => Some(Collection::Set),
-            kind::HASH | kind::HASH_LISTPACK => Some(Collection::Hash),
-            kind::ZSET | kind::ZSET_LISTPACK => Some(Collection::SortedSet),
+            kind::HASH | kind::HASH_ZIPLIST | kind::HASH_LISTPACK => Some(Collection::Hash),
+            kind::ZSET | kind::ZSET_ZIPLIST | kind::ZSET_LISTPACK => Some(Collection::SortedSet),
             _ => None,
         }
     }
@@ -174,8 +200,8 @@ impl Value<'_> {
     ) -> Result<(), E> {
         let Some(collection) = self.collection() else { return Ok(()) };
         let mut input = &*self.body;
-        let is_listpack = matches!(self.kind, kind::SET_LISTPACK | kind::HASH_LISTPACK | kind::ZSET_LISTPACK);
-        let count = if is_listpack { 1 } else { input.number()? };
+        let is_one_string = matches!(self.layout(), Some(Layout { parts: [Part::Text], .. }));
+        let count = if is_one_string { 1 } else { input.number()? };
         for _ in 0..count {
             let words = self.read_words(&mut input)?;
             if !words.len().is_multiple_of(collection.width()) {
@@ -194,7 +220,9 @@ impl Value<'_> {
             kind::LIST | kind::SET => Ok(vec![first]),
             kind::HASH => Ok(vec![first, input.string()?.into_owned()]),
             kind::ZSET => Ok(vec![first, format!("{:e}", f64::from_le_bytes(input.array()?)).into_bytes()]),
-            kind::LIST_OF_ZIPLISTS => ziplist_entries(&first),
+            kind::LIST_OF_ZIPLISTS | kind::LIST_ZIPLIST | kind::HASH_ZIPLIST | kind::ZSET_ZIPLIST => {
+                ziplist_entries(&first)
+            }
             _ if is_plain_node => Ok(vec![first]),
             _ => listpack_entries(&first),
         }

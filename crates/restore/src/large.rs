@@ -1,13 +1,13 @@
-//! Sends a large value with ordinary commands, a piece at a time.
+//! Values that are too large for an ordinary `RESTORE`.
 //!
-//! One `RESTORE` would need several times the value's memory, which makes a cache evict. It would also block the server
-//! for seconds, and could exceed `proto-max-bulk-len`. Streams, arrays, hashes with field TTLs and the values of modules
-//! cannot be split.
+//! That command needs twice the payload in buffers, which makes a cache evict. It also blocks the server for seconds,
+//! and can exceed `proto-max-bulk-len`. So a large value is sent in pieces, with ordinary commands. Streams, arrays,
+//! hashes with field TTLs and the values of modules cannot be split, and get [`with_headroom`] instead.
 
 use ::redis::Value as Reply;
 use cachewright_live::ClientError;
-use cachewright_live::key_slot;
 use cachewright_live::redis::RedisClient;
+use cachewright_servers::names::MAXMEMORY;
 
 use crate::rdb::{Collection, Key, ReadError, Value};
 use crate::target::{Primary, scratch_name};
@@ -21,6 +21,8 @@ const PIECE_BYTES: usize = 30 << 10;
 /// What a server needs for an argument besides its bytes.
 const WORD_OVERHEAD_BYTES: usize = 16;
 const PIECES_PER_ROUND_TRIP: usize = 64;
+const PIECE_COMMANDS: &str =
+    "DEL HLEN HSET LLEN PEXPIREAT RENAME RENAMENX RPUSH SADD SCARD SETRANGE STRLEN UNLINK ZADD ZCARD";
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PieceError {
@@ -30,10 +32,38 @@ pub(crate) enum PieceError {
     Server(#[from] ClientError),
 }
 
-pub(crate) fn are_needed(value: &Value<'_>, primary: &Primary) -> bool {
+/// False if the server reports that it lacks a command. Hardening guides often disable `RENAME`.
+pub(crate) fn accepts_pieces(client: &mut RedisClient) -> bool {
+    let words: Vec<&str> = ["COMMAND", "INFO"].into_iter().chain(PIECE_COMMANDS.split(' ')).collect();
+    !matches!(client.command(&words), Ok(Reply::Array(commands)) if commands.contains(&Reply::Nil))
+}
+
+pub(crate) fn is_large(value: &Value<'_>, primary: &Primary) -> bool {
     let large = (primary.highest_limit() / LARGE_FRACTION).clamp(MIN_LARGE_BYTES, MAX_LARGE_BYTES);
     value.payload_bytes() > large.min(primary.max_value_bytes)
-        && (value.is_string() || value.collection().is_some())
+}
+
+pub(crate) fn goes_in_pieces(value: &Value<'_>, primary: &Primary) -> bool {
+    is_large(value, primary) && primary.accepts_pieces && (value.is_string() || value.collection().is_some())
+}
+
+/// Raises `maxmemory` by the buffers for this value while `send` runs, if the server has a limit and allows that. The
+/// buffers exist either way, but no longer push keys out. `send` must close its connection, which frees them.
+pub(crate) fn with_headroom(
+    client: &mut RedisClient,
+    value: &Value<'_>,
+    send: impl FnOnce() -> Result<(), ClientError>,
+) -> Result<(), ClientError> {
+    let Some(limit @ 1..) = client.info()?.counters.integer(MAXMEMORY) else { return send() };
+    // There are two buffers, and the allocator rounds each up by as much as a quarter.
+    let raised = limit.saturating_add(value.payload_bytes() * 5 / 2);
+    match client.command(&["CONFIG", "SET", MAXMEMORY, &raised.to_string()]) {
+        Err(ClientError::Rejected(_)) => return send(),
+        result => result?,
+    };
+    let result = send();
+    client.command(&["CONFIG", "SET", MAXMEMORY, &limit.to_string()])?;
+    result
 }
 
 /// The bytes of a string, or of the longest element. This decodes the whole value, and so checks it.
@@ -47,15 +77,18 @@ pub(crate) fn longest_string(value: &Value<'_>) -> Result<u64, ReadError> {
 }
 
 /// Builds the value under a scratch name in the slot of its key, so that no client sees a part of it. Returns that name,
-/// or `None` if the server has not kept all pieces.
-pub(crate) fn build(client: &mut RedisClient, key: &Key<'_>) -> Result<Option<String>, PieceError> {
-    let slot = key_slot(&key.name);
-    let scratch = scratch_name(|other| other == slot) + "pieces";
+/// or `None` if the server has not kept all pieces. Calls `tick` after each round trip.
+pub(crate) fn build(
+    client: &mut RedisClient,
+    key: &Key<'_>,
+    tick: &mut dyn FnMut(),
+) -> Result<Option<String>, PieceError> {
+    let scratch = scratch_name(|slot| slot == key.slot) + "pieces";
     // A restore that was killed may have left it.
     client.command(&["DEL", &scratch])?;
     let result = match key.value.collection() {
-        Some(collection) => send_collection(client, &scratch, &key.value, collection),
-        None => send_string(client, &scratch, &key.value.string()?),
+        Some(collection) => send_collection(client, &scratch, &key.value, collection, tick),
+        None => send_string(client, &scratch, &key.value.string()?, tick),
     };
     if matches!(result, Ok(true)) {
         return Ok(Some(scratch));
@@ -67,7 +100,12 @@ pub(crate) fn build(client: &mut RedisClient, key: &Key<'_>) -> Result<Option<St
 }
 
 /// Returns whether the string is complete.
-fn send_string(client: &mut RedisClient, name: &str, text: &[u8]) -> Result<bool, PieceError> {
+fn send_string(
+    client: &mut RedisClient,
+    name: &str,
+    text: &[u8],
+    tick: &mut dyn FnMut(),
+) -> Result<bool, PieceError> {
     // The end comes first. So the server allocates once, and a string that it evicts in between ends up too short.
     let pieces = text.chunks(PIECE_BYTES).enumerate().rev();
     let pieces: Vec<(String, &[u8])> =
@@ -76,6 +114,7 @@ fn send_string(client: &mut RedisClient, name: &str, text: &[u8]) -> Result<bool
         client.pipeline(
             pieces.iter().map(|(offset, piece)| [b"SETRANGE", name.as_bytes(), offset.as_bytes(), piece]),
         )?;
+        tick();
     }
     has_length(client, "STRLEN", name, text.len())
 }
@@ -86,6 +125,7 @@ fn send_collection(
     name: &str,
     value: &Value<'_>,
     collection: Collection,
+    tick: &mut dyn FnMut(),
 ) -> Result<bool, PieceError> {
     let (add, length) = match collection {
         Collection::List => ("RPUSH", "LLEN"),
@@ -105,6 +145,7 @@ fn send_collection(
         }
         if commands.len() == PIECES_PER_ROUND_TRIP {
             client.pipeline(commands.drain(..))?;
+            tick();
         }
         match collection {
             // `ZADD` takes the score first.
