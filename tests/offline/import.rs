@@ -121,6 +121,6 @@ fn a_volume_is_only_kept_if_the_keys_are_at_its_top() {
         let file = format!("services:\n  jobs: {{ image: 'redis:7.4', {keys} }}\nvolumes:\n  data:\n");
         let steps = run_in(temp_dir_with(&[("compose.yaml", &file)]).path(), &["import", "compose.yaml"]).err;
         assert_eq!(steps.contains("--entrypoint chown"), is_kept, "{keys}: {steps}");
-        assert_eq!(steps.contains("--from old-keys"), !is_kept, "{keys}: {steps}");
+        assert_eq!(steps.contains("cachewright restore"), !is_kept, "{keys}: {steps}");
     }
 }

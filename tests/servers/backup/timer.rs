@@ -14,7 +14,7 @@ use crate::support::site::password_on_hosts;
 const SECRETS: [&str; 3] = ["PASSWORD", "LOGIN", "REPOSITORY"];
 const SCRIPT: &str = "/etc/cachewright/cache/h2/backup.sh";
 
-/// The operator's machine: a spec, and a `PATH` with nothing but ssh.
+/// The operator's machine: a spec, and a `PATH` with only ssh and the shell that starts it.
 struct Laptop<'h> {
     all: &'h TestHosts,
     dir: TempDir,
@@ -31,7 +31,9 @@ impl<'h> Laptop<'h> {
             all.hosts[0].address, all.hosts[1].address
         );
         std::fs::write(dir.path().join("cachewright.toml"), spec).unwrap();
-        std::os::unix::fs::symlink("/usr/bin/ssh", dir.path().join("ssh")).unwrap();
+        for (name, path) in [("ssh", "/usr/bin/ssh"), ("sh", "/bin/sh")] {
+            std::os::unix::fs::symlink(path, dir.path().join(name)).unwrap();
+        }
         Laptop { all, dir }
     }
 
@@ -57,7 +59,10 @@ fn cli(host: &TestHost, command: &str) -> String {
 #[track_caller]
 fn wait_for_log(hosts: &[TestHost], text: &str) {
     let log = || {
-        hosts.iter().map(|host| host.run("journalctl -q -o cat -u '*-backup.service'")).collect::<String>()
+        hosts
+            .iter()
+            .map(|host| host.run("journalctl -q -o cat -u '*-backup.service' || true"))
+            .collect::<String>()
     };
     assert!(
         try_until(Duration::from_secs(100), || log().contains(text).then_some(())).is_some(),

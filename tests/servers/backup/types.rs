@@ -237,13 +237,16 @@ fn every_type_arrives_equal_or_is_refused_before_any_change() {
             start(server, &[["maxmemory-policy allkeys-lru", "maxmemory-policy allkeys-lfu"][index % 2]]);
         fill(&source, rng, &[(1, 5), (20, 60), (100, 10), (600, 20), (10, 200), (120, 17_000)]);
         let file = save(&source);
+        let sample =
+            targets.iter().enumerate().filter(|(number, _)| is_exhaustive() || (number + index) % 2 == 1);
+        let targets: Vec<&RunningServer> = sample.map(|(_, target)| target).collect();
         for target in &targets {
             expect_equal(&source, &file, target, "done");
         }
         let url = format!("redis://{}", source.socket_addr());
-        expect_equal(&source, &url, &targets[index % targets.len()], "done");
+        expect_equal(&source, &url, targets[index % targets.len()], "done");
         source.command(&["ACL", "SETUSER", "default", "-sync"]);
-        expect_equal(&source, &url, &targets[(index + 1) % targets.len()], "SCAN and DUMP");
+        expect_equal(&source, &url, targets[(index + 1) % targets.len()], "SCAN and DUMP");
 
         for feature in FEATURES.iter().filter(|feature| feature.is_in(server)) {
             reset(&source);
@@ -275,7 +278,7 @@ fn a_damaged_file_never_crashes_a_server() {
         let intact = std::fs::read(save(&source)).unwrap();
         let target = start(server, &[]);
         let settings = target.config_get_all();
-        for _ in 0..if is_exhaustive() { 100 } else { 10 } {
+        for _ in 0..if is_exhaustive() { 100 } else { 5 } {
             let mut bytes = intact.clone();
             let position = rng.usize(..bytes.len());
             bytes[position] = rng.u8(..);

@@ -10,12 +10,15 @@ use cachewright_apply::{Console, Job, Progress};
 use cachewright_live::contents::{Scan, select};
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, Count, SyncError};
+use cachewright_servers::catalog::Version;
 
 use super::Snapshot;
 use crate::functions;
 use crate::rdb::Writer;
 use crate::target::server_time;
 
+/// The first version with `PEXPIRETIME`.
+const EXPIRY_TIME_SINCE: Version = Version::new(7, 0, 0);
 const MAX_BATCH_KEYS: usize = 2000;
 /// The size that the replies of one round trip should have. They count towards the `maxmemory` of the source.
 const BATCH_BYTES: usize = 2 << 20;
@@ -35,7 +38,8 @@ pub(super) fn dump_all(
     let other_databases = counters.databases.keys().filter(|database| **database != 0);
     let total = counters.databases.values().map(|database| database.keys).sum();
     let mut keys = Count { done: 0, total };
-    let mut dumper = Dumper { client, writer, batch_keys: 1, has_expiry_times: true };
+    let has_expiry_times = client.identity()?.version >= EXPIRY_TIME_SINCE;
+    let mut dumper = Dumper { client, writer, batch_keys: 1, has_expiry_times };
     for database in std::iter::once(0).chain(other_databases.copied()) {
         select(dumper.client, database)?;
         dumper.writer.select(database)?;
@@ -85,7 +89,7 @@ struct Dumper<'a, W> {
     writer: Writer<W>,
     /// How many keys the next round trip reads. It follows the size of the values so far.
     batch_keys: usize,
-    /// False once the server has refused `PEXPIRETIME`, which needs Redis 7.0.
+    /// False if the server lacks `PEXPIRETIME`, or has refused it.
     has_expiry_times: bool,
 }
 
