@@ -12,11 +12,12 @@ use cachewright_plan::report::key_count;
 
 use crate::large::{self, PieceError};
 use crate::pass::{Ticker, for_each_key, weight};
+use crate::plan::{BUFFER_BYTES, needed_memory};
 use crate::rdb::{Key, Usage};
+use crate::settings::{Validation, add_headroom};
 use crate::source::Snapshot;
 use crate::target::{Primary, Target, server_time};
 use crate::trial::BAD_VALUE_REPLY;
-use crate::validation::Validation;
 use crate::{Caveat, Mode, Restore, RestoreError, Restored};
 
 /// After this many bytes, the copy waits for the replicas. Otherwise their output buffers could overflow, and they would
@@ -52,6 +53,13 @@ fn send_all(
     console: &mut dyn Console,
 ) -> Result<Tally, RestoreError> {
     let target = &restore.target;
+    // Otherwise a full server that cannot evict would refuse the last keys of its own snapshot.
+    let mut headroom = Vec::new();
+    for (index, primary) in target.primaries.iter().enumerate() {
+        if !primary.can_evict && needed_memory(restore, index) > primary.highest_limit() {
+            headroom.push(add_headroom(fleet, target, primary, BUFFER_BYTES)?);
+        }
+    }
     let mut clients = target.connect(fleet)?;
     target.set_marker(&mut clients)?;
     let _validation = Validation::start(fleet, target, &restore.survey)?;
@@ -75,7 +83,7 @@ fn send_all(
 struct Copier<'a, 'f> {
     fleet: &'a Fleet<'f>,
     target: &'a Target,
-    /// For each primary, a connection for the marker and for settings.
+    /// For each primary, a connection for the marker.
     clients: Vec<RedisClient>,
     senders: Vec<Sender<'a>>,
     ticker: Ticker,
@@ -91,6 +99,11 @@ impl Copier<'_, '_> {
         if !large::is_large(&key.value, primary) {
             return self.senders[index].send(key, &mut self.tally).map_err(|error| primary.error(error));
         }
+        let _headroom = if large::goes_in_pieces(&key.value, primary) {
+            None
+        } else {
+            add_headroom(self.fleet, self.target, primary, large::buffer_bytes(&key.value))?
+        };
         let client = self.target.connect_to(self.fleet, primary)?;
         self.copy_large(index, key, client).map_err(|error| match error {
             PieceError::Read(error) => snapshot.error(error),
@@ -113,13 +126,10 @@ impl Copier<'_, '_> {
             }
             return Ok(pause_for_replicas(&mut client, primary)?);
         }
-        self.senders[index].flush(&mut self.tally)?;
-        Ok(large::with_headroom(&mut self.clients[index], &key.value, || {
-            let mut sender = Sender::new(primary, BulkWriter::new(vec![client], "RESTORE", 0)?, mode);
-            sender.send(key, &mut self.tally)?;
-            sender.flush(&mut self.tally)?;
-            sender.writer.client()?.command(&["QUIT"]).map(drop)
-        })?)
+        let mut sender = Sender::new(primary, BulkWriter::new(vec![client], "RESTORE", 0)?, mode);
+        sender.send(key, &mut self.tally)?;
+        sender.flush(&mut self.tally)?;
+        Ok(())
     }
 
     /// Now and then, keeps all connections open, and sets the marker again: a full cache evicts it like any other key.

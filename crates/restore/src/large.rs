@@ -2,12 +2,11 @@
 //!
 //! That command needs twice the payload in buffers, which makes a cache evict. It also blocks the server for seconds,
 //! and can exceed `proto-max-bulk-len`. So a large value is sent in pieces, with ordinary commands. Streams, arrays,
-//! hashes with field TTLs and the values of modules cannot be split, and get [`with_headroom`] instead.
+//! hashes with field TTLs and the values of modules cannot be split, so `maxmemory` is raised for their buffers.
 
 use ::redis::Value as Reply;
 use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
-use cachewright_servers::names::MAXMEMORY;
 
 use crate::rdb::{Collection, Key, ReadError, Value};
 use crate::target::{Primary, scratch_name};
@@ -47,23 +46,10 @@ pub(crate) fn goes_in_pieces(value: &Value<'_>, primary: &Primary) -> bool {
     is_large(value, primary) && primary.accepts_pieces && (value.is_string() || value.collection().is_some())
 }
 
-/// Raises `maxmemory` by the buffers for this value while `send` runs, if the server has a limit and allows that. The
-/// buffers exist either way, but no longer push keys out. `send` must close its connection, which frees them.
-pub(crate) fn with_headroom(
-    client: &mut RedisClient,
-    value: &Value<'_>,
-    send: impl FnOnce() -> Result<(), ClientError>,
-) -> Result<(), ClientError> {
-    let Some(limit @ 1..) = client.info()?.counters.integer(MAXMEMORY) else { return send() };
-    // There are two buffers, and the allocator rounds each up by as much as a quarter.
-    let raised = limit.saturating_add(value.payload_bytes() * 5 / 2);
-    match client.command(&["CONFIG", "SET", MAXMEMORY, &raised.to_string()]) {
-        Err(ClientError::Rejected(_)) => return send(),
-        result => result?,
-    };
-    let result = send();
-    client.command(&["CONFIG", "SET", MAXMEMORY, &limit.to_string()])?;
-    result
+/// What a server needs to receive the value in one piece: two buffers, which its allocator rounds up by as much as a
+/// quarter.
+pub(crate) fn buffer_bytes(value: &Value<'_>) -> u64 {
+    value.payload_bytes() * 5 / 2
 }
 
 /// The bytes of a string, or of the longest element. This decodes the whole value, and so checks it.

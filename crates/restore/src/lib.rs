@@ -12,10 +12,11 @@
 //! | `source/` | gets the snapshots: from a backup, as files, or from running servers |
 //! | [`rdb`], `pass.rs` | the format; one pass through a snapshot, with each key as the target needs it |
 //! | `survey.rs`, `coverage.rs` | the first pass: what the source has, and what it may lack |
-//! | `trial.rs`, `validation.rs`, `functions.rs` | asks the target whether it accepts all that |
+//! | `trial.rs`, `functions.rs` | asks the target whether it accepts all that |
 //! | `existing.rs` | which keys of the source the target already has |
 //! | `plan.rs` | the steps, and their risks |
 //! | `steps.rs`, `copy.rs`, `large.rs` | carries out the steps. Only these change any key |
+//! | `settings.rs` | what the trial and the copy change on the servers for a while |
 //! | `report.rs`, `error.rs` | the tables of sources; the errors, and advice on what to do |
 
 mod copy;
@@ -28,12 +29,12 @@ mod pass;
 mod plan;
 pub mod rdb;
 mod report;
+mod settings;
 mod source;
 mod steps;
 mod survey;
 mod target;
 mod trial;
-mod validation;
 
 use std::time::Duration;
 

@@ -9,8 +9,8 @@ use cachewright_plan::{Operation, RestoreStep, Step, Warning};
 use crate::survey::fraction;
 use crate::{Mode, Restore, Source};
 
-/// About what the connections of a restore take on a server.
-const BUFFER_BYTES: u64 = 512 << 10;
+/// What a restore takes on a server: buffers, and statistics for each command. Half of this was measured on Redis 7.4.
+pub(crate) const BUFFER_BYTES: u64 = 1 << 20;
 /// With fewer keys than this, a sharp drop in their number is not suspicious. backup.sh has the same limit.
 const FEW_KEYS: u64 = 100;
 
@@ -140,7 +140,7 @@ fn added_memory(restore: &Restore<'_>, index: usize) -> u64 {
 }
 
 /// An estimate of the most bytes that the primary with this index uses during the restore.
-fn needed_memory(restore: &Restore<'_>, index: usize) -> u64 {
+pub(crate) fn needed_memory(restore: &Restore<'_>, index: usize) -> u64 {
     let primary = &restore.target.primaries[index];
     let base = match restore.mode() {
         Mode::Replace => primary.overhead,

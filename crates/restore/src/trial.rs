@@ -16,10 +16,10 @@ use cachewright_servers::catalog::{Engine, module};
 use crate::functions::Functions;
 use crate::pass::{Ticker, for_each_key};
 use crate::rdb::Value;
+use crate::settings::{VALIDATES_SINCE, Validation};
 use crate::source::{Origin, Snapshot};
 use crate::survey::Survey;
 use crate::target::Target;
-use crate::validation::{VALIDATES_SINCE, Validation};
 use crate::{Mode, RestoreError, RestoreOptions, large};
 
 /// How servers refuse a value that they cannot load.

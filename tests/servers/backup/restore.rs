@@ -196,8 +196,16 @@ fn a_server_takes_its_own_snapshot_back() {
     round_trip(&["--accept=eviction"]);
     assert!(query::<usize>(&cache, "DBSIZE") > before * 97 / 100);
 
-    // Without eviction, a smaller server stops the restore. The advice then finishes it.
-    run_lines(&cache, &["FLUSHALL", "CONFIG SET maxmemory 8mb maxmemory-policy noeviction"]);
+    // A full server that cannot evict gets every key back.
+    run_lines(&cache, &["CONFIG SET maxmemory-policy noeviction"]);
+    let mut client = cache.connect().unwrap();
+    while redis::cmd("SET").arg(fastrand::u64(..)).arg(vec![0_u8; 2000]).exec(&mut client).is_ok() {}
+    let before: usize = query(&cache, "DBSIZE");
+    round_trip(&["--accept=eviction"]);
+    assert_eq!(query::<usize>(&cache, "DBSIZE"), before);
+
+    // A smaller one stops the restore. The advice then finishes it.
+    run_lines(&cache, &["FLUSHALL", "CONFIG SET maxmemory 8mb"]);
     expect_restore(&cache, &["--from", "dump.rdb"], 1, "add `--accept eviction`");
     expect_restore(&cache, &["--accept=eviction", "--from", "dump.rdb"], 1, "raise `maxmemory`");
     run_lines(&cache, &["CONFIG SET maxmemory 32mb"]);

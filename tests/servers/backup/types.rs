@@ -207,6 +207,20 @@ fn describe(connection: &mut Connection, key: &[u8]) -> String {
     }
 }
 
+/// Even a patch release can change how a module saves its values, so the target itself says whether it loads them. True
+/// if the source has no vector set.
+fn loads_vectors_of(source: &RunningServer, target: &RunningServer) -> bool {
+    let Value::BulkString(mut payload) = source.command(&["DUMP", "vectors"]) else { return true };
+    // The format in the footer says nothing about the module.
+    let footer = payload.len() - 10;
+    payload[footer] = 9;
+    target.command(&["DEBUG", "SET-SKIP-CHECKSUM-VALIDATION", "1"]);
+    let result =
+        cmd("RESTORE").arg("probe").arg(1).arg(payload).arg("ABSTTL").exec(&mut target.connect().unwrap());
+    target.command(&["DEBUG", "SET-SKIP-CHECKSUM-VALIDATION", "0"]);
+    result.is_ok()
+}
+
 /// Leaves only a key that a restore must delete, and that a refusal must keep.
 fn reset(running: &RunningServer) {
     running.command(&["FLUSHALL"]);
@@ -255,7 +269,7 @@ fn every_type_arrives_equal_or_is_refused_before_any_change() {
             }
             save(&source);
             for target in &targets {
-                if feature.is_in(target.server()) {
+                if feature.is_in(target.server()) && loads_vectors_of(&source, target) {
                     expect_equal(&source, &file, target, "done");
                     expect_equal(&source, &url, target, "SCAN and DUMP");
                 } else {
