@@ -187,7 +187,7 @@ impl Fleet<'_> {
     /// Keeps a named connection to each server of a group, and fails with [`Error::Locked`] if another run has one.
     /// The lock on the hosts does not cover runs without ssh.
     ///
-    /// A run whose connections have all been idle for [`CLAIM_TIMEOUT`] counts as abandoned. They are closed, so that
+    /// A run whose connections have all been idle for `CLAIM_TIMEOUT` counts as abandoned. They are closed, so that
     /// it cannot continue if it wakes up.
     pub fn claim(&mut self, group: &str) -> Result<Claim, Error> {
         let servers =
