@@ -29,15 +29,20 @@ pub async fn read_backup_status(
     timeouts: Timeouts,
 ) -> Result<BackupStatus, Error> {
     let mut status = BackupStatus::default();
-    let keys: Vec<StatusKey> =
-        StatusKey::ALL.into_iter().filter(|key| can_read(server, state, *key)).collect();
-    if keys.is_empty() {
-        return Ok(status);
-    }
-    let requests: Vec<Request> = keys.iter().copied().map(Request::GetStatus).collect();
-    let mut replies = query(server, &requests, timeouts).await?;
-    for key in keys {
-        let Ok(value) = replies.next::<Option<String>>() else { continue };
+    for key in StatusKey::ALL {
+        if !can_run(server, state, ("get", None), key) {
+            continue;
+        }
+        // Most servers have neither key, and a miss would lower the hit rate that `analyze` reports.
+        let is_missing = can_run(server, state, ("memory", Some("usage")), key)
+            && query(server, &[Request::SizeOfStatus(key)], timeouts).await?.next::<Option<u64>>()
+                == Ok(None);
+        let reply = if is_missing {
+            Ok(None)
+        } else {
+            query(server, &[Request::GetStatus(key)], timeouts).await?.next::<Option<String>>()
+        };
+        let Ok(value) = reply else { continue };
         match (key, value.map(|text| text.parse())) {
             (StatusKey::RestoreInProgress, time) => status.has_unfinished_restore = time.is_some(),
             (StatusKey::LastBackup, None | Some(Err(_))) => {
@@ -50,7 +55,12 @@ pub async fn read_backup_status(
     Ok(status)
 }
 
-fn can_read(server: &ConnectOptions, state: &ServerState, key: StatusKey) -> bool {
+fn can_run(
+    server: &ConnectOptions,
+    state: &ServerState,
+    (command, sub): (&str, Option<&str>),
+    key: StatusKey,
+) -> bool {
     let observed = &state.observed;
     let slot = key_slot(key.name().as_bytes());
     let has_slot = !observed.is_cluster_enabled
@@ -61,5 +71,6 @@ fn can_read(server: &ConnectOptions, state: &ServerState, key: StatusKey) -> boo
     let to_write = false;
     observed.is_primary()
         && has_slot
-        && selectors.any(|selector| selector.allows("get", None) && selector.allows_key(key.name(), to_write))
+        && selectors
+            .any(|selector| selector.allows(command, sub) && selector.allows_key(key.name(), to_write))
 }

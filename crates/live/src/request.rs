@@ -32,6 +32,8 @@ pub enum Request {
     Subscribers,
     CommandInfo(Vec<&'static str>),
     GetStatus(StatusKey),
+    /// Shows whether the key exists. Unlike `EXISTS`, it counts as neither a hit nor a miss.
+    SizeOfStatus(StatusKey),
 }
 
 impl Request {
@@ -56,6 +58,7 @@ impl Request {
             Request::Subscribers => vec!["CLIENT", "LIST", "TYPE", "pubsub"],
             Request::CommandInfo(names) => [&["COMMAND", "INFO"], names.as_slice()].concat(),
             Request::GetStatus(key) => vec!["GET", key.name()],
+            Request::SizeOfStatus(key) => vec!["MEMORY", "USAGE", key.name()],
         };
         words.into_iter().map(Cow::Borrowed).collect()
     }

@@ -44,7 +44,9 @@ fn requests() -> Vec<Request> {
             | Request::CheckQuorum(_)
             | Request::SentinelConfigGetAll => {}
             Request::ModuleList => panic!("only a server with modules gets this, and it may refuse"),
-            Request::GetStatus(_) => panic!("only a primary with backups gets this, if it allows it"),
+            Request::GetStatus(_) | Request::SizeOfStatus(_) => {
+                panic!("only a primary with backups gets this, if it allows it")
+            }
             Request::InfoAll
             | Request::HelloSubscribers
             | Request::ClientList
