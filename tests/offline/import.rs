@@ -124,3 +124,26 @@ fn a_volume_is_only_kept_if_the_keys_are_at_its_top() {
         assert_eq!(steps.contains("cachewright restore"), !is_kept, "{keys}: {steps}");
     }
 }
+
+#[test]
+fn a_module_that_the_new_image_lacks_is_an_error() {
+    let compose = "\
+services:
+  bitnami:
+    image: bitnami/redis:8.2
+    command: redis-server --loadmodule /opt/bitnami/redis/lib/redis/modules/rejson.so
+  mounted:
+    image: redis:7.4
+    command: --loadmodule /modules/cell.so
+    volumes: ['./modules:/modules']
+  official:
+    image: redis:8.2
+";
+    let run = run_in(temp_dir_with(&[("compose.yaml", compose)]).path(), &["import", "compose.yaml"]);
+    let errors: Vec<&str> = run.out.lines().filter(|line| line.starts_with("# error")).collect();
+    insta::assert_snapshot!(errors.join("\n"), @r#"
+    # error: compose.yaml:2: the file of a module is only in the old container, and not in the image `redis:8.2`: in `modules`, replace its `path` with `name = "json"`
+    # error: compose.yaml:5: the file of a module is only in the old container, and not in the image `redis:7.4`: set `container.image` to an image that has that file
+    "#);
+    assert_eq!(run.code, Some(1));
+}

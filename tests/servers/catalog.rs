@@ -1,6 +1,7 @@
 //! `cachewright learn` reads the settings and commands of a real server into a file of facts, which a spec can then
 //! use.
 
+use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use cachewright_test_servers::running_server::RunningServer;
@@ -81,4 +82,19 @@ fn learned_facts_can_be_used_in_a_spec() {
     std::fs::write(&file, "mine").unwrap();
     assert_eq!(run(&["learn", "--url", &address, "-o", "redis.toml"]).code, Some(2));
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "mine");
+}
+
+/// In Debian's package, `redis-server` is a link to `redis-check-rdb`, and the binary acts by its name.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_binary_is_started_by_the_name_of_its_link() {
+    let server = Servers::get(Engine::Redis, "7.4");
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::create_dir(dir.path().join("bin")).unwrap();
+    std::fs::copy(&server.binary, dir.path().join("bin/redis-check-rdb")).unwrap();
+    symlink("redis-check-rdb", dir.path().join("bin/redis-server")).unwrap();
+    // The binary looks for its libraries relative to itself.
+    symlink(server.binary.with_file_name("../lib"), dir.path().join("lib")).unwrap();
+    let run = run_in(dir.path(), &["learn", "bin/redis-server", "-o", "redis.toml"]);
+    assert_eq!(run.code, Some(0), "{}", run.combined_output());
 }
