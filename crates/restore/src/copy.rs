@@ -56,7 +56,7 @@ fn send_all(
     // Otherwise a full server that cannot evict would refuse the last keys of its own snapshot.
     let mut headroom = Vec::new();
     for (index, primary) in target.primaries.iter().enumerate() {
-        if !primary.can_evict && needed_memory(restore, index) > primary.highest_limit() {
+        if !primary.evicts_any_key && needed_memory(restore, index) > primary.highest_limit() {
             headroom.push(add_headroom(fleet, target, primary, BUFFER_BYTES)?);
         }
     }

@@ -95,10 +95,10 @@ fn copy_keys(restore: &Restore<'_>) -> Step {
         bytes = bytes.saturating_add(added_memory(restore, index));
         let needed = needed_memory(restore, index);
         if needed > primary.highest_limit() {
-            let effect = if primary.can_evict {
+            let effect = if primary.evicts_any_key {
                 "so it may evict keys"
             } else {
-                "and it cannot evict. If this estimate is right, the restore stops when the server is full"
+                "so the restore may stop half way, unless its `maxmemory-policy` lets it evict enough keys"
             };
             let limit = size(primary.highest_limit());
             let reason =

@@ -7,11 +7,10 @@ use cachewright_live::bulk::BulkWriter;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, Identity, Link, ServerState, key_slot};
 use cachewright_model::{Deployment, ReadConfig, SLOT_COUNT, StatusKey};
-use cachewright_plan::{Condition, Group, GroupKind, Member};
+use cachewright_plan::{Condition, Evictable, Group, GroupKind, Member};
 use cachewright_servers::catalog::{Engine, Release, minor};
 use cachewright_servers::names::{
-    CLIENT_QUERY_BUFFER_LIMIT, MAXMEMORY, MAXMEMORY_POLICY, PROTO_MAX_BULK_LEN, REPL_BACKLOG_SIZE,
-    SANITIZE_DUMP_PAYLOAD,
+    CLIENT_QUERY_BUFFER_LIMIT, MAXMEMORY, PROTO_MAX_BULK_LEN, REPL_BACKLOG_SIZE, SANITIZE_DUMP_PAYLOAD,
 };
 
 use crate::rdb::Format;
@@ -71,7 +70,8 @@ pub(crate) struct Primary {
     pub(crate) used_memory: u64,
     /// The `sanitize-dump-payload` of the spec.
     pub(crate) declared_validation: String,
-    pub(crate) can_evict: bool,
+    /// Otherwise it may refuse keys when it is full.
+    pub(crate) evicts_any_key: bool,
     /// See [`large::accepts_pieces`].
     pub(crate) accepts_pieces: bool,
     /// The largest argument that it accepts, in bytes.
@@ -349,7 +349,7 @@ impl Primary {
             overhead: counter("used_memory_startup").unwrap_or(0) + backlog,
             used_memory: counter("used_memory").unwrap_or(0),
             declared_validation: validation.unwrap_or_else(|| "no".to_owned()),
-            can_evict: maxmemory.is_some() && !server.config.has_flag(MAXMEMORY_POLICY, "noeviction"),
+            evicts_any_key: maxmemory.is_some() && member.evictable == Evictable::AllKeys,
             accepts_pieces: true,
             max_value_bytes: limits.into_iter().flatten().min().unwrap_or(DEFAULT_MAX_VALUE_BYTES),
         }
