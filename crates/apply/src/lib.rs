@@ -27,6 +27,7 @@
 //! | a switchover; a slot move | `switchover.rs` and `election.rs`; `slots/` |
 //! | how sentinels learn of a new primary | `hello.rs` |
 //! | how connections are closed without losing replies | `disconnect.rs` |
+//! | what Ctrl-C does | `interrupt.rs` |
 //! | why a late command is harmless | `fence.rs`, `hello.rs` |
 //! | which certificate files are read, and validated before they are loaded; the switch to TLS | `certificates.rs`; `tls_switch.rs` |
 //! | the move to another engine | `migration.rs`, `verify.rs` |
@@ -50,6 +51,7 @@ mod fence;
 mod fleet;
 mod hello;
 pub mod host;
+pub mod interrupt;
 mod lockout;
 mod logins;
 mod migration;

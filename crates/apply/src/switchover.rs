@@ -10,10 +10,8 @@
 //! 6.0, and `hand_over_shard` in a cluster.
 //!
 //! Related steps are here too: [`Fleet::promote`] and [`Fleet::elect`] promote a replica whose primary is down, and
-//! [`Fleet::announce`] only corrects the sentinels. [`poll`], [`offset`] and [`uninterrupted`] are shared with other steps.
+//! [`Fleet::announce`] only corrects the sentinels. [`poll`] and [`offset`] are shared with other steps.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use cachewright_live::ClientError;
@@ -21,12 +19,12 @@ use cachewright_live::redis::RedisClient;
 use cachewright_model::peers::Address;
 use cachewright_plan::{Group, Member};
 use cachewright_servers::names::{NOTIFY_KEYSPACE_EVENTS, REPLICA_SERVE_STALE_DATA};
-use signal_hook::consts::{SIGINT, SIGTERM};
 
 use super::disconnect::{KILL_SUBSCRIBERS, kill_clients};
 use super::execute::{StepError, Words, node_id, words};
 use super::fleet::Fleet;
 use super::hello::{Hello, Notice, with_hello_channel};
+use super::interrupt::uninterrupted;
 
 /// How long writes may be paused for a replica that lags.
 const CATCH_UP_MILLISECONDS: &str = "2000";
@@ -65,28 +63,6 @@ pub(super) fn poll(
 /// A server's replication offset. Fails if it is unknown, because 0 would make any replica seem to have caught up.
 pub(super) fn offset(client: &mut RedisClient) -> Result<u64, StepError> {
     Ok(client.replication()?.offset.ok_or(ClientError::Malformed("INFO replication"))?)
-}
-
-/// Delays Ctrl-C until `work` is done. On Redis 6.0, and if the handover fails, clients depend on what comes next.
-pub(super) fn uninterrupted<T>(work: impl FnOnce() -> T) -> T {
-    static FLAGS: LazyLock<[Arc<AtomicBool>; 2]> = LazyLock::new(|| {
-        let may_exit = Arc::new(AtomicBool::new(true));
-        let is_pending = Arc::new(AtomicBool::new(false));
-        for signal in [SIGINT, SIGTERM] {
-            // Without the handlers, a signal ends the process as usual.
-            let _ = signal_hook::flag::register_conditional_default(signal, Arc::clone(&may_exit))
-                .and_then(|_| signal_hook::flag::register(signal, Arc::clone(&is_pending)));
-        }
-        [may_exit, is_pending]
-    });
-    let [may_exit, is_pending] = &*FLAGS;
-    may_exit.store(false, Ordering::SeqCst);
-    let result = work();
-    may_exit.store(true, Ordering::SeqCst);
-    if is_pending.load(Ordering::SeqCst) {
-        let _ = signal_hook::low_level::raise(SIGINT);
-    }
-    result
 }
 
 fn transaction(commands: Vec<Words>) -> Vec<Words> {
@@ -153,6 +129,7 @@ impl Fleet<'_> {
         let old = leased.as_mut().map_or(&mut old, |[leased]| leased.client());
         self.check_unchanged(&group.name, to, &mut new)?;
 
+        // On Redis 6.0, and if the handover fails, clients depend on what comes next.
         uninterrupted(|| {
             match group.member(to).and_then(|to| to.listed_address.as_ref()) {
                 Some(address) if has_failover_command(group, from) => {

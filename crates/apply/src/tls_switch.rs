@@ -12,9 +12,9 @@ use cachewright_plan::{Group, Member, ObservedNode, Update};
 
 use crate::execute::{StepError, Words, words};
 use crate::fleet::Fleet;
+use crate::interrupt::uninterrupted;
 use crate::lockout::{Guard, Refusal};
 use crate::node::DeclaredNode;
-use crate::switchover::uninterrupted;
 
 /// A server that is ready to switch.
 struct Prepared<'f, 'm> {

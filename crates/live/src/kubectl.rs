@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read};
 use std::net::{Ipv4Addr, SocketAddr};
+use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, TryRecvError};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -181,6 +182,8 @@ impl Forward {
         let mut command = Command::new("sh");
         command.args(["-c", FORWARD, "sh", "port-forward", "--address=127.0.0.1"]);
         command.args([format!("--namespace={namespace}"), format!("pod/{pod}"), format!(":{port}")]);
+        // Ctrl-C must not reach `kubectl`, because a switchover or a restore still has commands to send.
+        command.process_group(0);
         let mut shell =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         let stdout = shell.stdout.take();

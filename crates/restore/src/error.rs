@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use anstyle::Style;
+use cachewright_apply::interrupt::Interrupted;
 use cachewright_apply::{Error, StepError};
 use cachewright_change::compatibility::describe_keys;
 use cachewright_diagnostic::io_error_message;
@@ -63,6 +64,8 @@ pub enum RestoreError {
     /// Any other error from a server of the deployment.
     #[error("{0}")]
     Server(String),
+    #[error("the restore was interrupted")]
+    Interrupted,
     /// A step has failed, with this cause. It is the only error after which the deployment may have changed.
     #[error("{}: could not {}", .0.group, describe(.0))]
     Unfinished(Box<Step>, Box<RestoreError>),
@@ -71,6 +74,12 @@ pub enum RestoreError {
 impl From<Error> for RestoreError {
     fn from(error: Error) -> Self {
         RestoreError::Run(Box::new(error))
+    }
+}
+
+impl From<Interrupted> for RestoreError {
+    fn from(Interrupted: Interrupted) -> Self {
+        RestoreError::Interrupted
     }
 }
 
@@ -104,6 +113,7 @@ impl RestoreError {
                 | Self::Obstacles { .. }
                 | Self::OutOfMemory(_)
                 | Self::Server(_)
+                | Self::Interrupted
                 | Self::Unfinished(..)
         )
     }
@@ -229,12 +239,12 @@ impl RestoreError {
 fn how_to_finish(step: &Step) -> &'static str {
     match step.operation {
         Operation::Restore(RestoreStep::DeleteKeys(_)) => {
-            "the deployment may have lost some of its keys, and its backups are suspended. Fix the cause, and run \
-             this again"
+            "the deployment may have lost some of its keys, and its backups are suspended. To finish the restore, \
+             run this again"
         }
         Operation::Restore(RestoreStep::CopyKeys { .. }) => {
-            "the deployment may have only some of the keys, and its backups are suspended. Fix the cause, and run \
-             this again with `--only-missing`"
+            "the deployment may have only some of the keys, and its backups are suspended. To finish the restore, \
+             run this again with `--only-missing`"
         }
         Operation::Restore(RestoreStep::Persist) => {
             "all keys were copied, but a failover or a crash may lose them. Fix the cause or give a longer `--wait`, \

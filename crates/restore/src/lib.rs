@@ -38,7 +38,7 @@ mod trial;
 
 use std::time::Duration;
 
-use cachewright_apply::{Console, Error, Fleet};
+use cachewright_apply::{Console, Error, Fleet, interrupt};
 use cachewright_change::Risk;
 use cachewright_model::Deployment;
 use cachewright_plan::report::key_count;
@@ -120,7 +120,9 @@ impl<'a> Restore<'a> {
         }
         // The trial changes a setting for a while, which another run must not see or undo.
         fleet.claim(&target.deployment)?;
-        let trial = Trial::run(fleet, &target, &fetched.snapshots, &survey, options, console)?;
+        let trial = interrupt::with_cleanup(|| {
+            Trial::run(fleet, &target, &fetched.snapshots, &survey, options, console)
+        })?;
         let existing = Existing::read(fleet, &target, &fetched.snapshots, options, console)?;
         Ok(Restore { source, options, target, fetched, survey, trial, existing })
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use cachewright_apply::{Console, Job, Progress};
+use cachewright_apply::{Console, Job, Progress, interrupt};
 use cachewright_live::contents::KeyCount;
 use cachewright_model::StatusKey;
 
@@ -70,6 +70,7 @@ pub(crate) fn for_each_key(
     let mut progress = Progress { done: 0, total: reader.remaining_bytes() };
     let mut summary = Summary::default();
     loop {
+        interrupt::check()?;
         let done = progress.total - reader.remaining_bytes();
         if done >= progress.done + PROGRESS_STEP_BYTES {
             progress.done = done;

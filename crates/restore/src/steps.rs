@@ -4,6 +4,7 @@
 
 use std::time::{Duration, Instant};
 
+use cachewright_apply::interrupt::{self, with_cleanup};
 use cachewright_apply::{Console, Fleet, SaveKind};
 use cachewright_live::ClientError;
 use cachewright_live::contents::{Scan, ask_each, select};
@@ -33,9 +34,9 @@ pub(crate) fn take_all(
         let result = match operation {
             RestoreStep::RaiseMemoryLimit(bytes) => raise_memory_limit(fleet, step, *bytes),
             RestoreStep::LoadFunctions(_) => load_functions(fleet, restore),
-            RestoreStep::DeleteKeys(_) => delete_keys(fleet, &restore.target),
+            RestoreStep::DeleteKeys(_) => with_cleanup(|| delete_keys(fleet, &restore.target)),
             RestoreStep::CopyKeys { .. } => {
-                copy_keys(restore, fleet, console).map(|result| restored = result)
+                with_cleanup(|| copy_keys(restore, fleet, console)).map(|result| restored = result)
             }
             RestoreStep::Persist => persist(fleet, &restore.target, console),
         };
@@ -74,11 +75,15 @@ fn delete_keys(fleet: &Fleet<'_>, target: &Target) -> Result<(), RestoreError> {
     Ok(())
 }
 
+/// Returns early after Ctrl-C, which [`with_cleanup`] then reports.
 fn delete_keys_on(client: &mut RedisClient, wait: Duration) -> Result<(), ClientError> {
     for database in client.info()?.counters.databases.into_keys() {
         select(client, database)?;
         let mut scan = Scan::in_batches_of(DELETE_BATCH_KEYS);
         while let Some(mut keys) = scan.next_batch(client)? {
+            if interrupt::check().is_err() {
+                return Ok(());
+            }
             keys.retain(|key| StatusKey::from_name(key).is_none());
             ask_each(client, &["UNLINK"], &keys)?;
         }
@@ -98,8 +103,9 @@ fn persist(fleet: &Fleet<'_>, target: &Target, console: &mut dyn Console) -> Res
     for index in target.owners_of(StatusKey::RestoreInProgress) {
         clients[index].command(&["DEL", StatusKey::RestoreInProgress.name()])?;
     }
-    for (primary, client) in target.primaries.iter().zip(&mut clients) {
-        await_replicas(primary, client, fleet.wait)?;
+    for primary in &target.primaries {
+        // A new connection, because the server may have closed an idle one during the wait for another shard.
+        await_replicas(primary, &mut target.connect_to(fleet, primary)?, fleet.wait)?;
     }
     let deployment = &target.deployment;
     let Some(group) = fleet.group(deployment) else { return Ok(()) };

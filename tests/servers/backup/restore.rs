@@ -7,6 +7,7 @@ use cachewright_test_servers::modules;
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
 use cachewright_test_servers::wait::until;
+use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use super::{Job, expect_restore, restore_command, save, start, with_backups};
@@ -160,6 +161,41 @@ fn a_restore_beside_a_writing_client_finishes_and_names_what_it_overwrote() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
+fn ctrl_c_sets_the_settings_back_and_says_what_is_left() {
+    let server = Servers::get(Engine::Redis, "7.4");
+    let (source, file) = start_source(server, &["DEBUG POPULATE 1000", "HSET h field value"]);
+    let target = start(server, &[]);
+    let settings = target.config_get_all();
+
+    // The restore waits at its first write, which is a trial. So the signal always comes at the same point.
+    run_lines(&target, &["CLIENT PAUSE 600000 WRITE"]);
+    let mut command = restore_command(&target, &["--from", &file]);
+    let child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    until("the restore waits", || target.info_field("blocked_clients").unwrap() == "1");
+    assert_ne!(target.config_get_all(), settings);
+    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    run_lines(&target, &["CLIENT UNPAUSE"]);
+    insta::assert_snapshot!(String::from_utf8_lossy(&child.wait_with_output().unwrap().stderr), @r"
+    error: the restore was interrupted
+    nothing was changed
+    ");
+    assert_eq!(target.config_get_all(), settings);
+
+    // There are enough keys to interrupt the copy half way.
+    run_lines(&source, &["DEBUG POPULATE 100000"]);
+    save(&source);
+    let child = command.spawn().unwrap();
+    until("the copy has started", || query::<usize>(&target, "DBSIZE") > 0);
+    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    let message = String::from_utf8(child.wait_with_output().unwrap().stderr).unwrap();
+    assert!(message.contains("interrupted") && message.contains("`--only-missing`"), "{message}");
+    assert_eq!(target.config_get_all(), settings);
+    expect_restore(&target, &["--only-missing", "--from", &file], 0, "done");
+    assert_eq!(query::<String>(&target, "DEBUG DIGEST"), query::<String>(&source, "DEBUG DIGEST"));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_server_takes_its_own_snapshot_back() {
     let settings = ["maxmemory 16mb", "maxmemory-policy allkeys-lru", "rdbcompression no"];
     let cache = start(Servers::get(Engine::Redis, "8.8"), &settings);
@@ -196,13 +232,15 @@ fn a_server_takes_its_own_snapshot_back() {
     round_trip(&["--accept=eviction"]);
     assert!(query::<usize>(&cache, "DBSIZE") > before * 97 / 100);
 
-    // A full server that cannot evict gets every key back.
-    run_lines(&cache, &["CONFIG SET maxmemory-policy noeviction"]);
-    let mut client = cache.connect().unwrap();
-    while redis::cmd("SET").arg(fastrand::u64(..)).arg(vec![0_u8; 2000]).exec(&mut client).is_ok() {}
-    let before: usize = query(&cache, "DBSIZE");
-    round_trip(&["--accept=eviction"]);
-    assert_eq!(query::<usize>(&cache, "DBSIZE"), before);
+    // A full server that cannot evict gets every key back. No key has a TTL.
+    for policy in ["volatile-lru", "noeviction"] {
+        cache.command(&["CONFIG", "SET", "maxmemory-policy", policy]);
+        let mut client = cache.connect().unwrap();
+        while redis::cmd("SET").arg(fastrand::u64(..)).arg(vec![0_u8; 2000]).exec(&mut client).is_ok() {}
+        let before: usize = query(&cache, "DBSIZE");
+        round_trip(&["--accept=eviction"]);
+        assert_eq!(query::<usize>(&cache, "DBSIZE"), before, "{policy}");
+    }
 
     // A smaller one stops the restore. The advice then finishes it.
     run_lines(&cache, &["FLUSHALL", "CONFIG SET maxmemory 8mb"]);
