@@ -115,14 +115,18 @@ impl Copier<'_, '_> {
     fn copy_large(&mut self, index: usize, key: &Key<'_>, mut client: RedisClient) -> Result<(), PieceError> {
         let Sender { primary, mode, .. } = self.senders[index];
         select(&mut client, key.database)?;
+        // A restore that was killed may have left it.
+        let scratch = large::scratch_name_for(key);
+        client.command(&["DEL", &scratch])?;
         if mode == Mode::OnlyMissing && client.command(&[&b"EXISTS"[..], &key.name])? == Reply::Int(1) {
             self.tally.kept += 1;
             return Ok(());
         }
         if large::goes_in_pieces(&key.value, primary) {
-            match large::build(&mut client, key, &mut || self.tick())? {
-                Some(scratch) => rename(&mut client, &scratch, key, mode, &mut self.tally)?,
-                None => self.tally.incomplete.add(&key.name),
+            if large::build(&mut client, &scratch, &key.value, &mut || self.tick())? {
+                rename(&mut client, &scratch, key, mode, &mut self.tally)?;
+            } else {
+                self.tally.incomplete.add(&key.name);
             }
             return Ok(pause_for_replicas(&mut client, primary)?);
         }

@@ -240,15 +240,16 @@ fn how_to_finish(step: &Step) -> &'static str {
     match step.operation {
         Operation::Restore(RestoreStep::DeleteKeys(_)) => {
             "the deployment may have lost some of its keys, and its backups are suspended. To finish the restore, \
-             run this again"
+             run the same command again"
         }
         Operation::Restore(RestoreStep::CopyKeys { .. }) => {
             "the deployment may have only some of the keys, and its backups are suspended. To finish the restore, \
-             run this again with `--only-missing`"
+             run the same command again. To keep what clients have written meanwhile, add `--only-missing`, unless a \
+             crash or a failover may have brought old values back"
         }
         Operation::Restore(RestoreStep::Persist) => {
-            "all keys were copied, but a failover or a crash may lose them. Fix the cause or give a longer `--wait`, \
-             and run this again with `--only-missing`"
+            "a failover or a crash may undo the restore. If one has happened, run the same command again. Otherwise \
+             fix the cause or give a longer `--wait`, and add `--only-missing`"
         }
         Operation::Restore(RestoreStep::LoadFunctions(_)) => {
             "if a function already exists, find its library with `FUNCTION LIST`. Rename the function or delete \

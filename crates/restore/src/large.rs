@@ -62,27 +62,30 @@ pub(crate) fn longest_string(value: &Value<'_>) -> Result<u64, ReadError> {
     Ok(longest as u64)
 }
 
-/// Builds the value under a scratch name in the slot of its key, so that no client sees a part of it. Returns that name,
-/// or `None` if the server has not kept all pieces. Calls `tick` after each round trip.
+/// The name under which the value of a key is built, so that no client sees a part of it. It is in the key's slot.
+pub(crate) fn scratch_name_for(key: &Key<'_>) -> String {
+    scratch_name(|slot| slot == key.slot) + "pieces"
+}
+
+/// Builds the value under the unused name `scratch`. Returns whether the server has kept all pieces, and otherwise
+/// removes the rest. Calls `tick` after each round trip.
 pub(crate) fn build(
     client: &mut RedisClient,
-    key: &Key<'_>,
+    scratch: &str,
+    value: &Value<'_>,
     tick: &mut dyn FnMut(),
-) -> Result<Option<String>, PieceError> {
-    let scratch = scratch_name(|slot| slot == key.slot) + "pieces";
-    // A restore that was killed may have left it.
-    client.command(&["DEL", &scratch])?;
-    let result = match key.value.collection() {
-        Some(collection) => send_collection(client, &scratch, &key.value, collection, tick),
-        None => send_string(client, &scratch, &key.value.string()?, tick),
+) -> Result<bool, PieceError> {
+    let result = match value.collection() {
+        Some(collection) => send_collection(client, scratch, value, collection, tick),
+        None => send_string(client, scratch, &value.string()?, tick),
     };
     if matches!(result, Ok(true)) {
-        return Ok(Some(scratch));
+        return Ok(true);
     }
-    let removal = client.command(&["UNLINK", &scratch]);
+    let removal = client.command(&["UNLINK", scratch]);
     result?;
     removal?;
-    Ok(None)
+    Ok(false)
 }
 
 /// Returns whether the string is complete.

@@ -63,32 +63,41 @@ fn load_functions(fleet: &Fleet<'_>, restore: &Restore<'_>) -> Result<(), Restor
 
 /// Deletes the keys one by one. Many deployments disable `FLUSHALL`, which would also remove the marker and all search indexes.
 fn delete_keys(fleet: &Fleet<'_>, target: &Target) -> Result<(), RestoreError> {
-    // A full server refuses the marker. `copy_keys` sets it again, before the first new key.
-    match target.set_marker(&mut target.connect(fleet)?) {
-        Ok(()) | Err(RestoreError::OutOfMemory(_)) => {}
-        Err(error) => return Err(error),
-    }
-    for primary in &target.primaries {
-        delete_keys_on(&mut target.connect_to(fleet, primary)?, fleet.wait)
-            .map_err(|error| primary.error(error))?;
+    // A full server refuses the marker until some of its keys are gone, so the marker's own server goes first.
+    let try_marker = || match target.set_marker(&mut target.connect(fleet)?) {
+        Err(RestoreError::OutOfMemory(_)) => Ok(false),
+        result => result.map(|()| true),
+    };
+    let mut has_marker = try_marker()?;
+    let mut primaries = Vec::from_iter(&target.primaries);
+    primaries.swap(0, target.owners_of(StatusKey::RestoreInProgress).next().unwrap_or(0));
+
+    for primary in primaries {
+        let failed = |error| primary.error(error);
+        let mut client = target.connect_to(fleet, primary)?;
+        for database in client.info().map_err(failed)?.counters.databases.into_keys() {
+            select(&mut client, database).map_err(failed)?;
+            let mut scan = Scan::in_batches_of(DELETE_BATCH_KEYS);
+            while let Some(mut keys) = scan.next_batch(&mut client).map_err(failed)? {
+                keys.retain(|key| StatusKey::from_name(key).is_none());
+                ask_each(&mut client, &["UNLINK"], &keys).map_err(failed)?;
+                if !has_marker {
+                    await_freed_memory(&mut client, fleet.wait).map_err(failed)?;
+                    has_marker = try_marker()?;
+                }
+                // Without the marker, a backup would store what is left.
+                if has_marker {
+                    interrupt::check()?;
+                }
+            }
+        }
+        await_freed_memory(&mut client, fleet.wait).map_err(failed)?;
     }
     Ok(())
 }
 
-/// Returns early after Ctrl-C, which [`with_cleanup`] then reports.
-fn delete_keys_on(client: &mut RedisClient, wait: Duration) -> Result<(), ClientError> {
-    for database in client.info()?.counters.databases.into_keys() {
-        select(client, database)?;
-        let mut scan = Scan::in_batches_of(DELETE_BATCH_KEYS);
-        while let Some(mut keys) = scan.next_batch(client)? {
-            if interrupt::check().is_err() {
-                return Ok(());
-            }
-            keys.retain(|key| StatusKey::from_name(key).is_none());
-            ask_each(client, &["UNLINK"], &keys)?;
-        }
-    }
-    // Large values are freed in the background, and count towards `maxmemory` until then.
+/// Large values are freed in the background, and count towards `maxmemory` until then.
+fn await_freed_memory(client: &mut RedisClient, wait: Duration) -> Result<(), ClientError> {
     let start = Instant::now();
     while client.info()?.counters.integer("lazyfree_pending_objects") > Some(0) && start.elapsed() < wait {
         std::thread::sleep(POLL_INTERVAL);

@@ -192,6 +192,14 @@ fn ctrl_c_sets_the_settings_back_and_says_what_is_left() {
     assert_eq!(target.config_get_all(), settings);
     expect_restore(&target, &["--only-missing", "--from", &file], 0, "done");
     assert_eq!(query::<String>(&target, "DEBUG DIGEST"), query::<String>(&source, "DEBUG DIGEST"));
+
+    // A server that is out of memory gets the marker too, so that no backup stores the keys that are left.
+    run_lines(&target, &["CONFIG SET maxmemory 6mb"]);
+    let child = command.arg("--accept=data-loss,eviction").spawn().unwrap();
+    until("some keys are deleted", || query::<usize>(&target, "DBSIZE") < 100_000);
+    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    assert_eq!(child.wait_with_output().unwrap().status.code(), Some(1));
+    assert!(query::<bool>(&target, "EXISTS cachewright:restore-in-progress"));
 }
 
 #[test]
