@@ -24,7 +24,7 @@ const PLAIN_REDIRECTS_SINCE: Version = Version::new(6, 2, 0);
 
 /// When a setting changes during a move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Stage {
+pub enum MoveStage {
     /// Before the switch. No connection depends on it yet.
     Open,
     /// On all servers of the deployment at once.
@@ -96,35 +96,35 @@ impl TlsMove {
     }
 
     /// In which step of the move a setting changes. `None` for a setting that is not part of the move.
-    pub fn stage(&self, setting: &str) -> Option<Stage> {
+    pub fn stage(&self, setting: &str) -> Option<MoveStage> {
         Some(match setting {
             PORT | TLS_PORT => self.port_stage(setting),
             // Without peers, no link depends on these.
-            TLS_CLUSTER | TLS_REPLICATION if self.peers == Peers::None => Stage::Open,
-            TLS_REPLICATION if self.replicates_on_old_port_until_restart() => Stage::Restart,
+            TLS_CLUSTER | TLS_REPLICATION if self.peers == Peers::None => MoveStage::Open,
+            TLS_REPLICATION if self.replicates_on_old_port_until_restart() => MoveStage::Restart,
             // It has no effect outside a cluster.
-            TLS_CLUSTER if self.bus_port().is_none() => Stage::Open,
-            TLS_CLUSTER | TLS_REPLICATION => Stage::Switch,
+            TLS_CLUSTER if self.bus_port().is_none() => MoveStage::Open,
+            TLS_CLUSTER | TLS_REPLICATION => MoveStage::Switch,
             // A server refuses to drop its certificate while it still uses TLS.
-            _ if setting.starts_with("tls-") && self.to.tls_port.is_none() => Stage::Close,
+            _ if setting.starts_with("tls-") && self.to.tls_port.is_none() => MoveStage::Close,
             // Certificates and the like must be in place before the TLS port opens.
-            _ if setting.starts_with("tls-") => Stage::Open,
+            _ if setting.starts_with("tls-") => MoveStage::Open,
             _ => return None,
         })
     }
 
-    fn port_stage(&self, setting: &str) -> Stage {
+    fn port_stage(&self, setting: &str) -> MoveStage {
         let is_tls = setting == TLS_PORT;
         // `other` is `port` if the setting is `tls-port`, and the other way round.
         let old_other = self.from.port(!is_tls);
         let new_other = self.to.port(!is_tls);
         match (self.from.port(is_tls), self.to.port(is_tls)) {
             // It opens, on a number that is free.
-            (None, new) if new != old_other => Stage::Open,
+            (None, new) if new != old_other => MoveStage::Open,
             // It closes, and nothing takes over its number.
-            (old, None) if old != new_other => Stage::Close,
+            (old, None) if old != new_other => MoveStage::Close,
             // It changes its number, or the number passes between plain and TLS.
-            _ => Stage::Switch,
+            _ => MoveStage::Switch,
         }
     }
 
@@ -209,7 +209,7 @@ impl TlsMove {
     /// Gives the change of one setting the action and the risk that it has as a part of this move.
     fn adjust(&self, change: &mut Change) {
         let Subject::Setting(setting) = change.subject.clone() else { return };
-        if self.stage(&setting) != Some(Stage::Restart)
+        if self.stage(&setting) != Some(MoveStage::Restart)
             && let Some(value) = self.new_value(&setting)
         {
             change.action = Some(Action::command(["CONFIG", "SET", &setting, &value]));

@@ -5,7 +5,7 @@ use cachewright_model::BackupPolicy;
 
 use super::Planner;
 use super::group::Member;
-use super::step::{Operation, Phase, Warning};
+use super::step::{Operation, Warning};
 
 /// The backup timer that is installed on a node's host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -31,14 +31,13 @@ impl Planner<'_> {
         let to_install = self.names(|member| is_due(member) && member.wanted_backups.is_some());
         let to_remove = self.names(|member| is_due(member) && member.wanted_backups.is_none());
         if wanted.is_none() {
-            self.add(Phase::Finish, to_remove, Operation::StopBackups).risks(risk);
+            self.add(to_remove, Operation::StopBackups).risks(risk);
             return;
         }
         // `backup::hazard` only reports an exposure for a repository that no installed timer uses.
         let is_new_repository = risk.as_ref().is_some_and(|warning| warning.risk == Risk::Exposure);
-        self.add(Phase::Finish, to_install, Operation::ScheduleBackups { starts_one: is_new_repository })
-            .risks(risk);
+        self.add(to_install, Operation::ScheduleBackups { starts_one: is_new_repository }).risks(risk);
         // Other hosts make the backups from now on, so stopping these timers has no risk.
-        self.add(Phase::Finish, to_remove, Operation::StopBackups);
+        self.add(to_remove, Operation::StopBackups);
     }
 }

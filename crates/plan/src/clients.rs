@@ -1,7 +1,7 @@
 //! The notes that say what the clients of a deployment see during a step. A plan shows each of them once.
 
-use super::step::Phase;
-use super::{Goal, GroupKind, Operation, Planner, Step};
+use super::stages::Stage;
+use super::{Goal, Group, GroupKind, Member, Operation, Step};
 
 const CLOSED: &str = "this closes the connections of clients, which must reconnect";
 const SWITCHOVER: &str = "clients lose their connections, and may get `READONLY` for a moment. They must ask the \
@@ -16,36 +16,31 @@ pub(super) const REMOVED_PASSWORD: &str = "open connections stay logged in, so a
                                            password only fails when it reconnects, perhaps days later: see \
                                            `cachewright explain secrets#rotating-passwords`";
 
-impl Planner<'_> {
-    /// `had_slots` is false for a cluster that this plan creates, which has no clients yet.
-    pub(super) fn add_client_notes(&mut self, had_slots: bool) {
-        let mut steps = std::mem::take(&mut self.steps);
-        for step in &mut steps {
-            step.note = step.note.or(self.client_note(step, had_slots));
-        }
-        self.steps = steps;
+/// `group` is the state before its `steps`.
+pub(super) fn add_notes(group: &Group, goal: &Goal, steps: &mut [&mut Step]) {
+    for step in steps {
+        step.note = step.note.or(note(group, goal, &step.operation));
     }
+}
 
-    fn client_note(&self, step: &Step, had_slots: bool) -> Option<&'static str> {
-        match step.operation {
-            Operation::SwitchOver { .. }
-            | Operation::Meet
-            | Operation::MoveSlots { .. }
-            | Operation::Forget
-                if had_slots =>
-            {
-                Some(CLUSTER_MAP)
-            }
-            Operation::SwitchOver { .. } if !self.group.watchers.is_empty() => Some(SWITCHOVER),
-            Operation::SwitchOver { .. } if matches!(self.goal, Goal::Failover { .. }) => {
-                Some(MANUAL_FAILOVER)
-            }
-            Operation::SwitchOver { .. } => Some(UNANNOUNCED_SWITCHOVER),
-            // In a replicated set, the note of the switchover says this.
-            Operation::Restart(_) if self.group.kind == GroupKind::Standalone || had_slots => Some(CLOSED),
-            Operation::SwitchTls(_) => Some(CLOSED),
-            Operation::Configure(_) if step.phase == Phase::ClosePorts => Some(CLOSED),
-            _ => None,
+fn note(group: &Group, goal: &Goal, operation: &Operation) -> Option<&'static str> {
+    // A cluster that this plan creates has no clients yet.
+    let had_slots = group.members.iter().any(Member::has_slots);
+    match operation {
+        Operation::SwitchOver { .. } | Operation::Meet | Operation::MoveSlots { .. } | Operation::Forget
+            if had_slots =>
+        {
+            Some(CLUSTER_MAP)
         }
+        Operation::SwitchOver { .. } if !group.watchers.is_empty() => Some(SWITCHOVER),
+        Operation::SwitchOver { .. } if matches!(goal, Goal::Failover { .. }) => Some(MANUAL_FAILOVER),
+        Operation::SwitchOver { .. } => Some(UNANNOUNCED_SWITCHOVER),
+        // In a replicated set, the note of the switchover says this.
+        Operation::Restart(_) if group.kind == GroupKind::Standalone || had_slots => Some(CLOSED),
+        Operation::SwitchTls(_) => Some(CLOSED),
+        Operation::Configure(updates) if updates.iter().any(|update| update.stage == Stage::Finish) => {
+            Some(CLOSED)
+        }
+        _ => None,
     }
 }

@@ -1,20 +1,18 @@
 //! Forms a cluster, and gives each shard its declared nodes and slots.
 //!
 //! Planning has three parts: `join_cluster` adds new nodes, `reshape_cluster` moves roles and slots, and
-//! `forget_undeclared` removes the nodes that are not in the spec. Each adds steps, and *simulates* their effect on
-//! the planner's copy of the group, so that later steps can build on them. `Unpredictable` ends the plan early, when
-//! the next steps depend on how the earlier ones turn out.
+//! `forget_leaving_nodes` removes the nodes that are not in the spec.
 //!
 //! A node is *declared* if it is in the spec, and *selected* if the command applies to it. The *seed* is the node
 //! whose cluster the others join.
 
 use cachewright_change::Risk;
-use cachewright_live::{Role, choose_seed};
+use cachewright_live::choose_seed;
+use cachewright_model::Slots;
 use cachewright_model::placement::{RunningNode, ShardSlots, shard_primaries, wanted_slots};
-use cachewright_model::{SLOT_COUNT, Slots};
 
 use super::group::{DeclaredShard, Group, GroupKind, Member, Status};
-use super::step::{Blocker, Operation, Phase, Warning};
+use super::step::{Blocker, Operation, Warning};
 use super::switchover::Tenure;
 use super::{Condition, Planner, Unpredictable};
 
@@ -102,27 +100,23 @@ impl Planner<'_> {
     /// Adds new nodes, and finishes what an interrupted run has left. It first makes sure that all owners of slots
     /// run, and last gives out the slots that have no owner.
     pub(super) fn join_cluster(&mut self) -> Result<(), Unpredictable> {
-        if !self.group.is_cluster() {
+        if !self.group().is_cluster() {
             return Ok(());
         }
-        let Some(seed) = self.group.seed().cloned() else { return Ok(()) };
+        let Some(seed) = self.group().seed().cloned() else { return Ok(()) };
         if let Some(stopped) =
             self.members(|member| member.status == Status::Stopped && member.has_slots()).first()
         {
             return Err(self.handle_stopped_slot_owner(stopped));
         }
-        self.wait(
-            Phase::Join,
-            self.names(|member| !member.is_running() && member.has_slots()),
-            &[Condition::Responds],
-        )?;
+        self.wait(self.names(|member| !member.is_running() && member.has_slots()), &[Condition::Responds])?;
 
         self.cancel_atomic_migrations();
 
         self.meet_outsiders(&seed)?;
         self.close_open_slots()?;
         // The remaining steps can change any node, so a run on only some nodes skips them.
-        if !self.group.is_fully_selected() {
+        if !self.group().is_fully_selected() {
             return Ok(());
         }
 
@@ -138,33 +132,29 @@ impl Planner<'_> {
             member.is_declared && member.is_selected && member.is_running() && !has_joined
         });
         // `CLUSTER MEET` merges whole clusters, so a node with data or peers of its own must not join.
-        if let Some(foreign) = outsiders.iter().find(|member| self.group.is_from_other_cluster(member)) {
+        if let Some(foreign) = outsiders.iter().find(|member| self.group().is_from_other_cluster(member)) {
             return Err(self.block(&foreign.name, Blocker::ForeignCluster));
         }
         // For a minute after `CLUSTER FORGET`, the others refuse the ID of a removed node, even in a `CLUSTER MEET`.
-        let forgotten = outsiders.iter().filter(|member| self.group.is_forgotten(member, seed));
+        let forgotten = outsiders.iter().filter(|member| self.group().is_forgotten(member, seed));
         let forgotten: Vec<String> = forgotten.map(|member| member.name.clone()).collect();
-        for name in &forgotten {
-            self.simulate_reset(name);
-        }
-        self.add(Phase::Join, forgotten, Operation::ResetNode);
-        self.add(Phase::Join, outsiders.into_iter().map(|member| member.name), Operation::Meet)
+        self.add(forgotten, Operation::ResetNode);
+        self.add(outsiders.into_iter().map(|member| member.name), Operation::Meet)
             .until(&[Condition::Agreed]);
         Ok(())
     }
 
     /// Makes the spare nodes of each shard replicas of its primary. They are empty, so this has no risk.
     fn attach_spare_nodes(&mut self) {
-        for (shard, primary) in self.group.shards() {
+        for (shard, primary) in self.group().shards() {
             let Some(primary) = primary else { continue };
             let spare = self.names(|member| {
-                shard.members.contains(&member.name) && member.name != primary && self.group.is_spare(member)
+                shard.members.contains(&member.name)
+                    && member.name != primary
+                    && self.group().is_spare(member)
             });
-            for name in &spare {
-                self.simulate_replica(name, &primary);
-            }
-            let transfer = self.group.full_sync(&primary, spare.len());
-            self.add(Phase::Join, spare, Operation::Replicate { primary }).transfer = transfer;
+            let transfer = self.group().full_sync(&primary, spare.len());
+            self.add(spare, Operation::Replicate { primary }).transfer = transfer;
         }
     }
 
@@ -172,26 +162,26 @@ impl Planner<'_> {
     /// spec, that needs a manual step. Otherwise a run on all nodes forgets it, and its slots start empty.
     fn handle_stopped_slot_owner(&mut self, stopped: &Member) -> Unpredictable {
         let name = &stopped.name;
-        let has_replica = self.group.members.iter().any(|member| {
+        let has_replica = self.group().members.iter().any(|member| {
             member.primary() == Some(name) && (member.is_declared || member.status != Status::Stopped)
         });
         if has_replica {
             return self.block(name, Blocker::SlotsOnStoppedNode);
         }
-        if stopped.is_declared || !self.group.is_fully_selected() {
+        if stopped.is_declared || !self.group().is_fully_selected() {
             return self.block(name, Blocker::ShardDown);
         }
         let reason = "the node is down and has no replica, so the keys in its slots are lost. To keep them, start the node";
-        self.add(Phase::Join, [name], Operation::Forget).risks([Warning::new(Risk::DataLoss, reason)]);
+        self.add([name], Operation::Forget).risks([Warning::new(Risk::DataLoss, reason)]);
         Unpredictable
     }
 
     /// Gives each slot without an owner to its declared shard.
     fn assign_slots(&mut self) -> Result<(), Unpredictable> {
-        let states = self.group.members.iter().filter_map(|member| member.cluster.as_ref());
+        let states = self.group().members.iter().filter_map(|member| member.cluster.as_ref());
         let assigned: Vec<Slots> =
             states.map(|state| state.slots.clone()).filter(|slots| !slots.0.is_empty()).collect();
-        for (shard, primary) in self.group.shards() {
+        for (shard, primary) in self.group().shards() {
             let free: Slots = shard
                 .slots
                 .iter()
@@ -203,25 +193,27 @@ impl Planner<'_> {
             let Some(primary) = primary else { continue };
             // In a cluster that is in use, a slot without an owner may have had keys.
             let mut risks = Vec::new();
-            if self.group.running().any(|member| member.data.has_keys) {
+            if self.group().running().any(|member| member.data.has_keys) {
                 // A slot has no owner for a moment while it moves.
-                if self.group.check(&[Condition::Agreed], &[]).is_err() {
-                    return self.wait(Phase::Join, vec![primary], &[Condition::Agreed]);
+                if self.group().check(&[Condition::Agreed], &[]).is_err() {
+                    return self.wait(vec![primary], &[Condition::Agreed]);
                 }
                 let reason = "no server has these slots, so they start empty. To keep their keys, start the server \
                               that had them";
                 risks.push(Warning::new(Risk::DataLoss, reason));
             }
-            self.simulate_slots_gained(&primary, &free);
-            self.add(Phase::Join, [primary], Operation::AssignSlots(free)).risks(risks);
+            self.add([primary], Operation::AssignSlots(free)).risks(risks);
         }
         Ok(())
     }
 
     /// Gives each shard its declared nodes and slots.
     pub(super) fn reshape_cluster(&mut self) -> Result<(), Unpredictable> {
+        if !self.group().is_fully_selected() {
+            return Ok(());
+        }
         let mut targets = Vec::new();
-        for (shard, current_primary) in self.group.shards() {
+        for (shard, current_primary) in self.group().shards() {
             let primary = self.give_shard_a_primary(&shard, current_primary)?;
             targets.push(TargetShard { primary, shard });
         }
@@ -246,21 +238,20 @@ impl Planner<'_> {
             Some(primary) if shard.members.contains(&primary) => Ok(primary),
             // The primary is leaving, or belongs to another shard. Its replica in this shard takes over with all keys.
             Some(primary) => {
-                let successor = self.group.successor_in_shard(&primary, shard).ok_or(Unpredictable)?;
-                let primary = self.group.member(&primary).ok_or(Unpredictable)?.clone();
-                self.switch_over(Phase::Reshape, &primary, &successor, Tenure::Permanent);
+                let successor = self.group().successor_in_shard(&primary, shard).ok_or(Unpredictable)?;
+                let primary = self.group().member(&primary).ok_or(Unpredictable)?.clone();
+                self.switch_over(&primary, &successor, Tenure::Permanent);
                 Ok(successor)
             }
             // All nodes of this shard replicate from other shards. `CLUSTER RESET` makes one an empty primary
             // in every version, but it also forgets the cluster, and must meet it again.
             None => {
                 let first = &shard.members[0];
-                if !self.group.member(first).is_some_and(Member::is_running) {
+                if !self.group().member(first).is_some_and(Member::is_running) {
                     return Err(Unpredictable);
                 }
-                self.add_disruptive(Phase::Reshape, first, Operation::Detach);
-                self.add(Phase::Reshape, [first], Operation::Meet).until(&[Condition::Agreed]);
-                self.simulate_reset(first);
+                self.add_disruptive(first, Operation::Detach);
+                self.add([first], Operation::Meet).until(&[Condition::Agreed]);
                 Ok(first.clone())
             }
         }
@@ -268,7 +259,7 @@ impl Planner<'_> {
 
     /// Whether the shard of this primary is to have all of these slots.
     pub(super) fn wants_slots(&self, primary: &str, slots: &Slots) -> bool {
-        let shards = self.group.shards().into_iter();
+        let shards = self.group().shards().into_iter();
         let mut targets: Vec<TargetShard> = shards
             .map(|(shard, primary)| TargetShard { primary: primary.unwrap_or_default(), shard })
             .collect();
@@ -283,7 +274,7 @@ impl Planner<'_> {
     fn keep_unpinned_slots(&self, targets: &mut [TargetShard]) {
         let no_slots = Slots::default();
         let shards = targets.iter().map(|TargetShard { primary, shard }| {
-            let state = self.group.member(primary).and_then(|primary| primary.cluster.as_ref());
+            let state = self.group().member(primary).and_then(|primary| primary.cluster.as_ref());
             let current = state.map_or(&no_slots, |state| &state.slots);
             ShardSlots { declared: &shard.slots, is_pinned: shard.has_pinned_slots, current }
         });
@@ -301,10 +292,9 @@ impl Planner<'_> {
                 shard.members.contains(&member.name) && !is_attached && !member.has_slots()
             });
             for name in unattached {
-                let transfer = self.group.full_sync(primary, 1);
+                let transfer = self.group().full_sync(primary, 1);
                 let operation = Operation::Replicate { primary: primary.clone() };
-                self.add_disruptive(Phase::Reshape, &name, operation).transfer = transfer;
-                self.simulate_replica(&name, primary);
+                self.add_disruptive(&name, operation).transfer = transfer;
             }
         }
     }
@@ -314,7 +304,7 @@ impl Planner<'_> {
     fn next_move(&self, targets: &[TargetShard]) -> Option<SlotMove> {
         let mut first_partial_move = None;
         for TargetShard { primary: to, shard } in targets {
-            for from in self.group.running().filter(|member| member.name != *to && member.has_slots()) {
+            for from in self.group().running().filter(|member| member.name != *to && member.has_slots()) {
                 let mut slots: Vec<u16> = from.slots().filter(|slot| shard.slots.contains(*slot)).collect();
                 let stays_primary = targets.iter().any(|target| target.primary == from.name);
                 let is_partial = stays_primary && slots.len() == from.slots().count();
@@ -335,30 +325,11 @@ impl Planner<'_> {
         first_partial_move
     }
 
-    /// `CLUSTER RESET` turns a replica into an empty primary.
-    fn simulate_reset(&mut self, name: &str) {
-        self.simulate(name, |Member { role, data, .. }| {
-            *role = Role::Primary;
-            data.memory.used = data.memory.used.saturating_sub(std::mem::take(&mut data.dataset_size));
-        });
-    }
-
-    pub(super) fn simulate_slots_gained(&mut self, name: &str, gained: &Slots) {
-        self.simulate(name, |member| {
-            let slots = &mut member.cluster.get_or_insert_default().slots;
-            *slots = (0..SLOT_COUNT).filter(|slot| slots.contains(*slot) || gained.contains(*slot)).collect();
-        });
-    }
-
-    pub(super) fn simulate_slots_lost(&mut self, name: &str, lost: &Slots) {
-        self.simulate(name, |member| {
-            let slots = &mut member.cluster.get_or_insert_default().slots;
-            *slots = (0..SLOT_COUNT).filter(|slot| slots.contains(*slot) && !lost.contains(*slot)).collect();
-        });
-    }
-
     /// Removes the nodes that are not in the spec from the cluster, once they have no slots.
-    pub(super) fn forget_undeclared(&mut self) {
+    pub(super) fn forget_leaving_nodes(&mut self) {
+        if !self.group().is_fully_selected() {
+            return;
+        }
         let mut undeclared =
             self.members(|member| !member.is_declared && member.cluster.is_some() && !member.has_slots());
         // Leave untrusted nodes alone. Otherwise anyone who joins could make every run need `--accept removal`.
@@ -366,7 +337,7 @@ impl Planner<'_> {
         // Replicas first, because a node refuses to forget its own primary.
         undeclared.sort_by_key(Member::is_primary);
         for member in undeclared {
-            let step = self.add(Phase::Forget, [&member.name], Operation::Forget);
+            let step = self.add([&member.name], Operation::Forget);
             if member.is_running() {
                 step.requires(&[Condition::Synchronized]);
             }

@@ -7,10 +7,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use cachewright_change::Risk;
-use cachewright_live::{Link, Role};
+use cachewright_live::Link;
 
 use super::group::{Activity, Group, GroupKind, Member, Status};
-use super::step::{Blocker, Operation, Phase, Warning};
+use super::step::{Blocker, Operation, Warning};
 use super::{Condition, Goal, Planner, Unpredictable};
 
 impl Group {
@@ -140,29 +140,24 @@ impl Group {
 }
 
 impl Planner<'_> {
-    /// Promotes the replicas named in `to`, and then points the other servers at them. It refuses if the primary of
-    /// one of them may still run.
+    /// Promotes the replicas named in `to`. It refuses if the primary of one of them may still run.
     pub(super) fn promote(&mut self, to: &[String]) -> Result<(), Unpredictable> {
-        self.settle()?;
         let targets = self.members(|member| to.contains(&member.name) && !member.is_primary());
         for target in &targets {
             // The replica sees better than we do whether its primary is down.
             let is_still_connected =
-                target.primary().is_some_and(|primary| self.group.has_connected_replica(primary));
-            if !self.group.is_orphan(target) || is_still_connected {
+                target.primary().is_some_and(|primary| self.group().has_connected_replica(primary));
+            if !self.group().is_orphan(target) || is_still_connected {
                 return Err(self.block(&target.name, Blocker::PrimaryMayRun));
             }
         }
-        let lacks_majority = self.group.is_cluster() && !self.group.can_elect();
+        let lacks_majority = self.group().is_cluster() && !self.group().can_elect();
         let operation = if lacks_majority { Operation::PromoteWithoutVote } else { Operation::Promote };
         let mut risks: Vec<Warning> =
-            targets.iter().map(|target| self.group.losses_of_promotion(target)).collect();
-        risks.extend(self.group.risk_of_split());
+            targets.iter().map(|target| self.group().losses_of_promotion(target)).collect();
+        risks.extend(self.group().risk_of_split());
         let names = targets.iter().map(|target| &target.name);
-        self.add(Phase::Repair, names, operation).until(&[Condition::Primary]).risks(risks);
-        for target in &targets {
-            self.simulate(&target.name, |member| member.role = Role::Primary);
-        }
-        self.repair_roles()
+        self.add(names, operation).until(&[Condition::Primary]).risks(risks);
+        Ok(())
     }
 }

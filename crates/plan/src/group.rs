@@ -266,7 +266,7 @@ pub struct SentinelView {
     /// The number of other sentinels that it reaches.
     pub peers: usize,
     pub has_quorum: bool,
-    /// Whether it remembers a server or sentinel that is not in the spec, and is stopped or about to be.
+    /// Whether it remembers a server or sentinel that is not in the spec, and that it does not reach.
     pub has_stale: bool,
 }
 
@@ -300,6 +300,11 @@ impl Member {
 
     pub fn is_running(&self) -> bool {
         self.status == Status::Running
+    }
+
+    /// Whether it still runs in one of our units, but is no longer in the spec.
+    pub(crate) fn is_leaving(&self) -> bool {
+        !self.is_declared && self.has_unit && self.status != Status::Stopped
     }
 
     pub(crate) fn is_untrusted(&self) -> bool {
@@ -456,6 +461,12 @@ impl Group {
     /// Whether it is a set of sentinels that has left the spec. Only its name shows that.
     pub fn is_former_sentinel_set(&self) -> bool {
         self.declared().next().is_none() && self.name.starts_with(&sentinels_dir(""))
+    }
+
+    /// Nothing shows which deployments a set that has left the spec monitors, so it counts for all replicated ones.
+    pub(crate) fn may_be_monitored_by(&self, set: &Group) -> bool {
+        matches!(self.kind, GroupKind::Replicated { .. })
+            && (self.sentinel_group.as_ref() == Some(&set.name) || set.is_former_sentinel_set())
     }
 
     pub fn is_cluster(&self) -> bool {

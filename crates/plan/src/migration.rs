@@ -8,7 +8,7 @@ use cachewright_live::Link;
 use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, RDB_VERSION_CHECK};
 
 use super::group::{Group, Member, Status};
-use super::step::{Blocker, Operation, Phase};
+use super::step::{Blocker, Operation};
 use super::{Planner, Unpredictable};
 
 /// The settings that differ from the spec until the migration ends. `replica-priority` has steps of its own.
@@ -40,7 +40,7 @@ impl Planner<'_> {
     /// A node that does not run would start on the new engine without a trial, and perhaps unable to load any data.
     pub(super) fn refuse_stopped_nodes_in_migration(&mut self) -> Result<(), Unpredictable> {
         let is_under_way =
-            self.group.members.iter().any(|member| member.work.migrates || member.is_migrating);
+            self.group().members.iter().any(|member| member.work.migrates || member.is_migrating);
         let stopped = self.names(|member| {
             let has_not_moved = member.work.needs_install && !member.is_migrating;
             member.is_selected && member.is_declared && member.status == Status::Stopped && has_not_moved
@@ -54,7 +54,7 @@ impl Planner<'_> {
     /// Installs the files of a node right before it migrates, and no earlier, because its old unit cannot start with
     /// them.
     pub(super) fn prepare_migration(&mut self, member: &Member) {
-        let primary = self.group.primary_of(member);
+        let primary = self.group().primary_of(member);
         // The primary, on the new engine, dropped writes between its last check and its promotion. This replica still
         // has them, and would lose them too.
         if let Some(primary) =
@@ -63,17 +63,11 @@ impl Planner<'_> {
             self.block(&primary.name.clone(), Blocker::DroppedWrites(member.name.clone()));
         }
         if member.work.needs_install {
-            let health = self.group.health();
+            let health = self.group().health();
             // With a broken link the group is never healthy, so do not wait for that.
             let requires = if member.has_link(Link::Up) { health } else { &[] };
-            self.add(Phase::Restart, [&member.name], Operation::Install).requires(requires);
+            self.add([&member.name], Operation::Install).requires(requires);
         }
-        self.simulate(&member.name, |member| {
-            member.work.migrates = false;
-            member.work.needs_install = false;
-            member.is_migrating = true;
-            member.is_verified = false;
-        });
     }
 
     /// Adds a step that compares the keys of a replica on trial with those of its primary.
@@ -81,25 +75,17 @@ impl Planner<'_> {
         let primary = replica.primary().unwrap_or_default().to_owned();
         // If the primary stays on the old engine after this run, nothing would notice writes that the replica drops
         // later.
-        let ends_trial = self.group.member(&primary).is_some_and(|primary| primary.is_selected);
-        let step =
-            self.add_disruptive(Phase::Restart, &replica.name, Operation::Verify { primary, ends_trial });
+        let ends_trial = self.group().member(&primary).is_some_and(|primary| primary.is_selected);
+        let step = self.add_disruptive(&replica.name, Operation::Verify { primary, ends_trial });
         step.note = Some(if ends_trial { ON_TRIAL } else { STAYS_ON_TRIAL });
-        self.simulate(&replica.name, |member| {
-            member.is_verified = true;
-            member.data.dropped_writes = 0;
-            if ends_trial {
-                member.priority = member.wanted_priority;
-            }
-        });
     }
 
     /// Once no member is left on the old engine, adds the step that drops the settings of the migration.
     pub(super) fn end_migration(&mut self) {
-        if self.group.members.iter().all(|member| !member.work.migrates) {
+        if self.group().members.iter().all(|member| !member.work.migrates) {
             let nodes = self.names(|member| member.is_selected && member.is_running() && member.is_migrating);
-            let health = self.group.health();
-            self.add(Phase::Restart, nodes, Operation::EndMigration).requires(health);
+            let health = self.group().health();
+            self.add(nodes, Operation::EndMigration).requires(health);
         }
     }
 }

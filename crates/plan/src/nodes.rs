@@ -1,13 +1,11 @@
 //! The steps that concern one node at a time: files, settings, starting and removing.
-//!
-//! A *phase* orders steps across groups. Returning `Err(Unpredictable)` is no failure: it ends the plan of this group
-//! after the steps so far, and `apply` plans again once those are done.
 
 use cachewright_change::Risk;
 
 use super::crashes::StartVerdict;
-use super::group::{Activity, GroupKind, Member, Status};
-use super::step::{Blocker, Operation, Phase, Warning};
+use super::group::{Activity, Group, GroupKind, Member, Status};
+use super::stages::Stage;
+use super::step::{Operation, Step, Warning};
 use super::work::Update;
 use super::{Condition, Goal, Planner, Unpredictable};
 
@@ -17,6 +15,10 @@ const MORE_MAY_FOLLOW: &str = "the role and data of a stopped server are only kn
 /// A node that migrates to the other engine only gets its files right before its restart.
 fn is_install_due(member: &Member) -> bool {
     member.is_selected && member.work.needs_install && !member.work.migrates
+}
+
+pub(super) fn is_start_due(member: &Member) -> bool {
+    member.is_declared && member.is_selected && member.status == Status::Stopped
 }
 
 /// The risk of giving new files to a stopped server that has data.
@@ -33,29 +35,26 @@ fn unchecked_install_risk(member: &Member) -> Warning {
     Warning::new(Risk::Unchecked, reason)
 }
 
+/// Makes `Install` require a healthy group if the step after it does. `apply` then refuses an unhealthy group before it
+/// replaces any files. `group` is the state before its `steps`.
+pub(super) fn check_health_first(group: &Group, steps: &mut [&mut Step]) {
+    // Starting its sentinels may make the group healthy, but those steps belong to another group.
+    if group.watchers.iter().any(|watcher| watcher.is_selected && watcher.status == Status::Stopped) {
+        return;
+    }
+    let next = steps.iter().find(|step| !matches!(step.operation, Operation::Install | Operation::Snapshot));
+    // Any other kind of step, such as a start or a new password, may be what makes the group healthy.
+    if next.is_some_and(|next| next.is_disruptive() && next.requires == group.health())
+        && let Some(install) = steps.iter_mut().find(|step| step.operation == Operation::Install)
+    {
+        install.requires = group.health().to_vec();
+    }
+}
+
 impl Planner<'_> {
-    /// Ends the plan early if something needs a manual step, or if the state of a server is not known yet.
+    /// Ends the plan early if the state of a server is not known yet.
     pub(super) fn settle(&mut self) -> Result<(), Unpredictable> {
         let can_start = *self.goal == Goal::Everything;
-        // These blockers are about files, settings and restarts, which the other goals leave alone.
-        if can_start {
-            // Report all of them, not only the first.
-            let mut outcome = Ok(());
-            for member in self.members(|member| member.is_selected) {
-                for blocker in member.work.blockers {
-                    // Only `diff` reports `HostRemoved`. `apply` does not see such a server, and takes all other steps.
-                    let ends_plan = blocker != Blocker::HostRemoved;
-                    let end = self.block(&member.name, blocker);
-                    if ends_plan {
-                        outcome = Err(end);
-                    }
-                }
-            }
-            outcome?;
-            self.refuse_unknown_data()?;
-            self.refuse_unread_predecessor()?;
-        }
-
         // `Promote` replaces a primary that is down, so it must not wait for servers that are down.
         let expects_all = !matches!(self.goal, Goal::Promote { .. });
         let unsettled = self.names(|member| match member.status {
@@ -66,52 +65,29 @@ impl Planner<'_> {
             Status::Stopped => member.is_selected && member.is_declared && !can_start,
             Status::Unresponsive(_) => member.is_selected && member.is_declared,
         });
-        self.wait(Phase::Settle, unsettled, &[Condition::Responds])?;
+        self.wait(unsettled, &[Condition::Responds])?;
 
         // Roles are about to change, so any plan would be outdated.
         let in_failover =
-            self.group.watchers.iter().any(|watcher| watcher.status == Status::Busy(Activity::FailingOver));
+            self.group().watchers.iter().any(|watcher| watcher.status == Status::Busy(Activity::FailingOver));
         if in_failover {
-            self.wait(Phase::Settle, self.names(|member| member.is_declared), &[Condition::NoFailover])?;
+            self.wait(self.names(|member| member.is_declared), &[Condition::NoFailover])?;
         }
         Ok(())
     }
 
-    /// New servers can only copy the keys of one that leaves if we can read it. Otherwise they would start an empty
-    /// deployment beside it.
-    fn refuse_unread_predecessor(&mut self) -> Result<(), Unpredictable> {
-        if !self.group.has_roles() || self.group.serves_all_keys() {
-            return Ok(());
-        }
-        // The planner waits for a server that others report as their primary, or as the owner of slots. No wait helps if the
-        // server refuses our login.
-        let may_wait = self.group.running().any(|member| member.data.has_keys);
-        for member in self.members(|member| !member.is_declared && member.data.has_keys) {
-            if let Status::Unresponsive(error) = member.status
-                && (member.refuses_us || !may_wait)
-            {
-                return Err(self.block(&member.name, Blocker::UnreadPredecessor(error)));
-            }
-        }
-        Ok(())
-    }
-
-    /// Installs files and makes the live updates.
-    pub(super) fn update_nodes(&mut self) {
-        self.configure(Phase::Grant);
+    pub(super) fn install(&mut self) {
         let stopped_with_data = self.members(|member| {
             is_install_due(member) && member.status == Status::Stopped && member.data.has_keys
         });
         let unchecked = stopped_with_data.iter().map(unchecked_install_risk);
-        let later = self.names(|member| is_install_due(member) && self.installs_after_sync(member));
-        let now = self.names(|member| is_install_due(member) && !self.installs_after_sync(member));
-        self.add(Phase::Install, now, Operation::Install).risks(unchecked);
-        self.add(Phase::InstallWhenSynchronized, later, Operation::Install)
-            .requires(&[Condition::Synchronized]);
-        self.retire_rivals();
-        self.configure(Phase::Configure);
-        self.configure(Phase::Revoke);
-        self.configure(Phase::ClosePorts);
+        let due = self.names(|member| is_install_due(member) && !self.installs_after_sync(member));
+        self.add(due, Operation::Install).risks(unchecked);
+    }
+
+    /// Installs the files that [`Planner::install`] has left out.
+    pub(super) fn install_after_sync(&mut self) {
+        self.add(self.names(is_install_due), Operation::Install).requires(&[Condition::Synchronized]);
     }
 
     /// Whether a primary gets its new files only once its new replicas have the data.
@@ -119,19 +95,19 @@ impl Planner<'_> {
     /// After a crash, `start.sh` only asks the replicas that the primary's files name. So those files keep the name of a
     /// leaving replica for now, unless the primary needs its new files for something else.
     fn installs_after_sync(&self, member: &Member) -> bool {
-        let loses_replica = self.group.replicas_of(&member.name).any(|replica| !replica.is_declared);
+        let loses_replica = self.group().replicas_of(&member.name).any(|replica| !replica.is_declared);
         loses_replica
             && member.is_running()
             && member.work.restart.is_empty()
             && member.work.updates.is_empty()
     }
 
-    /// Adds one step for all nodes that need the same updates.
-    fn configure(&mut self, phase: Phase) {
+    /// Makes the live updates of the current stage, in one step for all nodes that need the same ones.
+    pub(super) fn update_live(&mut self) {
         let mut batches: Vec<(Vec<Update>, Vec<String>)> = Vec::new();
-        let mut members = self.members(|member| member.is_selected);
+        let mut members = self.members(|member| member.is_selected && !member.work.updates.is_empty());
         for member in &mut members {
-            member.work.updates.retain(|update| update.phase == phase);
+            member.work.updates.retain(|update| update.stage == self.stage);
         }
         // If an update locks everyone out, `apply` stops at the first server. That should not be a primary.
         if members.iter().any(|member| member.work.changes_access()) {
@@ -148,109 +124,95 @@ impl Planner<'_> {
             let risks: Vec<Warning> = updates.iter().flat_map(|update| update.risks.clone()).collect();
             let note = updates.iter().find_map(|update| update.note);
             // An old port only closes once the peers are connected through the new one.
-            let requires = if phase == Phase::ClosePorts { self.group.health() } else { &[] };
-            self.add(phase, nodes, Operation::Configure(updates)).requires(requires).risks(risks).note = note;
+            let requires = if self.stage == Stage::Finish { self.group().health() } else { &[] };
+            self.add(nodes, Operation::Configure(updates)).requires(requires).risks(risks).note = note;
         }
+    }
+
+    pub(super) fn start_servers(&mut self) -> Result<(), Unpredictable> {
+        if self.group().kind == GroupKind::Sentinels { Ok(()) } else { self.start_nodes() }
     }
 
     /// Starts the stopped nodes: first those that have run before, then the new ones. If the former have roles, the
     /// plan ends here.
     pub(super) fn start_nodes(&mut self) -> Result<(), Unpredictable> {
-        let is_sentinel = self.group.kind == GroupKind::Sentinels;
-        let phase = if is_sentinel { Phase::StartSentinels } else { Phase::Start };
-        let stopped = self
-            .members(|member| member.is_declared && member.is_selected && member.status == Status::Stopped);
-        let (new, existing): (Vec<_>, Vec<_>) = stopped.into_iter().partition(|member| member.is_new);
+        let (new, existing): (Vec<_>, Vec<_>) =
+            self.members(is_start_due).into_iter().partition(|member| member.is_new);
+        // All starts are judged by the observed state, because what a server loads is only known once it runs.
+        let verdicts = existing.iter().map(|member| (member, self.group().judge_start(member)));
+        let (primaries, replicas) = verdicts.partition(|(member, _)| member.is_primary());
         // Replicas go first: `start.sh` only lets a former primary start once it can ask them whether they have keys.
-        for is_primary in [false, true] {
-            self.start_again(phase, existing.iter().filter(|member| member.is_primary() == is_primary));
-        }
+        self.start_again(replicas);
+        self.start_again(primaries);
 
         let mut new: Vec<String> = new.into_iter().map(|member| member.name).collect();
-        let mut primary = self.group.primary().map(|primary| primary.name.clone());
-        if let GroupKind::Replicated { initial_primary } = self.group.kind.clone()
-            && primary.is_none()
+        // On the first start, the initial primary gets a step of its own, so that it answers before its replicas
+        // start. If some servers have run before, one of them may be the primary instead.
+        if let GroupKind::Replicated { initial_primary } = &self.group().kind
+            && self.group().primary().is_none()
+            && existing.is_empty()
         {
-            // On the first start, the initial primary gets a step of its own, so that it answers before its
-            // replicas start. If some servers have run before, one of them may be the primary instead.
-            let first: Vec<String> =
-                new.extract_if(.., |name| *name == initial_primary && existing.is_empty()).collect();
-            self.add(phase, first, Operation::Start).until(&[Condition::Responds]).is_first_start = true;
-            self.simulate(&initial_primary, |member| member.status = Status::Running);
-            primary = Some(initial_primary);
+            let first: Vec<String> = new.extract_if(.., |name| name == initial_primary).collect();
+            self.add(first, Operation::Start).until(&[Condition::Responds]).is_first_start = true;
         }
-        let transfer = primary.as_ref().and_then(|primary| self.group.full_sync(primary, new.len()));
-        let step = self.add(phase, &new, Operation::Start).until(&[Condition::Responds]);
+        let transfer =
+            self.group().primary().and_then(|primary| self.group().full_sync(&primary.name, new.len()));
+        let step = self.add(new, Operation::Start).until(&[Condition::Responds]);
         step.is_first_start = true;
         step.transfer = transfer;
-        for name in new {
-            self.simulate(&name, |member| member.status = Status::Running);
-            if let Some(primary) = &primary {
-                self.simulate_replica(&name, primary);
-            }
-        }
 
         // The real role and data of a server that has run before are unknown until it is up again.
-        if !self.group.has_roles() || existing.is_empty() {
+        if !self.group().has_roles() || existing.is_empty() {
             return Ok(());
         }
-        let last_start =
-            self.steps.iter_mut().rfind(|step| step.operation == Operation::Start && !step.nodes.is_empty());
-        if let Some(step) = last_start {
+        let group = self.group().name.clone();
+        if let Some(step) =
+            self.last_step().filter(|step| step.group == group && step.operation == Operation::Start)
+        {
             step.note = Some(MORE_MAY_FOLLOW);
         }
         Err(Unpredictable)
     }
 
     /// Starts servers that have run before. A start that may lose data, or has to wait, gets a step of its own.
-    fn start_again<'m>(&mut self, phase: Phase, stopped: impl Iterator<Item = &'m Member>) {
+    fn start_again(&mut self, verdicts: Vec<(&Member, StartVerdict)>) {
         let mut safe = Vec::new();
-        for member in stopped {
-            let name = [&member.name];
-            match self.group.judge_start(member) {
+        for (member, verdict) in verdicts {
+            let name = vec![member.name.clone()];
+            match verdict {
                 StartVerdict::Safe => safe.push(&member.name),
                 StartVerdict::AfterStartOf(replicas) => {
-                    self.add(Phase::AwaitFailover, replicas, Operation::Wait).until(&[Condition::Responds]);
+                    self.expect_failover(replicas, &[Condition::Responds])
                 }
-                StartVerdict::AfterFailover => {
-                    self.add(Phase::AwaitFailover, name, Operation::Wait).until(&[Condition::Replaced]);
-                }
+                StartVerdict::AfterFailover => self.expect_failover(name, &[Condition::Replaced]),
                 // A step of its own, because it overrules `start.sh` for all of its nodes.
                 StartVerdict::Loses(loss) => {
-                    self.add(phase, name, Operation::Start).until(&[Condition::Responds]).risks([loss]);
+                    self.add(name, Operation::Start).until(&[Condition::Responds]).risks([loss]);
                 }
                 StartVerdict::LosesWithoutFailover(loss) => {
-                    let step = self.add(phase, name, Operation::Start);
+                    let step = self.add(name, Operation::Start);
                     step.until(&[Condition::Responds]).risks([loss]).is_avoided_by_failover = true;
                 }
             }
         }
-        self.add(phase, safe, Operation::Start).until(&[Condition::Responds]);
+        self.add(safe, Operation::Start).until(&[Condition::Responds]);
     }
 
-    /// Removes the servers that have left the spec: hands over their roles, stops them, and makes their peers forget
-    /// them.
-    pub(super) fn remove_undeclared(&mut self) {
-        self.replace_undeclared_primary();
-        // The other goals use only the Redis protocol, which cannot remove a unit.
-        if *self.goal == Goal::Everything {
-            self.remove_units();
+    /// Stops and uninstalls the members that have left the spec.
+    pub(super) fn remove_units(&mut self) {
+        if !self.group().is_fully_selected() {
+            return;
         }
-        self.forget_undeclared();
-        self.reset_sentinels();
-    }
-
-    fn remove_units(&mut self) {
         for member in self.members(|member| !member.is_declared && member.has_unit) {
-            self.remove_unit(Phase::Remove, member);
+            self.remove_unit(member);
         }
     }
 
     /// Adds the step that stops and uninstalls a server, with the risks for its keys and clients.
-    pub(super) fn remove_unit(&mut self, phase: Phase, member: Member) {
+    pub(super) fn remove_unit(&mut self, member: Member) {
         let mut risks = Vec::from_iter(self.loss_by_removal(&member));
         risks.extend(member.work.removal_risks.clone());
-        if self.group.kind == GroupKind::Standalone && member.is_primary() {
+        if self.group().kind == GroupKind::Standalone && member.is_primary() {
             // Its clients may go to any of the others.
             for risk in member.work.handover_risks.values().flatten() {
                 if !risks.contains(risk) {
@@ -259,23 +221,19 @@ impl Planner<'_> {
             }
         }
         if member.status == Status::Stopped {
-            self.add(phase, [member.name], Operation::Remove).risks(risks);
+            self.add([member.name], Operation::Remove).risks(risks);
             return;
         }
         let reason = "clients that use this server's address can no longer connect";
         risks.insert(0, Warning::new(Risk::Removal, reason));
-        self.add_disruptive(phase, &member.name, Operation::Remove).risks(risks);
-        self.simulate(&member.name, |member| {
-            member.status = Status::Stopped;
-            member.has_unit = false;
-        });
+        self.add_disruptive(&member.name, Operation::Remove).risks(risks);
     }
 
     /// The risk that keys are lost with a removed server. In a set or a cluster, a server normally only leaves once
     /// others have its keys. But a standalone server at a new address starts empty, and so does a deployment that
     /// replaces one with another name.
     fn loss_by_removal(&self, member: &Member) -> Option<Warning> {
-        let group = &self.group;
+        let group = self.group();
         let loses_keys = match (&group.kind, &member.status) {
             (GroupKind::Sentinels | GroupKind::Memcached, _) => false,
             // Its clients have done without it, but would now get an empty server.

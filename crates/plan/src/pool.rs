@@ -1,34 +1,23 @@
-//! Adds or removes the servers of a memcached pool. That takes the usual steps, but has a risk of its own.
+//! Adding or removing the servers of a memcached pool takes the usual steps, but has a risk of its own.
 
 use cachewright_change::Risk;
 use cachewright_change::memcached::PoolChange;
 
-use super::Planner;
 use super::group::{Group, GroupKind};
-use super::step::{Operation, Warning};
+use super::step::{Operation, Step, Warning};
 
-impl Group {
-    /// Counts the servers that stay, join and leave. All counts are 0 unless the group is a memcached pool. Call this
-    /// before any step is simulated.
-    pub(super) fn pool_change(&self) -> PoolChange {
-        if self.kind != GroupKind::Memcached {
-            return PoolChange::default();
-        }
-        let added = self.declared().filter(|member| member.is_new).count();
-        let removed = self.members.iter().filter(|member| !member.is_declared).count();
-        PoolChange { kept: self.declared().count() - added, added, removed }
+/// Warns of the keys that map to another server, on the first step that changes a pool.
+pub(super) fn add_risk(group: &Group, steps: &mut [&mut Step]) {
+    if group.kind != GroupKind::Memcached {
+        return;
     }
-}
-
-impl Planner<'_> {
-    /// Warns of the keys that map to another server, on the first step that changes the pool.
-    pub(super) fn add_pool_risk(&mut self, pool: PoolChange) {
-        let first =
-            self.steps.iter_mut().find(|step| step.is_first_start || step.operation == Operation::Remove);
-        if let Some(step) = first
-            && let Some(hazard) = pool.hazard()
-        {
-            step.risks([Warning::new(Risk::Eviction, hazard.warning)]);
-        }
+    let added = group.declared().filter(|member| member.is_new).count();
+    let removed = group.members.iter().filter(|member| !member.is_declared).count();
+    let change = PoolChange { kept: group.declared().count() - added, added, removed };
+    if let Some(step) =
+        steps.iter_mut().find(|step| step.is_first_start || step.operation == Operation::Remove)
+        && let Some(hazard) = change.hazard()
+    {
+        step.risks([Warning::new(Risk::Eviction, hazard.warning)]);
     }
 }

@@ -1,15 +1,11 @@
-//! The roles in a replicated deployment, and what its sentinels know.
-//!
-//! A *watcher* is a sentinel that should monitor the deployment, and its *view* is what it knows about it. A *leaving*
-//! server or sentinel still runs, but is no longer in the spec. Returning `Err(Unpredictable)` ends the plan after the
-//! steps so far, because the next ones depend on their result.
+//! The roles in a replicated deployment, on its servers and as its sentinels see them.
 
 use cachewright_change::Risk;
-use cachewright_live::{Link, Role};
+use cachewright_live::Link;
 use cachewright_model::peers::Address;
 
-use super::group::{Group, GroupKind, Member, PrimaryLink, SentinelView, Status, Watcher};
-use super::step::{Blocker, Operation, Phase, Step, Warning};
+use super::group::{Group, GroupKind, Member, SentinelView, Status, Watcher};
+use super::step::{Blocker, Operation, Warning};
 use super::switchover::Tenure;
 use super::{Condition, Goal, Planner, Unpredictable};
 
@@ -28,34 +24,6 @@ impl Group {
         let address = self.views().find_map(|view| view.replicas.get(primary))?;
         // Sentinels only adopt a configuration with a higher epoch than their own.
         Some((address, self.views().filter_map(|view| view.epoch).max()? + 1))
-    }
-
-    /// The sentinels that reach every node of the spec, and still lack a majority. They also count the sentinels that leave,
-    /// which refuse their login if the edit changes the sentinels' password too.
-    fn outvoted_watchers(&self) -> Vec<String> {
-        if self.check(&[Condition::Discovered], &[]).is_err() {
-            return Vec::new();
-        }
-        self.watchers
-            .iter()
-            .filter(|watcher| watcher.view.as_ref().is_some_and(|view| view.has_stale && !view.has_quorum))
-            .map(|watcher| watcher.name.clone())
-            .collect()
-    }
-
-    /// Whether sentinels that leave could take the primary for dead after these steps, and replace it.
-    fn would_mislead_leaving_sentinels(&self, steps: &[Step]) -> bool {
-        steps.iter().filter(|step| step.group == self.name).any(|step| match &step.operation {
-            // After a revocation, the primary refuses them, while a leaving replica still lets them in.
-            Operation::Configure(updates) => {
-                updates.iter().any(|update| update.is_revocation() && update.affects_access)
-            }
-            // The leaving sentinels may know the deployment by another name, and miss the switchover. Or the new
-            // primary refuses their login. The switchover waits for `Discovered` too, and until then the deployment may
-            // need them.
-            Operation::SwitchOver { .. } => self.check(&[Condition::Discovered], &[]).is_ok(),
-            _ => false,
-        })
     }
 
     fn replicates_from_own_replica(&self, member: &Member) -> bool {
@@ -86,45 +54,18 @@ fn may_know_all_servers(watcher: &Watcher) -> bool {
     watcher.view.is_some() || (watcher.status != Status::Running && !watcher.is_new)
 }
 
-/// Moves the removal of leaving sentinels to an earlier phase where that is needed.
-///
-/// They normally go last, so that the set can fail over throughout. They go first if they keep the others from the
-/// majority that restarts and switchovers wait for, or if they would start a failover of their own.
-pub(super) fn remove_sentinels_in_time(groups: &[Group], steps: &mut [Step]) {
-    // Sets that have left the spec as a whole. Nothing shows which deployments they monitor, so they count for all.
-    let former_sets: Vec<&String> =
-        groups.iter().filter(|group| group.is_former_sentinel_set()).map(|group| &group.name).collect();
-    for group in groups.iter().filter(|group| matches!(group.kind, GroupKind::Replicated { .. })) {
-        let outvoted = group.outvoted_watchers();
-        if outvoted.is_empty() && !group.would_mislead_leaving_sentinels(steps) {
-            continue;
-        }
-        for step in steps.iter_mut() {
-            let is_for_sentinels =
-                group.sentinel_group.as_ref() == Some(&step.group) || former_sets.contains(&&step.group);
-            match step.operation {
-                Operation::Remove if is_for_sentinels => step.phase = Phase::RemoveSentinels,
-                Operation::ResetSentinel if step.group == group.name && outvoted.contains(&step.nodes[0]) => {
-                    step.phase = Phase::ForgetSentinels;
-                }
-                _ => {}
-            }
-        }
-    }
-}
-
 impl Planner<'_> {
     /// Gets to one primary that all replicas and sentinels follow. This also finishes an interrupted switchover.
     ///
     /// It resolves a second primary, corrects the sentinels, points stray replicas to the primary, and saves the roles.
     pub(super) fn repair_roles(&mut self) -> Result<(), Unpredictable> {
-        match self.group.kind {
+        match self.group().kind {
             GroupKind::Replicated { .. } => {}
             GroupKind::Standalone => return self.end_replication(),
             _ => return Ok(()),
         }
-        let Some(primary) = self.group.primary().cloned() else { return self.find_primary() };
-        let is_watched = self.group.watchers.iter().any(may_know_all_servers);
+        let Some(primary) = self.group().primary().cloned() else { return self.find_primary() };
+        let is_watched = self.group().watchers.iter().any(may_know_all_servers);
         // Only running servers count: a stopped primary asks for its successor when it starts.
         let is_other =
             |member: &Member| member.is_declared && member.is_running() && member.name != primary.name;
@@ -136,27 +77,21 @@ impl Planner<'_> {
             // Either may have writes that the other lacks, and only a person can choose. The plan goes on, because `diff`
             // assumes that every server has keys, and must also show the steps for one that has none.
             self.block(&rival, Blocker::TwoPrimaries(primary.name.clone()));
-            self.simulate_replica(&rival, &primary.name);
         }
         self.announce(&primary)?;
 
         for stray in self.members(|member| is_other(member) && member.primary() != Some(&primary.name)) {
             // With a replication ID that the primary has or had, its keys come from the same data set.
             let is_copy = stray.data.history.first().is_some_and(|id| primary.data.history.contains(id));
-            let transfer = if is_copy { None } else { self.group.full_sync(&primary.name, 1) };
-            let step = self.add(
-                Phase::Repair,
-                [&stray.name],
-                Operation::Replicate { primary: primary.name.clone() },
-            );
+            let transfer = if is_copy { None } else { self.group().full_sync(&primary.name, 1) };
+            let step = self.add([&stray.name], Operation::Replicate { primary: primary.name.clone() });
             step.transfer = transfer;
             if stray.data.has_keys && !is_copy {
                 let reason = "the server has keys that are not from this primary, and drops them when it becomes a replica";
                 step.risks([Warning::new(Risk::DataLoss, reason)]);
             }
-            self.simulate_replica(&stray.name, &primary.name);
         }
-        self.add(Phase::Repair, self.names(|member| member.has_unsaved_role), Operation::SaveRole);
+        self.add(self.names(|member| member.has_unsaved_role), Operation::SaveRole);
         Ok(())
     }
 
@@ -170,24 +105,24 @@ impl Planner<'_> {
         });
         for name in replicas {
             // A switchover for an earlier replica may have changed its primary.
-            let primary = self.group.member(&name).and_then(|replica| self.group.primary_of(replica));
+            let primary = self.group().member(&name).and_then(|replica| self.group().primary_of(replica));
             // Someone is filling it from a server outside the deployment, and only they know when that is done.
             let Some(primary) = primary.cloned() else {
                 return Err(self.block(&name, Blocker::UnexpectedReplica));
             };
             // The primary is about to be removed, so its last writes must arrive.
             if !primary.is_declared && primary.is_running() && primary.is_primary() {
-                self.switch_over(Phase::Repair, &primary, &name, Tenure::Permanent);
+                self.switch_over(&primary, &name, Tenure::Permanent);
                 // The switchover must not require a healthy group if a stopped server only starts later. It still waits
                 // until its own replica keeps up.
-                if !self.group.declared().all(Member::is_running)
-                    && let Some(step) = self.steps.last_mut()
+                if !self.group().declared().all(Member::is_running)
+                    && let Some(step) = self.last_step()
                 {
                     step.requires.clear();
                 }
                 continue;
             }
-            if self.group.member(&name).is_some_and(|replica| replica.has_former_sentinels) {
+            if self.group().member(&name).is_some_and(|replica| replica.has_former_sentinels) {
                 return Err(self.block(&name, Blocker::FormerSentinels));
             }
             let reason = format!("{name} keeps its keys, but no longer gets the writes of {}", primary.name);
@@ -197,17 +132,16 @@ impl Planner<'_> {
                               its keys";
                 risks.push(Warning::new(Risk::Irreversible, reason));
             }
-            self.add(Phase::Repair, [&name], Operation::Promote).until(&[Condition::Primary]).risks(risks);
-            self.simulate(&name, |member| member.role = Role::Primary);
+            self.add([&name], Operation::Promote).until(&[Condition::Primary]).risks(risks);
         }
         let unsaved = self.names(|member| member.is_selected && member.has_unsaved_role);
-        self.add(Phase::Repair, unsaved, Operation::SaveRole);
+        self.add(unsaved, Operation::SaveRole);
         Ok(())
     }
 
     /// For a replicated deployment without a running primary: promotes a replica if that is safe, or else waits or blocks.
     fn find_primary(&mut self) -> Result<(), Unpredictable> {
-        let group = &self.group;
+        let group = self.group();
         // A switchover on Redis 6.0 first makes the two servers replicas of each other.
         let candidates: Vec<&Member> =
             group.running().filter(|member| group.replicates_from_own_replica(member)).collect();
@@ -220,7 +154,7 @@ impl Planner<'_> {
         let newest = candidates.into_iter().max_by_key(|member| member.data.offset);
         let newest = newest.or_else(|| group.announced_replica());
         if let Some(name) = newest.map(|member| member.name.clone()) {
-            self.add(Phase::Repair, [name], Operation::Promote).until(&[Condition::Primary]);
+            self.add([name], Operation::Promote).until(&[Condition::Primary]);
             return Err(Unpredictable);
         }
 
@@ -250,8 +184,12 @@ impl Planner<'_> {
 
     /// Waits for something that only the sentinels can do. If some are stopped, they start first.
     fn wait_for_sentinels(&mut self, nodes: Vec<String>, until: &[Condition]) -> Result<(), Unpredictable> {
-        let is_any_stopped = self.group.watchers.iter().any(|watcher| watcher.status == Status::Stopped);
-        self.wait(if is_any_stopped { Phase::AwaitFailover } else { Phase::Settle }, nodes, until)
+        if !nodes.is_empty() && self.group().watchers.iter().any(|watcher| watcher.status == Status::Stopped)
+        {
+            self.expect_failover(nodes, until);
+            return Err(Unpredictable);
+        }
+        self.wait(nodes, until)
     }
 
     /// Corrects the sentinels that take another server for the primary. It waits if they will correct each other,
@@ -259,81 +197,51 @@ impl Planner<'_> {
     fn announce(&mut self, primary: &Member) -> Result<(), Unpredictable> {
         let is_correct = |view: &SentinelView| view.primary.as_ref() == Some(&primary.name);
         let name = [primary.name.clone()];
-        if self.group.views().all(is_correct) {
+        if self.group().views().all(is_correct) {
             return Ok(());
         }
         // The sentinels with the newest configuration are about to tell the others. With equal epochs, none gives in.
-        let newest = self.group.views().map(|view| view.epoch).max();
-        if self.group.views().filter(|view| Some(view.epoch) == newest).all(is_correct) {
-            return self.wait(Phase::Settle, name.into(), &[Condition::Monitored]);
+        let newest = self.group().views().map(|view| view.epoch).max();
+        if self.group().views().filter(|view| Some(view.epoch) == newest).all(is_correct) {
+            return self.wait(name.into(), &[Condition::Monitored]);
         }
         // If they monitor a server that is down or unknown, an empty primary may be the wrong one.
         let all_monitor_its_replicas =
-            self.group.views().filter_map(|view| view.primary.as_ref()).all(|name| {
-                self.group.member(name).is_some_and(|member| member.primary() == Some(&primary.name))
+            self.group().views().filter_map(|view| view.primary.as_ref()).all(|name| {
+                self.group().member(name).is_some_and(|member| member.primary() == Some(&primary.name))
             });
         if !primary.data.has_keys && !all_monitor_its_replicas {
             return Ok(());
         }
-        if self.group.announcement(&primary.name).is_some() {
-            self.add(Phase::Repair, name, Operation::Announce);
+        if self.group().announcement(&primary.name).is_some() {
+            self.add(name, Operation::Announce);
         } else {
             // They must forget the deployment, and monitor it again.
             let wrong = self.watchers(|watcher| watcher.view.is_some());
-            self.add(Phase::Repair, wrong, Operation::Monitor { primary: primary.name.clone() });
+            self.add(wrong, Operation::Monitor { primary: primary.name.clone() });
         }
         Ok(())
     }
 
-    /// Tells the sentinels that do not monitor the deployment yet about its current primary. From their rendered files,
-    /// they would learn the initial primary instead.
-    pub(super) fn monitor(&mut self) {
-        let Some(primary) = self.group.primary().map(|primary| primary.name.clone()) else { return };
-        let unaware = self.watchers(|watcher| {
-            let is_lost = watcher.view.as_ref().is_none_or(|view| view.link == PrimaryLink::OnOldPort);
-            watcher.is_selected && watcher.status == Status::Running && is_lost
-        });
-        self.add(Phase::Monitor, unaware, Operation::Monitor { primary });
-    }
-
     /// If the primary has left the spec, hands its role to a replica that stays.
-    pub(super) fn replace_undeclared_primary(&mut self) {
-        let Some(primary) = self.group.primary().filter(|primary| !primary.is_declared).cloned() else {
+    pub(super) fn replace_leaving_primary(&mut self) {
+        if !self.group().is_fully_selected() {
+            return;
+        }
+        let Some(primary) = self.group().primary().filter(|primary| !primary.is_declared).cloned() else {
             return;
         };
         let mut successor = self.successor(&primary.name);
         // If Sentinel may promote no replica, the spec still names one server as the primary.
         if successor.is_none()
-            && let GroupKind::Replicated { initial_primary } = &self.group.kind
-            && self.group.replicas_of(&primary.name).any(|replica| replica.name == *initial_primary)
+            && let GroupKind::Replicated { initial_primary } = &self.group().kind
+            && self.group().replicas_of(&primary.name).any(|replica| replica.name == *initial_primary)
         {
             successor = Some(initial_primary.clone());
         }
         match successor {
-            Some(to) => self.switch_over(Phase::Reshape, &primary, &to, Tenure::Permanent),
+            Some(to) => self.switch_over(&primary, &to, Tenure::Permanent),
             None => _ = self.block(&primary.name, Blocker::NoSuccessor),
         }
-    }
-
-    /// Resets the sentinels that remember a removed server or sentinel. They never forget one by themselves, and a
-    /// removed sentinel still counts towards the majority.
-    pub(super) fn reset_sentinels(&mut self) {
-        for name in self.watchers(|watcher| {
-            watcher.is_selected && watcher.view.as_ref().is_some_and(|view| view.has_stale)
-        }) {
-            // One at a time, so that the others can still fail over.
-            self.add(Phase::Forget, [name], Operation::ResetSentinel)
-                .requires(&[Condition::Synchronized, Condition::Discovered])
-                .until(&[Condition::Discovered]);
-        }
-    }
-
-    pub(super) fn watchers(&self, filter: impl Fn(&Watcher) -> bool) -> Vec<String> {
-        self.group
-            .watchers
-            .iter()
-            .filter(|watcher| filter(watcher))
-            .map(|watcher| watcher.name.clone())
-            .collect()
     }
 }

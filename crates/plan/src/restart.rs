@@ -9,7 +9,7 @@ use cachewright_change::risks::ONLY_SERVER_RESTARTS;
 use cachewright_live::Link;
 
 use super::group::{Group, GroupKind, Member};
-use super::step::{Blocker, Operation, Phase, Transfer, Warning};
+use super::step::{Blocker, Operation, Transfer, Warning};
 use super::switchover::Tenure;
 use super::{Condition, Planner};
 
@@ -90,9 +90,15 @@ fn is_staying(member: &Member) -> bool {
 }
 
 impl Planner<'_> {
+    pub(super) fn restart_servers(&mut self) {
+        self.keep_snapshots();
+        self.restart_nodes();
+        self.end_migration();
+    }
+
     /// Saves a snapshot of each server whose upgrade cannot be undone. All snapshots come before the first such
     /// restart, while every server still writes the old format.
-    pub(super) fn keep_snapshots(&mut self) {
+    fn keep_snapshots(&mut self) {
         let due = self.members(|member| {
             // A migration may have to be rolled back. If it uses another directory, the old files stay as they are.
             let needs_one =
@@ -101,10 +107,9 @@ impl Planner<'_> {
         });
         // Do not wait for a healthy group if a link is broken: the restart that follows may be what fixes it.
         let has_broken_link = due.iter().any(|member| member.has_link(Link::Down));
-        let requires = if has_broken_link { &[Condition::AllRespond] } else { self.group.health() };
+        let requires = if has_broken_link { &[Condition::AllRespond] } else { self.group().health() };
         for member in due {
-            self.add(Phase::Restart, [member.name], Operation::Snapshot).requires(requires).note =
-                Some(HOW_TO_UNDO);
+            self.add([member.name], Operation::Snapshot).requires(requires).note = Some(HOW_TO_UNDO);
         }
     }
 
@@ -113,15 +118,15 @@ impl Planner<'_> {
         // Each pass simulates the step that it adds, so after its switchover, a primary comes up again as a replica.
         loop {
             let unverified =
-                self.group.running().find(|member| self.group.needs_verification(member)).cloned();
+                self.group().running().find(|member| self.group().needs_verification(member)).cloned();
             if let Some(replica) = unverified {
                 self.verify(&replica);
-            } else if let Some(replica) = self.group.next_replica_to_restart() {
+            } else if let Some(replica) = self.group().next_replica_to_restart() {
                 self.restart(&replica);
-            } else if let Some((primary, original)) = self.group.next_temporary_primary() {
-                self.switch_over(Phase::Restart, &primary, &original, Tenure::Permanent);
-            } else if let Some(primary) = self.group.next_primary_to_restart() {
-                if self.group.leaves_replica_behind(&primary) {
+            } else if let Some((primary, original)) = self.group().next_temporary_primary() {
+                self.switch_over(&primary, &original, Tenure::Permanent);
+            } else if let Some(primary) = self.group().next_primary_to_restart() {
+                if self.group().leaves_replica_behind(&primary) {
                     self.block(&primary.name, Blocker::ReplicasFirst);
                     break;
                 }
@@ -134,12 +139,12 @@ impl Planner<'_> {
 
     /// Only restarts a primary in place if no replica can take over.
     fn switch_over_or_restart(&mut self, primary: &Member) {
-        if self.group.is_serving_primary(primary)
+        if self.group().is_serving_primary(primary)
             && let Some(to) = self.successor(&primary.name)
         {
             // Without Sentinel, the old primary gets its role back after its restart.
-            let tenure = if self.group.watchers.is_empty() { Tenure::Temporary } else { Tenure::Permanent };
-            self.switch_over(Phase::Restart, primary, &to, tenure);
+            let tenure = if self.group().watchers.is_empty() { Tenure::Temporary } else { Tenure::Permanent };
+            self.switch_over(primary, &to, tenure);
         } else {
             self.restart(primary);
         }
@@ -152,17 +157,17 @@ impl Planner<'_> {
             self.prepare_migration(member);
         }
         let Member { name, data, .. } = member;
-        let is_sentinel = self.group.kind == GroupKind::Sentinels;
-        let is_memcached = self.group.kind == GroupKind::Memcached;
+        let is_sentinel = self.group().kind == GroupKind::Sentinels;
+        let is_memcached = self.group().kind == GroupKind::Memcached;
         // A primary only gets here if no replica can take over, so its keys are unavailable during the restart.
-        let restarts_as_primary = !is_sentinel && self.group.is_serving_primary(member);
+        let restarts_as_primary = !is_sentinel && self.group().is_serving_primary(member);
         // A memcached with a `memory-file` may keep its items. If it cannot use the file, `restart_risks` already says
         // so.
         let has_memory_file = member.work.items != Items::Lost;
         let loses_data = restarts_as_primary && data.has_keys && !data.survives_restart && !has_memory_file;
 
         // The primary would come back empty, and its replicas would copy that. Replicas that the plan removes do not matter.
-        let empties_replicas = loses_data && self.group.replicas_of(name).any(is_staying);
+        let empties_replicas = loses_data && self.group().replicas_of(name).any(is_staying);
         // A primary that migrates needs a switchover first, because it may be unable to load its own files.
         let migrates_as_primary = restarts_as_primary && member.work.migrates;
         if empties_replicas || migrates_as_primary {
@@ -171,12 +176,12 @@ impl Planner<'_> {
 
         // In another data directory, a cluster node starts as a new node. That cannot get the slots of the old one
         // while the old one has a replica, so the replicas that leave the spec go first.
-        if restarts_as_primary && self.group.is_cluster() && !member.keeps_data_dir {
+        if restarts_as_primary && self.group().is_cluster() && !member.keeps_data_dir {
             let leaving =
-                self.group.replicas_of(name).filter(|replica| !is_staying(replica) && replica.is_selected);
+                self.group().replicas_of(name).filter(|replica| !is_staying(replica) && replica.is_selected);
             let leaving: Vec<Member> = leaving.cloned().collect();
             for replica in leaving {
-                self.remove_unit(Phase::Restart, replica);
+                self.remove_unit(replica);
             }
         }
 
@@ -186,8 +191,8 @@ impl Planner<'_> {
             risks.push(Warning::new(Risk::Downtime, ONLY_SERVER_RESTARTS));
         }
         // The count includes this replica, so one fewer is left while it restarts.
-        if let Some(primary) = self.group.primary_of(member)
-            && self.group.replicas_of(&primary.name).count() <= primary.min_replicas as usize
+        if let Some(primary) = self.group().primary_of(member)
+            && self.group().replicas_of(&primary.name).count() <= primary.min_replicas as usize
         {
             risks.push(Warning::new(
                 Risk::Downtime,
@@ -200,18 +205,13 @@ impl Planner<'_> {
 
         // With a broken link the group is never healthy, and this restart may be what fixes it.
         let requires =
-            if member.has_link(Link::Down) { &[Condition::AllRespond] } else { self.group.health() };
-        let phase = if is_sentinel { Phase::RestartSentinels } else { Phase::Restart };
-        let transfer = self.group.full_sync_after_restart(member);
-        let step = self.add(phase, [name], Operation::Restart(member.work.restart.clone()));
+            if member.has_link(Link::Down) { &[Condition::AllRespond] } else { self.group().health() };
+        let transfer = self.group().full_sync_after_restart(member);
+        let step = self.add([name], Operation::Restart(member.work.restart.clone()));
         step.transfer = transfer;
         step.requires(requires).until(&[Condition::Responds]).risks(risks);
         if is_memcached {
             step.note = Some(if member.work.items == Items::Kept { WARM_CACHE } else { COLD_CACHE });
         }
-        self.simulate(name, |member| {
-            member.work.restart.clear();
-            member.priority = member.wanted_priority;
-        });
     }
 }

@@ -4,11 +4,10 @@
 //! with those, it would follow a primary that is long gone, or bring back nodes and slots that the cluster has forgotten.
 
 use cachewright_change::Risk;
-use cachewright_live::Role;
 
 use super::Planner;
-use super::group::{Data, Group, GroupKind, Member};
-use super::step::{Operation, Phase, Warning};
+use super::group::{Group, GroupKind, Member};
+use super::step::{Operation, Warning};
 
 impl Group {
     /// Whether others have taken over from a member since its removal. If not, its files may be the only copy of the keys,
@@ -38,23 +37,14 @@ impl Planner<'_> {
     /// installed, because [`Member::has_abandoned_files`] is false afterwards.
     pub(super) fn set_outdated_files_aside(&mut self) {
         let names = self.names(|member| {
-            member.is_selected && member.has_abandoned_files && self.group.has_outdated_files(member)
+            member.is_selected && member.has_abandoned_files && self.group().has_outdated_files(member)
         });
         let mut risks = Vec::new();
-        if self.group.kind != GroupKind::Sentinels && !self.group.serves_all_keys() {
+        if self.group().kind != GroupKind::Sentinels && !self.group().serves_all_keys() {
             let reason = "no running server has keys, so these files may be the last copy, and the server starts \
                           without them";
             risks.push(Warning::new(Risk::DataLoss, reason));
         }
-        for name in &names {
-            self.simulate(name, |member| {
-                if !member.is_running() {
-                    member.is_new = true;
-                    member.role = Role::Primary;
-                    member.data = Data::default();
-                }
-            });
-        }
-        self.add(Phase::Repair, names, Operation::SetAside).risks(risks);
+        self.add(names, Operation::SetAside).risks(risks);
     }
 }

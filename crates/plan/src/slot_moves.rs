@@ -14,7 +14,7 @@ use cachewright_model::{ReadConfig, Slots};
 use cachewright_servers::names::{IMPORT_MODE, MAXMEMORY, MAXMEMORY_POLICY};
 
 use super::group::{Group, Member};
-use super::step::{Blocker, Operation, Phase, Step, Transfer, Warning};
+use super::step::{Blocker, Operation, Step, Transfer, Warning};
 use super::{Condition, Goal, Planner, Unpredictable, report};
 
 /// The memory that a new node needs for its connections once slots arrive. It notifies each peer of each slot, and
@@ -291,7 +291,7 @@ impl Planner<'_> {
     pub(super) fn cancel_atomic_migrations(&mut self) {
         let migrating =
             self.names(|member| member.cluster.as_ref().is_some_and(|state| state.is_migrating_atomically));
-        self.add(Phase::Join, migrating, Operation::CancelSlotMigration);
+        self.add(migrating, Operation::CancelSlotMigration);
     }
 
     /// Finishes or undoes interrupted slot moves. This comes before all other moves, because commands with several keys
@@ -300,28 +300,28 @@ impl Planner<'_> {
         // A frozen primary that wakes up after its failover still claims its slots. If it counted as their owner, the
         // move of its successor would seem to be over, and closing the slot would hide the keys that are on the target.
         // So wait until each open slot has one owner.
-        let open = self.group.open_slots();
+        let open = self.group().open_slots();
         for &slot in open.values().flatten() {
             let owners = self.names(|member| member.is_running() && member.has_slot(slot));
             if owners.len() > 1 {
-                return self.wait(Phase::Join, owners, &[Condition::Agreed]);
+                return self.wait(owners, &[Condition::Agreed]);
             }
         }
 
         for (state, slots) in open {
             let slots: Slots = slots.into_iter().collect();
             match state {
-                OpenState::Ended { node } => _ = self.add(Phase::Join, [node], Operation::CloseSlots(slots)),
+                OpenState::Ended { node } => _ = self.add([node], Operation::CloseSlots(slots)),
                 // Clients notice nothing if the move is finished, even if a later step has to undo it.
                 OpenState::Moving { from, to }
                     if self.fits(&from, &to, &slots) || self.wants_slots(&to, &slots) =>
                 {
-                    self.add_move(Phase::Join, &from, &to, &slots, &[Condition::Agreed]);
+                    self.add_move(&from, &to, &slots, &[Condition::Agreed]);
                 }
                 OpenState::Moving { from, to } => self.return_slots(&to, &from, slots),
                 OpenState::Unowned([first, second]) => {
                     // The keys go to the node with more room.
-                    let room = |name: &str| self.group.member(name).map(|member| member.room(member));
+                    let room = |name: &str| self.group().member(name).map(|member| member.room(member));
                     if room(&first) < room(&second) {
                         self.return_slots(&first, &second, slots);
                     } else {
@@ -335,31 +335,31 @@ impl Planner<'_> {
 
     /// Undoes an unfinished move: the keys that have reached `from` go back to `to`.
     fn return_slots(&mut self, from: &str, to: &str, slots: Slots) {
-        self.simulate_slots_gained(to, &slots);
         let reason = format!(
             "{from} has too little memory to finish importing these slots. Clients get errors for the keys in these \
              slots until the keys are moved back"
         );
-        self.add(Phase::Join, [to], Operation::ReturnSlots { from: from.to_owned(), slots })
+        self.add([to], Operation::ReturnSlots { from: from.to_owned(), slots })
             .requires(&[Condition::AllRespond])
             .until(&[Condition::Agreed])
             .risks([Warning::new(Risk::Downtime, reason)]);
     }
 
     pub(super) fn move_slots(&mut self, from: &str, to: &str, slots: &Slots) {
-        self.add_move(Phase::Reshape, from, to, slots, self.group.health());
+        self.add_move(from, to, slots, self.group().health());
     }
 
     fn fits(&self, from: &str, to: &str, slots: &Slots) -> bool {
-        let members = self.group.member(from).zip(self.group.member(to));
-        members.is_none_or(|(source, target)| self.group.size_of(source, slots).bytes <= target.room(source))
+        let members = self.group().member(from).zip(self.group().member(to));
+        members
+            .is_none_or(|(source, target)| self.group().size_of(source, slots).bytes <= target.room(source))
     }
 
-    /// Adds a move of slots, and simulates it. Keys that only fit after evictions are a risk. If they do not fit even
+    /// Adds a move of slots. Keys that only fit after evictions are a risk. If they do not fit even
     /// then, the plan is blocked.
-    fn add_move(&mut self, phase: Phase, from: &str, to: &str, slots: &Slots, requires: &[Condition]) {
-        let Some((source, target)) = self.group.member(from).zip(self.group.member(to)) else { return };
-        let keys = self.group.size_of(source, slots);
+    fn add_move(&mut self, from: &str, to: &str, slots: &Slots, requires: &[Condition]) {
+        let Some((source, target)) = self.group().member(from).zip(self.group().member(to)) else { return };
+        let keys = self.group().size_of(source, slots);
         let size = keys.bytes;
         let room = target.room(source);
         let mut risks = Vec::new();
@@ -368,7 +368,7 @@ impl Planner<'_> {
             risks.extend(source.work.handover_risks.get(to).cloned().unwrap_or_default());
         }
         let unevictable = size - target.evictable.share_of(keys);
-        if unevictable > target.room_after_evicting(self.group.evictable_bytes(target), source) {
+        if unevictable > target.room_after_evicting(self.group().evictable_bytes(target), source) {
             // The plan goes on, so that it names every target that is too small.
             self.block(to, Blocker::NoRoom { size, room });
         } else if size > room {
@@ -379,22 +379,10 @@ impl Planner<'_> {
             );
             risks.push(Warning::new(Risk::Eviction, reason));
         }
-        self.add(phase, [to], Operation::MoveSlots { from: from.to_owned(), slots: slots.clone() })
+        self.add([to], Operation::MoveSlots { from: from.to_owned(), slots: slots.clone() })
             .requires(requires)
             .until(&[Condition::Agreed])
             .risks(risks)
             .transfer = Some(Transfer::Slots { bytes: size });
-
-        self.simulate_slots_lost(from, slots);
-        self.simulate_slots_gained(to, slots);
-        self.simulate(from, |Member { data, .. }| {
-            data.dataset_size = data.dataset_size.saturating_sub(size);
-            data.memory.used = data.memory.used.saturating_sub(size);
-        });
-        self.simulate(to, |Member { data, .. }| {
-            data.dataset_size += size;
-            data.has_keys_with_ttl |= keys.bytes_with_ttl > 0;
-            data.memory.used += size;
-        });
     }
 }

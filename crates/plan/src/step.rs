@@ -35,7 +35,6 @@ pub struct Step {
     pub is_avoided_by_failover: bool,
     /// Whether it starts servers that are new, and so have no data of their own.
     pub is_first_start: bool,
-    pub(super) phase: Phase,
 }
 
 /// The sizes are estimates, in bytes of memory on the source. They are 0 in a plan that has not read the servers.
@@ -416,50 +415,8 @@ impl Blocker {
     }
 }
 
-/// The order of steps across groups: all groups finish one phase before any starts the next. That way, servers accept a
-/// new password before their replicas and sentinels use it, and refuse the old one only afterwards.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Phase {
-    Blocked,
-    Settle,
-    Repair,
-    /// Changes that let more clients in. They come before `Install`, which overwrites the passwords that we can still
-    /// log in with.
-    Grant,
-    Install,
-    Configure,
-    StopSentinels,
-    /// Before `Start`, because a server that starts has the new settings.
-    SwitchTls,
-    Start,
-    Join,
-    StartSentinels,
-    /// After all starts, because a failover needs the replicas and the sentinels.
-    AwaitFailover,
-    Monitor,
-    RestartSentinels,
-    /// Only for sentinels that leave the spec and cannot wait for `Remove`; see `remove_sentinels_in_time`.
-    RemoveSentinels,
-    /// Changes that keep clients out, such as a first password and then protected mode.
-    Revoke,
-    /// Installs the files of a primary whose replica is being replaced.
-    InstallWhenSynchronized,
-    /// Only used if leaving sentinels cost the others their majority, which the next phases would wait for.
-    ForgetSentinels,
-    /// Before `Reshape`, because an old version may be unable to load keys from a new one.
-    Restart,
-    Reshape,
-    Remove,
-    Forget,
-    /// Closes old ports once no peer uses them any more.
-    ClosePorts,
-    Finish,
-    /// Manual steps that nothing else has to wait for.
-    LeftOver,
-}
-
 impl Step {
-    /// A step without conditions or risks, in the last phase.
+    /// A step without conditions or risks.
     pub fn new(group: &str, nodes: Vec<String>, operation: Operation) -> Self {
         Step {
             group: group.to_owned(),
@@ -472,7 +429,6 @@ impl Step {
             transfer: None,
             is_avoided_by_failover: false,
             is_first_start: false,
-            phase: Phase::LeftOver,
         }
     }
 

@@ -5,10 +5,9 @@
 //! `migration.rs`.
 
 use cachewright_change::Risk;
-use cachewright_live::Role;
 
 use super::group::{Group, GroupKind, Member};
-use super::step::{Operation, Phase, Warning};
+use super::step::{Operation, Warning};
 use super::{Condition, Goal, Planner};
 
 /// Marks a temporary primary: its `replica-priority` is this number, plus the index of the member that gets the role
@@ -137,40 +136,38 @@ fn join_names<'g>(members: impl Iterator<Item = &'g Member>) -> String {
 
 impl Planner<'_> {
     pub(super) fn successor(&self, primary: &str) -> Option<String> {
-        self.group.successor(primary).map(|member| member.name.clone())
+        self.group().successor(primary).map(|member| member.name.clone())
     }
 
     pub(super) fn fail_over(&mut self, to: &str) {
-        let primary = self.group.member(to).and_then(|to| self.group.primary_of(to)).cloned();
+        let primary = self.group().member(to).and_then(|to| self.group().primary_of(to)).cloned();
         if let Some(primary) = primary {
-            self.switch_over(Phase::Restart, &primary, to, Tenure::Permanent);
+            self.switch_over(&primary, to, Tenure::Permanent);
         }
     }
 
     /// Adds a step that makes the replica `to` the primary in place of `primary`.
-    pub(super) fn switch_over(&mut self, phase: Phase, primary: &Member, to: &str, tenure: Tenure) {
-        if let Some(replica) = self.group.member(to).filter(|to| self.group.needs_verification(to)).cloned() {
+    pub(super) fn switch_over(&mut self, primary: &Member, to: &str, tenure: Tenure) {
+        if let Some(replica) =
+            self.group().member(to).filter(|to| self.group().needs_verification(to)).cloned()
+        {
             self.verify(&replica);
         }
         let risks = self.switchover_risks(primary, to);
-        let health = self.group.health();
+        let health = self.group().health();
         let is_temporary = tenure == Tenure::Temporary;
 
-        let step = self.add_disruptive(
-            phase,
-            to,
-            Operation::SwitchOver { from: primary.name.clone(), is_temporary },
-        );
+        let step =
+            self.add_disruptive(to, Operation::SwitchOver { from: primary.name.clone(), is_temporary });
         // The step is done once the group is healthy again, except for `Synchronized`, which is `health[0]`. A replica
         // that has not followed the new primary is left to the next plan.
         step.until(&[Condition::Primary]).until(&health[1..]).risks(risks);
-        self.simulate_switchover(primary, to, tenure);
     }
 
     fn switchover_risks(&self, primary: &Member, to: &str) -> Vec<Warning> {
         let from = &primary.name;
-        let is_cluster = self.group.is_cluster();
-        let is_return = self.group.original_primary(primary).is_some_and(|original| original.name == to);
+        let is_cluster = self.group().is_cluster();
+        let is_return = self.group().original_primary(primary).is_some_and(|original| original.name == to);
         let is_requested = matches!(self.goal, Goal::Failover { .. });
 
         let mut risks = Vec::new();
@@ -179,7 +176,7 @@ impl Planner<'_> {
         }
         // With `Goal::Everything`, the restarts of the migration already have this risk.
         if *self.goal != Goal::Everything
-            && self.group.member(to).is_some_and(|to| self.group.is_on_trial(to))
+            && self.group().member(to).is_some_and(|to| self.group().is_on_trial(to))
         {
             risks.push(Warning::new(
                 Risk::Irreversible,
@@ -187,7 +184,7 @@ impl Planner<'_> {
             ));
         }
         // Giving the role back ends these errors, and with `failover` the user has asked for the new primary.
-        if !self.group.redirects_clients() && !is_return && !is_requested {
+        if !self.group().redirects_clients() && !is_return && !is_requested {
             let reason =
                 format!("without Sentinel, clients that write to {from} get errors while it is a replica");
             risks.push(Warning::new(Risk::Downtime, reason));
@@ -209,47 +206,20 @@ impl Planner<'_> {
         risks
     }
 
-    fn simulate_switchover(&mut self, primary: &Member, to: &str, tenure: Tenure) {
-        let from = &primary.name;
-        let followers = self.names(|member| member.primary() == Some(from) || member.name == *from);
-        for name in &followers {
-            self.simulate_replica(name, to);
-        }
-        let marker = self.group.temporary_primary_priority(from);
-        let mut slots = None;
-        self.simulate(from, |member| {
-            slots = member.cluster.as_mut().map(|cluster| std::mem::take(&mut cluster.slots));
-        });
-        self.simulate(to, |member| {
-            member.role = Role::Primary;
-            member.data = primary.data.clone();
-            if tenure == Tenure::Temporary {
-                member.priority = marker;
-            }
-            if let Some((cluster, slots)) = member.cluster.as_mut().zip(slots) {
-                cluster.slots = slots;
-            }
-        });
-    }
-
     /// Sets each `replica-priority` to the spec's value. This comes last, because switchovers change priorities.
     pub(super) fn restore_priorities(&mut self) {
         for member in self.members(|member| {
             member.is_declared && member.is_running() && member.priority != member.wanted_priority
         }) {
             // Its priority of 0 keeps it from being promoted, and must stay until the trial ends.
-            if self.group.is_on_trial(&member) {
+            if self.group().is_on_trial(&member) {
                 continue;
             }
             // The marker of a temporary primary is always removed. Any other value is an ordinary change of a setting.
             let priority = member.wanted_priority;
             let ends_temporary_role = member.priority >= TEMPORARY_PRIORITY_BASE;
             if ends_temporary_role || (member.is_selected && *self.goal == Goal::Everything) {
-                self.add(
-                    Phase::Finish,
-                    [member.name],
-                    Operation::SetPriority { priority, ends_temporary_role },
-                );
+                self.add([member.name], Operation::SetPriority { priority, ends_temporary_role });
             }
         }
     }

@@ -4,7 +4,7 @@
 use cachewright_change::Risk;
 
 use super::group::{GroupKind, Member, Status};
-use super::step::{Blocker, Operation, OtherServers, Phase, Warning};
+use super::step::{Blocker, Operation, OtherServers, Warning};
 use super::{Planner, Unpredictable};
 
 /// Another systemd unit that wants the port of a node, and whose server has no role that the node must take over. Each
@@ -22,7 +22,7 @@ pub enum Rival {
 }
 
 impl Rival {
-    fn unit(&self) -> &str {
+    pub(super) fn unit(&self) -> &str {
         match self {
             Rival::Enabled(unit)
             | Rival::Stopped(unit)
@@ -36,10 +36,10 @@ impl Planner<'_> {
     /// Disables the rivals. This comes after the files are installed: an old unit is only kept from starting while the
     /// node's unit exists.
     pub(super) fn retire_rivals(&mut self) {
-        for member in self.members(|member| member.is_selected) {
+        for member in self.members(|member| member.is_selected && !member.work.rivals.is_empty()) {
             for rival in member.work.rivals {
                 let unit = rival.unit();
-                let step = self.add(Phase::Install, [&member.name], Operation::Retire(unit.to_owned()));
+                let step = self.add([&member.name], Operation::Retire(unit.to_owned()));
                 // An `Enabled` unit was taken over earlier, so disabling it again is no new risk.
                 if !matches!(rival, Rival::Enabled(_)) {
                     step.risks([Warning::new(Risk::Takeover, format!("{unit} is stopped and disabled"))]);
@@ -58,12 +58,12 @@ impl Planner<'_> {
     /// Blocks the start of a server that has data files of unknown origin. As a replica, it would drop that data. As a
     /// primary, it would make the others copy it.
     pub(super) fn refuse_unknown_data(&mut self) -> Result<(), Unpredictable> {
-        if !matches!(self.group.kind, GroupKind::Replicated { .. }) || self.group.declared().count() < 2 {
+        if !matches!(self.group().kind, GroupKind::Replicated { .. }) || self.group().declared().count() < 2 {
             return Ok(());
         }
-        let others = if self.group.running().any(Member::is_primary) {
+        let others = if self.group().running().any(Member::is_primary) {
             OtherServers::HavePrimary
-        } else if self.group.running().any(|member| member.data.has_keys) {
+        } else if self.group().running().any(|member| member.data.has_keys) {
             OtherServers::ReplicasWithKeys
         } else {
             OtherServers::Empty

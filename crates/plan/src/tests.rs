@@ -19,12 +19,14 @@ mod untrusted;
 use std::collections::BTreeMap;
 
 use cachewright_change::Risk;
+use cachewright_live::{Link, Role};
 use cachewright_model::peers::Address;
 use cachewright_model::{SLOT_COUNT, Slots};
 
 use super::group::{
     ClusterState, Data, DeclaredShard, OpenSlot, PeerView, PrimaryLink, SentinelView, Watcher,
 };
+use super::step::Blocker;
 use super::work::Work;
 use super::*;
 

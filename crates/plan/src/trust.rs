@@ -22,7 +22,7 @@ impl Planner<'_> {
     }
 
     fn depends_on(&self, untrusted: &Member) -> bool {
-        let group = &self.group;
+        let group = self.group();
         let name = &untrusted.name;
         if !group.is_cluster() {
             return group.may_be_primary(name);

@@ -15,7 +15,7 @@ use cachewright_change::compatibility::{DataFormat, can_share_cluster};
 use cachewright_change::memcached::Items;
 use cachewright_change::order::protected_mode;
 use cachewright_change::risks::{no_way_back, refills_new_data_dir};
-use cachewright_change::tls_move::{Direction, Stage, TlsMove};
+use cachewright_change::tls_move::{Direction, MoveStage, TlsMove};
 use cachewright_change::{
     Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Risk, ServerCommand, Subject, apply_rank,
     is_accepted_live, users,
@@ -32,7 +32,8 @@ use cachewright_servers::text::acl::AclRule;
 
 use super::clients::REMOVED_PASSWORD;
 use super::migration::MIGRATION_SETTINGS;
-use super::step::{Blocker, Phase, Warning};
+use super::stages::Stage;
+use super::step::{Blocker, Warning};
 use super::takeover::Rival;
 
 const PERSISTENCE: [&str; 2] = [APPENDONLY, SAVE];
@@ -79,7 +80,7 @@ pub struct Update {
     /// The new value of a setting, or what the server loads from its certificate files.
     pub value: Option<String>,
     pub commands: Vec<ServerCommand>,
-    pub(super) phase: Phase,
+    pub(super) stage: Stage,
     pub(super) risks: Vec<Warning>,
     /// See [`Step::note`](crate::Step::note).
     pub(super) note: Option<&'static str>,
@@ -344,7 +345,7 @@ impl Work {
             subject: subject.clone(),
             value,
             commands,
-            phase: phase(change),
+            stage: stage(change),
             risks: unprevented_risks(model, node, change),
             note: note(change),
             is_internal_login,
@@ -369,15 +370,17 @@ impl Work {
     /// Fits the updates into the stages of a TLS move, or adds a blocker if the move cannot be made. `reasons` are the
     /// reasons for a restart that no setting shows.
     fn order_tls_move(&mut self, node: &AnyNode<'_>, tls_move: &TlsMove, reasons: &[RestartReason]) {
-        let has_switch =
-            self.updates.iter().any(|update| stage(tls_move, &update.subject) == Some(Stage::Switch));
+        let has_switch = self
+            .updates
+            .iter()
+            .any(|update| move_stage(tls_move, &update.subject) == Some(MoveStage::Switch));
         let changes_version_or_unit = reasons
             .iter()
             .any(|reason| matches!(reason, RestartReason::Version { .. } | RestartReason::Takeover(_)));
         // A port that the move needs only opens with a restart.
         let port_needs_restart = self.restart.iter().any(|reason| match reason {
             RestartReason::Changed(subject) => {
-                is_port(subject) && stage(tls_move, subject) != Some(Stage::Close)
+                is_port(subject) && move_stage(tls_move, subject) != Some(MoveStage::Close)
             }
             _ => false,
         });
@@ -392,17 +395,17 @@ impl Work {
         // move.
         let is_live = (tls_move.has_peers() && has_switch) || !restarts;
         for update in &mut self.updates {
-            match stage(tls_move, &update.subject) {
-                Some(Stage::Open) => update.precedes_restart |= is_live,
-                Some(Stage::Switch) => {
-                    update.phase = Phase::SwitchTls;
+            match move_stage(tls_move, &update.subject) {
+                Some(MoveStage::Open) => update.precedes_restart |= is_live,
+                Some(MoveStage::Switch) => {
+                    update.stage = Stage::SwitchTls;
                     update.precedes_restart = is_live;
                 }
-                Some(Stage::Close) => {
-                    update.phase = Phase::ClosePorts;
+                Some(MoveStage::Close) => {
+                    update.stage = Stage::Finish;
                     update.precedes_restart = false;
                 }
-                Some(Stage::Restart) | None => {}
+                Some(MoveStage::Restart) | None => {}
             }
         }
         // Closing a port sorts first: a port must be closed before it can open as the other kind (plain or TLS), and
@@ -430,7 +433,7 @@ impl Work {
             subject: Subject::Setting(CLUSTER_ANNOUNCE_BUS_PORT.to_owned()),
             commands: vec![ServerCommand::new(["CONFIG", "SET", CLUSTER_ANNOUNCE_BUS_PORT, &port])],
             value: Some(port),
-            phase: Phase::SwitchTls,
+            stage: Stage::SwitchTls,
             risks: Vec::new(),
             note: None,
             is_internal_login: false,
@@ -445,7 +448,7 @@ impl Work {
 
     /// The updates that [`Operation::SwitchTls`](crate::Operation::SwitchTls) makes, in their order.
     pub fn switch_updates(&self) -> impl Iterator<Item = &Update> {
-        self.updates.iter().filter(|update| update.phase == Phase::SwitchTls)
+        self.updates.iter().filter(|update| update.stage == Stage::SwitchTls)
     }
 
     /// Adds a reason for a restart, with the blockers and risks that it brings.
@@ -561,7 +564,7 @@ fn setting_name(subject: &Subject) -> &str {
 }
 
 /// `None` if the subject is not part of the move.
-fn stage(tls_move: &TlsMove, subject: &Subject) -> Option<Stage> {
+fn move_stage(tls_move: &TlsMove, subject: &Subject) -> Option<MoveStage> {
     match subject {
         Subject::Setting(name) => tls_move.stage(name),
         _ => None,
@@ -588,7 +591,7 @@ fn unprevented_risks(model: &Model, node: &AnyNode<'_>, change: &Change) -> Vec<
     let mut users = node.deployment.users.iter();
     let is_derived =
         users.any(|user| Some(user.name.as_str()) == subject.name() && user.derived_from.is_some());
-    // A derived user is one that cachewright adds for replicas or sentinels, and the phases keep those logged in. A
+    // A derived user is one that cachewright adds for replicas or sentinels, and the stages keep those logged in. A
     // user that the spec declares may have other clients.
     if is_internal_user(model, node, subject) && is_derived && !is_default_login(subject) {
         risks.retain(|warning| warning.risk != Risk::Lockout);
@@ -608,9 +611,9 @@ fn may_lock_out_apply(node: &AnyNode<'_>, change: &Change) -> bool {
         || ACCESS_SETTINGS.contains(&setting_name(subject))
 }
 
-/// The phase of a live change. Servers first accept more logins, then their peers use those, and only then do they
+/// The stage of a live change. Servers first accept more logins, then their peers use those, and only then do they
 /// accept fewer.
-fn phase(change: &Change) -> Phase {
+fn stage(change: &Change) -> Stage {
     // Losing permissions is a revocation even without the risk of a lockout. A user that cannot log in has no clients
     // to lose, but the server replays its append-only file with the permissions of `default`.
     let only_loses = change.access.as_ref().is_some_and(|access| {
@@ -618,11 +621,11 @@ fn phase(change: &Change) -> Phase {
         !access.lost.is_empty() && access.gained.is_empty() && !gains_login
     });
     match &change.subject {
-        _ if opens_server(change) => Phase::Grant,
-        Subject::User(_) if !change.has_risk(Risk::Lockout) && !only_loses => Phase::Grant,
-        Subject::User(_) => Phase::Revoke,
-        Subject::Setting(name) if name == REQUIREPASS || name == PROTECTED_MODE => Phase::Revoke,
-        _ => Phase::Configure,
+        _ if opens_server(change) => Stage::Grant,
+        Subject::User(_) if !change.has_risk(Risk::Lockout) && !only_loses => Stage::Grant,
+        Subject::User(_) => Stage::Revoke,
+        Subject::Setting(name) if name == REQUIREPASS || name == PROTECTED_MODE => Stage::Revoke,
+        _ => Stage::Configure,
     }
 }
 
@@ -639,9 +642,9 @@ fn precedes_restart(
         return false;
     }
     let setting = setting_name(&change.subject);
-    let phase = phase(change);
+    let stage = stage(change);
     let is_new_login =
-        phase == Phase::Grant && (change.live == ComparedValue::Absent || change.wanted.is_secret());
+        stage == Stage::Grant && (change.live == ComparedValue::Absent || change.wanted.is_secret());
 
     // A rolling restart needs these first:
     // - Restarted servers use the new logins with those that still run.
@@ -658,7 +661,7 @@ fn precedes_restart(
 
     let enables_peers = is_internal_login && makes_user_fit_for_peers(change);
     // Revoking a login waits: a server that fails to start gets its previous files back, and then needs the old logins.
-    if phase == Phase::Revoke
+    if stage == Stage::Revoke
         && !enables_peers
         && (is_internal_login || is_default_login(&change.subject) || removes_user(change))
     {
@@ -781,7 +784,7 @@ impl Update {
             commands: vec![
                 ServerCommand::new(["ACL", "SETUSER", DEFAULT_USER]).password(">", &password.reference),
             ],
-            phase: Phase::Grant,
+            stage: Stage::Grant,
             risks: Vec::new(),
             note: None,
             precedes_restart: true,
@@ -795,7 +798,7 @@ impl Update {
         risks.retain(|warning| warning.risk == Risk::Exposure);
         Some(Update {
             commands: vec![users::grant(change.subject.name()?, change.access.as_ref()?)],
-            phase: Phase::Grant,
+            stage: Stage::Grant,
             risks,
             note: None,
             ..self.clone()
@@ -817,11 +820,11 @@ impl Update {
 
     /// Whether it only lets more clients in.
     pub fn is_grant(&self) -> bool {
-        self.phase == Phase::Grant
+        self.stage == Stage::Grant
     }
 
     pub(crate) fn is_revocation(&self) -> bool {
-        self.phase == Phase::Revoke
+        self.stage == Stage::Revoke
     }
 }
 

@@ -160,12 +160,6 @@ impl<'a, 'm> Servers<'a, 'm> {
         self.nodes.iter().copied().find(|server| server.name == member.name)
     }
 
-    /// Whether the plan removes this server. It only does so in a run on all declared nodes.
-    fn is_leaving(&self, server: &ObservedNode<'_>) -> bool {
-        let mut declared = self.nodes.iter().filter(|other| other.node.is_some());
-        server.node.is_none() && server.on_host.is_some() && declared.all(|other| other.is_selected)
-    }
-
     /// The planner's record of one server: what was observed, what the spec wants of it, and its role.
     fn member(&self, model: &Model, server: &ObservedNode<'_>) -> Member {
         let host = server.on_host.as_ref();
@@ -346,12 +340,10 @@ impl<'a, 'm> Servers<'a, 'm> {
         lines
     }
 
-    /// Whether a sentinel's record is of a server that is not in the spec, and is stopped or about to be.
+    /// Whether a sentinel's record is of a server that is not in the spec, and that it does not reach.
     fn is_stale(&self, sentinel: &ObservedNode<'_>, instance: &Instance) -> bool {
-        match self.known_as(sentinel, instance) {
-            Some(server) if server.node.is_some() => false,
-            server => !instance.is_reachable() || server.is_some_and(|server| self.is_leaving(server)),
-        }
+        !instance.is_reachable()
+            && self.known_as(sentinel, instance).is_none_or(|server| server.node.is_none())
     }
 
     /// Whether a sentinel that connects with TLS lists a peer at its plain port, or the reverse. After a move to or from

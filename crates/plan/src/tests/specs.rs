@@ -182,8 +182,15 @@ fn a_new_internal_password_is_accepted_before_it_is_sent_and_the_old_one_goes_la
     let steps = edit("REPLICA", "REPLICA_2");
     // Replicas are the only clients of that user, so this is no lockout.
     assert_eq!(lines(&steps), ["configure b,a", "install a,b", "configure b,a", "configure b,a"]);
-    let phases: Vec<Phase> = steps.iter().map(|step| step.phase).collect();
-    assert_eq!(phases, [Phase::Grant, Phase::Install, Phase::Configure, Phase::Revoke]);
+    assert_eq!(
+        described(&steps),
+        [
+            "grant new access to user replica on b, a",
+            "install files for a, b",
+            "change masterauth on b, a",
+            "revoke old access of user replica on b, a"
+        ]
+    );
     assert_eq!(lines(&edit("\"APP\"", "\"APP_2\"")).last().unwrap(), "configure a,b !lockout");
 }
 

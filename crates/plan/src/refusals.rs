@@ -1,0 +1,84 @@
+//! Refuses a run before its first step, for what the edit and the command line ask of the servers.
+
+use super::group::{Group, GroupKind, Status};
+use super::step::Blocker;
+use super::{Planner, Unpredictable};
+
+impl Planner<'_> {
+    /// Logins and TLS between servers and sentinels must change on all of them in one run. A node that is left out would
+    /// be locked out, or lock out the others.
+    pub(super) fn refuse_partial_changes(&mut self) {
+        if self.groups().iter().any(may_change_internal_login) {
+            self.each_even_unselected(|planner| {
+                let left_out =
+                    planner.names(|member| !member.is_selected && member.work.changes_internal_login());
+                planner.block_all(left_out, Blocker::PartialLoginChange);
+            });
+        }
+        let mut members = self.groups().iter().flat_map(|group| &group.members);
+        if members.any(|member| member.is_selected && member.work.changes_internal_login()) {
+            self.each_even_unselected(|planner| {
+                planner.block_all(planner.names(|member| member.is_absent), Blocker::AbsentDuringLoginChange);
+            });
+        }
+        self.each_even_unselected(Self::check_tls_switch);
+    }
+
+    /// Reports all blockers of the members, not only the first.
+    pub(super) fn refuse_impossible_work(&mut self) -> Result<(), Unpredictable> {
+        self.refuse_impossible_copies();
+        let mut outcome = Ok(());
+        for member in self.members(|member| member.is_selected && !member.work.blockers.is_empty()) {
+            for blocker in member.work.blockers {
+                // Only `diff` reports `HostRemoved`. `apply` does not see such a server, and takes all other steps.
+                let ends_plan = blocker != Blocker::HostRemoved;
+                let end = self.block(&member.name, blocker);
+                if ends_plan {
+                    outcome = Err(end);
+                }
+            }
+        }
+        outcome?;
+        self.refuse_unknown_data()?;
+        self.refuse_unread_predecessor()
+    }
+
+    /// Blocks the plan for each leaving server whose keys the servers of the spec need, but could not take.
+    fn refuse_impossible_copies(&mut self) {
+        for member in self.members(|member| !member.is_declared) {
+            let Some(blocker) = &member.work.copy_blocker else { continue };
+            // Keys that move with their slots must fit their target too, but need no login for replicas.
+            let moves_keys = member.has_slots() && *blocker != Blocker::LeavesDuringLoginChange;
+            if self.group().is_copied(&member) || moves_keys {
+                self.block(&member.name, blocker.clone());
+            }
+        }
+    }
+
+    /// New servers can only copy the keys of one that leaves if we can read it. Otherwise they would start an empty
+    /// deployment beside it.
+    fn refuse_unread_predecessor(&mut self) -> Result<(), Unpredictable> {
+        if !self.group().has_roles() || self.group().serves_all_keys() {
+            return Ok(());
+        }
+        // The planner waits for a server that others report as their primary, or as the owner of slots. No wait helps if the
+        // server refuses our login.
+        let may_wait = self.group().running().any(|member| member.data.has_keys);
+        for member in self.members(|member| !member.is_declared && member.data.has_keys) {
+            if let Status::Unresponsive(error) = member.status
+                && (member.refuses_us || !may_wait)
+            {
+                return Err(self.block(&member.name, Blocker::UnreadPredecessor(error)));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether a selected member gets a new login for its peers. Any restart of a sentinel may give it one.
+fn may_change_internal_login(group: &Group) -> bool {
+    group.members.iter().filter(|member| member.is_selected).any(|member| {
+        let restarts_sentinel = group.kind == GroupKind::Sentinels && !member.work.restart.is_empty();
+        member.work.changes_internal_login() || restarts_sentinel
+    })
+}

@@ -1,0 +1,312 @@
+//! What each step does to the groups, as far as later steps depend on it. `cachewright-apply` does the same to the
+//! servers.
+
+use cachewright_live::{Link, Role};
+use cachewright_model::{SLOT_COUNT, Slots};
+
+use crate::BackupTimer;
+use crate::group::{
+    ClusterState, Data, Group, GroupKind, Member, PeerView, PrimaryLink, SentinelView, Status,
+};
+use crate::stages::Stage;
+use crate::step::{Blocker, Operation, Step};
+
+/// Changes the groups as the step will change the servers.
+pub(crate) fn simulate(groups: &mut [Group], step: &Step) {
+    for node in &step.nodes {
+        let Some(index) = groups.iter().position(|group| group.name == step.group) else { return };
+        update_sentinel(groups, index, node, &step.operation);
+        groups[index].apply(node, &step.operation);
+    }
+}
+
+/// A sentinel is a member of its own group, and a watcher in each group that it monitors. Passes an operation of the group
+/// at `index` on to the others.
+fn update_sentinel(groups: &mut [Group], index: usize, name: &str, operation: &Operation) {
+    let own = &groups[index];
+    let set = match operation {
+        Operation::StopSentinels => own.sentinel_group.clone(),
+        _ if own.kind == GroupKind::Sentinels => Some(own.name.clone()),
+        _ => None,
+    };
+    let Some(set) = set else { return };
+    let was_stopped = own.member(name).is_some_and(|member| member.status == Status::Stopped);
+    // Until a reset, the removed sentinels still count towards the majority.
+    let keeps_majority = 2 * own.declared().count() > own.members.len();
+
+    for group in groups {
+        let is_monitored = group.sentinel_group.as_ref() == Some(&set);
+        match operation {
+            Operation::StopSentinels if group.name == set => {
+                group.update(name, |member| member.status = Status::Stopped);
+            }
+            Operation::StopSentinels if is_monitored => group.set_watcher_status(name, Status::Stopped),
+            Operation::Start if is_monitored => group.set_watcher_status(name, Status::Running),
+            Operation::Remove if is_monitored && !was_stopped => {
+                for view in group.views_mut() {
+                    view.has_stale = true;
+                    view.has_quorum &= keeps_majority;
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Group {
+    /// The effect of an operation on one of its nodes, and on the peers of that node.
+    fn apply(&mut self, name: &str, operation: &Operation) {
+        match operation {
+            Operation::Install => self.update(name, |member| member.work.needs_install = false),
+            Operation::SetAside => self.update(name, set_files_aside),
+            Operation::Retire(unit) => {
+                self.update(name, |member| member.work.rivals.retain(|rival| rival.unit() != unit));
+            }
+            Operation::Configure(done) => {
+                self.update(name, |member| member.work.updates.retain(|update| !done.contains(update)));
+            }
+            Operation::SwitchTls(_) => self.update(name, |member| {
+                member.work.updates.retain(|update| update.stage != Stage::SwitchTls);
+                member.work.tls_switch = None;
+            }),
+            Operation::SetPriority { priority, .. } => {
+                self.update(name, |member| member.priority = *priority)
+            }
+            Operation::ScheduleBackups { .. } | Operation::StopBackups => self.update(name, |member| {
+                member.backup_timer =
+                    BackupTimer { policy: member.wanted_backups.clone(), is_outdated: false };
+            }),
+
+            Operation::Start => self.start(name),
+            Operation::Snapshot => self.update(name, |member| member.has_snapshot = true),
+            Operation::Restart(_) => self.update(name, run_as_declared),
+            Operation::Verify { ends_trial, .. } => self.update(name, |member| {
+                member.is_verified = true;
+                member.data.dropped_writes = 0;
+                if *ends_trial {
+                    member.priority = member.wanted_priority;
+                }
+            }),
+            Operation::EndMigration => self.update(name, |member| member.is_migrating = false),
+            Operation::Remove => self.remove(name),
+
+            Operation::SwitchOver { from, is_temporary } => self.switch_over(from, name, *is_temporary),
+            Operation::Promote | Operation::PromoteWithoutVote => self.set_role(name, Role::Primary),
+            // The manual step asks for the same.
+            Operation::Replicate { primary } | Operation::Manual(Blocker::TwoPrimaries(primary)) => {
+                self.replicate(name, primary);
+            }
+            Operation::SaveRole => self.update(name, |member| member.has_unsaved_role = false),
+            Operation::Announce => self.announce(name),
+            Operation::Monitor { .. } | Operation::ResetSentinel => self.renew_view(name),
+
+            Operation::Meet => self.meet(name),
+            Operation::ResetNode | Operation::Detach | Operation::Forget => self.update(name, leave_cluster),
+            Operation::AssignSlots(slots) | Operation::ReturnSlots { slots, .. } => {
+                self.assign_slots(name, slots)
+            }
+            Operation::MoveSlots { from, slots } => self.move_slots(from, name, slots),
+            Operation::CloseSlots(slots) => self.close_slots(slots),
+            Operation::CancelSlotMigration => self.update(name, |member| {
+                member.cluster.get_or_insert_default().is_migrating_atomically = false;
+            }),
+
+            Operation::Manual(_) | Operation::Wait | Operation::Restore(_) | Operation::StopSentinels => {}
+        }
+    }
+
+    fn update(&mut self, name: &str, change: impl FnOnce(&mut Member)) {
+        if let Some(member) = self.members.iter_mut().find(|member| member.name == name) {
+            change(member);
+        }
+    }
+
+    fn start(&mut self, name: &str) {
+        // `start.sh` makes a new server a replica of the current primary, or else gives it its role in the spec.
+        if let GroupKind::Replicated { initial_primary } = &self.kind
+            && self.member(name).is_some_and(|member| member.is_new)
+        {
+            let primary = self.primary().map_or(initial_primary, |primary| &primary.name).clone();
+            if primary != name {
+                self.replicate(name, &primary);
+            }
+        }
+        self.update(name, run_as_declared);
+    }
+
+    fn remove(&mut self, name: &str) {
+        if self.member(name).is_some_and(|member| member.status != Status::Stopped && !member.is_unlisted) {
+            self.views_mut().for_each(|view| view.has_stale = true);
+        }
+        self.update(name, |member| {
+            member.status = Status::Stopped;
+            member.has_unit = false;
+        });
+    }
+
+    /// Each step that changes a role also saves it.
+    fn set_role(&mut self, name: &str, role: Role) {
+        self.update(name, |member| {
+            member.role = role;
+            member.has_unsaved_role = false;
+        });
+    }
+
+    fn replicate(&mut self, name: &str, primary: &str) {
+        self.set_role(name, Role::Replica { primary: Some(primary.to_owned()), link: Link::Up });
+    }
+
+    fn switch_over(&mut self, from: &str, to: &str, is_temporary: bool) {
+        let Some(old) = self.member(from).cloned() else { return };
+        let followers =
+            self.members.iter().filter(|member| member.primary() == Some(from) || member.name == from);
+        for name in followers.map(|member| member.name.clone()).collect::<Vec<_>>() {
+            self.replicate(&name, to);
+        }
+        self.set_role(to, Role::Primary);
+        self.announce(to);
+        if let Some(cluster) = &old.cluster {
+            self.assign_slots(to, &cluster.slots);
+        }
+        let marker = self.temporary_primary_priority(from);
+        self.update(to, |member| {
+            member.data = old.data;
+            if is_temporary {
+                member.priority = marker;
+            }
+        });
+    }
+
+    fn views_mut(&mut self) -> impl Iterator<Item = &mut SentinelView> {
+        self.watchers.iter_mut().filter_map(|watcher| watcher.view.as_mut())
+    }
+
+    fn announce(&mut self, primary: &str) {
+        self.views_mut().for_each(|view| view.primary = Some(primary.to_owned()));
+    }
+
+    fn set_watcher_status(&mut self, name: &str, status: Status) {
+        let Some(watcher) = self.watchers.iter_mut().find(|watcher| watcher.name == name) else { return };
+        watcher.status = status;
+        // A sentinel starts with the current primary.
+        if watcher.status == Status::Running && watcher.view.is_none() {
+            self.renew_view(name);
+        }
+    }
+
+    /// Makes a sentinel know the current primary, and no removed server.
+    fn renew_view(&mut self, sentinel: &str) {
+        let primary = self.primary().map(|primary| primary.name.clone());
+        if let Some(watcher) = self.watchers.iter_mut().find(|watcher| watcher.name == sentinel) {
+            watcher.view = Some(SentinelView {
+                primary,
+                link: PrimaryLink::Up,
+                has_quorum: true,
+                ..SentinelView::default()
+            });
+        }
+    }
+
+    /// Makes a node and all nodes of the cluster know each other.
+    fn meet(&mut self, name: &str) {
+        // Unlike `seed`, this needs no search. Any node will do if the cluster is only being formed.
+        let others = self.running().filter(|member| member.name != name);
+        let known = others.min_by_key(|member| {
+            std::cmp::Reverse((
+                member.cluster.as_ref().map_or(1, |state| state.view.len()),
+                member.has_slots(),
+            ))
+        });
+        let Some(known) = known.map(|member| member.name.clone()) else { return };
+
+        let mut view = std::collections::BTreeMap::new();
+        self.update(&known, |member| view.clone_from(&cluster_state(member).view));
+        // The servers see to it that each primary has an epoch of its own.
+        let epoch = view.values().map(|peer| peer.epoch).max().unwrap_or(0) + 1;
+        let peer = PeerView { epoch, is_reachable: true, ..PeerView::default() };
+        let mut id = String::new();
+        self.update(name, |member| {
+            let state = cluster_state(member);
+            id.clone_from(&state.id);
+            state.view.clone_from(&view);
+        });
+        for state in self.members.iter_mut().filter_map(|member| member.cluster.as_mut()) {
+            if state.id == id || view.contains_key(&state.id) {
+                state.view.insert(id.clone(), peer.clone());
+            }
+        }
+    }
+
+    /// Makes a node the only owner of some slots.
+    fn assign_slots(&mut self, owner: &str, slots: &Slots) {
+        for state in self.members.iter_mut().filter_map(|member| member.cluster.as_mut()) {
+            if state.slots.intersection(slots).count() > 0 {
+                state.slots = state.slots.iter().filter(|slot| !slots.contains(*slot)).collect();
+            }
+        }
+        self.update(owner, |member| {
+            let own = &mut cluster_state(member).slots;
+            *own = (0..SLOT_COUNT).filter(|slot| own.contains(*slot) || slots.contains(*slot)).collect();
+        });
+        self.close_slots(slots);
+    }
+
+    fn close_slots(&mut self, slots: &Slots) {
+        for state in self.members.iter_mut().filter_map(|member| member.cluster.as_mut()) {
+            state.open_slots.retain(|open| !slots.contains(open.slot));
+        }
+    }
+
+    fn move_slots(&mut self, from: &str, to: &str, slots: &Slots) {
+        let Some(source) = self.member(from) else { return };
+        let keys = self.size_of(source, slots);
+        self.assign_slots(to, slots);
+        self.update(from, |Member { data, .. }| {
+            data.dataset_size = data.dataset_size.saturating_sub(keys.bytes);
+            data.memory.used = data.memory.used.saturating_sub(keys.bytes);
+        });
+        self.update(to, |Member { data, .. }| {
+            data.dataset_size += keys.bytes;
+            data.has_keys_with_ttl |= keys.bytes_with_ttl > 0;
+            data.memory.used += keys.bytes;
+        });
+    }
+}
+
+/// A start or a restart gives a server everything that its files say.
+fn run_as_declared(member: &mut Member) {
+    member.status = Status::Running;
+    member.priority = member.wanted_priority;
+    member.work.restart.clear();
+    member.work.restart_risks.clear();
+    if std::mem::take(&mut member.work.migrates) {
+        member.is_migrating = true;
+        member.is_verified = false;
+    }
+}
+
+fn set_files_aside(member: &mut Member) {
+    member.has_abandoned_files = false;
+    if !member.is_running() {
+        member.is_new = true;
+        member.role = Role::Primary;
+        member.data = Data::default();
+    }
+}
+
+/// A node that has just started, or was reset, is a cluster of its own. Its name stands in for its ID.
+fn cluster_state(member: &mut Member) -> &mut ClusterState {
+    let id = &member.name;
+    member.cluster.get_or_insert_with(|| {
+        let view = [(id.clone(), PeerView { is_reachable: true, ..PeerView::default() })].into();
+        ClusterState { id: id.clone(), view, ..ClusterState::default() }
+    })
+}
+
+/// `CLUSTER RESET` makes a node an empty primary that knows no other.
+fn leave_cluster(Member { role, data, cluster, .. }: &mut Member) {
+    *role = Role::Primary;
+    *cluster = None;
+    data.has_keys = false;
+    data.memory.used = data.memory.used.saturating_sub(std::mem::take(&mut data.dataset_size));
+}
