@@ -35,17 +35,6 @@ impl Group {
         choose_seed(&self.running().collect::<Vec<_>>(), Member::knows, Member::has_slots)
     }
 
-    /// Whether the new servers of the spec copy their data from this member, before they take over from it.
-    pub(crate) fn is_copied(&self, member: &Member) -> bool {
-        match self.kind {
-            GroupKind::Replicated { .. } => member.is_primary(),
-            GroupKind::Cluster(_) => {
-                self.shards().iter().any(|(_, primary)| primary.as_ref() == Some(&member.name))
-            }
-            GroupKind::Standalone | GroupKind::Sentinels | GroupKind::Memcached => false,
-        }
-    }
-
     /// Whether a node still considers itself a member of the cluster of `seed`, although no node there knows it.
     fn is_forgotten(&self, member: &Member, seed: &Member) -> bool {
         let mut cluster = self.running().filter(|other| seed.knows(other));

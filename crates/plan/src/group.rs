@@ -448,6 +448,15 @@ impl Group {
         self.running().any(|member| member.is_primary() && member.data.has_keys)
     }
 
+    /// Whether the servers of the spec must get the keys of this member before it can leave.
+    pub(crate) fn needs_keys_of(&self, member: &Member) -> bool {
+        match self.kind {
+            GroupKind::Replicated { .. } => member.is_primary(),
+            GroupKind::Cluster(_) => member.has_slots(),
+            GroupKind::Standalone | GroupKind::Sentinels | GroupKind::Memcached => false,
+        }
+    }
+
     /// Whether the command applies to all of its nodes.
     pub(crate) fn is_fully_selected(&self) -> bool {
         self.members.iter().all(|member| member.is_selected || !member.is_declared)

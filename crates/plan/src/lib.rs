@@ -29,6 +29,7 @@
 mod backups;
 mod clients;
 mod cluster;
+mod combinations;
 mod condition;
 mod crashes;
 mod data_files;

@@ -209,7 +209,7 @@ impl Planner<'_> {
     }
 
     /// Adds the step that stops and uninstalls a server, with the risks for its keys and clients.
-    pub(super) fn remove_unit(&mut self, member: Member) {
+    fn remove_unit(&mut self, member: Member) {
         let mut risks = Vec::from_iter(self.loss_by_removal(&member));
         risks.extend(member.work.removal_risks.clone());
         if self.group().kind == GroupKind::Standalone && member.is_primary() {

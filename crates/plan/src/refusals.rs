@@ -21,13 +21,19 @@ impl Planner<'_> {
                 planner.block_all(planner.names(|member| member.is_absent), Blocker::AbsentDuringLoginChange);
             });
         }
-        self.each_even_unselected(Self::check_tls_switch);
+        self.each_even_unselected(Self::refuse_partial_switch);
     }
 
     /// Reports all blockers of the members, not only the first.
     pub(super) fn refuse_impossible_work(&mut self) -> Result<(), Unpredictable> {
-        self.refuse_impossible_copies();
         let mut outcome = Ok(());
+        for member in self.members(|member| !member.is_declared) {
+            if let Some(blocker) = &member.work.copy_blocker
+                && self.group().needs_keys_of(&member)
+            {
+                outcome = Err(self.block(&member.name, blocker.clone()));
+            }
+        }
         for member in self.members(|member| member.is_selected && !member.work.blockers.is_empty()) {
             for blocker in member.work.blockers {
                 // Only `diff` reports `HostRemoved`. `apply` does not see such a server, and takes all other steps.
@@ -41,18 +47,6 @@ impl Planner<'_> {
         outcome?;
         self.refuse_unknown_data()?;
         self.refuse_unread_predecessor()
-    }
-
-    /// Blocks the plan for each leaving server whose keys the servers of the spec need, but could not take.
-    fn refuse_impossible_copies(&mut self) {
-        for member in self.members(|member| !member.is_declared) {
-            let Some(blocker) = &member.work.copy_blocker else { continue };
-            // Keys that move with their slots must fit their target too, but need no login for replicas.
-            let moves_keys = member.has_slots() && *blocker != Blocker::LeavesDuringLoginChange;
-            if self.group().is_copied(&member) || moves_keys {
-                self.block(&member.name, blocker.clone());
-            }
-        }
     }
 
     /// New servers can only copy the keys of one that leaves if we can read it. Otherwise they would start an empty

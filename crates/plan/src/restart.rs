@@ -174,17 +174,6 @@ impl Planner<'_> {
             self.block(name, Blocker::NoSuccessor);
         }
 
-        // In another data directory, a cluster node starts as a new node. That cannot get the slots of the old one
-        // while the old one has a replica, so the replicas that leave the spec go first.
-        if restarts_as_primary && self.group().is_cluster() && !member.keeps_data_dir {
-            let leaving =
-                self.group().replicas_of(name).filter(|replica| !is_staying(replica) && replica.is_selected);
-            let leaving: Vec<Member> = leaving.cloned().collect();
-            for replica in leaving {
-                self.remove_unit(replica);
-            }
-        }
-
         let mut risks = member.work.restart_risks.clone();
         // Clients of memcached treat a missing server as a miss.
         if restarts_as_primary && !is_memcached {

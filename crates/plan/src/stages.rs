@@ -77,6 +77,7 @@ impl Planner<'_> {
             Stage::Repair => {
                 self.refuse_partial_changes();
                 self.try_each(Self::refuse_impossible_work);
+                self.try_each(Self::refuse_combinations);
                 self.try_each(Self::settle);
                 self.try_each(Self::require_trust);
                 self.each(Self::set_outdated_files_aside);

@@ -9,6 +9,7 @@ use cachewright_model::Slots;
 use cachewright_servers::catalog::Release;
 
 use super::DataFiles;
+use super::combinations::TwoRuns;
 use super::condition::Condition;
 use super::report;
 use super::work::{RestartReason, Update};
@@ -241,11 +242,8 @@ pub enum Blocker {
     ClusterMode,
     #[error("{0}")]
     Certificate(CertificateFault),
-    #[error(
-        "the spec turns TLS on or off between the servers, and also removes, renames or upgrades servers or \
-         sentinels, or changes their `port`: apply the two edits one after the other, in separate runs"
-    )]
-    TlsWithOtherChange,
+    #[error("{0}")]
+    TwoRuns(TwoRuns),
     #[error(
         "this server cannot open a new port without a restart, but the other servers need that port when TLS is \
          turned on or off: first apply a spec that has both ports, and keeps the current `tls.replication` and \
@@ -271,16 +269,6 @@ pub enum Blocker {
          `--without` leaves it out: wait until its host is back, or replace the host in the spec"
     )]
     AbsentDuringLoginChange,
-    #[error(
-        "this server leaves the spec, so it would not get the new replication login, and the new servers could not \
-         copy its keys: apply the change of the login first, and the change of the hosts or ports in a second run"
-    )]
-    LeavesDuringLoginChange,
-    #[error(
-        "this server leaves the spec, and the new servers could not copy its keys, because they run the other engine: \
-         apply the change of the engine first, and the change of the hosts, ports or shards in a second run"
-    )]
-    LeavesDuringMigration,
     #[error(
         "this server leaves the spec and may have the only copy of the keys, but cannot be read: {0}. If its login \
          has changed, apply the change of the login first, and the change of the hosts or ports in a second run. To \

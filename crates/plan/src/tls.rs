@@ -16,17 +16,12 @@ use cachewright_live::Link;
 use super::group::{Group, Member, Status};
 use super::nodes::is_start_due;
 use super::step::{Blocker, Operation, Warning};
-use super::work::RestartReason;
 use super::{Condition, Planner};
 
 const NO_SENTINELS: &str = "until the sentinels have started again, there is no automatic failover, and clients that \
                             query the sentinels get no answer";
 
 impl Group {
-    fn has_tls_switch(&self) -> bool {
-        self.declared().any(|member| member.work.tls_switch.is_some())
-    }
-
     /// `None` if no switch is due, or if a stopped server must first start and show its role.
     fn due_switch(&self) -> Option<Direction> {
         if self.has_roles() && self.members.iter().any(|member| is_start_due(member) && !member.is_new) {
@@ -43,21 +38,14 @@ impl Group {
 
 impl Planner<'_> {
     /// Refuses a switch that would leave a server or a sentinel behind.
-    pub(super) fn check_tls_switch(&mut self) {
-        let group = self.group();
-        let members: Vec<&Member> = group.members.iter().chain(self.sentinels()).collect();
-        if !group.has_roles() || !group.has_tls_switch() || !members.iter().any(|member| member.is_selected) {
-            return;
+    pub(super) fn refuse_partial_switch(&mut self) {
+        let nodes: Vec<&Member> =
+            self.group().members.iter().chain(self.sentinels()).filter(|node| node.is_declared).collect();
+        let is_partial =
+            nodes.iter().any(|node| node.is_selected) && !nodes.iter().all(|node| node.is_selected);
+        if is_partial && self.group().has_roles() {
+            self.block_all(self.names(|member| member.work.tls_switch.is_some()), Blocker::PartialTlsSwitch);
         }
-        let blocker = if members.iter().any(|member| member.is_declared && !member.is_selected) {
-            Blocker::PartialTlsSwitch
-        } else if members.iter().any(|member| runs_in_another_unit(member)) {
-            Blocker::TlsWithOtherChange
-        } else {
-            return;
-        };
-        let nodes = self.names(|member| member.work.tls_switch.is_some());
-        self.block_all(nodes, blocker);
     }
 
     pub(super) fn stop_sentinels(&mut self) {
@@ -100,10 +88,4 @@ impl Planner<'_> {
 
 fn is_switch_due(member: &Member) -> bool {
     member.is_selected && member.work.tls_switch.is_some()
-}
-
-/// Whether a server or sentinel leaves the spec, or is taken over. The switch can neither change it nor stop it.
-fn runs_in_another_unit(member: &Member) -> bool {
-    let is_taken_over = member.work.restart.iter().any(|reason| matches!(reason, RestartReason::Takeover(_)));
-    is_taken_over || (!member.is_declared && member.status != Status::Stopped)
 }

@@ -31,6 +31,7 @@ use cachewright_servers::names::{
 use cachewright_servers::text::acl::AclRule;
 
 use super::clients::REMOVED_PASSWORD;
+use super::combinations::ChangeKind;
 use super::migration::MIGRATION_SETTINGS;
 use super::stages::Stage;
 use super::step::{Blocker, Warning};
@@ -59,6 +60,8 @@ pub struct Work {
     pub blockers: Vec<Blocker>,
     /// For a server that is not in the spec: why the servers of the spec could not get its keys.
     pub copy_blocker: Option<Blocker>,
+    /// The kinds of change that no other field shows. For a server that is not in the spec: how the spec differs from it.
+    pub(crate) kinds: Vec<ChangeKind>,
     pub removal_risks: Vec<Warning>,
     /// For a server that is not in the spec: the risks for its clients if a server of the spec takes over, by the name
     /// of that server.
@@ -205,41 +208,13 @@ impl Work {
         }
         match DataFormat::between(from, to) {
             Some(DataFormat::Unreadable) => work.copy_blocker = Some(Blocker::IncompatibleData { from, to }),
-            Some(DataFormat::Foreign) => work.copy_blocker = Some(Blocker::LeavesDuringMigration),
+            Some(DataFormat::Foreign) => work.kinds.push(ChangeKind::Engine),
             Some(DataFormat::Native) | None => {}
         }
         if has_no_way_back(from, to) {
             work.removal_risks.push(Warning::new(Risk::Irreversible, no_way_back(from, to)));
         }
         work
-    }
-
-    /// For a primary that leaves: the updates with which it, its successors and the sentinels can log in to each other until
-    /// the switchover. `changes` are its differences from `heir`.
-    pub(super) fn add_peer_logins(
-        &mut self,
-        model: &Model,
-        heir: &AnyNode<'_>,
-        changes: &[Change],
-        circumstances: &Circumstances,
-    ) {
-        let mut changes: Vec<&Change> = changes.iter().collect();
-        changes.sort_by_key(|change| apply_rank(change));
-        for change in changes {
-            let mut work = Work::default();
-            work.add(model, heir, change, circumstances);
-            // Turning the password on or off is kept in full, because a server without a password refuses a client that
-            // sends one.
-            let toggles_password = opens_server(change) || sets_first_password(change);
-            if !toggles_password {
-                // Otherwise, only the internal logins change, and revocations are skipped. The exception is a user that
-                // is turned on for the peers, which may lose something in the same update.
-                work.updates.retain(|update| {
-                    update.is_internal_login && (!update.is_revocation() || enables_user(change))
-                });
-            }
-            self.updates.extend(work.updates);
-        }
     }
 
     /// Records the risks for the clients of a leaving server if `heir` takes over. `changes` are the differences
@@ -296,13 +271,13 @@ impl Work {
                 return;
             }
             (NodeKind::Server, CLUSTER_ENABLED) => return self.blockers.push(Blocker::ClusterMode),
-            // Without a TLS move, the nodes would switch one at a time, and lose their connections to each other.
+            // There is no TLS move if the plain port changes too, and with it the unit.
             (NodeKind::Server, TLS_CLUSTER | TLS_REPLICATION)
                 if circumstances.tls_move.is_none()
                     && node.deployment.nodes.len() > 1
                     && is_used_between_nodes(&node.deployment.topology, setting) =>
             {
-                return self.blockers.push(Blocker::TlsWithOtherChange);
+                return self.kinds.extend([ChangeKind::Tls, ChangeKind::Takeover]);
             }
             // `keep_bus_port` sets this during a TLS switch, and only a restart moves the bus to its new port.
             (NodeKind::Server, CLUSTER_ANNOUNCE_BUS_PORT) if commands.is_empty() => {
@@ -374,9 +349,6 @@ impl Work {
             .updates
             .iter()
             .any(|update| move_stage(tls_move, &update.subject) == Some(MoveStage::Switch));
-        let changes_version_or_unit = reasons
-            .iter()
-            .any(|reason| matches!(reason, RestartReason::Version { .. } | RestartReason::Takeover(_)));
         // A port that the move needs only opens with a restart.
         let port_needs_restart = self.restart.iter().any(|reason| match reason {
             RestartReason::Changed(subject) => {
@@ -384,9 +356,7 @@ impl Work {
             }
             _ => false,
         });
-        if tls_move.has_peers() && has_switch && changes_version_or_unit {
-            self.blockers.push(Blocker::TlsWithOtherChange);
-        } else if tls_move.has_peers() && tls_move.moves_links() && port_needs_restart {
+        if tls_move.has_peers() && tls_move.moves_links() && port_needs_restart {
             self.blockers.push(Blocker::TlsPortFirst);
         }
 
@@ -834,6 +804,26 @@ fn is_used_between_nodes(topology: &Topology, setting: &str) -> bool {
         Topology::Standalone => false,
         Topology::Cluster { .. } => true,
         Topology::Replicated { .. } | Topology::Sentinel { .. } => setting == TLS_REPLICATION,
+    }
+}
+
+/// Whether a server without this change, and the servers and sentinels of the spec, may be unable to log in to each other.
+/// A revocation does not count, and neither do the permissions that a derived user gains with a new version.
+pub(crate) fn changes_peer_login(model: &Model, node: &AnyNode<'_>, change: &Change) -> bool {
+    let login = node.deployment.replication.as_ref();
+    let uses_default_user = login.is_none() || internal_users(model, node).any(|user| user == DEFAULT_USER);
+    let gains_password = change.access.as_ref().is_some_and(|access| !access.added_passwords.is_empty());
+    let gains_login =
+        change.live == ComparedValue::Absent || gains_password || makes_user_fit_for_peers(change);
+    match &change.subject {
+        _ if !change.class.is_drift() => false,
+        // The login may leave together with the last replica.
+        Subject::Setting(name) if REPLICATION_LOGIN.contains(&name.as_str()) => {
+            login.is_some() || node.deployment.has_replicas()
+        }
+        Subject::Setting(name) if name == REQUIREPASS => uses_default_user,
+        _ if opens_server(change) => login.is_none(),
+        subject => is_internal_user(model, node, subject) && gains_login,
     }
 }
 

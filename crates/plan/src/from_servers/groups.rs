@@ -127,14 +127,6 @@ fn build_group(model: &Model, all: &[ObservedNode<'_>], name: &str) -> Group {
     }
     group.unknown = with_untrusted_members(unknown, &group);
 
-    // The only updates for a leaving server are the logins of the spec. It only needs those if new servers copy from
-    // it.
-    for index in 0..group.members.len() {
-        let member = &group.members[index];
-        if !member.is_declared && !group.is_copied(member) {
-            group.members[index].work.updates.clear();
-        }
-    }
     group
 }
 

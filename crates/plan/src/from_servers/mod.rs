@@ -29,11 +29,12 @@ use cachewright_servers::catalog::{Release, VersionRange};
 use cachewright_servers::names::{CLUSTER_DATABASES, DATABASES, ENABLE_SASL, REQUIREPASS, UNIX_SOCKET};
 
 pub use self::groups::{for_drift, groups};
+use super::combinations::ChangeKind;
 use super::group::{Activity, Data, Saved, Status};
 use super::slot_moves::{Memory, has_keys_with_ttl};
 use super::step::{Blocker, Warning};
 use super::takeover::Rival;
-use super::work::{Circumstances, RestartReason, Work};
+use super::work::{Circumstances, RestartReason, Work, changes_peer_login};
 use super::{BackupTimer, DataFiles};
 
 const UNREAD_MEMCACHED: &str = "the running memcached cannot be read with the TLS, login and socket settings of the \
@@ -504,34 +505,34 @@ impl<'m> ObservedNode<'m> {
         (last >= count).then_some(last)
     }
 
-    /// The work for a server that has left the spec: the logins that it needs until it hands over, what keeps others
-    /// from copying its keys, and the risks of removing it. `heir` is a node of the same deployment that is in the
-    /// spec.
+    /// The work for a server that has left the spec: what keeps others from copying its keys, and the risks of removing
+    /// it. `heir` is a node of the same deployment that is in the spec.
     fn work_for_leaving(&self, model: &Model, heir: &AnyNode<'_>) -> Work {
         let mut work = Work::default();
-        if let Some(server) = self.server().filter(|server| server.identity.fork.is_none()) {
-            let versions = VersionRange::exactly(server.identity.version);
-            work = Work::for_leaving(Release { engine: server.identity.engine, versions }, heir);
-        }
-
-        // It must accept the new logins of its peers. We only change it if it has a unit of this spec.
-        if self.is_selected && self.on_host.is_some() {
-            let known =
-                Circumstances { accepts_requirepass: self.accepts_requirepass, ..Circumstances::default() };
-            if let Some((heir, changes)) = self.heirs.first() {
-                work.add_peer_logins(model, heir, changes, &known);
+        if let Some(from) = self.release() {
+            work = Work::for_leaving(from, heir);
+            // We cannot migrate someone else's server, so there it is enough that its data loads.
+            if self.on_host.is_some() && from.engine != heir.target().engine {
+                work.kinds.push(ChangeKind::Engine);
             }
-        } else if self.refuses_new_logins {
-            work.copy_blocker.get_or_insert(Blocker::LeavesDuringLoginChange);
         }
 
-        // Its successors connect with TLS exactly if the spec says so, and it does not get their settings.
+        // Someone else's server may have any users, as long as it lets ours in.
+        let has_other_logins = match self.heirs.first() {
+            Some((heir, changes)) if self.on_host.is_some() => {
+                changes.iter().any(|change| changes_peer_login(model, heir, change))
+            }
+            _ => self.refuses_new_logins,
+        };
+        if has_other_logins {
+            work.kinds.push(ChangeKind::PeerLogins);
+        }
+
         if let Some(old) = self.listeners()
             && let Some(new) = heir.config().and_then(|config| Listeners::from_config(&config))
-            && heir.deployment.has_peers()
-            && (old.port(new.tls_replication).is_none() || old.tls_cluster != new.tls_cluster)
+            && (old.tls_replication != new.tls_replication || old.tls_cluster != new.tls_cluster)
         {
-            work.copy_blocker.get_or_insert(Blocker::TlsWithOtherChange);
+            work.kinds.push(ChangeKind::Tls);
         }
 
         // Check every heir, because single nodes can have settings of their own.
@@ -548,6 +549,12 @@ impl<'m> ObservedNode<'m> {
             work.removal_risks.push(Warning::new(Risk::Exposure, reason));
         }
         work
+    }
+
+    /// The release that the server runs. `None` if it has not answered, or is a fork.
+    fn release(&self) -> Option<Release> {
+        let identity = self.state.identity().filter(|identity| identity.fork.is_none())?;
+        Some(Release { engine: identity.engine, versions: VersionRange::exactly(identity.version) })
     }
 
     /// The release that the server runs after a restart. The spec may name only a minor version, while the installed
@@ -568,10 +575,9 @@ impl<'m> ObservedNode<'m> {
             ..Circumstances::default()
         };
         let wanted = self.wanted_release(node);
-        if let Some(identity) = self.state.identity().filter(|identity| identity.fork.is_none())
-            && (identity.engine != wanted.engine || !wanted.versions.contains(identity.version))
+        if let Some(from) = self.release()
+            && (from.engine != wanted.engine || !wanted.versions.contains(from.versions.last))
         {
-            let from = Release { engine: identity.engine, versions: VersionRange::exactly(identity.version) };
             known.restart.push(RestartReason::Version { from, to: wanted });
         }
         if let Some(host) = &self.on_host {

@@ -242,8 +242,8 @@ fn only_a_leaving_primary_needs_heirs_that_can_copy_it() {
     for (leaving, is_blocked) in [(0, true), (1, false)] {
         let mut group = replicated();
         group.members[leaving].is_declared = false;
-        group.members[leaving].work.copy_blocker = Some(Blocker::LeavesDuringMigration);
-        assert_eq!(first_operation(&group) == Operation::Manual(Blocker::LeavesDuringMigration), is_blocked);
+        group.members[leaving].work.copy_blocker = Some(Blocker::DatabaseInUse(3));
+        assert_eq!(first_operation(&group) == Operation::Manual(Blocker::DatabaseInUse(3)), is_blocked);
     }
 }
 

@@ -1,0 +1,163 @@
+//! Which kinds of change can share a run. Any two can, unless [`TWO_RUNS`] lists them.
+//!
+//! If a rare combination needs code of its own, add a row instead. No row may depend on which server is the primary:
+//! `diff` does not know that, and must refuse the same edits as `apply`.
+
+use std::fmt;
+
+use cachewright_change::Subject;
+use cachewright_servers::names::DIR;
+
+use self::ChangeKind::{
+    ClusterDataDir, Engine, NewServers, PeerLogins, RemovedSentinels, RemovedServers, Takeover, Tls, Version,
+};
+use super::group::{Group, Member, Status};
+use super::step::Blocker;
+use super::work::RestartReason;
+use super::{Planner, Unpredictable};
+
+/// The pairs that one replicated deployment or cluster cannot get in one run. docs/apply-reference.md has the same table.
+const TWO_RUNS: [TwoRuns; 9] = [
+    // A server that leaves gets no changes, but must replicate to and from those that take over.
+    TwoRuns { first: PeerLogins, second: RemovedServers },
+    // The switch changes all servers at once, and stops all sentinels. It can only do that in the units of the spec.
+    TwoRuns { first: RemovedServers, second: Tls },
+    TwoRuns { first: RemovedSentinels, second: Tls },
+    TwoRuns { first: Engine, second: Tls },
+    TwoRuns { first: Takeover, second: Tls },
+    // The order of the switch depends on the version.
+    TwoRuns { first: Version, second: Tls },
+    // Only a replica that restarts on the other engine has its keys compared with its primary's.
+    TwoRuns { first: NewServers, second: Engine },
+    TwoRuns { first: RemovedServers, second: Engine },
+    // The node comes back with a new ID, and cannot get its slots while the old ID has a replica.
+    TwoRuns { first: RemovedServers, second: ClusterDataDir },
+];
+
+/// The kinds of change that [`TWO_RUNS`] has rules for. The text continues "the spec …".
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+pub(crate) enum ChangeKind {
+    #[strum(to_string = "changes how replicas or sentinels log in to the servers")]
+    PeerLogins,
+    #[strum(to_string = "changes TLS between the servers")]
+    Tls,
+    #[strum(to_string = "changes the version")]
+    Version,
+    #[strum(to_string = "switches between Redis and Valkey")]
+    Engine,
+    #[strum(to_string = "takes over or renames servers or sentinels")]
+    Takeover,
+    #[strum(to_string = "changes the data directory of cluster nodes")]
+    ClusterDataDir,
+    #[strum(to_string = "adds or moves servers")]
+    NewServers,
+    /// Only those that still run count, so a dead host can be replaced in any run.
+    #[strum(to_string = "removes or moves servers")]
+    RemovedServers,
+    #[strum(to_string = "removes or moves sentinels")]
+    RemovedSentinels,
+}
+
+/// Two kinds of change that need a run each, in the order that we suggest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TwoRuns {
+    pub(crate) first: ChangeKind,
+    pub(crate) second: ChangeKind,
+}
+
+impl fmt::Display for TwoRuns {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let TwoRuns { first, second } = self;
+        let keys = second.spec_keys();
+        write!(
+            f,
+            "the spec {first}, and also {second}, which takes two runs. First apply this spec with the previous {keys}. \
+             Then change the {keys}, and apply again"
+        )?;
+        if *first == PeerLogins {
+            f.write_str(". If the hosts that leave must not see the new password, swap the two edits")?;
+        }
+        Ok(())
+    }
+}
+
+impl ChangeKind {
+    /// The part of the spec that makes this kind of change.
+    fn spec_keys(self) -> &'static str {
+        match self {
+            PeerLogins => "logins",
+            Tls => "`tls` settings",
+            Version => "version",
+            Engine => "engine and version",
+            Takeover => "names",
+            ClusterDataDir => "`data-dir`",
+            NewServers | RemovedServers | RemovedSentinels => "hosts, ports, shards and replicas",
+        }
+    }
+
+    /// Whether the run makes this kind of change to a server of `group`.
+    fn affects_server(self, group: &Group, member: &Member) -> bool {
+        let work = &member.work;
+        if !member.is_declared {
+            // Someone else's server only matters if its keys are needed.
+            let leaves = member.is_leaving() || (member.is_running() && group.needs_keys_of(member));
+            return leaves && (self == RemovedServers || work.kinds.contains(&self));
+        }
+        match self {
+            _ if work.kinds.contains(&self) => true,
+            Tls => work.tls_switch.is_some(),
+            NewServers => is_added(group, member),
+            ClusterDataDir if !group.is_cluster() => false,
+            _ => work.restart.iter().any(|reason| reason.kind() == Some(self)),
+        }
+    }
+
+    fn affects_sentinel(self, sentinel: &Member) -> bool {
+        match self {
+            RemovedSentinels => sentinel.is_leaving(),
+            Takeover => sentinel.work.restart.iter().any(|reason| reason.kind() == Some(Takeover)),
+            _ => false,
+        }
+    }
+}
+
+impl RestartReason {
+    fn kind(&self) -> Option<ChangeKind> {
+        match self {
+            RestartReason::Version { from, to } if from.engine != to.engine => Some(Engine),
+            RestartReason::Version { .. } => Some(Version),
+            RestartReason::Takeover(_) => Some(Takeover),
+            RestartReason::Changed(Subject::Setting(name)) if name == DIR => Some(ClusterDataDir),
+            _ => None,
+        }
+    }
+}
+
+/// A stopped server also looks new if the spec gives it another unit and directory, but its host still has the old unit.
+fn is_added(group: &Group, member: &Member) -> bool {
+    let mut old_units = group.members.iter().filter(|other| !other.is_declared && other.has_unit);
+    member.is_new
+        && member.work.needs_install
+        && !member.is_migrating
+        && !old_units.any(|old| old.host == member.host && old.status == Status::Stopped)
+}
+
+impl Planner<'_> {
+    /// Names only the first pair that applies, because its two edits often separate the other pairs too.
+    pub(super) fn refuse_combinations(&mut self) -> Result<(), Unpredictable> {
+        if !self.group().has_roles() {
+            return Ok(());
+        }
+        let Some(pair) = TWO_RUNS.into_iter().find(|pair| self.makes(pair.first) && self.makes(pair.second))
+        else {
+            return Ok(());
+        };
+        let nodes = self.names(|member| pair.second.affects_server(self.group(), member));
+        Err(self.block_all(nodes, Blocker::TwoRuns(pair)))
+    }
+
+    fn makes(&self, kind: ChangeKind) -> bool {
+        self.group().members.iter().any(|member| kind.affects_server(self.group(), member))
+            || self.sentinels().any(|sentinel| kind.affects_sentinel(sentinel))
+    }
+}
