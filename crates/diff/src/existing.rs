@@ -58,7 +58,7 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
         });
         let after = Side::new(new, node);
         let changes = server_changes([&Side::new(old, old_node), &after], keeps_primary, release);
-        NodeDiff { node: *node, changes, reported: Vec::new(), is_alone: after.is_alone() }
+        NodeDiff { node: *node, changes, is_alone: after.is_alone() }
     });
     diff.new_servers = new_servers::collect(&diff.nodes, |node| Side::new(new, node).addresses_and_login());
     diff.deployments.extend(value_changes([old, new], &matched, &diff.nodes));
@@ -176,7 +176,7 @@ fn pair_nodes<'m>(old: &'m Fleet, new: &'m Fleet) -> NodePairs<'m> {
     if old.stack.servers.len() == 1 && new.stack.servers.len() == 1 {
         keys.push(Box::new(move |model: &Model, node: &AnyNode<'m>| server(model, node).ordinal.to_string()));
     }
-    NodePairs::new(&old.model, &new.model, &keys, &[])
+    NodePairs::new(&old.model, &new.model, &[], &keys, &[])
 }
 
 /// Why the edit replaces the server with a new, empty one. `None` if it does not.

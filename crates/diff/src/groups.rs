@@ -7,7 +7,7 @@ use std::mem::discriminant;
 use cachewright_change::memcached::PoolChange;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject, backup};
 use cachewright_diagnostic::pluralize;
-use cachewright_model::{AnyNode, Deployment, Model, Node, SLOT_COUNT, Topology, ValueOrigin};
+use cachewright_model::{AnyNode, Deployment, Model, Node, SLOT_COUNT, Slots, Topology, ValueOrigin};
 use cachewright_plan::moved_slots;
 
 use super::{Diff, ServerPair, declared_config};
@@ -23,7 +23,8 @@ pub(super) fn add_changes(old: &Model, new: &Model, skipped: &[String], diff: &m
         let old_shards = shards(old, previous);
         let new_shards = shards(new, deployment);
         let stays_cluster = !old_shards.is_empty() && !new_shards.is_empty();
-        let moved = if stays_cluster { moved_slots(old, new, name) } else { 0 };
+        let is_unchanged = old_shards == new_shards && slots(previous) == slots(deployment);
+        let moved = if stays_cluster && !is_unchanged { moved_slots(old, new, name) } else { 0 };
         diff.moved_slots += moved;
         if moved > 0 {
             changes.push(slots_change(previous, [old_shards.len(), new_shards.len()], moved));
@@ -152,6 +153,12 @@ fn membership_change<'m>(before: &[Addresses<'m>], after: &[Addresses<'m>]) -> O
 
 /// The addresses of the servers of a shard or a pool.
 type Addresses<'m> = BTreeSet<(&'m str, u16)>;
+
+/// The slots of each shard. Empty unless the deployment is a cluster.
+fn slots(deployment: &Deployment) -> Vec<&Slots> {
+    let Topology::Cluster { shards } = &deployment.topology else { return Vec::new() };
+    shards.iter().map(|shard| &shard.slots).collect()
+}
 
 /// The addresses in each shard. Empty unless the deployment is a cluster.
 fn shards<'m>(model: &'m Model, deployment: &Deployment) -> Vec<Addresses<'m>> {

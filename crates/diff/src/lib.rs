@@ -25,7 +25,7 @@
 //!
 //! ```
 //! use cachewright_compile::example::compile_example;
-//! use cachewright_diff::{diff, sides::RenderedSpec};
+//! use cachewright_diff::sides::RenderedSpec;
 //! use cachewright_plan::{for_diff, report};
 //!
 //! let before = r#"
@@ -43,8 +43,7 @@
 //! let render = |spec: &str| RenderedSpec::new(compile_example(spec, &[]));
 //! let (Ok(old), Ok(new)) = (render(before), render(&after)) else { panic!("invalid spec") };
 //!
-//! let changes = diff(old.as_diff_side(), new.as_diff_side());
-//! let steps = for_diff(&old.model, &new.model, &changes.changes_by_node());
+//! let steps = for_diff(old.as_diff_side(), new.as_diff_side());
 //! let lines: Vec<String> = steps.iter().map(report::describe).collect();
 //! assert_eq!(lines, ["install files for a", "set maxmemory to 2gb on a"]);
 //! ```
@@ -73,29 +72,19 @@ mod versions;
 use std::collections::BTreeSet;
 
 use cachewright_change::risks::refills_new_data_dir;
-use cachewright_change::tls_move;
 use cachewright_change::{Action, Change, ChangeClass, Subject, config, order};
 use cachewright_diagnostic::Tag;
 use cachewright_model::sizing::footprint::container_memory;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{
-    AnyNode, Backup, Checked, ConfigValue, Model, NoSecrets, ServerConfig, compare, is_reported,
-};
-use cachewright_plan::ChangesByNode;
-use cachewright_render::Artifact;
+use cachewright_model::{AnyNode, Backup, Model, NoSecrets, ServerConfig};
+pub use cachewright_plan::DiffSide;
+use cachewright_plan::same_servers;
 use cachewright_servers::catalog::Target;
-use cachewright_servers::names::{BIND, DIR, MONITOR};
+use cachewright_servers::names::{BIND, DIR};
 
 pub(crate) use self::existing::diff_existing;
 pub use self::findings::{FindingState, Findings};
 pub use self::new_servers::NewServers;
-
-/// A checked spec with its rendered files.
-#[derive(Clone, Copy)]
-pub struct DiffSide<'m> {
-    pub model: &'m Checked<Model>,
-    pub files: &'m [Artifact],
-}
 
 /// What changes between two specs.
 #[derive(Debug, Default)]
@@ -120,8 +109,6 @@ pub struct NodeDiff<'m> {
     pub node: AnyNode<'m>,
     /// An added or removed node has only one change, with [`Subject::Server`].
     pub changes: Vec<Change>,
-    /// The changes that `drift` would report on the old server. The planner works from these.
-    pub reported: Vec<Change>,
     /// Whether the node is known to be the only server of its deployment, so that its clients cannot fail over.
     pub is_alone: bool,
 }
@@ -137,16 +124,6 @@ impl NodeDiff<'_> {
 type CompareNodes<'f, 'm> = dyn Fn(&AnyNode<'m>, &AnyNode<'m>) -> NodeDiff<'m> + 'f;
 
 impl<'m> Diff<'m> {
-    /// The changes of each node by its name, as the planner needs them.
-    pub fn changes_by_node(&self) -> ChangesByNode<'_> {
-        let mut changes = ChangesByNode::new();
-        for entry in &self.nodes {
-            // A node that moves is listed twice. The first entry is its new place.
-            changes.entry(entry.node.name()).or_insert(&entry.reported);
-        }
-        changes
-    }
-
     /// Lists the matched nodes that differ, and all added and removed nodes.
     fn from_pairs(pairs: nodes::NodePairs<'m>, compare: &CompareNodes<'_, 'm>) -> Self {
         let mut diff = Diff::default();
@@ -195,6 +172,11 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
     let old_memory = container_memory(old.model);
     let new_memory = container_memory(new.model);
 
+    // Where `apply` runs, its pairs count. Any other pair only shows how a new server differs from the one that it replaces.
+    let mut same = same_servers(old.model, new.model);
+    same.retain(|(_, node)| node.platform().has_units());
+    let kept: BTreeSet<String> = same.iter().map(|(_, node)| node.name()).collect();
+
     let compare_nodes = |old_node: &AnyNode<'m>, new_node: &AnyNode<'m>| {
         let configs = [declared_config(old.model, old_node), declared_config(new.model, new_node)];
         let servers = ServerPair::new([old_node, new_node], configs);
@@ -212,14 +194,17 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
         platforms::adjust_for_container([old_node, new_node], limits, &mut changes);
         platforms::adjust_for_host(new_node, &mut changes);
         servers.sort(&mut changes);
+        if new_node.platform().has_units() && !kept.contains(&new_node.name()) {
+            nodes::leave_to_new_server(&mut changes);
+        }
 
         let is_alone = new_node.deployment.is_server() && new_node.deployment.is_standalone();
-        NodeDiff { node: *new_node, changes, reported: servers.reported_changes(), is_alone }
+        NodeDiff { node: *new_node, changes, is_alone }
     };
 
     let deployment_files = files::deployment_changes(&old_files, &new_files);
     let new_secrets = &secrets(new.model) - &secrets(old.model);
-    let diff = diff_models(old.model, new.model, deployment_files, &compare_nodes);
+    let diff = diff_models(old.model, new.model, &same, deployment_files, &compare_nodes);
     Diff { new_secrets, new_servers: new_servers::from_spec(new.model, &diff.nodes), ..diff }
 }
 
@@ -242,6 +227,7 @@ fn secrets(model: &Model) -> BTreeSet<&SecretRef> {
 fn diff_models<'m>(
     old: &'m Model,
     new: &'m Model,
+    same_servers: &[(AnyNode<'m>, AnyNode<'m>)],
     deployment_files: Vec<(String, Change)>,
     compare_nodes: &CompareNodes<'_, 'm>,
 ) -> Diff<'m> {
@@ -256,7 +242,8 @@ fn diff_models<'m>(
         }
     }
 
-    let mut diff = Diff::from_pairs(nodes::NodePairs::new(old, new, &[], &skipped_groups), compare_nodes);
+    let mut diff =
+        Diff::from_pairs(nodes::NodePairs::new(old, new, same_servers, &[], &skipped_groups), compare_nodes);
     groups::add_changes(old, new, &skipped_groups, &mut diff);
     diff.deployments.extend(deployment_files);
     diff.deployments.retain(|(name, _)| !skipped_groups.contains(name));
@@ -310,30 +297,6 @@ impl<'a, 'm> ServerPair<'a, 'm> {
             }
         }
         changes.extend(versions::version_change(self.targets.each_ref(), self.nodes[1], &self.configs));
-        changes
-    }
-
-    /// The changes that `apply` can see by querying the old server. For settings that a server does not report, `apply`
-    /// restarts it without knowing which of them changed.
-    fn reported_changes(&self) -> Vec<Change> {
-        let [old, new] = &self.configs;
-        let mut differences = compare(old, new);
-        differences.settings.retain(|difference| {
-            let is_in_old_version = difference.old.value != ConfigValue::Unsupported;
-            // The planner has a step of its own for a primary that no sentinel monitors yet.
-            let is_new_primary =
-                difference.key.name() == MONITOR && difference.old.value == ConfigValue::Unset;
-            difference.is_certain
-                && is_in_old_version
-                && !is_new_primary
-                && is_reported(new.kind, &new.target, &difference.key)
-        });
-        let mut changes = config::from_differences(differences, old, new);
-        tls_move::adjust(&mut changes, old, self.nodes[1]);
-        // The planner finds out itself what a new version does to the users.
-        changes.retain(|change| {
-            !matches!(change.subject, Subject::User(_)) || matches!(change.action, Some(Action::Commands(_)))
-        });
         changes
     }
 

@@ -22,11 +22,12 @@ pub(super) struct NodePairs<'m> {
 pub(super) type MatchKey<'k, 'm> = dyn Fn(&Model, &AnyNode<'m>) -> String + 'k;
 
 impl<'m> NodePairs<'m> {
-    /// Matches by each of `identities`, then by name, then by address and port, then by deployment and host. A server keeps its
-    /// data when its name or port changes. The groups in `skipped` are left out.
+    /// Starts with the `known` pairs. Matches the other nodes by each of `identities`, then by name, then by address and
+    /// port, then by deployment and host. The groups in `skipped` are left out.
     pub(super) fn new(
         old: &'m Model,
         new: &'m Model,
+        known: &[(AnyNode<'m>, AnyNode<'m>)],
         identities: &[Box<MatchKey<'_, 'm>>],
         skipped: &[String],
     ) -> Self {
@@ -36,6 +37,15 @@ impl<'m> NodePairs<'m> {
             added: nodes_except(new, skipped),
             removed: nodes_except(old, skipped),
         };
+        pairs.matched.extend(known.iter().filter(|(old_node, new_node)| {
+            old_node.kind() == new_node.kind()
+                && !skipped.contains(&old_node.group_dir())
+                && !skipped.contains(&new_node.group_dir())
+        }));
+        let (old_names, new_names): (BTreeSet<_>, BTreeSet<_>) =
+            pairs.matched.iter().map(|(old_node, new_node)| (old_node.name(), new_node.name())).unzip();
+        pairs.removed.retain(|node| !old_names.contains(&node.name()));
+        pairs.added.retain(|node| !new_names.contains(&node.name()));
         for key in identities {
             pairs.match_by(key.as_ref(), old, new);
         }
@@ -112,6 +122,13 @@ fn port(node: &AnyNode<'_>) -> u16 {
     node.node.port
 }
 
+/// Nothing changes live on a server that is replaced.
+pub(super) fn leave_to_new_server(changes: &mut [Change]) {
+    for change in changes.iter_mut().filter(|change| matches!(change.action, Some(Action::Commands(_)))) {
+        change.action = Some(Action::Restart);
+    }
+}
+
 pub(super) fn rename_change(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Option<Change> {
     if old_node.name() == new_node.name() {
         return None;
@@ -172,7 +189,7 @@ fn present() -> ComparedValue {
 pub(super) fn added(node: AnyNode<'_>) -> NodeDiff<'_> {
     let change = Change::new(Subject::Server, ChangeClass::Changed, present(), ComparedValue::Absent);
     let changes = vec![change.with_span(Some(node.group_name().span))];
-    NodeDiff { node, changes, reported: Vec::new(), is_alone: false }
+    NodeDiff { node, changes, is_alone: false }
 }
 
 /// Like [`removed`], for a node of a deployment that may go on under another name.
@@ -188,5 +205,5 @@ pub(super) fn removed_for_new_name(node: AnyNode<'_>) -> NodeDiff<'_> {
 pub(super) fn removed(node: AnyNode<'_>) -> NodeDiff<'_> {
     let change = Change::new(Subject::Server, ChangeClass::Changed, ComparedValue::Absent, present());
     let change = Change { hazard: Some(removal_hazard(node.deployment)), ..change };
-    NodeDiff { node, changes: vec![change], reported: Vec::new(), is_alone: false }
+    NodeDiff { node, changes: vec![change], is_alone: false }
 }

@@ -119,7 +119,7 @@ pub(crate) use self::memcached::observe_memcached;
 pub use self::observed::{
     ClusterHealth, ClusterNode, ClusterNodes, ClusterView, CommandStats, Contender, Count, Counters,
     DataJobs, Instance, Link, ListedReplica, Monitored, MonitoredPeers, Observed, ObservedSet, OpenSlot,
-    Replication, Role, SetMember, SlabClass, Upstream, choose_primary, choose_seed,
+    Replication, Role, SetMember, SlabClass, Upstream, choose_primary, choose_seed, healthy_states,
 };
 pub use self::peer_access::{PeerAccess, is_listening, read_peer_access};
 pub use self::query::{ConnectOptions, Credentials, RequestError, Tunnel};

@@ -41,6 +41,7 @@ mod lines;
 mod losses;
 mod migration;
 mod nodes;
+mod pairing;
 mod planner;
 mod pool;
 mod refusals;
@@ -76,7 +77,8 @@ pub use self::slot_moves::{DataSize, Evictable, Memory, UnmeasuredSlots, unmeasu
 pub use self::step::{Operation, RestoreStep, Step, Transfer, Warning};
 pub use self::work::{RestartReason, Update};
 pub use crate::from_servers::{ObservedNode, OnHost, UnitState, for_drift, groups};
-pub use crate::from_specs::{ChangesByNode, for_diff, moved_slots};
+pub use crate::from_specs::{DiffSide, for_diff, moved_slots};
+pub use crate::pairing::{same_servers, takes_place_of};
 
 /// What a plan is meant to achieve.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -84,7 +84,7 @@ fn report(old: &str, new: &str, format: DiffFormat) -> String {
     let diff = diff(old, new);
     emit(
         DiffReport {
-            steps: cachewright_plan::for_diff(old.model, new.model, &diff.changes_by_node()),
+            steps: cachewright_plan::for_diff(old, new),
             diff,
             model: &specs[1].1,
             sources: &specs[1].0.sources,

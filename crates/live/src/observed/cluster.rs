@@ -1,6 +1,8 @@
 //! Parses `CLUSTER INFO` and `CLUSTER NODES` (`clusterGenNodeDescription` in cluster.c, since 7.0 in
 //! `cluster_legacy.c`).
 
+use std::sync::Arc;
+
 use cachewright_model::peers::Address;
 use cachewright_model::{SLOT_COUNT, SlotRange, Slots};
 
@@ -15,7 +17,7 @@ pub struct ClusterView {
 }
 
 /// `CLUSTER INFO`.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub struct ClusterHealth {
     /// Whether it has been the candidate in an election since its start.
     pub has_asked_for_votes: bool,
@@ -32,8 +34,8 @@ pub struct ClusterHealth {
 /// `CLUSTER NODES`: the nodes that one node knows, including itself.
 #[derive(Debug, Clone)]
 pub struct ClusterNodes {
-    all: Vec<ClusterNode>,
-    own_index: usize,
+    pub(super) all: Arc<[ClusterNode]>,
+    pub(super) own_index: usize,
 }
 
 /// One line of `CLUSTER NODES`.
@@ -48,12 +50,12 @@ pub struct ClusterNode {
     /// The port of the cluster bus.
     pub bus_port: Option<u16>,
     /// `myself`, `master`, `slave`, `fail?`, `fail`, `handshake`, `noaddr`, `nofailover`.
-    flags: Vec<String>,
+    pub(super) flags: Vec<String>,
     /// The ID of its primary, if it is a replica.
     pub primary_id: Option<String>,
     pub epoch: u64,
     /// Whether the node that reports this line has a bus connection to it.
-    is_connected: bool,
+    pub(super) is_connected: bool,
     pub slots: Slots,
     /// Slots that it is migrating or importing.
     pub open_slots: Vec<OpenSlot>,
@@ -99,7 +101,7 @@ impl ClusterNodes {
         // Until the handshake is done, a node is listed under a random ID, and is no member yet.
         all.retain(|node| !node.has_flag("handshake"));
         let own_index = all.iter().position(|node| node.has_flag("myself"))?;
-        Some(ClusterNodes { all, own_index })
+        Some(ClusterNodes { all: all.into(), own_index })
     }
 
     pub fn all(&self) -> &[ClusterNode] {

@@ -98,7 +98,10 @@ fn compare_properties<'c>(old: &'c ServerConfig, new: &'c ServerConfig) -> Vec<P
 /// defaults for what they do not set.
 fn keys_with_defaults(old: &ServerConfig, new: &ServerConfig) -> Vec<SettingKey> {
     let target = &new.target;
-    if !matches!((&old.fallback, &new.fallback), (Fallback::Defaults, Fallback::Defaults)) {
+    if !matches!(
+        (&old.fallback, &new.fallback),
+        (Fallback::Defaults | Fallback::AsIfReported, Fallback::Defaults)
+    ) {
         return Vec::new();
     }
     let setting = |name: &str| SettingKey::Setting(name.to_owned());

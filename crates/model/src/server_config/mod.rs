@@ -54,6 +54,8 @@ pub struct ServerConfig {
 enum Fallback {
     /// The server starts with their defaults.
     Defaults,
+    /// Like `Defaults`, for a server that we imagine running. See [`ServerConfig::into_reported`].
+    AsIfReported,
     /// A running server did not report them.
     NotReported,
     /// A running server refused to report them, for this reason.
@@ -136,7 +138,7 @@ impl ServerConfig {
             (None, Fallback::Defaults) if self.may_be_module_argument(&definition) => {
                 unknown(UnknownValue::VaryingDefault, ValueOrigin::Default)
             }
-            (None, Fallback::Defaults) => self.default_entry(key, definition),
+            (None, Fallback::Defaults | Fallback::AsIfReported) => self.default_entry(key, definition),
             (None, Fallback::ChosenByService) => unknown(UnknownValue::VaryingDefault, ValueOrigin::Default),
             (None, _) if !is_reported(self.kind, &self.target, key) => {
                 unknown(UnknownValue::NeverReported, ValueOrigin::Reported)
@@ -144,7 +146,8 @@ impl ServerConfig {
             (None, Fallback::NotReported) => unknown(UnknownValue::Missing, ValueOrigin::Reported),
             (None, Fallback::Hidden(_)) => unknown(UnknownValue::Hidden, ValueOrigin::Reported),
         };
-        self.after_start(key, entry)
+        let entry = self.after_start(key, entry);
+        if matches!(self.fallback, Fallback::AsIfReported) { self.reported_entry(key, entry) } else { entry }
     }
 
     /// Like [`ServerConfig::get`], for a directive under any of its names, or an option of memcached.

@@ -9,7 +9,7 @@ use cachewright_servers::catalog::memcached::{self, OptionValue, StatFormat};
 use cachewright_servers::catalog::{
     ConfigGetVisibility, MissingFeatureBehavior, Target, Version, directives, sentinel,
 };
-use cachewright_servers::names::{LOGLEVEL, MONITOR, TEMPORARY_TTL};
+use cachewright_servers::names::{LOADMODULE, LOGLEVEL, MONITOR, TEMPORARY_TTL};
 use cachewright_servers::value::{Value, option_value, option_value_from_stat, parse_config_get};
 
 use super::defaults::{DETAIL_ENABLED, LRU_SEGMENTED, is_shorthand};
@@ -83,6 +83,22 @@ impl ServerConfig {
             bundled_modules: None,
             ..ServerConfig::new(kind, target)
         }
+    }
+
+    /// What a server would report after a start with this configuration, on the last version of its range. Secrets stay
+    /// references.
+    #[must_use]
+    pub fn into_reported(self) -> Self {
+        ServerConfig { fallback: Fallback::AsIfReported, ..self.on_last_version() }
+    }
+
+    /// What a running server with this entry would show of it.
+    pub(super) fn reported_entry(&self, key: &SettingKey, mut entry: ConfigEntry) -> ConfigEntry {
+        // `INFO` and `SENTINEL MASTERS` show the effect of these two.
+        if !is_reported(self.kind, &self.target, key) && ![LOADMODULE, MONITOR].contains(&key.name()) {
+            entry.value = ConfigValue::Unknown(UnknownValue::NeverReported);
+        }
+        ConfigEntry { origin: ValueOrigin::Reported, ..entry }
     }
 
     /// Records that the server refused to report the settings that are missing.

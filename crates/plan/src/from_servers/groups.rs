@@ -185,6 +185,9 @@ impl<'a, 'm> Servers<'a, 'm> {
         {
             member.work = server.work_for_leaving(model, &heir);
         }
+        if server.is_out_of_reach {
+            member.work.blockers.push(Blocker::HostRemoved);
+        }
         // Such a server keeps its own settings until it is removed.
         if server.node.is_none() && server.state.observed().is_some() {
             member.min_replicas =

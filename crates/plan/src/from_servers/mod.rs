@@ -22,10 +22,10 @@ use cachewright_live::{
 use cachewright_model::peers::{Address, Endpoint};
 use cachewright_model::users::{Account, DEFAULT_USER};
 use cachewright_model::{
-    AnyNode, Listeners, Model, NoSecrets, NodeKind, ReadConfig, ServerConfig, is_loopback,
+    AnyNode, Listeners, Model, NoSecrets, NodeKind, ReadConfig, ServerConfig, is_loopback, sentinels_dir,
 };
 use cachewright_render::client_files;
-use cachewright_servers::catalog::{Release, VersionRange};
+use cachewright_servers::catalog::{Engine, Release, VersionRange};
 use cachewright_servers::names::{CLUSTER_DATABASES, DATABASES, ENABLE_SASL, REQUIREPASS, UNIX_SOCKET};
 
 pub use self::groups::{for_drift, groups};
@@ -61,6 +61,10 @@ pub struct ObservedNode<'m> {
     /// All addresses that others may know it by.
     pub endpoint: Endpoint,
     pub state: NodeState,
+    /// Only for `diff`: the versions that it may run, of which `state` has the last.
+    pub versions: Option<VersionRange>,
+    /// Only for `diff`: whether it has left the spec together with its host, so that `apply` will not find it.
+    pub is_out_of_reach: bool,
     /// How it differs from its node in the spec.
     pub changes: Vec<Change>,
     /// If it is not in the spec: each node of its deployment that is, and how it differs from that node.
@@ -199,6 +203,8 @@ impl<'m> ObservedNode<'m> {
             accepts_requirepass: false,
             refuses_new_logins: false,
             is_verified: false,
+            is_out_of_reach: false,
+            versions: None,
             has_former_sentinels: false,
             obstacles: Ok(Vec::new()),
             certificate_fault: None,
@@ -227,11 +233,28 @@ impl<'m> ObservedNode<'m> {
             accepts_requirepass: false,
             refuses_new_logins: false,
             is_verified: false,
+            is_out_of_reach: false,
+            versions: None,
             has_former_sentinels: false,
             obstacles: Ok(Vec::new()),
             certificate_fault: None,
             on_host: None,
         }
+    }
+
+    /// Marks an undeclared server as one that an earlier spec has installed. Its name in that spec may now belong to one of
+    /// the `others`, at another address. It then gets its address as its name, or else that of its unit.
+    #[must_use]
+    pub fn in_old_unit(mut self, unit: &str, state: UnitState, others: &[ObservedNode<'_>]) -> Self {
+        for fallback in [format!("{}:{}", self.host, self.port.unwrap_or(0)), unit.to_owned()] {
+            if others.iter().any(|other| other.name == self.name && other.group == self.group) {
+                self.name = fallback;
+            }
+        }
+        let is_server =
+            !self.group.starts_with(&sentinels_dir("")) && !unit.starts_with(Engine::Memcached.name());
+        let runs_server = is_server && state == UnitState::Active;
+        ObservedNode { on_host: Some(OnHost { unit: state, runs_server, ..OnHost::default() }), ..self }
     }
 
     fn as_member(&self) -> SetMember<'_> {
@@ -554,7 +577,8 @@ impl<'m> ObservedNode<'m> {
     /// The release that the server runs. `None` if it has not answered, or is a fork.
     fn release(&self) -> Option<Release> {
         let identity = self.state.identity().filter(|identity| identity.fork.is_none())?;
-        Some(Release { engine: identity.engine, versions: VersionRange::exactly(identity.version) })
+        let versions = self.versions.unwrap_or(VersionRange::exactly(identity.version));
+        Some(Release { engine: identity.engine, versions })
     }
 
     /// The release that the server runs after a restart. The spec may name only a minor version, while the installed

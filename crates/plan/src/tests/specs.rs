@@ -4,7 +4,6 @@
 //! Updates that may lock someone out go to the replica first, so their nodes are `b, a`.
 
 use cachewright_compile::example::compile_example;
-use cachewright_diff::{DiffSide, diff};
 use cachewright_live::{Error, NodeState};
 use cachewright_model::{AnyNode, Checked, Model};
 use cachewright_platforms::render_all;
@@ -45,7 +44,7 @@ fn between(old: &str, new: &str) -> Vec<Step> {
     let models = [old, new].map(model);
     let files = models.each_ref().map(|model| render_all(model, &RenderOptions::default()).unwrap());
     let [old, new] = [0, 1].map(|index| DiffSide { model: &models[index], files: &files[index] });
-    for_diff(old.model, new.model, &diff(old, new).changes_by_node())
+    for_diff(old, new)
 }
 
 fn described(steps: &[Step]) -> Vec<String> {
