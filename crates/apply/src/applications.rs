@@ -10,7 +10,7 @@ use cachewright_model::{AnyNode, Deployment, Node, ReadConfig, Topology, User};
 use cachewright_plan::Group;
 use cachewright_servers::names::{ENABLE_SSL, REQUIREPASS, TLS_AUTH_CLIENTS};
 
-use crate::Fleet;
+use crate::fleet::Fleet;
 
 impl Fleet<'_> {
     /// The names of the groups that are still being set up: they have new servers, and no keys.

@@ -6,18 +6,19 @@ use std::time::{Duration, Instant};
 use cachewright_plan::{Goal, Group, Operation, Step, Unmet};
 
 use crate::execute::StepError;
+use crate::fleet::Fleet;
 use crate::preflight::Claim;
 use crate::progress::Sample;
 use crate::rollback::Rollback;
 use crate::scope::Scope;
-use crate::{Console, Error, Fleet};
+use crate::{Console, Error};
 
-pub(crate) trait Clock {
+pub(super) trait Clock {
     fn now(&self) -> Instant;
     fn sleep(&self, duration: Duration);
 }
 
-pub(crate) struct SystemClock;
+pub(super) struct SystemClock;
 
 impl Clock for SystemClock {
     fn now(&self) -> Instant {
@@ -29,7 +30,7 @@ impl Clock for SystemClock {
     }
 }
 
-pub(crate) trait Backend {
+pub(super) trait Backend {
     /// The state as it was last read.
     fn groups(&self) -> &[Group];
     fn plan(&mut self, goal: &Goal) -> Vec<Step>;

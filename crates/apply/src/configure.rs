@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::PoisonError;
 
-use cachewright_change::{Action, Change, Subject};
+use cachewright_change::Subject;
 use cachewright_live::ClientError;
 use cachewright_live::memcached::MemcachedClient;
 use cachewright_live::redis::RedisClient;
@@ -182,17 +182,5 @@ impl Fleet<'_> {
             }
         }
         Ok(commands)
-    }
-}
-
-impl DeclaredNode<'_> {
-    /// Makes the next plan restart the server for what it has refused.
-    pub(super) fn leave_refused_to_restart(&self, changes: &mut [Change]) {
-        let refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
-        for change in changes.iter_mut().filter(|change| refused.contains(&change.subject)) {
-            if let Some(action @ Action::Commands(_)) = &mut change.action {
-                *action = Action::Restart;
-            }
-        }
     }
 }

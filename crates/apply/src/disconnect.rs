@@ -12,10 +12,10 @@ use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use cachewright_plan::Group;
 
-use super::Console;
-use super::execute::{StepError, Words, words};
-use super::fleet::Fleet;
-use super::switchover::poll;
+use crate::Console;
+use crate::execute::{StepError, Words, words};
+use crate::fleet::Fleet;
+use crate::switchover::poll;
 
 /// The type `pubsub` includes sharded subscribers and those with RESP3.
 pub(super) const KILL_SUBSCRIBERS: [&str; 4] = ["CLIENT", "KILL", "TYPE", "pubsub"];

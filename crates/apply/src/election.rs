@@ -12,7 +12,7 @@ use std::time::Duration;
 use cachewright_plan::{Group, Member, Operation, Step};
 use cachewright_servers::catalog::{Engine, Version};
 
-use super::fleet::Fleet;
+use crate::fleet::Fleet;
 
 /// The two cooldowns, in multiples of `cluster-node-timeout`. The candidate and each voter use their own timeout.
 const BETWEEN_CANDIDACIES: u32 = 4;

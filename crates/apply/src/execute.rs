@@ -28,13 +28,13 @@ use cachewright_servers::names::{
 use cachewright_servers::text::conf::write_directive;
 use cachewright_servers::value::Value;
 
-use super::Console;
-use super::data_dir::Aside;
-use super::disconnect::closes_connections;
-use super::fleet::{Fleet, in_parallel};
-use super::host::{Host, HostError};
-use super::lockout::Lockout;
-use super::node::DeclaredNode;
+use crate::Console;
+use crate::disconnect::closes_connections;
+use crate::fleet::{Fleet, in_parallel};
+use crate::host::{Host, HostError};
+use crate::lockout::Lockout;
+use crate::node::DeclaredNode;
+use crate::node::data_dir::Aside;
 
 /// How many nodes introduce themselves to a new one. The others learn of it by gossip, which takes seconds.
 const MAX_INTRODUCTIONS: usize = 16;
@@ -305,7 +305,7 @@ impl<'a> Fleet<'a> {
     }
 
     /// A connection to one of a deployment's sentinels, and the master name under which it monitors the deployment.
-    pub(super) fn sentinel(&self, group: &Group, name: &str) -> Result<(RedisClient, &'a str), StepError> {
+    fn sentinel(&self, group: &Group, name: &str) -> Result<(RedisClient, &'a str), StepError> {
         let (set, master_name) = Group::monitor(self.model, &group.name)
             .ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
         Ok((self.client(&set, name)?, master_name))

@@ -20,10 +20,11 @@ use cachewright_model::ReadConfig;
 use cachewright_plan::{Group, Member, Operation, Step};
 use cachewright_servers::names::CLUSTER_NODE_TIMEOUT;
 
-use super::execute::StepError;
-use super::fleet::Fleet;
-use super::host::{Deadline, Host};
-use super::observe::has_same_process_and_role;
+use crate::client_name::client_name;
+use crate::execute::StepError;
+use crate::fleet::Fleet;
+use crate::host::{Deadline, Host};
+use crate::observe::has_same_process_and_role;
 
 /// No command may rest on an older observation. This is well below `CLAIM_TIMEOUT`, after which another run may
 /// take over the group.
@@ -125,7 +126,7 @@ impl Fleet<'_> {
         let mut client = RedisClient::open(self.options(group, name)?.clone(), self.access.timeouts)?;
         // The name only matters to `claim`, which reports a server without `CLIENT`.
         if let Err(error @ ClientError::ConnectionLost(_)) =
-            client.command(&["CLIENT", "SETNAME", &Self::client_name()])
+            client.command(&["CLIENT", "SETNAME", &client_name()])
         {
             return Err(error.into());
         }

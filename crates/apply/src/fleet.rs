@@ -7,8 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, ToSocketAddrs};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::{Duration, SystemTime};
 
 use cachewright_live::redis::RedisClient;
@@ -18,15 +17,15 @@ use cachewright_model::{AnyNode, Checked, Model};
 use cachewright_plan::{DataSize, Group, ObservedNode};
 use cachewright_render::Artifact;
 
-use super::host::{Connector, Host, HostError};
-use super::node::DeclaredNode;
-use super::observe::Leftover;
-use super::scope::Scope;
-use super::secrets::{self, NodeSecrets};
-use super::{Error, HostProblem};
+use crate::host::{Connector, Host, HostError};
+use crate::node::DeclaredNode;
+use crate::node::secrets::{self, NodeSecrets};
+use crate::observe::Leftover;
+use crate::scope::Scope;
+use crate::{Error, HostProblem};
 
 /// The name of a group, and the name of a member in that group.
-pub(super) type MemberKey = (String, String);
+type MemberKey = (String, String);
 
 /// A connection that stays open between steps, and on which the state of its server is read.
 pub(super) struct KeptConnection {

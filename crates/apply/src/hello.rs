@@ -20,10 +20,10 @@ use cachewright_live::{ClientError, HELLO_CHANNEL, Monitored, Timeouts};
 use cachewright_model::peers::Address;
 use cachewright_plan::Group;
 
-use super::Console;
-use super::execute::{StepError, Words, words};
-use super::fleet::{Fleet, in_parallel};
-use super::logins::listed_rules;
+use crate::Console;
+use crate::execute::{StepError, Words, words};
+use crate::fleet::{Fleet, in_parallel};
+use crate::node::acl::listed_rules;
 
 /// Clients may be waiting, and the sentinels that do answer tell the others within two seconds.
 const SENTINEL_TIMEOUT: Duration = Duration::from_secs(1);

@@ -21,25 +21,25 @@ use cachewright_servers::names::{MASTERAUTH, PORT, PRIMARYAUTH, REQUIREPASS, TLS
 use crate::HostProblem;
 use crate::execute::{StepError, Words, words};
 use crate::fleet::Fleet;
-use crate::logins::listed_rules;
 use crate::node::DeclaredNode;
+use crate::node::acl::listed_rules;
 
 /// A server has refused new connections after a change.
 #[derive(Debug)]
 pub struct Lockout {
-    pub(crate) node: String,
-    pub(crate) refusal: Refusal,
+    pub(super) node: String,
+    pub(super) refusal: Refusal,
     /// Why the server may still refuse connections. `None` if a new connection succeeded after the undo.
-    pub(crate) undo_error: Option<String>,
+    pub(super) undo_error: Option<String>,
     /// The nodes of the group that accepted the change before this server.
-    pub(crate) changed: Vec<String>,
+    pub(super) changed: Vec<String>,
     /// The nodes that got their previous files back, and the hosts on which that has failed.
-    pub(crate) restored: Vec<String>,
-    pub(crate) problems: Vec<HostProblem>,
+    pub(super) restored: Vec<String>,
+    pub(super) problems: Vec<HostProblem>,
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Refusal {
+pub(super) enum Refusal {
     #[error("{client} could not log in: {}", describe(error))]
     Login { client: Client, error: ClientError },
     /// The server rejected part of a change that only works as a whole. Holds the server's reply.
@@ -48,7 +48,7 @@ pub(crate) enum Refusal {
 }
 
 #[derive(Debug, Clone, Copy, thiserror::Error)]
-pub(crate) enum Client {
+pub(super) enum Client {
     #[error("`apply`")]
     Apply,
     #[error("the replicas")]
@@ -340,6 +340,6 @@ fn describe(error: &ClientError) -> String {
 }
 
 /// Shortens a server's error. That of protected mode goes on for a page, and suggests turning the mode off.
-pub(crate) fn first_sentence(text: &str) -> String {
+pub(super) fn first_sentence(text: &str) -> String {
     text.split(". ").next().unwrap_or(text).to_owned()
 }

@@ -12,14 +12,9 @@ use cachewright_model::Secret;
 use cachewright_servers::names::{AUTH_FILE, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE, UNIX_SOCKET};
 use cachewright_servers::text::conf::ConfDoc;
 
-use super::fleet::Fleet;
-use super::node::{DeclaredNode, listeners_in, value_in};
-
-/// The rules of a user, from the lines of `ACL LIST` or of an ACL file. `None` if there is no such user.
-pub(super) fn listed_rules<'l>(lines: impl IntoIterator<Item = &'l str>, user: &str) -> Option<&'l str> {
-    let start = format!("user {user} ");
-    lines.into_iter().find_map(|line| line.strip_prefix(&start))
-}
+use crate::fleet::Fleet;
+use crate::node::DeclaredNode;
+use crate::node::working_file::{listeners_in, value_in};
 
 /// The first `USER:PASSWORD` in a memcached's auth file. Sending it reveals nothing, because it comes from that
 /// server's own host.

@@ -25,83 +25,26 @@ use cachewright_servers::names::{
     REPLICA_PRIORITY,
 };
 
-use super::data_dir::Aside;
-use super::execute::{StepError, replaced_unit, words};
-use super::fleet::Fleet;
-use super::host::{Host, HostError, HostFile};
-use super::node::DeclaredNode;
-use super::run::{POLL_INTERVAL, Run};
-use super::scope::Scope;
-use super::snapshot::{RESTORE_FILE, SaveKind};
-use super::verify::compare_keys;
-use super::{Console, Error};
+use crate::execute::{StepError, replaced_unit, words};
+use crate::fleet::Fleet;
+use crate::host::{Host, HostError, HostFile};
+use crate::node::DeclaredNode;
+use crate::node::migration_note::{OLD_UNIT_PREFIX, ON_TRIAL, RELAXED};
+use crate::run::Run;
+use crate::run::wait::POLL_INTERVAL;
+use crate::scope::Scope;
+use crate::snapshot::SaveKind;
+use crate::verify::compare_keys;
+use crate::{Console, Error};
 
-/// In a node's install directory, the files with which its old unit starts.
-const OLD_FILES_DIR: &str = ".before-migration";
-const OLD_UNIT_PREFIX: &str = "# Added by `cachewright apply`, until all nodes have moved. Replaces: ";
-/// The line of the note that lets the new engine load the snapshot of the old one.
-const RELAXED: &str = "rdb-version-check relaxed\n";
-/// The lines of the note that keep a replica from being promoted.
-const ON_TRIAL: &str = "replica-priority 0\ncluster-replica-no-failover yes\n";
 /// How long a replica is watched at least. The plan looks at it again before every later step.
 const MIN_WATCH: Duration = Duration::from_secs(3);
 
 impl DeclaredNode<'_> {
-    pub(super) fn migration_note_path(&self) -> String {
-        format!("{}/{}.migration", self.layout.install_dir, self.layout.conf_file)
-    }
-
-    fn migration_note(&self) -> String {
-        String::from_utf8_lossy(&self.read(&self.migration_note_path()).unwrap_or_default()).into_owned()
-    }
-
-    /// Whether an unfinished migration lets it load the data files of the other engine.
-    pub(super) fn migrates_with_foreign_files(&self) -> bool {
-        self.migration_note().contains(RELAXED)
-    }
-
-    fn write_migration_note(&self, host: &dyn Host, text: &str) -> Result<(), HostError> {
-        host.install(
-            self.service(),
-            &[HostFile { path: self.migration_note_path(), mode: 0o644, bytes: text.into() }],
-        )
-    }
-
-    fn old_files_dir(&self) -> String {
-        format!("{}/{OLD_FILES_DIR}", self.layout.install_dir)
-    }
-
     /// The `CONFIG SET` that gives a setting its value from the spec.
     fn reset_command(&self, name: &str) -> Option<Vec<Vec<u8>>> {
         let value = self.node.config()?.value(name)?.to_string();
         Some(words(&["CONFIG", "SET", name, &value]))
-    }
-
-    /// Stops the new engine, puts its data aside, and starts the old unit.
-    fn return_to_old_engine(&self, host: &dyn Host) -> Result<(), HostError> {
-        let note = self.migration_note();
-        let old_unit = note.lines().find_map(|line| line.strip_prefix(OLD_UNIT_PREFIX));
-        let old_unit = old_unit.ok_or_else(|| {
-            HostError::Failed(
-                "its migration note does not name the systemd \
-            unit of the old engine"
-                    .to_owned(),
-            )
-        })?;
-        host.retire(&self.layout.unit, old_unit)?;
-        // Discard the data of the new engine. Otherwise the next attempt would resume from it, without the writes
-        // that this attempt has dropped.
-        // If a snapshot was kept before the move, its script puts that back.
-        let script = self.snapshot_dir().map(|dir| format!("{dir}/{RESTORE_FILE}"));
-        if let Some(script) = script.filter(|script| self.read(script).is_some()) {
-            host.run(self.service(), &["sh", &script])?;
-        } else {
-            // It must still be the same node if this is interrupted.
-            self.set_files_aside(host, Aside::OnlyData)?;
-        }
-        self.copy_files(host, &self.old_files_dir(), &self.layout.install_dir)?;
-        host.start(old_unit, Some(&self.layout.unit), None)?;
-        self.write_migration_note(host, "")
     }
 }
 

@@ -32,12 +32,12 @@ use cachewright_render::NodeLayout;
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::names::{ENABLE_SSL, NAPI_IDS, REQUIREPASS};
 
-use super::Error;
-use super::fleet::{Fleet, KeptConnection, in_parallel, related_groups};
-use super::host::{Host, HostError, UnitLabel};
-use super::node::DeclaredNode;
-use super::scope::{Depth, Scope};
-use super::secrets::logins_of_old_unit;
+use crate::Error;
+use crate::fleet::{Fleet, KeptConnection, in_parallel, related_groups};
+use crate::host::{Host, HostError, UnitLabel};
+use crate::node::DeclaredNode;
+use crate::node::secrets::logins_of_old_unit;
+use crate::scope::{Depth, Scope};
 
 /// The state of a server, and the connection options that worked for it.
 type Reading = (NodeState, Option<ConnectOptions>);

@@ -13,13 +13,12 @@ use cachewright_model::{SecretSource, ServerConfig};
 use cachewright_plan::{Operation, Step};
 use cachewright_servers::names::{ACLFILE, APPENDONLY, DIR};
 
-use super::fleet::{Fleet, KeptConnection};
-use super::host::{Host, HostError};
-use super::node::DeclaredNode;
-use super::{Error, HostProblem};
+use crate::client_name::{CLIENT_NAME, client_name};
+use crate::fleet::{Fleet, KeptConnection};
+use crate::host::{Host, HostError};
+use crate::node::DeclaredNode;
+use crate::{Error, HostProblem};
 
-/// The prefix of the `CLIENT SETNAME` of every run.
-const CLIENT_NAME: &str = "cachewright-apply:";
 /// A connection that is idle for longer may belong to a run that has lost its network.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(45);
 
@@ -175,15 +174,6 @@ impl Fleet<'_> {
         problems
     }
 
-    /// The `CLIENT SETNAME` of this run, such as `cachewright-apply:4242@laptop`.
-    pub(super) fn client_name() -> String {
-        let machine = rustix::system::uname()
-            .nodename()
-            .to_string_lossy()
-            .replace(|c: char| !c.is_ascii_graphic(), "-");
-        format!("{CLIENT_NAME}{}@{machine}", std::process::id())
-    }
-
     /// Keeps a named connection to each server of a group, and fails with [`Error::Locked`] if another run has one.
     /// The lock on the hosts does not cover runs without ssh.
     ///
@@ -273,7 +263,7 @@ impl<'l> OtherRun<'l> {
     /// Parses a line of `CLIENT LIST`. `None` for any other connection.
     fn parse(line: &'l str) -> Option<Self> {
         let field = |key: &str| line.split(' ').find_map(|field| field.strip_prefix(key));
-        let name = field("name=").filter(|name| *name != Fleet::client_name())?.strip_prefix(CLIENT_NAME)?;
+        let name = field("name=").filter(|name| *name != client_name())?.strip_prefix(CLIENT_NAME)?;
         Some(OtherRun { id: field("id=")?, name, idle: Duration::from_secs(field("idle=")?.parse().ok()?) })
     }
 }

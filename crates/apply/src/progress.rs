@@ -10,14 +10,12 @@ use std::time::{Duration, Instant};
 use cachewright_live::{Count, Observed};
 use cachewright_plan::{Activity, Member, Problem, Unmet};
 
-use super::fleet::Fleet;
-use super::host::Host;
-use super::node::DeclaredNode;
+use crate::fleet::Fleet;
 
 /// Measuring only begins after this time. Most waits are shorter, and not worth the extra commands.
-pub(crate) const MEASURE_AFTER: Duration = Duration::from_secs(1);
+pub(super) const MEASURE_AFTER: Duration = Duration::from_secs(1);
 /// A running job whose progress cannot be measured may take this many times `--wait`.
-pub(crate) const UNMEASURED_FACTOR: u32 = 10;
+pub(super) const UNMEASURED_FACTOR: u32 = 10;
 /// How often one wait may see a job start from the beginning. A replica may wait for a scheduled snapshot and for the sync
 /// of another replica, before its primary saves for it. More than that is a loop.
 const MAX_PASSES: u32 = 3;
@@ -57,7 +55,7 @@ pub enum Job {
 
 /// A counter that shows whether a job is making progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Gauge {
+pub(super) enum Gauge {
     SavedKeys,
     /// The size of the files that a server is writing.
     WrittenBytes,
@@ -71,17 +69,17 @@ pub(crate) enum Gauge {
 
 /// One look at the job that a wait depends on. The default is a server without such a job.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Sample {
-    pub(crate) gauges: Vec<(Gauge, u64)>,
+pub(super) struct Sample {
+    pub(super) gauges: Vec<(Gauge, u64)>,
     /// Whether the job is known to be under way.
-    pub(crate) is_running: bool,
+    pub(super) is_running: bool,
     /// What to show.
-    pub(crate) progress: Option<(Job, Progress)>,
+    pub(super) progress: Option<(Job, Progress)>,
 }
 
 impl Sample {
     /// The sample of a server that is saving, in the background or before it exits. `size` is its dataset in bytes.
-    pub(crate) fn saving(keys: Option<Count>, written_bytes: Option<u64>, size: u64) -> Self {
+    pub(super) fn saving(keys: Option<Count>, written_bytes: Option<u64>, size: u64) -> Self {
         let mut sample = Sample { is_running: true, ..Sample::default() };
         sample.add(Gauge::SavedKeys, keys.map(|keys| keys.done));
         // A single large key only shows in the file.
@@ -122,7 +120,7 @@ impl Sample {
 
 /// The timeout of one wait. It expires after `limit` without progress.
 #[derive(Debug)]
-pub(crate) struct Timer {
+pub(super) struct Timer {
     limit: Duration,
     start: Instant,
     sampled_at: Instant,
@@ -160,20 +158,20 @@ impl Mark {
 }
 
 impl Timer {
-    pub(crate) fn new(limit: Duration, now: Instant) -> Self {
+    pub(super) fn new(limit: Duration, now: Instant) -> Self {
         Timer { limit, start: now, sampled_at: now, stalled: Duration::ZERO, marks: BTreeMap::new() }
     }
 
-    pub(crate) fn age(&self, now: Instant) -> Duration {
+    pub(super) fn age(&self, now: Instant) -> Duration {
         now - self.start
     }
 
-    pub(crate) fn is_expired(&self) -> bool {
+    pub(super) fn is_expired(&self) -> bool {
         self.stalled > self.limit
     }
 
     /// Counts the time since the last sample, unless this one shows progress. Returns what to show.
-    pub(crate) fn record(&mut self, now: Instant, node: &str, sample: &Sample) -> Option<(Job, Progress)> {
+    pub(super) fn record(&mut self, now: Instant, node: &str, sample: &Sample) -> Option<(Job, Progress)> {
         let passed = now - std::mem::replace(&mut self.sampled_at, now);
         let is_unmeasured = sample.is_running && sample.gauges.is_empty();
         self.stalled += if is_unmeasured { passed / UNMEASURED_FACTOR } else { passed };
@@ -194,22 +192,6 @@ impl Timer {
         }
         shown
     }
-}
-
-impl DeclaredNode<'_> {
-    /// The size of the snapshots and AOFs that are being written to its data directory. `None` if there are none, or if
-    /// the host does not say. Servers name them `temp-PID.rdb` and `temp-rewriteaof-PID.aof` until they are complete.
-    pub(super) fn written_bytes(&self, host: &dyn Host) -> Option<u64> {
-        let dir = format!("{}/", self.layout.data_dir.as_ref()?);
-        let listing = host.run(self.service(), &["ls", "-ln", &dir]).ok()?;
-        listing.lines().filter_map(temp_file_size).reduce(u64::saturating_add)
-    }
-}
-
-/// The size in a line of `ls -ln`, if the name of the file starts with `temp-`.
-fn temp_file_size(line: &str) -> Option<u64> {
-    let columns: Vec<&str> = line.split_whitespace().collect();
-    if columns.last()?.starts_with("temp-") { columns.get(4)?.parse().ok() } else { None }
 }
 
 impl Fleet<'_> {

@@ -10,11 +10,11 @@ use cachewright_change::Risk;
 use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_plan::{Group, Operation, Step, UnitState, report};
 
-use super::Error;
-use super::fleet::{Fleet, in_parallel};
-use super::host::Host;
-use super::rollback::needs_previous_files;
-use super::scope::Scope;
+use crate::Error;
+use crate::fleet::{Fleet, in_parallel};
+use crate::host::Host;
+use crate::rollback::needs_previous_files;
+use crate::scope::Scope;
 
 impl Fleet<'_> {
     /// Implements `--restart`: makes a restart due for every selected server that is running. The request is only

@@ -15,8 +15,9 @@ use cachewright_plan::{
     Activity, Group, GroupKind, Loss, Member, Operation, Problem, ResyncCause, Status, Step,
 };
 
-use crate::lockout::first_sentence;
-use crate::{Error, HostProblem, Lockout, UndoInstructions};
+use crate::lockout::{Lockout, first_sentence};
+use crate::snapshot::UndoInstructions;
+use crate::{Error, HostProblem};
 
 /// Formats why a run has stopped, and what the operator can do about it.
 pub fn error(error: &Error, invocation: &Invocation<'_>, options: HumanOptions) -> String {

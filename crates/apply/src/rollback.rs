@@ -10,6 +10,8 @@
 //!
 //! A node whose port changes gets a new unit. Its *unit on the old port* keeps running meanwhile, and shares the
 //! install directory with the new one.
+//!
+//! [`PREVIOUS_DIR`]: crate::node::previous_files::PREVIOUS_DIR
 
 use std::collections::BTreeSet;
 
@@ -19,27 +21,15 @@ use cachewright_model::ReadConfig;
 use cachewright_plan::{Group, Member, Operation, RestartReason, Step};
 use cachewright_servers::names::{DIR, LOGFILE};
 
-use super::HostProblem;
-use super::execute::replaced_unit;
-use super::fleet::Fleet;
-use super::host::{Host, HostError, HostFile};
-use super::node::DeclaredNode;
+use crate::HostProblem;
+use crate::execute::replaced_unit;
+use crate::fleet::Fleet;
+use crate::host::{Host, HostError};
+use crate::node::DeclaredNode;
+use crate::node::previous_files::PreviousFiles;
 
-/// In a node's install directory, the last files that are known to start.
-pub(super) const PREVIOUS_DIR: &str = ".previous";
-/// In [`PREVIOUS_DIR`], the [`PreviousFiles`] in two lines. It is empty once the files are no longer needed.
-const LABEL_FILE: &str = ".label";
 /// How many lines of the server's `logfile` an error shows.
 const LOG_LINES: &str = "12";
-
-/// Where the files in [`PREVIOUS_DIR`] come from. This shows when they are obsolete, as after a reboot has restarted
-/// the server with the new files.
-pub(super) struct PreviousFiles {
-    /// The server's process that ran on them.
-    process: String,
-    /// The run of `apply` that saved them.
-    run: String,
-}
 
 /// What was done after a failed start. See [`Error::DidNotStart`](crate::Error::DidNotStart).
 #[derive(Default)]
@@ -61,65 +51,6 @@ enum IfDown<'r> {
     Restore,
     /// Restore the previous files if one of these unfinished runs has saved them.
     RestoreIfSavedBy(&'r BTreeSet<String>),
-}
-
-impl DeclaredNode<'_> {
-    pub(super) fn previous_dir(&self) -> String {
-        format!("{}/{PREVIOUS_DIR}", self.layout.install_dir)
-    }
-
-    fn label_file(&self, text: &str) -> HostFile {
-        HostFile { path: format!("{}/{LABEL_FILE}", self.previous_dir()), mode: 0o644, bytes: text.into() }
-    }
-
-    fn previous_files(&self, host: &dyn Host) -> Result<Option<PreviousFiles>, HostError> {
-        let found = host.read(self.service(), &[&self.label_file("").path])?.pop().flatten();
-        let text = String::from_utf8_lossy(&found.unwrap_or_default()).into_owned();
-        let fields = text.split_once('\n');
-        Ok(fields.map(|(process, run)| PreviousFiles { process: process.to_owned(), run: run.to_owned() }))
-    }
-
-    fn save_previous_files(&self, host: &dyn Host, process: &str) -> Result<(), HostError> {
-        self.copy_files(host, &self.layout.install_dir, &self.previous_dir())?;
-        host.install(self.service(), &[self.label_file(&format!("{process}\n{}", Fleet::client_name()))])
-    }
-
-    /// Marks the previous files as no longer needed, by emptying their label.
-    pub(super) fn drop_previous_files(&self, host: &dyn Host) -> Result<(), HostError> {
-        match self.previous_files(host)? {
-            Some(_) => host.install(self.service(), &[self.label_file("")]),
-            None => Ok(()),
-        }
-    }
-
-    /// Copies those of its files that exist in the directory `from`.
-    pub(super) fn copy_files(&self, host: &dyn Host, from: &str, to: &str) -> Result<(), HostError> {
-        host.copy(&self.files.keys().map(String::as_str).collect::<Vec<_>>(), from, to)
-    }
-
-    /// Puts the previous files back. Returns false, and does nothing, if they include no unit, as before a takeover.
-    fn restore(&self, host: &dyn Host) -> Result<bool, HostError> {
-        let dir = self.previous_dir();
-        let unit = &self.layout.unit;
-        let Some(bytes) = host.read(self.service(), &[&format!("{dir}/{unit}")])?.pop().flatten() else {
-            return Ok(false);
-        };
-        self.copy_files(host, &dir, &self.layout.install_dir)?;
-        host.install(self.service(), &[HostFile { path: host.unit_path(unit), mode: 0o644, bytes }])?;
-        let enable = false;
-        host.reload(&self.layout.unit, enable)?;
-        self.drop_previous_files(host).map(|()| true)
-    }
-
-    /// Starts the unit that ours was to replace. A unit of the other engine has the same install directory, so it
-    /// needs its files back first.
-    fn start_replaced_unit(&self, host: &dyn Host, old_unit: &str) -> Result<(), HostError> {
-        if self.previous_files(host)?.is_some() {
-            self.copy_files(host, &self.previous_dir(), &self.layout.install_dir)?;
-            self.drop_previous_files(host)?;
-        }
-        host.start(old_unit, Some(&self.layout.unit), None)
-    }
 }
 
 /// Whether the node's new files have something that may yet fail: a restart, or a change to how the server is reached.

@@ -17,16 +17,16 @@ use cachewright_servers::names::{APPENDONLY, CLUSTER_CONFIG_FILE, DBFILENAME, DI
 use cachewright_servers::text::shell;
 use cachewright_servers::value::format_size_rounded;
 
-use super::execute::StepError;
-use super::fleet::Fleet;
-use super::host::{Host, HostError, HostFile};
-use super::node::DeclaredNode;
-use super::progress::{MEASURE_AFTER, Sample, Timer};
-use super::run::poll_interval;
-use super::{Console, Error, HostProblem};
+use crate::execute::StepError;
+use crate::fleet::Fleet;
+use crate::host::{Host, HostError, HostFile};
+use crate::node::DeclaredNode;
+use crate::node::data_dir::RESTORE_FILE;
+use crate::progress::{MEASURE_AFTER, Sample, Timer};
+use crate::run::wait::poll_interval;
+use crate::{Console, Error, HostProblem};
 
 const RESTORE_SCRIPT: &str = include_str!("snapshot.sh");
-pub(super) const RESTORE_FILE: &str = "restore.sh";
 
 /// Puts the server's snapshot aside. A link is enough, because a server replaces its snapshot and never writes to it.
 ///
@@ -59,16 +59,6 @@ pub struct UndoInstructions {
 struct DiskSpace {
     free: u64,
     needed: u64,
-}
-
-impl DeclaredNode<'_> {
-    /// Where the snapshot from before the upgrade is kept, such as `DATA/before-redis-8.2`.
-    pub(super) fn snapshot_dir(&self) -> Option<String> {
-        let working_file = self.layout.working_file()?;
-        let release = self.node.target().release();
-        let (dir, _) = working_file.rsplit_once('/')?;
-        Some(format!("{dir}/before-{}-{}", release.engine.name(), release.versions))
-    }
 }
 
 impl Fleet<'_> {

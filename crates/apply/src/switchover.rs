@@ -20,11 +20,11 @@ use cachewright_model::peers::Address;
 use cachewright_plan::{Group, Member};
 use cachewright_servers::names::{NOTIFY_KEYSPACE_EVENTS, REPLICA_SERVE_STALE_DATA};
 
-use super::disconnect::{KILL_SUBSCRIBERS, kill_clients};
-use super::execute::{StepError, Words, node_id, words};
-use super::fleet::Fleet;
-use super::hello::{Hello, Notice, with_hello_channel};
-use super::interrupt::uninterrupted;
+use crate::disconnect::{KILL_SUBSCRIBERS, kill_clients};
+use crate::execute::{StepError, Words, node_id, words};
+use crate::fleet::Fleet;
+use crate::hello::{Hello, Notice, with_hello_channel};
+use crate::interrupt::uninterrupted;
 
 /// How long writes may be paused for a replica that lags.
 const CATCH_UP_MILLISECONDS: &str = "2000";

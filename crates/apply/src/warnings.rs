@@ -1,33 +1,14 @@
 //! Finds the warnings to show before a plan: missing permissions of the replication user, and the warnings of `check`
 //! that are new. To recognize new ones, each install stores the node's warnings of that time beside its files.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Owner};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
+use cachewright_model::ReadConfig;
 use cachewright_model::users::replication_rules;
-use cachewright_model::{ReadConfig, sentinels_dir};
 use cachewright_servers::names::MASTERUSER;
 use cachewright_servers::text::acl::AclRule;
 
-use super::fleet::Fleet;
-use super::host::HostFile;
-use super::node::DeclaredNode;
-
-/// In a node's install directory, a line for each warning.
-const WARNINGS_FILE: &str = ".warnings";
-
-impl DeclaredNode<'_> {
-    pub(super) fn warnings_file(&self) -> HostFile {
-        let path = format!("{}/{WARNINGS_FILE}", self.layout.install_dir);
-        HostFile { path, mode: 0o644, bytes: self.warnings.clone().into_bytes() }
-    }
-
-    fn is_subject_of(&self, diagnostic: &Diagnostic) -> bool {
-        match &diagnostic.owner {
-            Some(Owner::Deployment(name)) => *name == self.node.group_dir(),
-            Some(Owner::Sentinels(name)) => sentinels_dir(name) == self.node.group_dir(),
-            None => true,
-        }
-    }
-}
+use crate::fleet::Fleet;
+use crate::node::DeclaredNode;
 
 /// A replication user whose custom ACL rules do not allow all commands that `start.sh` sends after a crash.
 #[derive(Debug, thiserror::Error)]
@@ -101,7 +82,7 @@ impl Fleet<'_> {
     }
 }
 
-/// A warning as it appears in [`WARNINGS_FILE`].
+/// A warning as it appears in [`WARNINGS_FILE`](crate::node::warnings::WARNINGS_FILE).
 fn warning_line(warning: &Diagnostic) -> String {
     format!("{}: {}\n", warning.rule.name, warning.title)
 }

@@ -7,7 +7,7 @@
 
 #[cfg(test)]
 mod tests;
-mod wait;
+pub(crate) mod wait;
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -21,8 +21,6 @@ use crate::execute::StepError;
 use crate::progress::Timer;
 use crate::scope::{Depth, Scope};
 use crate::{Console, Error, Options, first_unhealthy};
-
-pub(crate) use self::wait::{POLL_INTERVAL, poll_interval};
 
 /// How often a step may fail or have no effect. Servers refuse some commands while gossip is under way.
 const MAX_ATTEMPTS: usize = 3;

@@ -27,7 +27,7 @@ use super::{Batch, SlotMove, decode};
 use crate::execute::{StepError, node_id};
 use crate::fence::Leased;
 use crate::fleet::Fleet;
-use crate::logins::listed_rules;
+use crate::node::acl::listed_rules;
 use crate::progress::UNMEASURED_FACTOR;
 use crate::switchover::poll;
 

@@ -22,11 +22,13 @@ use cachewright_live::{ClientError, Link, Observed};
 use cachewright_model::Slots;
 use cachewright_plan::{Evictable, Group, Memory};
 
-use super::execute::StepError;
-use super::fence::Leased;
-use super::fleet::Fleet;
-use super::switchover::{offset, poll};
-use super::{Console, Job, Progress};
+use self::by_keys::set_slots;
+use crate::Console;
+use crate::execute::StepError;
+use crate::fence::Leased;
+use crate::fleet::Fleet;
+use crate::progress::{Job, Progress};
+use crate::switchover::{offset, poll};
 
 /// One step that moves slots, and how far it has got.
 struct SlotMove<'m> {
@@ -135,7 +137,7 @@ fn room(server: &Observed, evictable: Evictable) -> u64 {
 
 impl Fleet<'_> {
     /// Moves slots from one primary to another: atomically as far as possible, and the rest key by key.
-    pub(super) fn move_slots(
+    pub(crate) fn move_slots(
         &self,
         group: &Group,
         [from, to]: [&str; 2],
@@ -159,10 +161,10 @@ impl Fleet<'_> {
     }
 
     /// Clears the `MIGRATING` or `IMPORTING` state of these slots on one node.
-    pub(super) fn close_slots(&self, group: &Group, name: &str, slots: &Slots) -> Result<(), StepError> {
+    pub(crate) fn close_slots(&self, group: &Group, name: &str, slots: &Slots) -> Result<(), StepError> {
         let connections = 1;
         let [mut node] = self.lease(group, [name], connections)?;
-        Ok(by_keys::set_slots(&mut node, slots, &["STABLE"])?)
+        Ok(set_slots(&mut node, slots, &["STABLE"])?)
     }
 
     /// The keys that a member may evict to make room for moved slots: none, unless the operator has accepted

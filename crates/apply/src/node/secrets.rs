@@ -27,11 +27,11 @@ use cachewright_servers::names::REQUIREPASS;
 use cachewright_servers::text::conf::ConfDoc;
 use cachewright_servers::text::env_file::EnvFile;
 
-use super::data_dir::is_working_file;
-use super::host::{Host, HostError, ProvidedSecrets, command_line};
-use super::logins::listed_rules;
-use super::node::DeclaredNode;
-use super::rollback::PREVIOUS_DIR;
+use super::DeclaredNode;
+use super::acl::listed_rules;
+use super::previous_files::PREVIOUS_DIR;
+use super::working_file::is_working_file;
+use crate::host::{Host, HostError, ProvidedSecrets, command_line};
 
 /// The file in a data directory from which `start.sh` reads `NAME=value` lines.
 pub(super) const SECRETS_FILE: &str = "secrets.env";
@@ -41,9 +41,9 @@ const SHA256_DIGITS: usize = 64;
 type Secrets = BTreeMap<SecretRef, Secret>;
 
 #[derive(Default)]
-pub(super) struct NodeSecrets {
+pub(crate) struct NodeSecrets {
     /// The values that the node should run with. [`resolve`] sets them.
-    pub(super) wanted: Secrets,
+    pub(crate) wanted: Secrets,
     /// What the host provides, and `apply` must not write.
     provided: Secrets,
     /// Whether the host provides the whole secrets file.
@@ -55,9 +55,9 @@ pub(super) struct NodeSecrets {
     /// Those among them that the host also provides to the server.
     exposed: Vec<SecretRef>,
     /// The wanted values that come from another host. Its own host must not see them before a plan is approved.
-    pub(super) borrowed: Vec<Secret>,
+    pub(crate) borrowed: Vec<Secret>,
     /// The logins of admins that the server may still have. The spec may no longer have these users.
-    pub(super) previous_logins: Vec<Credentials>,
+    pub(crate) previous_logins: Vec<Credentials>,
 }
 
 impl SecretSource for NodeSecrets {
@@ -134,7 +134,7 @@ fn working_file_of(unit_text: &str) -> Option<String> {
 }
 
 /// The logins of the admins of a unit that has left the spec, from its own files. `heir` is a node that replaces it.
-pub(super) fn logins_of_old_unit(
+pub(crate) fn logins_of_old_unit(
     host: &dyn Host,
     unit: &str,
     unit_text: &str,
@@ -160,7 +160,7 @@ pub(super) fn logins_of_old_unit(
 }
 
 impl NodeSecrets {
-    pub(super) fn read(node: &DeclaredNode<'_>, host: &dyn Host) -> Result<Self, HostError> {
+    pub(crate) fn read(node: &DeclaredNode<'_>, host: &dyn Host) -> Result<Self, HostError> {
         let working_file = node.layout.working_file();
         let installation = Installation {
             host,
@@ -299,7 +299,7 @@ impl NodeSecrets {
     }
 
     /// Every value that the server or its host may print.
-    pub(super) fn all(&self) -> impl Iterator<Item = &Secret> {
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Secret> {
         let previous = self.previous_logins.iter().map(|login| &login.password);
         self.wanted.values().chain(self.installed.values()).chain(previous)
     }
@@ -340,7 +340,7 @@ fn placeholder(secret: &Secret) -> Secret {
 }
 
 /// Sets the wanted secrets of all nodes. Returns the problems, each with the index of its node.
-pub(super) fn resolve(nodes: &mut [DeclaredNode<'_>], local: &dyn SecretSource) -> Vec<(usize, String)> {
+pub(crate) fn resolve(nodes: &mut [DeclaredNode<'_>], local: &dyn SecretSource) -> Vec<(usize, String)> {
     let mut problems = Vec::new();
     for index in 0..nodes.len() {
         let mut wanted = Secrets::new();

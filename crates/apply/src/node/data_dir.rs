@@ -14,9 +14,10 @@ use cachewright_servers::names::{
 };
 use cachewright_servers::text::conf::ConfDoc;
 
-use super::host::{Host, HostError};
-use super::node::DeclaredNode;
+use super::DeclaredNode;
 use super::secrets::SECRETS_FILE;
+use super::working_file::{WORKING_FILES, is_working_file};
+use crate::host::{Host, HostError};
 
 /// Prints the files in a directory and in its subdirectories. `ls` fails if it cannot be read.
 const LIST_FILES: &str = r#"ls "$1" >/dev/null &&
@@ -25,13 +26,13 @@ cd "$1" && for path in * */*; do [ ! -f "$path" ] || printf '%s\n' "$path"; done
 const CHECK_IDLE: &str = r#"for cwd in /proc/[0-9]*/cwd; do ! [ "$cwd" -ef "$1" ] || exit 1; done"#;
 /// Renames a file, unless it is missing or the server has already saved under the new name.
 const RENAME_IF_NEWER: &str = r#"[ ! -e "$1" ] || [ "$2" -nt "$1" ] || mv -f "$1" "$2""#;
-const WORKING_FILES: [&str; 3] = ["redis.conf", "valkey.conf", "sentinel.conf"];
 /// More than the header of any snapshot.
 const HEADER_BYTES: &str = "512";
+pub(crate) const RESTORE_FILE: &str = "restore.sh";
 
 /// Which files of a node to set aside.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Aside {
+pub(crate) enum Aside {
     Everything,
     /// Keeps the working file and the cluster file, so that the node keeps its identity.
     OnlyData,
@@ -68,7 +69,7 @@ impl DeclaredNode<'_> {
     }
 
     /// Moves its files into a new directory. A certificate or module beside them stays.
-    pub(super) fn set_files_aside(&self, host: &dyn Host, which: Aside) -> Result<(), HostError> {
+    pub(crate) fn set_files_aside(&self, host: &dyn Host, which: Aside) -> Result<(), HostError> {
         let mut files = self.data_files(host)?;
         let dir = files.dir.clone();
         let cluster_file = self.node.config().and_then(|config| config.text(CLUSTER_CONFIG_FILE));
@@ -86,7 +87,7 @@ impl DeclaredNode<'_> {
 
     /// Gives its snapshot the name in the spec, after `CONFIG SET dbfilename`. Otherwise a crash before the next save would
     /// find no data, and the old file would be in the way of a return to its name. `before` has the earlier settings.
-    pub(super) fn rename_snapshot(&self, host: &dyn Host, before: &ServerConfig) -> Result<(), HostError> {
+    pub(crate) fn rename_snapshot(&self, host: &dyn Host, before: &ServerConfig) -> Result<(), HostError> {
         // Another server may have used the same name.
         if self.node.deployment.spec.shares_data_dir() {
             return Ok(());
@@ -101,7 +102,7 @@ impl DeclaredNode<'_> {
 
     /// Whether this node would write the same data files as the server of another of our units on its host. The path of
     /// the working file in that unit's `ExecStart=` shows where its data is.
-    pub(super) fn would_overwrite(&self, unit_text: &str) -> bool {
+    pub(crate) fn would_overwrite(&self, unit_text: &str) -> bool {
         let Some(dir) = &self.layout.data_dir else { return false };
         let command = unit_text.lines().find_map(|line| line.strip_prefix("ExecStart="));
         let Some((_, rest)) = command.and_then(|command| command.split_once(&format!("{dir}/"))) else {
@@ -149,7 +150,7 @@ impl DeclaredNode<'_> {
 
     /// Whether the server would exit at its start, because its snapshot is from a newer version or from the other
     /// engine.
-    pub(super) fn has_unreadable_snapshot(&self, host: &dyn Host, files: &DataFiles) -> bool {
+    pub(crate) fn has_unreadable_snapshot(&self, host: &dyn Host, files: &DataFiles) -> bool {
         let release = self.node.target().release();
         let found = self.snapshot_header(host, files).and_then(|header| format_version(&header));
         let versions = found.zip(minor(release.engine, release.versions.last));
@@ -175,6 +176,22 @@ impl DeclaredNode<'_> {
         let dump = host.run(self.service(), &["od", "-An", "-v", "-tu1", "-N", HEADER_BYTES, &path]).ok()?;
         dump.split_whitespace().map(|byte| byte.parse().ok()).collect()
     }
+
+    /// Where the snapshot from before the upgrade is kept, such as `DATA/before-redis-8.2`.
+    pub(crate) fn snapshot_dir(&self) -> Option<String> {
+        let working_file = self.layout.working_file()?;
+        let release = self.node.target().release();
+        let (dir, _) = working_file.rsplit_once('/')?;
+        Some(format!("{dir}/before-{}-{}", release.engine.name(), release.versions))
+    }
+
+    /// The size of the snapshots and AOFs that are being written to its data directory. `None` if there are none, or if
+    /// the host does not say. Servers name them `temp-PID.rdb` and `temp-rewriteaof-PID.aof` until they are complete.
+    pub(crate) fn written_bytes(&self, host: &dyn Host) -> Option<u64> {
+        let dir = format!("{}/", self.layout.data_dir.as_ref()?);
+        let listing = host.run(self.service(), &["ls", "-ln", &dir]).ok()?;
+        listing.lines().filter_map(temp_file_size).reduce(u64::saturating_add)
+    }
 }
 
 /// Whether a file is one of the node's data files or working files. `name` is relative to the data directory.
@@ -197,11 +214,6 @@ fn owns(node: &AnyNode<'_>, name: &str) -> bool {
         // had other names for its files.
         None => name != SECRETS_FILE && !name.starts_with("users.acl"),
     }
-}
-
-/// Whether a path names a working file. That of another engine counts too, because `start.sh` takes the role from it.
-pub(super) fn is_working_file(path: &str) -> bool {
-    path.rsplit('/').next().is_some_and(|name| WORKING_FILES.contains(&name))
 }
 
 /// Whether an RDB file has nothing but auxiliary fields (`rdbSaveRio` in rdb.c). False for anything unexpected.
@@ -246,6 +258,12 @@ fn skip_string(bytes: &[u8]) -> Option<&[u8]> {
         0xC2 => rest.get(4..),
         _ => None,
     }
+}
+
+/// The size in a line of `ls -ln`, if the name of the file starts with `temp-`.
+fn temp_file_size(line: &str) -> Option<u64> {
+    let columns: Vec<&str> = line.split_whitespace().collect();
+    if columns.last()?.starts_with("temp-") { columns.get(4)?.parse().ok() } else { None }
 }
 
 #[cfg(test)]

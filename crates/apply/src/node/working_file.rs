@@ -1,0 +1,44 @@
+//! Recognizes and reads a *working file*, the copy of the configuration that a server runs on and rewrites.
+
+use cachewright_model::Listeners;
+use cachewright_model::peers::Address;
+use cachewright_servers::names::{PORT, REPLICAOF, SLAVEOF, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION};
+use cachewright_servers::text::conf::ConfDoc;
+
+pub(super) const WORKING_FILES: [&str; 3] = ["redis.conf", "valkey.conf", "sentinel.conf"];
+
+/// Whether a path names a working file. That of another engine counts too, because `start.sh` takes the role from it.
+pub(super) fn is_working_file(path: &str) -> bool {
+    path.rsplit('/').next().is_some_and(|name| WORKING_FILES.contains(&name))
+}
+
+/// The first argument of a setting in a working file. The last line counts.
+pub(crate) fn value_in(working: &ConfDoc, name: &str) -> Option<String> {
+    let (_, line) = working.directives().filter(|(_, line)| line.has_name(name)).last()?;
+    Some(line.args.first()?.to_string_lossy().into_owned())
+}
+
+/// Whether any line of a working file has `value` among its arguments.
+pub(super) fn has_argument(working: &ConfDoc, value: &[u8]) -> bool {
+    working.directives().any(|(_, line)| line.args.iter().any(|arg| arg.value == value))
+}
+
+/// The `replicaof` of a working file.
+pub(super) fn primary_in(working: &ConfDoc) -> Option<Address> {
+    let roles = working.directives().filter(|(_, line)| line.has_name(REPLICAOF) || line.has_name(SLAVEOF));
+    let (_, line) = roles.last()?;
+    let [host, port] = &line.args[..] else { return None };
+    Some(Address::new(&host.to_string_lossy(), port.to_string_lossy().parse().ok()?))
+}
+
+/// The ports and TLS settings in a working file. `None` if it has no `port`, which every rendered file has.
+pub(crate) fn listeners_in(working: &ConfDoc) -> Option<Listeners> {
+    let port = |name| value_in(working, name)?.parse::<u16>().ok();
+    let is_on = |name| value_in(working, name).is_some_and(|value| value == "yes");
+    Some(Listeners {
+        plain_port: Some(port(PORT)?).filter(|port| *port != 0),
+        tls_port: port(TLS_PORT).filter(|port| *port != 0),
+        tls_replication: is_on(TLS_REPLICATION),
+        tls_cluster: is_on(TLS_CLUSTER),
+    })
+}
