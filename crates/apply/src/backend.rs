@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 
 use cachewright_plan::{Goal, Group, Operation, Step, Unmet};
 
-use crate::execute::StepError;
 use crate::fleet::Fleet;
-use crate::preflight::Claim;
-use crate::progress::Sample;
+use crate::fleet::claim::Claim;
+use crate::fleet::error::StepError;
+use crate::observe::progress::Sample;
+use crate::observe::scope::Scope;
 use crate::rollback::Rollback;
-use crate::scope::Scope;
 use crate::{Console, Error};
 
 pub(super) trait Clock {

@@ -9,8 +9,8 @@
 use cachewright_plan::{Group, Operation, Step};
 use cachewright_render::BackupUnits;
 
-use crate::execute::StepError;
 use crate::fleet::Fleet;
+use crate::fleet::error::StepError;
 use crate::{Error, HostProblem};
 
 impl Fleet<'_> {

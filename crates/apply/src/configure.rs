@@ -15,8 +15,9 @@ use cachewright_plan::{Group, ObservedNode, Update};
 use cachewright_servers::names::{DBFILENAME, PORT, TLS_PORT};
 
 use crate::Console;
-use crate::execute::{StepError, Words, with_password, words};
 use crate::fleet::Fleet;
+use crate::fleet::command::{Words, with_password, words};
+use crate::fleet::error::StepError;
 use crate::node::DeclaredNode;
 
 /// An update that a server has refused, and its reply.

@@ -6,21 +6,17 @@
 //! Commands that change a server go through [`Fleet::client`], which first checks that the server is as it was observed.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
+use cachewright_change::Risk;
 use cachewright_change::running::monitor_commands;
-use cachewright_change::{Risk, ServerCommand};
 use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use cachewright_model::peers::Address;
-use cachewright_model::users::password_hash;
-use cachewright_model::{AnyNode, Deployment, Listeners, NodeKind, ReadConfig, Topology};
+use cachewright_model::{AnyNode, NodeKind, ReadConfig, Topology};
 use cachewright_plan::{
     Group, GroupKind, Member, ObservedNode, Operation, Problem, RestartReason, Status, Step, UnitState,
 };
-use cachewright_render::meet_address;
 use cachewright_servers::names::{
     APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_DATABASES, DATABASES, DBFILENAME,
     DIR, REPLICA_PRIORITY, SAVE, SHUTDOWN_ON_SIGTERM,
@@ -29,10 +25,12 @@ use cachewright_servers::text::conf::write_directive;
 use cachewright_servers::value::Value;
 
 use crate::Console;
-use crate::disconnect::closes_connections;
-use crate::fleet::{Fleet, in_parallel};
+use crate::fleet::Fleet;
+use crate::fleet::addresses::node_id;
+use crate::fleet::command::{Words, with_password, words};
+use crate::fleet::error::StepError;
+use crate::fleet::parallel::in_parallel;
 use crate::host::{Host, HostError};
-use crate::lockout::Lockout;
 use crate::node::DeclaredNode;
 use crate::node::data_dir::Aside;
 
@@ -49,95 +47,6 @@ const DATA_SETTINGS: [&str; 8] = [
     DBFILENAME,
     SAVE,
 ];
-
-/// Why one attempt at a step has failed. The run decides whether to try again.
-#[derive(Debug, thiserror::Error)]
-pub enum StepError {
-    #[error(transparent)]
-    Host(HostError),
-    #[error(transparent)]
-    Server(#[from] ClientError),
-    #[error("there is no connection to {0}")]
-    NotConnected(String),
-    #[error("the other primaries did not elect {name}")]
-    NotElected {
-        name: String,
-        /// How long it takes until it can try again.
-        delay: Duration,
-    },
-    /// A wait has run out. The string says which condition is still not met.
-    #[error("{0}")]
-    TimedOut(String),
-    #[error("the secret {0} is missing")]
-    MissingSecret(String),
-    #[error("{0} does not report where its data files are")]
-    UnknownDataFiles(String),
-    #[error("{0} could not write a snapshot: check its log and its free disk space")]
-    NotSaved(String),
-    #[error(
-        "the replica {0} did not catch up in time, so the switchover was aborted and the primary is \
-        unchanged"
-    )]
-    SwitchoverAborted(String),
-    #[error(
-        "the sentinels ignored the announcement of the primary, and reconfiguring them with `SENTINEL \
-        MONITOR` failed too: {0}"
-    )]
-    SentinelsUnchanged(Box<StepError>),
-    #[error("{cause}. The switchover was undone, and {name} is the primary again")]
-    HandedBack { name: String, cause: String },
-    #[error(
-        "`MIGRATE` timed out while sending keys to the target node ({0}). If one of the keys is very large, \
-         raise `cluster-node-timeout`, and also `maxmemory-clients` if that is set"
-    )]
-    NotMigrated(String),
-    #[error("the atomic slot migration failed: {0}")]
-    MigrationFailed(String),
-    #[error(
-        "{0} does not have enough free memory for the slots that move to it. Raise its `maxmemory`, or apply \
-         the previous spec. If its eviction policy lets it evict keys, you can also add `--accept eviction`"
-    )]
-    NoRoom(String),
-    #[error("no replica of {0} is keeping up with the keys that move to {0}, so the slot move was stopped")]
-    ReplicasLag(String),
-    /// A replica on another engine does not have the data of its primary. The string lists the differences.
-    #[error("{0}")]
-    FailedTrial(String),
-    #[error("{} has refused new connections", .0.node)]
-    LockedOut(Box<Lockout>),
-    /// The step was planned for a state that no longer holds. The string says what has changed.
-    #[error("{0}")]
-    Outdated(String),
-}
-
-impl StepError {
-    /// Turns a lost connection to `name` into [`StepError::Outdated`], so that the next plan decides what to do about
-    /// that server.
-    pub(super) fn or_outdated(self, name: &str) -> Self {
-        match self {
-            StepError::Server(error @ ClientError::ConnectionLost(_)) => {
-                StepError::Outdated(format!("{name}: {error}"))
-            }
-            other => other,
-        }
-    }
-}
-
-impl From<HostError> for StepError {
-    fn from(error: HostError) -> Self {
-        match error {
-            HostError::TooLate => StepError::Outdated(error.to_string()),
-            other => StepError::Host(other),
-        }
-    }
-}
-
-/// One server command, as its binary-safe arguments.
-pub(super) type Words = Vec<Vec<u8>>;
-
-pub(super) fn words(words: &[&str]) -> Words {
-    words.iter().map(|word| word.as_bytes().to_vec()).collect()
-}
 
 impl<'a> Fleet<'a> {
     /// Carries out the operations that treat the nodes of a step together, and passes the others to
@@ -176,16 +85,6 @@ impl<'a> Fleet<'a> {
                 step.nodes.iter().try_for_each(|name| self.execute_on(group, name, operation, console))
             }
         }
-    }
-
-    /// A declared node and its open host. Fails if there is no connection to the host.
-    pub(super) fn on_host(
-        &self,
-        group: &str,
-        name: &str,
-    ) -> Result<(&DeclaredNode<'a>, &dyn Host), StepError> {
-        let found = self.declared(group, name).and_then(|node| Some((node, node.host.as_deref()?)));
-        found.ok_or_else(|| StepError::NotConnected(name.to_owned()))
     }
 
     /// Installs the files of these nodes in parallel, after keeping their previous files for a rollback.
@@ -292,11 +191,6 @@ impl<'a> Fleet<'a> {
         }
     }
 
-    fn send(&self, group: &Group, name: &str, command: &[&str]) -> Result<(), StepError> {
-        self.client(&group.name, name)?.command(command)?;
-        Ok(())
-    }
-
     /// Sends a command that takes a cluster replica out of its shard. The replica drops its keys, so this first checks
     /// that its primary is still up, and that the replica is not about to take over.
     fn leave_shard(&self, group: &Group, name: &str, command: &[&str]) -> Result<(), StepError> {
@@ -311,79 +205,12 @@ impl<'a> Fleet<'a> {
         Ok((self.client(&set, name)?, master_name))
     }
 
-    /// Whether the server runs in the unit that we have installed, as opposed to one that we have yet to take over.
-    fn is_own_process(&self, group: &str, name: &str) -> bool {
-        let server = self.observed(group, name).filter(|server| server.node.is_some());
-        server.and_then(|server| server.on_host.as_ref()).is_some_and(|host| host.unit == UnitState::Active)
-    }
-
-    /// Sends commands and `CONFIG REWRITE` at once, so that the server runs all of them even if we are killed.
-    pub(super) fn send_and_save(
-        &self,
-        group: &str,
-        name: &str,
-        commands: Vec<Words>,
-    ) -> Result<(), StepError> {
-        self.send_and_save_on(&mut self.client(group, name)?, group, name, commands)
-    }
-
-    /// Like [`Self::send_and_save`], on an existing connection.
-    pub(super) fn send_and_save_on(
-        &self,
-        client: &mut RedisClient,
-        group: &str,
-        name: &str,
-        mut commands: Vec<Words>,
-    ) -> Result<(), StepError> {
-        if let Some(group) = self.group(group)
-            && commands.iter().any(closes_connections)
-        {
-            commands = self.prepare_to_close(group, client, commands)?;
-        }
-        let rewrite = words(&["CONFIG", "REWRITE"]);
-        if self.is_own_process(group, name) {
-            commands.push(rewrite);
-            return Ok(client.pipeline(commands).map(drop)?);
-        }
-        client.pipeline(commands)?;
-        // The configuration file of a server that we have not taken over may be read-only, or not exist.
-        let _ = client.command(&rewrite);
-        Ok(())
-    }
-
     pub(super) fn set_priority(&self, group: &Group, name: &str, priority: u32) -> Result<(), StepError> {
         self.send_and_save(
             &group.name,
             name,
             vec![words(&["CONFIG", "SET", REPLICA_PRIORITY, &priority.to_string()])],
         )
-    }
-
-    pub(super) fn deployment(&self, group: &str) -> Option<&'a Deployment> {
-        self.model.servers().find(|deployment| deployment.name.value == group)
-    }
-
-    /// The host and port at which replicas and sentinels reach a server.
-    pub(super) fn replication_address(
-        &self,
-        group: &Group,
-        name: &str,
-    ) -> Result<(String, String), StepError> {
-        let not_connected = || StepError::NotConnected(name.to_owned());
-        let server = self.observed(&group.name, name).ok_or_else(not_connected)?;
-        let deployment = self.deployment(&group.name).ok_or_else(not_connected)?;
-        let port = match server.node {
-            // Until a move to TLS has switched the server, its peers use its old port.
-            Some(node) => match server.listeners().and_then(Listeners::replication_port) {
-                Some(port) if server.on_host.is_some() => port,
-                _ => deployment.replication_port(node.node),
-            },
-            None => {
-                let uses_tls = deployment.tls.is_some_and(|tls| tls.replication);
-                server.port_for(uses_tls).ok_or_else(not_connected)?
-            }
-        };
-        Ok((server.host.clone(), port.to_string()))
     }
 
     pub(super) fn replicate(&self, group: &Group, name: &str, primary: &str) -> Result<(), StepError> {
@@ -451,11 +278,6 @@ impl<'a> Fleet<'a> {
             ));
         }
         if lines.is_empty() { None } else { Some(lines.concat()) }
-    }
-
-    /// The [`Self::replication_address`] of a group's current primary.
-    fn primary_address(&self, group: &Group) -> Option<(String, String)> {
-        self.replication_address(group, &group.primary()?.name).ok()
     }
 
     /// Checks the new files of a running node, and restarts it with them. If the observation turns out to be outdated,
@@ -619,34 +441,6 @@ impl<'a> Fleet<'a> {
         outcome
     }
 
-    /// The IP address, port and bus port of a cluster node. `CLUSTER MEET` accepts no host name.
-    pub(super) fn cluster_address(&self, group: &Group, name: &str) -> Result<Vec<String>, StepError> {
-        let server =
-            self.observed(&group.name, name).ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
-        let declared = server
-            .node
-            .zip(self.deployment(&group.name))
-            .map(|(node, deployment)| meet_address(deployment, node.node));
-        let announced = declared.as_ref().and_then(|declared| declared.address.as_ref());
-        let ip = announced
-            .into_iter()
-            .chain(&server.endpoint.addresses)
-            .chain(&server.endpoint.announced_hosts)
-            .find(|host| host.parse::<IpAddr>().is_ok())
-            .unwrap_or(&server.host);
-        let (port, declared_bus_port) = match &declared {
-            Some(declared) => (Some(declared.port), declared.bus_port),
-            // It has left the spec. Prefer its TLS port.
-            None => (server.port_for(true), None),
-        };
-        // After a move to TLS, the bus stays on its old port until the node restarts.
-        let bus_port = server.cluster_nodes().and_then(|nodes| nodes.myself().bus_port).or(declared_bus_port);
-
-        let mut address = vec![ip.clone()];
-        address.extend([port, bus_port].iter().flatten().map(u16::to_string));
-        Ok(address)
-    }
-
     /// Introduces the new node `name` to the other nodes of its cluster.
     fn meet(&self, group: &Group, name: &str) -> Result<(), StepError> {
         // A node that is already in the cluster.
@@ -760,33 +554,9 @@ fn seed_from_running_server(
     Some(text)
 }
 
-/// The ID of a member in its cluster.
-pub(super) fn node_id<'g>(group: &'g Group, name: &str) -> Result<&'g str, StepError> {
-    let state = group.member(name).and_then(|member| member.cluster.as_ref());
-    state.map(|state| state.id.as_str()).ok_or_else(|| StepError::NotConnected(name.to_owned()))
-}
-
 /// The unit that a restart takes over from, if any.
 pub(super) fn replaced_unit(reasons: &[RestartReason]) -> Option<&str> {
     reasons.iter().find_map(|reason| {
         if let RestartReason::Takeover(unit) = reason { Some(unit.as_str()) } else { None }
     })
-}
-
-/// A command with its password filled in. `ACL SETUSER` gets the hash instead, so that the password never reaches the
-/// server's slow log.
-pub(super) fn with_password(node: &DeclaredNode<'_>, command: &ServerCommand) -> Result<Words, StepError> {
-    let mut words: Words = command.args.iter().map(|arg| arg.as_bytes().to_vec()).collect();
-    if let Some(password) = &command.password {
-        let secret = node
-            .secrets
-            .wanted
-            .get(&password.reference)
-            .ok_or_else(|| StepError::MissingSecret(password.reference.to_string()))?;
-        words.push(match password.prefix {
-            ">" => format!("#{}", password_hash(&secret.0)).into_bytes(),
-            prefix => [prefix.as_bytes(), &secret.0].concat(),
-        });
-    }
-    Ok(words)
 }

@@ -21,8 +21,10 @@ use cachewright_model::peers::Address;
 use cachewright_plan::Group;
 
 use crate::Console;
-use crate::execute::{StepError, Words, words};
-use crate::fleet::{Fleet, in_parallel};
+use crate::fleet::Fleet;
+use crate::fleet::command::{Words, words};
+use crate::fleet::error::StepError;
+use crate::fleet::parallel::in_parallel;
 use crate::node::acl::listed_rules;
 
 /// Clients may be waiting, and the sentinels that do answer tell the others within two seconds.
@@ -133,14 +135,6 @@ impl Hello<'_> {
 }
 
 impl Fleet<'_> {
-    /// What each watcher that monitors a deployment has reported about it.
-    pub(super) fn views<'f>(&'f self, group: &'f Group) -> Vec<(&'f str, &'f Monitored)> {
-        let Some((set, master_name)) = Group::monitor(self.model, &group.name) else { return Vec::new() };
-        let view =
-            |name: &'f str| Some((name, self.observed(&set, name)?.state.observed()?.monitor(master_name)?));
-        group.watchers.iter().filter_map(|watcher| view(&watcher.name)).collect()
-    }
-
     /// The message that announces `primary` with the next epoch. `None` unless [`Group::announcement`] has one.
     pub(super) fn hello<'f>(&'f self, group: &'f Group, primary: &str) -> Option<Hello<'f>> {
         let (address, epoch) = group.announcement(primary)?;

@@ -38,55 +38,45 @@
 //! | what a finished run leaves | `remaining.rs` |
 //! | the text of errors, and their advice | `report.rs` |
 
-mod applications;
 mod backend;
 mod backup_timer;
-mod certificates;
 mod client_name;
 mod configure;
-mod disconnect;
 mod election;
 mod execute;
-mod fence;
 mod fleet;
 mod hello;
 pub mod host;
 pub mod interrupt;
 mod lockout;
-mod logins;
 mod migration;
 pub mod node;
 mod observe;
 mod preflight;
-mod progress;
 mod records;
-mod remaining;
 pub mod report;
 mod rollback;
 mod run;
-mod scope;
 mod slots;
 mod snapshot;
 mod switchover;
 mod tls_switch;
 mod verify;
-mod warnings;
 
 use std::time::Duration;
 
 use cachewright_change::Risk;
 use cachewright_live::Masked;
-use cachewright_plan::{Goal, Group, Loss, Step, Unmet};
+use cachewright_plan::{Goal, Loss, Step, Unmet};
 
 use self::backend::SystemClock;
-pub use self::execute::StepError;
 pub use self::fleet::Fleet;
-pub use self::lockout::Lockout;
-pub use self::preflight::Claim;
-pub use self::progress::{Job, Progress};
+pub use self::fleet::claim::Claim;
+pub use self::fleet::error::{Lockout, StepError};
+pub use self::observe::progress::{Job, Progress};
+pub use self::observe::warnings::MissingPermissions;
 use self::run::Run;
 pub use self::snapshot::{SaveKind, UndoInstructions};
-pub use self::warnings::MissingPermissions;
 
 /// What a [`run()`] should achieve, and within which limits.
 pub struct Options {
@@ -197,30 +187,4 @@ pub fn run(fleet: &mut Fleet<'_>, options: &Options, console: &mut dyn Console) 
     // Also so that a failover that made the run fail is among the losses.
     let is_current = result.is_err() && !run.attempted.is_empty() && run.fleet.refresh();
     Outcome { result, losses: run.losses(), attempted: run.attempted, is_current }
-}
-
-/// The first group whose selected nodes are not healthy, and why.
-fn first_unhealthy(groups: &[Group]) -> Option<(String, Unmet)> {
-    groups.iter().find_map(|group| {
-        let outcome = if group.declared().all(|member| member.is_selected) {
-            group.check(group.health(), &[])
-        } else {
-            group.check_selected_replicas()
-        };
-        Some((group.name.clone(), outcome.err()?))
-    })
-}
-
-impl Fleet<'_> {
-    pub fn first_unhealthy(&self) -> Option<(String, Unmet)> {
-        first_unhealthy(&self.groups)
-    }
-
-    /// Whether a selected server gave no usable reply, although it is not known to be stopped.
-    pub fn has_unresponsive_server(&self) -> bool {
-        let mut members = self.groups.iter().flat_map(|group| &group.members);
-        members.any(|member| {
-            member.is_selected && matches!(member.status, cachewright_plan::Status::Unresponsive(_))
-        })
-    }
 }

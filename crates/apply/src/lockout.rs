@@ -12,50 +12,16 @@ use ::redis::Value;
 use cachewright_change::ServerCommand;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, ConnectOptions, Credentials, TrustExceptions, Tunnel};
-use cachewright_model::peers::{LinkKind, PeerCredentials};
-use cachewright_model::users::{Account, DEFAULT_USER};
-use cachewright_model::{Listeners, SecretSource, ServerConfig};
+use cachewright_model::Listeners;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_plan::Update;
-use cachewright_servers::names::{MASTERAUTH, PORT, PRIMARYAUTH, REQUIREPASS, TLS_PORT};
+use cachewright_servers::names::{PORT, REQUIREPASS, TLS_PORT};
 
-use crate::HostProblem;
-use crate::execute::{StepError, Words, words};
 use crate::fleet::Fleet;
+use crate::fleet::command::{Words, words};
+use crate::fleet::error::{Client, Lockout, Refusal, StepError};
 use crate::node::DeclaredNode;
 use crate::node::acl::listed_rules;
-
-/// A server has refused new connections after a change.
-#[derive(Debug)]
-pub struct Lockout {
-    pub(super) node: String,
-    pub(super) refusal: Refusal,
-    /// Why the server may still refuse connections. `None` if a new connection succeeded after the undo.
-    pub(super) undo_error: Option<String>,
-    /// The nodes of the group that accepted the change before this server.
-    pub(super) changed: Vec<String>,
-    /// The nodes that got their previous files back, and the hosts on which that has failed.
-    pub(super) restored: Vec<String>,
-    pub(super) problems: Vec<HostProblem>,
-}
-
-#[derive(Debug, thiserror::Error)]
-pub(super) enum Refusal {
-    #[error("{client} could not log in: {}", describe(error))]
-    Login { client: Client, error: ClientError },
-    /// The server rejected part of a change that only works as a whole. Holds the server's reply.
-    #[error("the server rejected part of the change: {0}")]
-    Command(String),
-}
-
-#[derive(Debug, Clone, Copy, thiserror::Error)]
-pub(super) enum Client {
-    #[error("`apply`")]
-    Apply,
-    #[error("the replicas")]
-    Replicas,
-    #[error("the sentinels")]
-    Sentinels,
-}
 
 /// What it takes to verify a change, and to undo it. Read from the server before the change.
 pub(super) struct Guard {
@@ -229,55 +195,6 @@ impl Fleet<'_> {
     ) -> Result<RedisClient, ClientError> {
         RedisClient::open(ConnectOptions { login: login.cloned(), ..options.clone() }, self.access.timeouts)
     }
-
-    /// Whether a server with these users would refuse the replicas or sentinels of a node. False if its users are unknown.
-    pub(super) fn refuses_peers_of(
-        &self,
-        node: &DeclaredNode<'_>,
-        ServerConfig { users, .. }: &ServerConfig,
-    ) -> bool {
-        if users.incomplete_reason().is_some() {
-            return false;
-        }
-        let sends_password =
-            [MASTERAUTH, PRIMARYAUTH].into_iter().any(|name| node.node.setting(name).is_some());
-        let is_open = users.get(DEFAULT_USER).is_some_and(Account::is_open);
-        if !sends_password && !is_open {
-            return true;
-        }
-        self.peer_logins(node).iter().any(|(_, login)| {
-            let user = users.get(login.user.as_deref().unwrap_or(DEFAULT_USER));
-            !user.is_some_and(|user| user.has_password(&login.password.0))
-        })
-    }
-
-    /// The logins that replicas and sentinels have in the spec.
-    fn peer_logins(&self, node: &DeclaredNode<'_>) -> Vec<(Client, Credentials)> {
-        if node.node.deployment.is_standalone() {
-            return Vec::new();
-        }
-        // A deployment without replicas has no replication link, but a new server still replicates from the one it
-        // replaces.
-        let of_replicas = node.node.config().map(PeerCredentials::for_replication);
-        let monitoring = self.model.links().into_iter().find(|link| {
-            matches!(link.kind, LinkKind::Monitoring(_))
-                && std::ptr::eq(link.server.config.deployment, node.node.deployment)
-        });
-        let of_sentinels = monitoring.and_then(|link| link.credentials());
-        // The sentinels' secret may be known only to them, and they are not among the nodes of every run.
-        let sentinel = monitoring.and_then(|link| self.declared_at(link.client));
-        let secret_value = |secret| node.secrets.get(secret).or_else(|| sentinel?.secrets.get(secret));
-
-        let mut logins = Vec::new();
-        for (client, credentials) in [(Client::Replicas, of_replicas), (Client::Sentinels, of_sentinels)] {
-            if let Some(PeerCredentials { user, password: Some(password) }) = credentials
-                && let Some(password) = secret_value(password.secret)
-            {
-                logins.push((client, Credentials { user: user.map(|user| user.value.to_owned()), password }));
-            }
-        }
-        logins
-    }
 }
 
 /// The ports that a server has now.
@@ -329,17 +246,4 @@ fn restore_user(name: &str, users: &[String]) -> Words {
     };
     // The server joins the words of a selector again (`ACLMergeSelectorArguments` in acl.c).
     words(&["ACL", "SETUSER", name, "reset"].into_iter().chain(rules.split(' ')).collect::<Vec<_>>())
-}
-
-/// Describes a failed login. It leaves out that the connection was "lost", because the connection was never open.
-fn describe(error: &ClientError) -> String {
-    match error {
-        ClientError::ConnectionLost(reason) => first_sentence(reason),
-        other => other.to_string(),
-    }
-}
-
-/// Shortens a server's error. That of protected mode goes on for a page, and suggests turning the mode off.
-pub(super) fn first_sentence(text: &str) -> String {
-    text.split(". ").next().unwrap_or(text).to_owned()
 }

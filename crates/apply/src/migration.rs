@@ -9,30 +9,29 @@
 //! and [`Fleet::end_migration`]. [`Run::return_replicas`] is the way back. `member.work.migrates` means that a member
 //! has yet to move, and `member.is_migrating` that it has a note.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use cachewright_change::compatibility::{Compatibility, DataFormat, describe_keys};
+use cachewright_change::compatibility::{DataFormat, describe_keys};
 use cachewright_diagnostic::pluralize;
-use cachewright_live::contents::Contents;
+use cachewright_live::Link;
 use cachewright_live::redis::RedisClient;
-use cachewright_live::{Link, ServerState};
-use cachewright_model::{NoSecrets, ReadConfig, ServerConfig};
+use cachewright_model::ReadConfig;
 use cachewright_plan::{Condition, Group, Member, ObservedNode, Operation, Problem, RestartReason, Unmet};
 use cachewright_servers::names::{
     APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_REPLICA_NO_FAILOVER, DBFILENAME, DIR, RDB_VERSION_CHECK,
     REPLICA_PRIORITY,
 };
 
-use crate::execute::{StepError, replaced_unit, words};
+use crate::execute::replaced_unit;
 use crate::fleet::Fleet;
+use crate::fleet::command::words;
+use crate::fleet::error::StepError;
 use crate::host::{Host, HostError, HostFile};
 use crate::node::DeclaredNode;
 use crate::node::migration_note::{OLD_UNIT_PREFIX, ON_TRIAL, RELAXED};
+use crate::observe::progress::POLL_INTERVAL;
 use crate::run::Run;
-use crate::run::wait::POLL_INTERVAL;
-use crate::scope::Scope;
 use crate::snapshot::SaveKind;
 use crate::verify::compare_keys;
 use crate::{Console, Error};
@@ -49,70 +48,6 @@ impl DeclaredNode<'_> {
 }
 
 impl Fleet<'_> {
-    /// Finds the data that the version in the spec could not load, for each selected server. This may scan all keys,
-    /// so a run does it only once.
-    pub(super) fn find_obstacles(&mut self) -> Result<(), Error> {
-        // By group and server.
-        let mut scans = BTreeMap::new();
-        for index in 0..self.nodes.len() {
-            let node = &self.nodes[index];
-            let group = node.node.group_dir();
-            if !node.is_selected || node.host.is_none() {
-                continue;
-            }
-            let wanted = ServerConfig::from_node(self.model, &node.node, *node.node.target(), &NoSecrets);
-            let mut obstacles = Ok(Vec::new());
-            for (name, running) in self.predecessors(node) {
-                let compatibility = Compatibility::new(&running.config, &wanted);
-                if !compatibility.depends_on_contents() {
-                    continue;
-                }
-                // A primary has the data and gets the writes. If it is selected too, it is read for itself.
-                let members = self.group(&group);
-                let primary = members.and_then(|members| members.member(members.member(name)?.primary()?));
-                // `source` is the server whose keys are scanned.
-                let (source, is_primary) = match primary {
-                    Some(primary) if !primary.is_selected && primary.is_running() => (&primary.name, true),
-                    _ => (name, running.observed.is_primary()),
-                };
-                let contents = scans.entry((group.clone(), source.clone())).or_insert_with(|| {
-                    self.connect(&group, source)
-                        .and_then(|mut client| Ok(Contents::read(&mut client, is_primary)?))
-                        .map_err(|error| error.to_string())
-                });
-                match (&mut obstacles, contents) {
-                    (Ok(found), Ok(contents)) => found.extend(compatibility.obstacles(contents)),
-                    (_, Err(error)) => obstacles = Err(error.clone()),
-                    (Err(_), Ok(_)) => {}
-                }
-            }
-            self.nodes[index].obstacles = obstacles;
-        }
-        // A scan takes time, and the observation must include the obstacles.
-        if scans.is_empty() { Ok(()) } else { self.observe(&Scope::Everything) }
-    }
-
-    /// The running servers whose keys a node has to load, with their names: itself, or else the primaries that leave.
-    fn predecessors(&self, node: &DeclaredNode<'_>) -> Vec<(&String, &ServerState)> {
-        let group = node.node.group_dir();
-        let deployment = node.node.deployment;
-        if let Some(own) = self.observed(&group, &node.node.id().0)
-            && let Some(running) = own.server()
-        {
-            // A server that comes back empty has nothing to load.
-            let keeps_data = deployment.has_replicas()
-                || node.node.saves_data()
-                || running.config.persists() != Some(false);
-            return if keeps_data { vec![(&own.name, running)] } else { Vec::new() };
-        }
-        if deployment.is_standalone() {
-            return Vec::new();
-        }
-        let leaving = self.observed.iter().filter(|server| server.group == group && server.node.is_none());
-        let running = leaving.filter_map(|server| Some((&server.name, server.server()?)));
-        running.filter(|(_, running)| running.observed.is_primary()).collect()
-    }
-
     /// Keeps the installed files of a node, before those for the new engine replace them.
     pub(super) fn begin_migration(
         &self,

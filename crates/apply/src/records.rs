@@ -11,22 +11,12 @@ use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_plan::{Group, Operation, Step, UnitState, report};
 
 use crate::Error;
-use crate::fleet::{Fleet, in_parallel};
+use crate::fleet::Fleet;
+use crate::fleet::parallel::in_parallel;
 use crate::host::Host;
 use crate::rollback::needs_previous_files;
-use crate::scope::Scope;
 
 impl Fleet<'_> {
-    /// Implements `--restart`: makes a restart due for every selected server that is running. The request is only
-    /// recorded on the hosts right before the first step.
-    pub fn request_restart(&mut self) -> Result<(), Error> {
-        for node in &mut self.nodes {
-            node.has_unsaved_restart_request = node.is_selected;
-        }
-        self.forget_inspections(|_| true);
-        self.observe(&Scope::Everything)
-    }
-
     /// Saves pending restart requests and writes the journal. Before a restart, also discards previous files that a
     /// rollback must not use.
     pub(super) fn before_step(&mut self, step: &Step) -> Result<(), Error> {

@@ -15,7 +15,7 @@ use cachewright_plan::{
     Activity, Group, GroupKind, Loss, Member, Operation, Problem, ResyncCause, Status, Step,
 };
 
-use crate::lockout::{Lockout, first_sentence};
+use crate::fleet::error::{Lockout, first_sentence};
 use crate::snapshot::UndoInstructions;
 use crate::{Error, HostProblem};
 

@@ -17,13 +17,12 @@ use cachewright_servers::names::{APPENDONLY, CLUSTER_CONFIG_FILE, DBFILENAME, DI
 use cachewright_servers::text::shell;
 use cachewright_servers::value::format_size_rounded;
 
-use crate::execute::StepError;
 use crate::fleet::Fleet;
+use crate::fleet::error::StepError;
 use crate::host::{Host, HostError, HostFile};
 use crate::node::DeclaredNode;
 use crate::node::data_dir::RESTORE_FILE;
-use crate::progress::{MEASURE_AFTER, Sample, Timer};
-use crate::run::wait::poll_interval;
+use crate::observe::progress::{MEASURE_AFTER, Sample, Timer, poll_interval};
 use crate::{Console, Error, HostProblem};
 
 const RESTORE_SCRIPT: &str = include_str!("snapshot.sh");

@@ -10,7 +10,7 @@
 //! 6.0, and `hand_over_shard` in a cluster.
 //!
 //! Related steps are here too: [`Fleet::promote`] and [`Fleet::elect`] promote a replica whose primary is down, and
-//! [`Fleet::announce`] only corrects the sentinels. [`poll`] and [`offset`] are shared with other steps.
+//! [`Fleet::announce`] only corrects the sentinels.
 
 use std::time::{Duration, Instant};
 
@@ -20,9 +20,12 @@ use cachewright_model::peers::Address;
 use cachewright_plan::{Group, Member};
 use cachewright_servers::names::{NOTIFY_KEYSPACE_EVENTS, REPLICA_SERVE_STALE_DATA};
 
-use crate::disconnect::{KILL_SUBSCRIBERS, kill_clients};
-use crate::execute::{StepError, Words, node_id, words};
 use crate::fleet::Fleet;
+use crate::fleet::addresses::node_id;
+use crate::fleet::command::{Words, words};
+use crate::fleet::disconnect::{KILL_SUBSCRIBERS, kill_clients};
+use crate::fleet::error::StepError;
+use crate::fleet::poll::{offset, poll};
 use crate::hello::{Hello, Notice, with_hello_channel};
 use crate::interrupt::uninterrupted;
 
@@ -30,10 +33,6 @@ use crate::interrupt::uninterrupted;
 const CATCH_UP_MILLISECONDS: &str = "2000";
 /// A replica that lags more before the handover may not make it in that time.
 const MAX_LAG: Duration = Duration::from_millis(500);
-/// When to send `FAILOVER ABORT`. The timeout of `FAILOVER` does not cover a replica that stops answering after it
-/// has caught up. If that replica has crashed, systemd starts it after five seconds, and it must not become the
-/// primary then.
-const ABORT_AFTER: Duration = Duration::from_millis(2500);
 /// With TLS, both servers of a handover may wait for the other's reply to `PING`, and answer no client meanwhile. This ends
 /// that wait (`CONFIG_REPL_SYNCIO_TIMEOUT` in server.h; seen on Redis 6.2.6).
 const MUTUAL_WAIT: Duration = Duration::from_secs(5);
@@ -43,27 +42,6 @@ const RESUME_TIME: Duration = Duration::from_millis(500);
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(6);
 /// Without `FAILOVER`: how long the last writes get to leave the primary, and to be applied by the replica.
 const DRAIN_TIME: Duration = Duration::from_millis(300);
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
-
-/// Checks `condition` repeatedly, until it holds or `timeout` has passed. Returns whether it came true in time.
-pub(super) fn poll(
-    timeout: Duration,
-    mut condition: impl FnMut() -> Result<bool, StepError>,
-) -> Result<bool, StepError> {
-    let start = Instant::now();
-    while !condition()? {
-        if start.elapsed() > timeout {
-            return Ok(false);
-        }
-        std::thread::sleep(POLL_INTERVAL);
-    }
-    Ok(true)
-}
-
-/// A server's replication offset. Fails if it is unknown, because 0 would make any replica seem to have caught up.
-pub(super) fn offset(client: &mut RedisClient) -> Result<u64, StepError> {
-    Ok(client.replication()?.offset.ok_or(ClientError::Malformed("INFO replication"))?)
-}
 
 fn transaction(commands: Vec<Words>) -> Vec<Words> {
     [vec![words(&["MULTI"])], commands, vec![words(&["EXEC"])]].concat()
@@ -256,12 +234,6 @@ impl Fleet<'_> {
             Err(ClientError::Rejected(_)) => Ok(false),
             Err(error) => Err(error.into()),
         }
-    }
-
-    /// How long a handover may take before it is aborted. The sentinels replace a target that does not answer, so
-    /// they must have the old primary back before that.
-    pub(super) fn handover_limit(&self, group: &Group) -> Duration {
-        ABORT_AFTER.min(self.failure_timeout(group) / 2)
     }
 
     /// Switches roles with `REPLICAOF`, for Redis 6.0, which lacks `FAILOVER`. Writes that have not reached the

@@ -10,10 +10,11 @@ use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use cachewright_plan::{Group, Member, ObservedNode, Update};
 
-use crate::execute::{StepError, Words, words};
 use crate::fleet::Fleet;
+use crate::fleet::command::{Words, words};
+use crate::fleet::error::{Refusal, StepError};
 use crate::interrupt::uninterrupted;
-use crate::lockout::{Guard, Refusal};
+use crate::lockout::Guard;
 use crate::node::DeclaredNode;
 
 /// A server that is ready to switch.

@@ -7,7 +7,7 @@
 
 #[cfg(test)]
 mod tests;
-pub(crate) mod wait;
+mod wait;
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -17,10 +17,11 @@ use cachewright_plan::{
 };
 
 use crate::backend::{Backend, Clock};
-use crate::execute::StepError;
-use crate::progress::Timer;
-use crate::scope::{Depth, Scope};
-use crate::{Console, Error, Options, first_unhealthy};
+use crate::fleet::error::StepError;
+use crate::observe::first_unhealthy;
+use crate::observe::progress::Timer;
+use crate::observe::scope::{Depth, Scope};
+use crate::{Console, Error, Options};
 
 /// How often a step may fail or have no effect. Servers refuse some commands while gossip is under way.
 const MAX_ATTEMPTS: usize = 3;

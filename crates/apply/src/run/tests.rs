@@ -16,8 +16,8 @@ use cachewright_live::{ClientError, Link, Role};
 use cachewright_plan::{Activity, GroupKind, Member, RestartReason, Status, Warning};
 
 use super::*;
-use crate::preflight::Claim;
-use crate::progress::{Gauge, Sample};
+use crate::fleet::claim::Claim;
+use crate::observe::progress::{Gauge, Sample};
 use crate::rollback::Rollback;
 use crate::{Job, Progress};
 

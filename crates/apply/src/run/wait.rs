@@ -8,11 +8,10 @@ use cachewright_plan::{Condition, Operation, Problem, ResyncWatch, Step, Unmet};
 use super::Run;
 use crate::Error;
 use crate::backend::Backend;
-use crate::progress::{MEASURE_AFTER, Sample, Timer};
+use crate::observe::progress::{MEASURE_AFTER, Sample, Timer, poll_interval};
+use crate::observe::scope::{Depth, Scope};
 use crate::rollback::Rollback;
-use crate::scope::{Depth, Scope};
 
-pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The time for a message between two nodes of a cluster.
 const GOSSIP_DELAY: Duration = Duration::from_millis(10);
 /// How often a wait for one server looks at the others. That notices a failover, and shows other runs that this one is alive.
@@ -20,11 +19,6 @@ const SURVEY_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a server may seem stopped after a rollback. After a failed takeover it runs in its old unit, which we do
 /// not watch, so it seems stopped until it answers.
 const FOREIGN_START_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The time between two polls. It grows with the wait, because a small delay then matters less.
-pub(crate) fn poll_interval(waited: Duration) -> Duration {
-    (waited / 10).clamp(POLL_INTERVAL, 5 * POLL_INTERVAL)
-}
 
 impl<B: Backend> Run<'_, B> {
     /// Waits a little for `reason` to go away, and returns after reading fresh state. The caller then checks again,

@@ -24,12 +24,13 @@ use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::{CLUSTER_DATABASES, MASTERUSER};
 
 use super::{Batch, SlotMove, decode};
-use crate::execute::{StepError, node_id};
-use crate::fence::Leased;
 use crate::fleet::Fleet;
+use crate::fleet::addresses::node_id;
+use crate::fleet::error::StepError;
+use crate::fleet::fence::Leased;
+use crate::fleet::poll::poll;
 use crate::node::acl::listed_rules;
-use crate::progress::UNMEASURED_FACTOR;
-use crate::switchover::poll;
+use crate::observe::progress::UNMEASURED_FACTOR;
 
 /// Each batch costs the source a fork. A failure wastes the batch, and until it is replicated it has only one copy.
 const MAX_BATCH_BYTES: u64 = 256 << 20;

@@ -21,9 +21,12 @@ use cachewright_servers::catalog::Version;
 use super::sizes::{key_sizes, split_by_weight};
 use super::stalls::{MigrateOutcome, pause_unless_moved};
 use super::{Batch, SlotMove, databases, list_keys};
-use crate::execute::{StepError, Words, node_id, words};
-use crate::fence::Leased;
-use crate::fleet::{Fleet, in_parallel};
+use crate::fleet::Fleet;
+use crate::fleet::addresses::node_id;
+use crate::fleet::command::{Words, words};
+use crate::fleet::error::StepError;
+use crate::fleet::fence::Leased;
+use crate::fleet::parallel::in_parallel;
 
 /// Slots that are open at the same time. Commands with several keys in them get `TRYAGAIN` meanwhile.
 const MAX_OPEN_SLOTS: usize = 64;

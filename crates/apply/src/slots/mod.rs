@@ -24,11 +24,11 @@ use cachewright_plan::{Evictable, Group, Memory};
 
 use self::by_keys::set_slots;
 use crate::Console;
-use crate::execute::StepError;
-use crate::fence::Leased;
 use crate::fleet::Fleet;
-use crate::progress::{Job, Progress};
-use crate::switchover::{offset, poll};
+use crate::fleet::error::StepError;
+use crate::fleet::fence::Leased;
+use crate::fleet::poll::{offset, poll};
+use crate::observe::progress::{Job, Progress};
 
 /// One step that moves slots, and how far it has got.
 struct SlotMove<'m> {

@@ -10,8 +10,8 @@ use cachewright_model::Slots;
 use cachewright_plan::{DataSize, Goal, Step, UnmeasuredSlots, unmeasured_slots};
 
 use super::{databases, decode, list_keys};
-use crate::execute::StepError;
 use crate::fleet::Fleet;
+use crate::fleet::error::StepError;
 
 /// The most keys to measure for one move, which takes a few seconds. The size of the remaining keys is extrapolated.
 const MAX_MEASURED_KEYS: u64 = 1_000_000;

@@ -18,9 +18,10 @@ use cachewright_plan::Group;
 
 use super::SlotMove;
 use super::by_keys::KeyMove;
-use crate::execute::{StepError, Words, words};
 use crate::fleet::Fleet;
-use crate::switchover::poll;
+use crate::fleet::command::{Words, words};
+use crate::fleet::error::StepError;
+use crate::fleet::poll::poll;
 
 /// The timeout for asking a server that is probably frozen. After a replica has noticed a failure, its promotion
 /// takes at least twice as long.

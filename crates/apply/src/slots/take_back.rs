@@ -14,8 +14,9 @@ use super::by_keys::{MAX_KEYS, set_slots};
 use super::sizes::imported_bytes;
 use super::stalls::delete_imported;
 use super::{databases, list_keys, room};
-use crate::execute::{StepError, words};
 use crate::fleet::Fleet;
+use crate::fleet::command::words;
+use crate::fleet::error::StepError;
 
 /// A small number, because this rare step does not send large keys separately.
 const KEYS_PER_MIGRATE: usize = 50;

@@ -13,12 +13,14 @@ use cachewright_plan::{Activity, Member, Problem, Unmet};
 use crate::fleet::Fleet;
 
 /// Measuring only begins after this time. Most waits are shorter, and not worth the extra commands.
-pub(super) const MEASURE_AFTER: Duration = Duration::from_secs(1);
+pub(crate) const MEASURE_AFTER: Duration = Duration::from_secs(1);
 /// A running job whose progress cannot be measured may take this many times `--wait`.
-pub(super) const UNMEASURED_FACTOR: u32 = 10;
+pub(crate) const UNMEASURED_FACTOR: u32 = 10;
 /// How often one wait may see a job start from the beginning. A replica may wait for a scheduled snapshot and for the sync
 /// of another replica, before its primary saves for it. More than that is a loop.
 const MAX_PASSES: u32 = 3;
+
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The progress of a job, in bytes. Both numbers may be estimates, so `total` can change from one report to the next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +57,7 @@ pub enum Job {
 
 /// A counter that shows whether a job is making progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Gauge {
+pub(crate) enum Gauge {
     SavedKeys,
     /// The size of the files that a server is writing.
     WrittenBytes,
@@ -69,17 +71,17 @@ pub(super) enum Gauge {
 
 /// One look at the job that a wait depends on. The default is a server without such a job.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Sample {
-    pub(super) gauges: Vec<(Gauge, u64)>,
+pub(crate) struct Sample {
+    pub(crate) gauges: Vec<(Gauge, u64)>,
     /// Whether the job is known to be under way.
-    pub(super) is_running: bool,
+    pub(crate) is_running: bool,
     /// What to show.
-    pub(super) progress: Option<(Job, Progress)>,
+    pub(crate) progress: Option<(Job, Progress)>,
 }
 
 impl Sample {
     /// The sample of a server that is saving, in the background or before it exits. `size` is its dataset in bytes.
-    pub(super) fn saving(keys: Option<Count>, written_bytes: Option<u64>, size: u64) -> Self {
+    pub(crate) fn saving(keys: Option<Count>, written_bytes: Option<u64>, size: u64) -> Self {
         let mut sample = Sample { is_running: true, ..Sample::default() };
         sample.add(Gauge::SavedKeys, keys.map(|keys| keys.done));
         // A single large key only shows in the file.
@@ -120,7 +122,7 @@ impl Sample {
 
 /// The timeout of one wait. It expires after `limit` without progress.
 #[derive(Debug)]
-pub(super) struct Timer {
+pub(crate) struct Timer {
     limit: Duration,
     start: Instant,
     sampled_at: Instant,
@@ -158,20 +160,20 @@ impl Mark {
 }
 
 impl Timer {
-    pub(super) fn new(limit: Duration, now: Instant) -> Self {
+    pub(crate) fn new(limit: Duration, now: Instant) -> Self {
         Timer { limit, start: now, sampled_at: now, stalled: Duration::ZERO, marks: BTreeMap::new() }
     }
 
-    pub(super) fn age(&self, now: Instant) -> Duration {
+    pub(crate) fn age(&self, now: Instant) -> Duration {
         now - self.start
     }
 
-    pub(super) fn is_expired(&self) -> bool {
+    pub(crate) fn is_expired(&self) -> bool {
         self.stalled > self.limit
     }
 
     /// Counts the time since the last sample, unless this one shows progress. Returns what to show.
-    pub(super) fn record(&mut self, now: Instant, node: &str, sample: &Sample) -> Option<(Job, Progress)> {
+    pub(crate) fn record(&mut self, now: Instant, node: &str, sample: &Sample) -> Option<(Job, Progress)> {
         let passed = now - std::mem::replace(&mut self.sampled_at, now);
         let is_unmeasured = sample.is_running && sample.gauges.is_empty();
         self.stalled += if is_unmeasured { passed / UNMEASURED_FACTOR } else { passed };
@@ -196,7 +198,7 @@ impl Timer {
 
 impl Fleet<'_> {
     /// Looks at the job behind a problem, with one `INFO` to the node and at most one to its primary.
-    pub(super) fn measure_job(&mut self, group: &str, reason: &Unmet) -> Sample {
+    pub(crate) fn measure_job(&mut self, group: &str, reason: &Unmet) -> Sample {
         let name = reason.node.as_str();
         let Some(server) = self.info(group, name) else {
             // A server does not answer while it saves before its exit.
@@ -238,7 +240,7 @@ impl Fleet<'_> {
     }
 
     /// Measures a server that is saving. `server` is its `INFO`, if it answers.
-    pub(super) fn measure_save(&self, group: &str, name: &str, server: Option<&Observed>) -> Sample {
+    pub(crate) fn measure_save(&self, group: &str, name: &str, server: Option<&Observed>) -> Sample {
         let written_bytes = self.on_host(group, name).ok().and_then(|(node, host)| node.written_bytes(host));
         let keys = server.and_then(|server| server.jobs.saved_keys);
         Sample::saving(keys, written_bytes, self.data_size(group, name))
@@ -248,4 +250,9 @@ impl Fleet<'_> {
     fn data_size(&self, group: &str, name: &str) -> u64 {
         self.data_sizes.get(&(group.to_owned(), name.to_owned())).copied().unwrap_or(0)
     }
+}
+
+/// The time between two polls. It grows with the wait, because a small delay then matters less.
+pub(crate) fn poll_interval(waited: Duration) -> Duration {
+    (waited / 10).clamp(POLL_INTERVAL, 5 * POLL_INTERVAL)
 }

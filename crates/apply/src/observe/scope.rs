@@ -9,7 +9,7 @@ use cachewright_plan::{Activity, Condition, Group, GroupKind, Member, Operation,
 
 /// How much of a server is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Depth {
+pub(crate) enum Depth {
     /// Role, links and view of the cluster. A server that has restarted or changed its role is read in full anyway.
     State,
     /// Also settings and users, on a new connection.
@@ -18,7 +18,7 @@ pub(super) enum Depth {
 
 /// The servers that one observation reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Scope {
+pub(crate) enum Scope {
     /// All groups, in full.
     Everything,
     /// All members of a group, and of the groups that its plan depends on.
@@ -28,7 +28,7 @@ pub(super) enum Scope {
 }
 
 impl Scope {
-    pub(super) fn group(group: &str, depth: Depth) -> Self {
+    pub(crate) fn group(group: &str, depth: Depth) -> Self {
         Scope::Group { group: group.to_owned(), depth }
     }
 
@@ -42,7 +42,7 @@ impl Scope {
     }
 
     /// The servers whose settings a step depends on or changes: in a cluster, the shards that it involves.
-    pub(super) fn for_step(group: &Group, step: &Step) -> Self {
+    pub(crate) fn for_step(group: &Group, step: &Step) -> Self {
         if !matches!(group.kind, GroupKind::Cluster(_) | GroupKind::Memcached) {
             return Scope::group(&group.name, Depth::Full);
         }
@@ -59,7 +59,7 @@ impl Scope {
     }
 
     /// The servers that show whether a step is done.
-    pub(super) fn for_result(group: &Group, step: &Step) -> Self {
+    pub(crate) fn for_result(group: &Group, step: &Step) -> Self {
         let concerns_only_the_node =
             |condition: &Condition| matches!(condition, Condition::Responds | Condition::Primary);
         if step.until.iter().all(concerns_only_the_node) {
@@ -70,7 +70,7 @@ impl Scope {
     }
 
     /// The servers that show when a problem has ended.
-    pub(super) fn for_problem(group: &Group, reason: &Unmet) -> Self {
+    pub(crate) fn for_problem(group: &Group, reason: &Unmet) -> Self {
         let mut names = BTreeSet::from([reason.node.clone()]);
         match &reason.problem {
             // These only concern the node itself.
@@ -100,7 +100,7 @@ impl Scope {
     }
 
     /// Whether `reads` together include everything that this scope would read.
-    pub(super) fn is_covered_by(&self, reads: &[Scope]) -> bool {
+    pub(crate) fn is_covered_by(&self, reads: &[Scope]) -> bool {
         match self {
             Scope::Everything => reads.contains(self),
             Scope::Group { group, depth } => reads.iter().any(|read| read.includes(group, None, *depth)),

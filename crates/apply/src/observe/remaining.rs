@@ -7,10 +7,10 @@ use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Secret, SecretSource};
 use cachewright_plan::{Goal, Remaining};
 
+use super::scope::Scope;
 use crate::Options;
 use crate::fleet::{Fleet, related_groups};
 use crate::node::DeclaredNode;
-use crate::scope::Scope;
 
 /// Sentinels ask each server for its role every ten seconds (`SENTINEL_INFO_PERIOD` in sentinel.c).
 const SETTLE_TIME: Duration = Duration::from_secs(15);

@@ -8,11 +8,16 @@ use std::path::Path;
 use cachewright_live::{
     Address, ConnectOptions, Credentials, Error, FleetAccess, ServerTls, connect_options, declared_address,
 };
-use cachewright_model::Secret;
-use cachewright_servers::names::{AUTH_FILE, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE, UNIX_SOCKET};
+use cachewright_model::peers::{LinkKind, PeerCredentials};
+use cachewright_model::users::{Account, DEFAULT_USER};
+use cachewright_model::{Secret, SecretSource, ServerConfig};
+use cachewright_servers::names::{
+    AUTH_FILE, MASTERAUTH, PRIMARYAUTH, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE, UNIX_SOCKET,
+};
 use cachewright_servers::text::conf::ConfDoc;
 
-use crate::fleet::Fleet;
+use super::Fleet;
+use super::error::Client;
 use crate::node::DeclaredNode;
 use crate::node::working_file::{listeners_in, value_in};
 
@@ -27,7 +32,7 @@ fn first_login_in_auth_file(node: &DeclaredNode<'_>) -> Option<Credentials> {
 impl Fleet<'_> {
     /// The ways to connect to a node, the most likely first: all of [`Self::candidate_logins`] at the address in the
     /// spec, and then at each of [`Self::other_listeners`].
-    pub(super) fn logins_for(&self, node: &DeclaredNode<'_>) -> Result<Vec<ConnectOptions>, Error> {
+    pub(crate) fn logins_for(&self, node: &DeclaredNode<'_>) -> Result<Vec<ConnectOptions>, Error> {
         // TLS files are read from the node's host, or else from this machine.
         let read_file = |path: &Path| node.read(path.to_str()?).or_else(|| (self.access.read_file)(path));
         let mut address_overrides = self.access.address_overrides.clone();
@@ -170,7 +175,7 @@ impl Fleet<'_> {
     }
 
     /// Once a plan is approved, new hosts may see the passwords that the others have.
-    pub(super) fn share_secrets(&mut self) {
+    pub(crate) fn share_secrets(&mut self) {
         for index in 0..self.nodes.len() {
             let had_borrowed = !std::mem::take(&mut self.nodes[index].secrets.borrowed).is_empty();
             if had_borrowed && !self.nodes[index].is_absent {
@@ -187,5 +192,54 @@ impl Fleet<'_> {
         };
         let admin = node.node.deployment.admin().map(|admin| admin.name.value.clone());
         [admin, None].map(|user| Credentials { user, password: password.clone() }).into()
+    }
+
+    /// Whether a server with these users would refuse the replicas or sentinels of a node. False if its users are unknown.
+    pub(crate) fn refuses_peers_of(
+        &self,
+        node: &DeclaredNode<'_>,
+        ServerConfig { users, .. }: &ServerConfig,
+    ) -> bool {
+        if users.incomplete_reason().is_some() {
+            return false;
+        }
+        let sends_password =
+            [MASTERAUTH, PRIMARYAUTH].into_iter().any(|name| node.node.setting(name).is_some());
+        let is_open = users.get(DEFAULT_USER).is_some_and(Account::is_open);
+        if !sends_password && !is_open {
+            return true;
+        }
+        self.peer_logins(node).iter().any(|(_, login)| {
+            let user = users.get(login.user.as_deref().unwrap_or(DEFAULT_USER));
+            !user.is_some_and(|user| user.has_password(&login.password.0))
+        })
+    }
+
+    /// The logins that replicas and sentinels have in the spec.
+    pub(crate) fn peer_logins(&self, node: &DeclaredNode<'_>) -> Vec<(Client, Credentials)> {
+        if node.node.deployment.is_standalone() {
+            return Vec::new();
+        }
+        // A deployment without replicas has no replication link, but a new server still replicates from the one it
+        // replaces.
+        let of_replicas = node.node.config().map(PeerCredentials::for_replication);
+        let monitoring = self.model.links().into_iter().find(|link| {
+            matches!(link.kind, LinkKind::Monitoring(_))
+                && std::ptr::eq(link.server.config.deployment, node.node.deployment)
+        });
+        let of_sentinels = monitoring.and_then(|link| link.credentials());
+        // The sentinels' secret may be known only to them, and they are not among the nodes of every run.
+        let sentinel = monitoring.and_then(|link| self.declared_at(link.client));
+        let secret_value = |secret| node.secrets.get(secret).or_else(|| sentinel?.secrets.get(secret));
+
+        let mut logins = Vec::new();
+        for (client, credentials) in [(Client::Replicas, of_replicas), (Client::Sentinels, of_sentinels)] {
+            if let Some(PeerCredentials { user, password: Some(password) }) = credentials
+                && let Some(password) = secret_value(password.secret)
+            {
+                logins.push((client, Credentials { user: user.map(|user| user.value.to_owned()), password }));
+            }
+        }
+        logins
     }
 }

@@ -1,9 +1,4 @@
-//! Reads the certificate files on the hosts, and validates them before any server loads them.
-//!
-//! No command shows which authorities a server has loaded. So whatever makes it load its files also leaves a copy of their
-//! certificates on its host: `start.sh` at each start, and `apply` after a reload.
-//!
-//! Those copies are the *loaded* certificates, as opposed to the files *on disk*, which may have been renewed since.
+//! Validates the certificate files before any server loads them: the nodes must accept each other, and our connections.
 
 use cachewright_change::running::certificate::{
     CertificateFault, HostCertificates, LinkSide, TlsFiles, check_handshake,
@@ -14,12 +9,12 @@ use cachewright_model::peers::Link;
 use cachewright_servers::names::TLS_AUTH_CLIENTS;
 use time::OffsetDateTime;
 
-use crate::fleet::Fleet;
+use super::Fleet;
 use crate::node::DeclaredNode;
 
 impl Fleet<'_> {
     /// Finds the first fault in the certificate files of each node. Needs [`Fleet::logins`].
-    pub(super) fn validate_certificates(&mut self) {
+    pub(crate) fn validate_certificates(&mut self) {
         let now = OffsetDateTime::now_utc();
         let mut faults = self.faults_of_links(now);
         for (index, node) in self.nodes.iter().enumerate() {

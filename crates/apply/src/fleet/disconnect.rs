@@ -6,24 +6,30 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use cachewright_diagnostic::pluralize;
 use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use cachewright_plan::Group;
 
+use super::Fleet;
+use super::command::{Words, words};
+use super::error::StepError;
+use super::poll::poll;
 use crate::Console;
-use crate::execute::{StepError, Words, words};
-use crate::fleet::Fleet;
-use crate::switchover::poll;
 
 /// The type `pubsub` includes sharded subscribers and those with RESP3.
-pub(super) const KILL_SUBSCRIBERS: [&str; 4] = ["CLIENT", "KILL", "TYPE", "pubsub"];
+pub(crate) const KILL_SUBSCRIBERS: [&str; 4] = ["CLIENT", "KILL", "TYPE", "pubsub"];
+/// When to send `FAILOVER ABORT`. The timeout of `FAILOVER` does not cover a replica that stops answering after it
+/// has caught up. If that replica has crashed, systemd starts it after five seconds, and it must not become the
+/// primary then.
+const ABORT_AFTER: Duration = Duration::from_millis(2500);
 
 /// The commands that disconnect all clients of a demoted primary. Clients only look for the primary again when they
 /// reconnect. Writers would get errors, but subscribers notice nothing, and a replica has no `expired` or `evicted`
 /// events.
-pub(super) fn kill_clients() -> Vec<Words> {
+pub(crate) fn kill_clients() -> Vec<Words> {
     vec![words(&["CLIENT", "KILL", "TYPE", "normal"]), words(&KILL_SUBSCRIBERS)]
 }
 
@@ -33,7 +39,7 @@ pub(super) fn closes_connections(command: &Words) -> bool {
 
 impl Fleet<'_> {
     /// Disconnects all clients of a server that takes no writes, once they have their replies.
-    pub(super) fn disconnect_clients(
+    pub(crate) fn disconnect_clients(
         &self,
         group: &Group,
         replica: &mut RedisClient,
@@ -46,7 +52,7 @@ impl Fleet<'_> {
     ///
     /// The pipeline ends the pause first, because a pause also holds up our own `PUBLISH`. No write gets in between:
     /// a server runs all commands that it has read from us before it resumes other clients (`processUnblockedClients`).
-    pub(super) fn prepare_to_close(
+    pub(crate) fn prepare_to_close(
         &self,
         group: &Group,
         server: &mut RedisClient,
@@ -60,7 +66,7 @@ impl Fleet<'_> {
 
     /// Pauses writes, and waits until the replies to earlier ones have left. The pause ends by itself before it could
     /// cause a failover. Returns false if the server refuses it, as Redis 6.0 does.
-    pub(super) fn pause_writes(&self, group: &Group, server: &mut RedisClient) -> Result<bool, StepError> {
+    pub(crate) fn pause_writes(&self, group: &Group, server: &mut RedisClient) -> Result<bool, StepError> {
         let milliseconds = self.handover_limit(group).as_millis().to_string();
         match server.command(&["CLIENT", "PAUSE", &milliseconds, "WRITE"]) {
             Ok(_) => self.wait_for_replies(group, server).map(|()| true),
@@ -84,7 +90,7 @@ impl Fleet<'_> {
         Ok(())
     }
 
-    pub(super) fn report_slow_readers(&self, group: &str, console: &mut dyn Console) {
+    pub(crate) fn report_slow_readers(&self, group: &str, console: &mut dyn Console) {
         let count = self.slow_readers.swap(0, Ordering::Relaxed);
         if count > 0 {
             console.warn(&format!(
@@ -92,6 +98,12 @@ impl Fleet<'_> {
                 pluralize(count, "client")
             ));
         }
+    }
+
+    /// How long a handover may take before it is aborted. The sentinels replace a target that does not answer, so
+    /// they must have the old primary back before that.
+    pub(crate) fn handover_limit(&self, group: &Group) -> Duration {
+        ABORT_AFTER.min(self.failure_timeout(group) / 2)
     }
 }
 

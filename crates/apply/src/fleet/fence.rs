@@ -15,16 +15,15 @@ use std::time::{Duration, SystemTime};
 
 use ::redis::Value;
 use cachewright_live::redis::RedisClient;
-use cachewright_live::{ClientError, ConnectOptions, Timeouts};
+use cachewright_live::{ClientError, ConnectOptions, Observed, Timeouts, Upstream};
 use cachewright_model::ReadConfig;
 use cachewright_plan::{Group, Member, Operation, Step};
 use cachewright_servers::names::CLUSTER_NODE_TIMEOUT;
 
+use super::Fleet;
+use super::error::StepError;
 use crate::client_name::client_name;
-use crate::execute::StepError;
-use crate::fleet::Fleet;
 use crate::host::{Deadline, Host};
-use crate::observe::has_same_process_and_role;
 
 /// No command may rest on an older observation. This is well below `CLAIM_TIMEOUT`, after which another run may
 /// take over the group.
@@ -57,8 +56,8 @@ fn id_for_lease(client: &mut RedisClient) -> Result<String, ClientError> {
 /// One more connection has sent `WAIT` and `CLIENT KILL`. A server ends blocked commands before it reads from its sockets
 /// (`beforeSleep` in server.c), so after a freeze it drops what has arrived meanwhile. Checked on Redis 6.0 to 8.8 and
 /// Valkey 8.0 to 9.1.
-pub(super) struct Leased {
-    pub(super) clients: Vec<RedisClient>,
+pub(crate) struct Leased {
+    pub(crate) clients: Vec<RedisClient>,
     /// The `CLIENT ID` of each of `clients`. Empty if the server refuses the commands of a lease. The step then runs
     /// without a lease, because failing would leave no way to change those permissions.
     ids: Vec<String>,
@@ -73,29 +72,29 @@ pub(super) struct Leased {
 }
 
 impl Leased {
-    pub(super) fn client(&mut self) -> &mut RedisClient {
+    pub(crate) fn client(&mut self) -> &mut RedisClient {
         &mut self.clients[0]
     }
 
     /// Makes the server also run a command when the lease ends, to stop what it would go on with by itself.
-    pub(super) fn run_on_expiry(&mut self, command: &'static [&'static str]) -> Result<(), ClientError> {
+    pub(crate) fn run_on_expiry(&mut self, command: &'static [&'static str]) -> Result<(), ClientError> {
         self.on_expiry = Some(command);
         self.start_timer()
     }
 
-    pub(super) fn has_lease(&self) -> bool {
+    pub(crate) fn has_lease(&self) -> bool {
         !self.ids.is_empty()
     }
 
     /// Sets the reply timeout of all connections, including the one that renews the lease.
-    pub(super) fn set_reply_timeout(&mut self, limit: Duration) {
+    pub(crate) fn set_reply_timeout(&mut self, limit: Duration) {
         self.timeouts.reply = limit;
         self.clients.iter_mut().for_each(|client| client.set_reply_timeout(limit));
     }
 
     /// Renews the lease if more than an eighth of its term has passed. Afterwards at least seven eighths are left,
     /// unless the lease had already expired and closed the connections.
-    pub(super) fn renew(&mut self) -> Result<(), ClientError> {
+    pub(crate) fn renew(&mut self) -> Result<(), ClientError> {
         match &self.timer {
             Some((_, since)) if !is_older(*since, self.term / 8) => Ok(()),
             _ => self.start_timer(),
@@ -133,13 +132,13 @@ impl Fleet<'_> {
         Ok(client)
     }
 
-    pub(super) fn options(&self, group: &str, name: &str) -> Result<&ConnectOptions, StepError> {
+    pub(crate) fn options(&self, group: &str, name: &str) -> Result<&ConnectOptions, StepError> {
         let options = self.connections.get(&(group.to_owned(), name.to_owned()));
         options.ok_or_else(|| StepError::NotConnected(name.to_owned()))
     }
 
     /// A connection to a server that is as it was observed. Fails with [`StepError::Outdated`] otherwise.
-    pub(super) fn client(&self, group: &str, name: &str) -> Result<RedisClient, StepError> {
+    pub(crate) fn client(&self, group: &str, name: &str) -> Result<RedisClient, StepError> {
         let mut client = self.connect(group, name)?;
         self.check_unchanged(group, name, &mut client)?;
         client.set_reply_timeout(SLOW_REPLY_TIMEOUT.max(self.access.timeouts.reply));
@@ -147,7 +146,7 @@ impl Fleet<'_> {
     }
 
     /// Like [`Self::client`], for a replica that is to be promoted. A primary that was down must not be back.
-    pub(super) fn client_for_promotion(&self, group: &Group, name: &str) -> Result<RedisClient, StepError> {
+    pub(crate) fn client_for_promotion(&self, group: &Group, name: &str) -> Result<RedisClient, StepError> {
         let mut client = self.client(&group.name, name)?;
         let primary = group.member(name).and_then(Member::primary).and_then(|primary| group.member(primary));
         let was_down = !primary.is_some_and(Member::is_running);
@@ -158,7 +157,7 @@ impl Fleet<'_> {
     }
 
     /// Like [`Self::client`], for `count` connections to each of these primaries.
-    pub(super) fn lease<const N: usize>(
+    pub(crate) fn lease<const N: usize>(
         &self,
         group: &Group,
         names: [&str; N],
@@ -177,7 +176,7 @@ impl Fleet<'_> {
     }
 
     /// Why a step has to do without a lease. `None` if it gets one, or needs none.
-    pub(super) fn lease_refusal(&self, step: &Step) -> Option<String> {
+    pub(crate) fn lease_refusal(&self, step: &Step) -> Option<String> {
         let group = self.group(&step.group)?;
         let leased = match &step.operation {
             Operation::MoveSlots { from, .. } | Operation::ReturnSlots { from, .. } => {
@@ -221,7 +220,7 @@ impl Fleet<'_> {
 
     /// Fails with [`StepError::Outdated`] if the server has restarted or changed its role since the last observation,
     /// or if that observation is too old.
-    pub(super) fn check_unchanged(
+    pub(crate) fn check_unchanged(
         &self,
         group: &str,
         name: &str,
@@ -236,7 +235,7 @@ impl Fleet<'_> {
     }
 
     /// Fails with [`StepError::Outdated`] if the last observation of a group is too old to act on.
-    pub(super) fn check_age(&self, group: &str) -> Result<(), StepError> {
+    pub(crate) fn check_age(&self, group: &str) -> Result<(), StepError> {
         if self.observed_at.get(group).is_none_or(|time| is_older(*time, MAX_OBSERVATION_AGE)) {
             let limit = MAX_OBSERVATION_AGE.as_secs();
             return Err(StepError::Outdated(format!(
@@ -248,7 +247,7 @@ impl Fleet<'_> {
     }
 
     /// Checks that each of these members that was running is still the same process with the same role.
-    pub(super) fn confirm_roles<'n>(
+    pub(crate) fn confirm_roles<'n>(
         &self,
         group: &Group,
         names: impl IntoIterator<Item = &'n str>,
@@ -263,7 +262,7 @@ impl Fleet<'_> {
 
     /// The deadline for stopping a member. The member's primary is checked after the clock has started, so no
     /// failover can promote the member before the deadline.
-    pub(super) fn stop_deadline(
+    pub(crate) fn stop_deadline(
         &self,
         group: &Group,
         name: &str,
@@ -276,11 +275,11 @@ impl Fleet<'_> {
 
     /// How long a primary must be silent before it is replaced: `cluster-node-timeout` or `down-after-milliseconds`.
     /// Nodes can have different ones, and this is the shortest.
-    pub(super) fn failure_timeout(&self, group: &Group) -> Duration {
+    pub(crate) fn failure_timeout(&self, group: &Group) -> Duration {
         self.failure_timeouts(group).into_iter().min().unwrap_or(DEFAULT_FAILURE_TIMEOUT)
     }
 
-    pub(super) fn longest_failure_timeout(&self, group: &Group) -> Duration {
+    pub(crate) fn longest_failure_timeout(&self, group: &Group) -> Duration {
         self.failure_timeouts(group).into_iter().max().unwrap_or(DEFAULT_FAILURE_TIMEOUT)
     }
 
@@ -291,4 +290,10 @@ impl Fleet<'_> {
         let timeouts = of_cluster.chain(of_sentinels).map(Duration::from_millis);
         timeouts.map(|timeout| timeout.max(MIN_FAILURE_TIMEOUT)).collect()
     }
+}
+
+/// Whether a server has neither restarted nor changed its primary between two observations.
+pub(crate) fn has_same_process_and_role(before: &Observed, now: &Observed) -> bool {
+    let upstream = |observed: &Observed| observed.upstream().map(Upstream::address);
+    before.run_id == now.run_id && before.process_id == now.process_id && upstream(before) == upstream(now)
 }

@@ -1,0 +1,32 @@
+//! Builds the commands for a server.
+
+use cachewright_change::ServerCommand;
+use cachewright_model::users::password_hash;
+
+use super::error::StepError;
+use crate::node::DeclaredNode;
+
+/// One server command, as its binary-safe arguments.
+pub(crate) type Words = Vec<Vec<u8>>;
+
+pub(crate) fn words(words: &[&str]) -> Words {
+    words.iter().map(|word| word.as_bytes().to_vec()).collect()
+}
+
+/// A command with its password filled in. `ACL SETUSER` gets the hash instead, so that the password never reaches the
+/// server's slow log.
+pub(crate) fn with_password(node: &DeclaredNode<'_>, command: &ServerCommand) -> Result<Words, StepError> {
+    let mut words: Words = command.args.iter().map(|arg| arg.as_bytes().to_vec()).collect();
+    if let Some(password) = &command.password {
+        let secret = node
+            .secrets
+            .wanted
+            .get(&password.reference)
+            .ok_or_else(|| StepError::MissingSecret(password.reference.to_string()))?;
+        words.push(match password.prefix {
+            ">" => format!("#{}", password_hash(&secret.0)).into_bytes(),
+            prefix => [prefix.as_bytes(), &secret.0].concat(),
+        });
+    }
+    Ok(words)
+}

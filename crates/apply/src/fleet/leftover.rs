@@ -1,0 +1,36 @@
+//! What is known about a unit that is no longer in the spec.
+
+use std::sync::Arc;
+
+use cachewright_live::Credentials;
+use cachewright_model::{AnyNode, Model};
+
+use crate::host::Host;
+
+/// A unit that an earlier version of the spec has installed.
+#[derive(Clone)]
+pub(crate) struct Leftover {
+    pub(crate) host: Arc<dyn Host>,
+    pub(crate) address: String,
+    pub(crate) unit: String,
+    pub(crate) text: String,
+    pub(crate) group: String,
+    pub(crate) node: String,
+    pub(crate) ports: Vec<u16>,
+    /// The logins of its admins. The spec may have other passwords by now.
+    pub(crate) logins: Vec<Credentials>,
+}
+
+impl Leftover {
+    /// Whether a node of the spec takes its place, as after its deployment was renamed.
+    pub(crate) fn has_port_of(&self, model: &Model, node: &AnyNode<'_>) -> bool {
+        model.host(node.host()).address.value == self.address
+            && node.ports().iter().any(|port| self.ports.contains(port))
+    }
+
+    /// Whether a node takes over from this unit: it is a server of the same group, or has the unit's port.
+    pub(crate) fn is_replaced_by(&self, model: &Model, node: &AnyNode<'_>) -> bool {
+        let is_server_of_group = node.group_dir() == self.group && node.deployment.is_server();
+        is_server_of_group || self.has_port_of(model, node)
+    }
+}
