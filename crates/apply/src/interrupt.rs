@@ -25,7 +25,7 @@ static FLAGS: LazyLock<Flags> = LazyLock::new(|| {
 
 /// Delays all signals until `work` is done, and then ends the process if there was one. For work on which clients
 /// depend, such as the second half of a switchover.
-pub(super) fn uninterrupted<T>(work: impl FnOnce() -> T) -> T {
+pub(crate) fn uninterrupted<T>(work: impl FnOnce() -> T) -> T {
     FLAGS.may_exit.store(false, Ordering::SeqCst);
     let result = work();
     FLAGS.may_exit.store(true, Ordering::SeqCst);

@@ -17,51 +17,28 @@
 //!
 //! # Where to change what
 //!
+//! Each directory only uses those above it in this table.
+//!
 //! | to change | edit |
 //! |---|---|
-//! | what a step does | `execute.rs` |
-//! | a live change; how one that may lock everyone out is proved and undone | `configure.rs`; `lockout.rs` |
-//! | what comes next: approval, retries and aborts | `run/mod.rs`, tested with a script in `run/tests.rs` |
-//! | how long a run waits, and what counts as progress | `run/wait.rs`, `progress.rs` |
-//! | what is read for a decision, and how | `scope.rs`, `observe.rs` |
-//! | a switchover; a slot move | `switchover.rs` and `election.rs`; `slots/` |
-//! | how sentinels learn of a new primary | `hello.rs` |
-//! | how connections are closed without losing replies | `disconnect.rs` |
+//! | what runs on a host, over ssh or on this machine | `host/` |
+//! | the files, secrets, certificates and data directory of a node | `node/` |
+//! | which password is sent for which user; how commands are sent, and why a late one is harmless | `fleet/` |
+//! | what is read for a decision, and how; what counts as progress; what a finished run leaves | `observe/` |
+//! | what a step does | its file in `steps/`; `steps/mod.rs` leads there |
+//! | checks before a run, approval, waits, retries and rollbacks | `run/`, tested with a script in `run/tests.rs` |
 //! | what Ctrl-C does | `interrupt.rs` |
-//! | why a late command is harmless | `fence.rs`, `hello.rs` |
-//! | which certificate files are read, and validated before they are loaded; the switch to TLS | `certificates.rs`; `tls_switch.rs` |
-//! | the move to another engine | `migration.rs`, `verify.rs` |
-//! | the timers for backups | `backup_timer.rs` |
-//! | what runs over ssh | `host/ssh.rs`, `host/ssh.sh` |
-//! | what stays on a host: previous files, snapshots, journal lines, known warnings | `rollback.rs`, `snapshot.rs`, `records.rs`, `warnings.rs` |
-//! | which password is sent for which user | `logins.rs` |
-//! | what a finished run leaves | `remaining.rs` |
 //! | the text of errors, and their advice | `report.rs` |
 
-mod backend;
-mod backup_timer;
 mod client_name;
-mod configure;
-mod election;
-mod execute;
 mod fleet;
-mod hello;
 pub mod host;
 pub mod interrupt;
-mod lockout;
-mod migration;
 pub mod node;
 mod observe;
-mod preflight;
-mod records;
 pub mod report;
-mod rollback;
 mod run;
-mod slots;
-mod snapshot;
-mod switchover;
-mod tls_switch;
-mod verify;
+mod steps;
 
 use std::time::Duration;
 
@@ -69,14 +46,15 @@ use cachewright_change::Risk;
 use cachewright_live::Masked;
 use cachewright_plan::{Goal, Loss, Step, Unmet};
 
-use self::backend::SystemClock;
 pub use self::fleet::Fleet;
 pub use self::fleet::claim::Claim;
 pub use self::fleet::error::{Lockout, StepError};
 pub use self::observe::progress::{Job, Progress};
 pub use self::observe::warnings::MissingPermissions;
 use self::run::Run;
-pub use self::snapshot::{SaveKind, UndoInstructions};
+use self::run::backend::SystemClock;
+pub use self::steps::save::SaveKind;
+pub use self::steps::snapshot::UndoInstructions;
 
 /// What a [`run()`] should achieve, and within which limits.
 pub struct Options {

@@ -16,7 +16,7 @@ use cachewright_plan::{
 };
 
 use crate::fleet::error::{Lockout, first_sentence};
-use crate::snapshot::UndoInstructions;
+use crate::steps::snapshot::UndoInstructions;
 use crate::{Error, HostProblem};
 
 /// Formats why a run has stopped, and what the operator can do about it.

@@ -1,4 +1,4 @@
-//! The machines that servers run on: real hosts over ssh, or this one.
+//! The machines that servers run on: real hosts over ssh, or this one. Which files a node needs there is in `node/`.
 //!
 //! Each server runs in a systemd *unit*, which [`process`] imitates. The *stamp* of a unit identifies what its process
 //! was started with, so an outdated stamp means that a restart is due.

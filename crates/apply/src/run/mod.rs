@@ -1,10 +1,18 @@
-//! The loop of `apply`: what to do next, what to read before it, and when to try again or to give up. It does no I/O of its
-//! own, and only works through [`Backend`], [`Clock`] and [`Console`].
+//! The loop of `apply`: what to do next, what to read and check before it, and when to try again, to roll back or to give
+//! up. What a step does is in `steps/`.
+//!
+//! The loop does no I/O of its own, and only works through [`Backend`], [`Clock`] and [`Console`].
 //!
 //! Each round plans from the last observation, and makes a [`Decision`] about the first step. Before acting on it,
 //! the run reads the servers that the decision depends on, unless they are *current*: read since the last sleep, step
 //! or question. After a read it decides again, because the state may have changed.
 
+pub(crate) mod backend;
+mod failed_trial;
+mod plan;
+mod preflight;
+mod records;
+mod rollback;
 #[cfg(test)]
 mod tests;
 mod wait;
@@ -16,7 +24,7 @@ use cachewright_plan::{
     Condition, Goal, Group, Loss, LossDetector, Operation, Problem, ResyncWatch, Step, Unmet,
 };
 
-use crate::backend::{Backend, Clock};
+use self::backend::{Backend, Clock};
 use crate::fleet::error::StepError;
 use crate::observe::first_unhealthy;
 use crate::observe::progress::Timer;
@@ -197,7 +205,7 @@ impl<'r, B: Backend> Run<'r, B> {
         }
     }
 
-    pub(crate) fn is_approved(&self) -> bool {
+    fn is_approved(&self) -> bool {
         self.approved.is_some()
     }
 

@@ -15,10 +15,10 @@ use cachewright_change::Risk;
 use cachewright_live::{ClientError, Link, Role};
 use cachewright_plan::{Activity, GroupKind, Member, RestartReason, Status, Warning};
 
+use super::rollback::Rollback;
 use super::*;
 use crate::fleet::claim::Claim;
 use crate::observe::progress::{Gauge, Sample};
-use crate::rollback::Rollback;
 use crate::{Job, Progress};
 
 const GROUP: &str = "cache";

@@ -6,11 +6,11 @@ use std::time::Duration;
 use cachewright_plan::{Condition, Operation, Problem, ResyncWatch, Step, Unmet};
 
 use super::Run;
+use super::backend::Backend;
+use super::rollback::Rollback;
 use crate::Error;
-use crate::backend::Backend;
 use crate::observe::progress::{MEASURE_AFTER, Sample, Timer, poll_interval};
 use crate::observe::scope::{Depth, Scope};
-use crate::rollback::Rollback;
 
 /// The time for a message between two nodes of a cluster.
 const GOSSIP_DELAY: Duration = Duration::from_millis(10);
@@ -24,7 +24,7 @@ impl<B: Backend> Run<'_, B> {
     /// Waits a little for `reason` to go away, and returns after reading fresh state. The caller then checks again,
     /// so one *wait* consists of many pauses, which share [`Run::timer`]. Fails with [`Error::TimedOut`] once the
     /// wait has gone too long without progress.
-    pub(crate) fn pause(&mut self, group: &str, reason: Unmet) -> Result<(), Error> {
+    pub(super) fn pause(&mut self, group: &str, reason: Unmet) -> Result<(), Error> {
         let scope = self.scope(group, |group| Scope::for_problem(group, &reason));
         // The reason may come from an old observation, so confirm it before sleeping.
         if !self.is_current(&scope) {
@@ -86,7 +86,7 @@ impl<B: Backend> Run<'_, B> {
     }
 
     /// Makes the next pause the first of a new wait.
-    pub(crate) fn begin_wait(&mut self) {
+    pub(super) fn begin_wait(&mut self) {
         self.reads.clear();
         self.timer = None;
         self.resyncs = ResyncWatch::default();

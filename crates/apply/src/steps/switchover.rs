@@ -8,25 +8,22 @@
 //! Sentinels learn of the new primary from a *hello* message (`hello.rs`), and a group's `watchers` are the sentinels
 //! that monitor it. There are three kinds of handover: `hand_over` with `FAILOVER`, `demote_and_promote` for Redis
 //! 6.0, and `hand_over_shard` in a cluster.
-//!
-//! Related steps are here too: [`Fleet::promote`] and [`Fleet::elect`] promote a replica whose primary is down, and
-//! [`Fleet::announce`] only corrects the sentinels.
 
 use std::time::{Duration, Instant};
 
 use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use cachewright_model::peers::Address;
-use cachewright_plan::{Group, Member};
+use cachewright_plan::Group;
 use cachewright_servers::names::{NOTIFY_KEYSPACE_EVENTS, REPLICA_SERVE_STALE_DATA};
 
+use super::hello::{Hello, Notice, with_hello_channel};
 use crate::fleet::Fleet;
 use crate::fleet::addresses::node_id;
 use crate::fleet::command::{Words, words};
 use crate::fleet::disconnect::{KILL_SUBSCRIBERS, kill_clients};
 use crate::fleet::error::StepError;
 use crate::fleet::poll::{offset, poll};
-use crate::hello::{Hello, Notice, with_hello_channel};
 use crate::interrupt::uninterrupted;
 
 /// How long writes may be paused for a replica that lags.
@@ -39,7 +36,7 @@ const MUTUAL_WAIT: Duration = Duration::from_secs(5);
 /// After such a wait, a handover needs a few more round trips.
 const RESUME_TIME: Duration = Duration::from_millis(500);
 /// After `CLUSTER_MF_TIMEOUT` (cluster.h), a replica gives up a manual failover.
-const HANDOVER_TIMEOUT: Duration = Duration::from_secs(6);
+pub(super) const HANDOVER_TIMEOUT: Duration = Duration::from_secs(6);
 /// Without `FAILOVER`: how long the last writes get to leave the primary, and to be applied by the replica.
 const DRAIN_TIME: Duration = Duration::from_millis(300);
 
@@ -272,42 +269,7 @@ impl Fleet<'_> {
         }
     }
 
-    /// Makes a replica outside a cluster a primary, without a handover.
-    pub(super) fn promote(&self, group: &Group, name: &str) -> Result<(), StepError> {
-        // Clients write to a server that the sentinels name as soon as it is promoted. If the sentinels then finished a
-        // failover to another replica, those writes would be lost.
-        if is_reported_as_primary(group, name) {
-            let running = || group.running().map(|member| member.name.as_str());
-            // The new epochs would overrule a failover that has finished since the observation.
-            self.confirm_roles(group, running())?;
-            self.restart_failover_timers(group, name)?;
-            // A failover that this has ended may already have promoted its replica.
-            self.confirm_roles(group, running())?;
-        }
-        let mut replica = self.client_for_promotion(group, name)?;
-        self.send_and_save_on(&mut replica, &group.name, name, vec![words(&["REPLICAOF", "NO", "ONE"])])
-    }
-
-    /// Starts an election for a cluster replica whose primary is down, and waits for the result.
-    pub(super) fn elect(&self, group: &Group, name: &str) -> Result<(), StepError> {
-        let mut replica = self.client_for_promotion(group, name)?;
-        replica.command(&["CLUSTER", "FAILOVER", "FORCE"])?;
-        let has_won = poll(HANDOVER_TIMEOUT, || Ok(replica.replication()?.is_primary()))?;
-        if !has_won {
-            return Err(self.not_elected(group, name));
-        }
-        // Shortly after a switchover and back, Redis wins with the votes and the epoch of its previous election. The other
-        // nodes then keep the old primary.
-        let nodes = replica.cluster_nodes()?;
-        let primary =
-            group.member(name).and_then(Member::primary).map(|old| node_id(group, old)).transpose()?;
-        if nodes.others().any(|node| Some(node.id.as_str()) == primary && node.epoch > nodes.myself().epoch) {
-            replica.command(&["CLUSTER", "BUMPEPOCH"])?;
-        }
-        Ok(())
-    }
-
-    fn not_elected(&self, group: &Group, name: &str) -> StepError {
+    pub(super) fn not_elected(&self, group: &Group, name: &str) -> StepError {
         StepError::NotElected { name: name.to_owned(), delay: self.time_after_lost_election(group) }
     }
 
@@ -339,27 +301,6 @@ impl Fleet<'_> {
         }
         Ok(())
     }
-
-    /// Tells the sentinels about a primary that already has its role.
-    pub(super) fn announce(&self, group: &Group, primary: &str) -> Result<Notice, StepError> {
-        let hello = self.hello(group, primary).ok_or_else(|| StepError::NotConnected(primary.to_owned()))?;
-        // The sentinels may have been read after a failover, and the servers before it.
-        self.confirm_roles(group, group.running().map(|member| member.name.as_str()))?;
-        let notice = self.convince_sentinels(group, &hello, primary)?;
-        self.disconnect_misled_clients(group, primary)?;
-        Ok(notice)
-    }
-
-    /// Disconnects the clients of each server that a sentinel has named in place of `primary`.
-    pub(super) fn disconnect_misled_clients(&self, group: &Group, primary: &str) -> Result<(), StepError> {
-        for member in group
-            .running()
-            .filter(|member| member.name != primary && is_reported_as_primary(group, &member.name))
-        {
-            self.disconnect_clients(group, &mut self.connect(&group.name, &member.name)?)?;
-        }
-        Ok(())
-    }
 }
 
 /// Waits for the end of a `FAILOVER`, and aborts it after `limit`. Returns whether `primary` has become a replica.
@@ -385,11 +326,6 @@ fn has_handover_ended(primary: &mut RedisClient, target: &mut RedisClient) -> Re
     // Ask the replica to report its offset now: by itself, it only does so once a second. This command has no reply.
     let _ = target.send([["REPLCONF", "GETACK", "*"]], 0);
     Ok(primary.replication()?.is_running_failover == Some(false))
-}
-
-/// Whether any sentinel reports the member `name` as the primary.
-fn is_reported_as_primary(group: &Group, name: &str) -> bool {
-    group.watchers.iter().any(|watcher| watcher.names(name))
 }
 
 /// Whether a member has the command `FAILOVER`.

@@ -7,9 +7,9 @@ use ::redis::Value;
 use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use cachewright_model::Slots;
-use cachewright_plan::{DataSize, Goal, Step, UnmeasuredSlots, unmeasured_slots};
+use cachewright_plan::{DataSize, UnmeasuredSlots};
 
-use super::{databases, decode, list_keys};
+use super::keys::{databases, decode, list_keys};
 use crate::fleet::Fleet;
 use crate::fleet::error::StepError;
 
@@ -25,32 +25,9 @@ const MAX_ELEMENTS: &[u8] = b"10000";
 const KEY_OVERHEAD: u64 = 40;
 
 impl Fleet<'_> {
-    /// The steps towards a goal, from the last observation.
-    ///
-    /// Only a plan shows which slots move, and their sizes can change that plan. So this plans, measures the moving
-    /// slots that this run has not measured yet, and plans again until there are none.
-    pub fn plan(&mut self, goal: &Goal) -> Vec<Step> {
-        for group in &mut self.groups {
-            group.slot_sizes = self.slot_sizes.get(&group.name).cloned().unwrap_or_default();
-        }
-        let steps = cachewright_plan::plan(&self.groups, goal);
-        let mut has_weighed = false;
-        for unweighed in unmeasured_slots(&self.groups, &steps) {
-            match self.weigh(&unweighed) {
-                Ok(sizes) => {
-                    self.slot_sizes.entry(unweighed.group).or_default().extend(sizes);
-                    has_weighed = true;
-                }
-                // The server is probably down. The slots then count as average ones, until the next plan.
-                Err(error) => tracing::debug!("could not weigh the slots of {}: {error}", unweighed.owner),
-            }
-        }
-        if has_weighed { self.plan(goal) } else { steps }
-    }
-
     /// The size of each slot, summed over all databases. Keys are only sampled if the target is short of memory
     /// (`is_tight`). Otherwise they are counted, and assumed to have the average size.
-    fn weigh(&self, unweighed: &UnmeasuredSlots) -> Result<BTreeMap<u16, DataSize>, StepError> {
+    pub(crate) fn weigh(&self, unweighed: &UnmeasuredSlots) -> Result<BTreeMap<u16, DataSize>, StepError> {
         let UnmeasuredSlots { group, owner, slots, is_tight } = unweighed;
         let mut client = self.connect(group, owner)?;
         let total_keys: u64 =

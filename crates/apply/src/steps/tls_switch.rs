@@ -10,11 +10,11 @@ use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use cachewright_plan::{Group, Member, ObservedNode, Update};
 
+use super::lockout::Guard;
 use crate::fleet::Fleet;
 use crate::fleet::command::{Words, words};
 use crate::fleet::error::{Refusal, StepError};
 use crate::interrupt::uninterrupted;
-use crate::lockout::Guard;
 use crate::node::DeclaredNode;
 
 /// A server that is ready to switch.

@@ -1,7 +1,4 @@
-//! What must be true before anything changes: the hosts have what the plan needs, and no other run is under way.
-//!
-//! Other runs are found by a *claim*: each run keeps a connection with its own name open to the servers that it
-//! changes. See [`Fleet::claim`].
+//! Checks that the hosts have what the plan needs, before anything changes.
 
 use std::collections::BTreeSet;
 

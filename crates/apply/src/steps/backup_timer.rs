@@ -15,7 +15,7 @@ use crate::{Error, HostProblem};
 
 impl Fleet<'_> {
     /// What the hosts lack on which these steps schedule backups.
-    pub(super) fn check_backup_hosts(&self, steps: &[Step]) -> Result<Vec<HostProblem>, Error> {
+    pub(crate) fn check_backup_hosts(&self, steps: &[Step]) -> Result<Vec<HostProblem>, Error> {
         let mut problems = Vec::new();
         for step in steps.iter().filter(|step| matches!(step.operation, Operation::ScheduleBackups { .. })) {
             for node in step.nodes.iter().filter_map(|name| self.declared(&step.group, name)) {
@@ -49,5 +49,10 @@ impl Fleet<'_> {
             host.start(&BackupUnits::beside(&node.layout.unit).service, None, None)?;
         }
         Ok(())
+    }
+
+    pub(super) fn stop_backups(&self, group: &Group, name: &str) -> Result<(), StepError> {
+        let (node, host) = self.on_host(&group.name, name)?;
+        Ok(host.remove_backup_units(&node.layout.unit)?)
     }
 }

@@ -1,28 +1,22 @@
 //! Saves a snapshot on each host before an upgrade whose data the old version cannot load, with a script that
 //! restores it. Checks the disk space for that, and gives the commands that undo the upgrade.
-//!
-//! The waits for a save, [`Fleet::save`] and [`Fleet::watch_stop`], are also used by other steps.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::time::Instant;
 
 use cachewright_change::Risk;
-use cachewright_live::ClientError;
-use cachewright_live::redis::RedisClient;
 use cachewright_model::{ReadConfig, ServerConfig};
 use cachewright_plan::{Group, Member, ObservedNode, Operation, Step};
 use cachewright_servers::names::{APPENDONLY, CLUSTER_CONFIG_FILE, DBFILENAME, DIR};
 use cachewright_servers::text::shell;
 use cachewright_servers::value::format_size_rounded;
 
+use super::save::SaveKind;
 use crate::fleet::Fleet;
 use crate::fleet::error::StepError;
 use crate::host::{Host, HostError, HostFile};
 use crate::node::DeclaredNode;
 use crate::node::data_dir::RESTORE_FILE;
-use crate::observe::progress::{MEASURE_AFTER, Sample, Timer, poll_interval};
 use crate::{Console, Error, HostProblem};
 
 const RESTORE_SCRIPT: &str = include_str!("snapshot.sh");
@@ -39,12 +33,6 @@ mv "$1/dump.new" "$1/dump.rdb"
 /// Prints the free kilobytes and the mount point for a directory, which need not exist yet.
 const FREE_SPACE: &str = r#"dir=$1; until [ -d "$dir" ]; do dir=$(dirname "$dir"); done
 df -Pk "$dir" | awk 'END { print $4, $6 }'"#;
-
-#[derive(Debug, Clone, Copy)]
-pub enum SaveKind {
-    Snapshot,
-    AppendOnlyFile,
-}
 
 /// How to undo the upgrade of a deployment.
 #[derive(Debug)]
@@ -129,80 +117,8 @@ impl Fleet<'_> {
         Ok(())
     }
 
-    /// Makes a server save a snapshot or rewrite its AOF, and waits for as long as that makes progress.
-    pub fn save(
-        &self,
-        client: &mut RedisClient,
-        group: &Group,
-        name: &str,
-        kind: SaveKind,
-        console: &mut dyn Console,
-    ) -> Result<(), StepError> {
-        let mut timer = Timer::new(self.wait, Instant::now());
-        let mut has_begun = false;
-        while !timer.is_expired() {
-            let server = client.info()?;
-            let (command, has_failed) = match kind {
-                SaveKind::Snapshot => ("BGSAVE", server.persistence.has_failed_snapshot),
-                SaveKind::AppendOnlyFile => ("BGREWRITEAOF", server.persistence.has_failed_aof_rewrite),
-            };
-            let mut sample = Sample::default();
-            // A server has one child process at a time. Wait for any that runs, but only count a save that this loop has
-            // begun: an earlier one may lack the newest writes.
-            if server.jobs.is_saving || server.persistence.is_rewriting_aof {
-                if timer.age(Instant::now()) >= MEASURE_AFTER.min(self.wait) {
-                    sample = self.measure_save(&group.name, name, Some(&server));
-                }
-            } else if has_begun {
-                return if has_failed { Err(StepError::NotSaved(name.to_owned())) } else { Ok(()) };
-            } else {
-                match client.command(&[command]) {
-                    Ok(_) => has_begun = true,
-                    // The server has just started a child by itself.
-                    Err(ClientError::Rejected(reply))
-                        if reply.contains("in progress") || reply.contains("child") => {}
-                    Err(error) => return Err(error.into()),
-                }
-            }
-            if let Some((job, progress)) = timer.record(Instant::now(), name, &sample) {
-                console.progress(job, progress);
-            }
-            std::thread::sleep(poll_interval(timer.age(Instant::now())));
-        }
-        Err(StepError::NotSaved(name.to_owned()))
-    }
-
-    /// Runs `stop`, and shows the progress of the save with which the server exits. Some hosts only return after that.
-    pub(super) fn watch_stop(
-        &self,
-        group: &Group,
-        name: &str,
-        console: &mut dyn Console,
-        stop: impl FnOnce() -> Result<(), HostError> + Send,
-    ) -> Result<(), HostError> {
-        let config = self.observed(&group.name, name).and_then(ObservedNode::config);
-        if !config.is_some_and(ServerConfig::saves_data) {
-            return stop();
-        }
-        std::thread::scope(|scope| {
-            let (sender, receiver) = mpsc::channel();
-            scope.spawn(move || sender.send(stop()));
-            loop {
-                match receiver.recv_timeout(MEASURE_AFTER) {
-                    Ok(result) => return result,
-                    // The thread has panicked, which the scope passes on.
-                    Err(RecvTimeoutError::Disconnected) => return Ok(()),
-                    Err(RecvTimeoutError::Timeout) => {}
-                }
-                if let Some((job, progress)) = self.measure_save(&group.name, name, None).progress {
-                    console.progress(job, progress);
-                }
-            }
-        })
-    }
-
     /// The file systems that are too full for the snapshots of a plan.
-    pub(super) fn check_room(&self, steps: &[Step]) -> Result<Vec<HostProblem>, Error> {
+    pub(crate) fn check_room(&self, steps: &[Step]) -> Result<Vec<HostProblem>, Error> {
         // By host and mount point.
         let mut disks: BTreeMap<(String, String), DiskSpace> = BTreeMap::new();
         for step in steps.iter().filter(|step| step.operation == Operation::Snapshot) {

@@ -10,10 +10,12 @@ use cachewright_live::redis::RedisClient;
 use cachewright_model::Slots;
 use cachewright_plan::Group;
 
-use super::by_keys::{MAX_KEYS, set_slots};
+use super::by_keys::MAX_KEYS;
+use super::key_move::set_slots;
+use super::keys::{databases, list_keys};
 use super::sizes::imported_bytes;
+use super::slot_move::room;
 use super::stalls::delete_imported;
-use super::{databases, list_keys, room};
 use crate::fleet::Fleet;
 use crate::fleet::command::words;
 use crate::fleet::error::StepError;

@@ -23,7 +23,8 @@ use cachewright_plan::{Group, Memory};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::{CLUSTER_DATABASES, MASTERUSER};
 
-use super::{Batch, SlotMove, decode};
+use super::keys::decode;
+use super::slot_move::{Batch, SlotMove};
 use crate::fleet::Fleet;
 use crate::fleet::addresses::node_id;
 use crate::fleet::error::StepError;

@@ -1,8 +1,8 @@
 //! The bookkeeping on the hosts before and after a step: journal entries, restart requests, and discarding the
 //! previous files once a rollback no longer needs them.
 //!
-//! The *previous files* are a copy of the last configuration files that a node is known to start with. `rollback.rs`
-//! saves and restores them.
+//! The *previous files* are a copy of the last configuration files that a node is known to start with.
+//! `steps/previous_files.rs` saves and restores them.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::Error;
 use crate::fleet::Fleet;
 use crate::fleet::parallel::in_parallel;
 use crate::host::Host;
-use crate::rollback::needs_previous_files;
+use crate::steps::previous_files::needs_previous_files;
 
 impl Fleet<'_> {
     /// Saves pending restart requests and writes the journal. Before a restart, also discards previous files that a

@@ -22,7 +22,7 @@ const FIRST_VALKEY_WITHOUT_LIMITS: Version = Version::new(8, 1, 0);
 impl Fleet<'_> {
     /// How long a step must wait until its shard is ready for an election. A lost election leaves no trace, and is
     /// not considered. `earlier` are the steps of this run so far.
-    pub(super) fn time_until_election(&self, step: &Step, earlier: &[Step]) -> Duration {
+    pub(crate) fn time_until_election(&self, step: &Step, earlier: &[Step]) -> Duration {
         let Some(group) = self.group(&step.group).filter(|group| self.limits_elections(group)) else {
             return Duration::ZERO;
         };

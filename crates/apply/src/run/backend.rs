@@ -5,20 +5,20 @@ use std::time::{Duration, Instant};
 
 use cachewright_plan::{Goal, Group, Operation, Step, Unmet};
 
+use super::rollback::Rollback;
 use crate::fleet::Fleet;
 use crate::fleet::claim::Claim;
 use crate::fleet::error::StepError;
 use crate::observe::progress::Sample;
 use crate::observe::scope::Scope;
-use crate::rollback::Rollback;
 use crate::{Console, Error};
 
-pub(super) trait Clock {
+pub(crate) trait Clock {
     fn now(&self) -> Instant;
     fn sleep(&self, duration: Duration);
 }
 
-pub(super) struct SystemClock;
+pub(crate) struct SystemClock;
 
 impl Clock for SystemClock {
     fn now(&self) -> Instant {
@@ -30,7 +30,7 @@ impl Clock for SystemClock {
     }
 }
 
-pub(super) trait Backend {
+pub(crate) trait Backend {
     /// The state as it was last read.
     fn groups(&self) -> &[Group];
     fn plan(&mut self, goal: &Goal) -> Vec<Step>;

@@ -1,6 +1,5 @@
-//! Migrates a deployment to another engine, such as from Redis to Valkey, and switches the replicas back if one fails
-//! its trial. A replica *on trial* runs the new engine, and may not be promoted until its keys were compared with its
-//! primary's.
+//! Migrates a deployment to another engine, such as from Redis to Valkey. A replica *on trial* runs the new engine, and
+//! may not be promoted until its keys were compared with its primary's.
 //!
 //! Each node that moves has a note beside its rendered files, which `start.sh` appends to the configuration. It names the
 //! old unit, and has the settings of the migration. A note without text means that there is no migration.
@@ -8,22 +7,26 @@
 //! The steps for a node are [`Fleet::begin_migration`], [`Fleet::hand_over_files`] at its restart, [`Fleet::verify`]
 //! and [`Fleet::end_migration`]. [`Run::return_replicas`] is the way back. `member.work.migrates` means that a member
 //! has yet to move, and `member.is_migrating` that it has a note.
+//!
+//! [`Run::return_replicas`]: crate::run::Run::return_replicas
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use cachewright_change::compatibility::{DataFormat, describe_keys};
 use cachewright_diagnostic::pluralize;
-use cachewright_live::Link;
 use cachewright_live::redis::RedisClient;
 use cachewright_model::ReadConfig;
-use cachewright_plan::{Condition, Group, Member, ObservedNode, Operation, Problem, RestartReason, Unmet};
+use cachewright_plan::{Group, Member, ObservedNode, RestartReason};
 use cachewright_servers::names::{
     APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_REPLICA_NO_FAILOVER, DBFILENAME, DIR, RDB_VERSION_CHECK,
     REPLICA_PRIORITY,
 };
 
-use crate::execute::replaced_unit;
+use super::old_units::replaced_unit;
+use super::save::SaveKind;
+use super::verify::compare_keys;
+use crate::Console;
 use crate::fleet::Fleet;
 use crate::fleet::command::words;
 use crate::fleet::error::StepError;
@@ -31,10 +34,6 @@ use crate::host::{Host, HostError, HostFile};
 use crate::node::DeclaredNode;
 use crate::node::migration_note::{OLD_UNIT_PREFIX, ON_TRIAL, RELAXED};
 use crate::observe::progress::POLL_INTERVAL;
-use crate::run::Run;
-use crate::snapshot::SaveKind;
-use crate::verify::compare_keys;
-use crate::{Console, Error};
 
 /// How long a replica is watched at least. The plan looks at it again before every later step.
 const MIN_WATCH: Duration = Duration::from_secs(3);
@@ -164,21 +163,6 @@ impl Fleet<'_> {
         }))
     }
 
-    /// Puts a replica on trial again, also for its next start.
-    fn hold_back(&self, group: &str, name: &str) -> Result<(), StepError> {
-        let (node, host) = self.on_host(group, name)?;
-        node.write_migration_note(host, &(node.migration_note().replace(ON_TRIAL, "") + ON_TRIAL))?;
-        if self.group(group).and_then(|group| group.member(name)).is_some_and(Member::is_running) {
-            let settings = ON_TRIAL.lines().filter_map(|line| line.split_once(' '));
-            self.send_and_save(
-                group,
-                name,
-                settings.map(|(name, value)| words(&["CONFIG", "SET", name, value])).collect(),
-            )?;
-        }
-        Ok(())
-    }
-
     /// Rewrites the data files in the new engine's format, and then clears the note. Without the note, the server
     /// could not load the old files.
     pub(super) fn end_migration(
@@ -237,111 +221,4 @@ fn dropped_writes(replica: &mut RedisClient) -> Result<Option<String>, StepError
         "the replica failed to apply {count} from its primary{which}. Search its log for `== \
         CRITICAL ==` to see each one"
     )))
-}
-
-/// The replicas on trial that can safely go back to the old engine. One whose primary is down cannot, because it may have
-/// the newest data.
-fn returnable_replicas(group: &Group) -> Vec<String> {
-    let mut names = Vec::new();
-    for member in group.declared() {
-        let primary = member.primary().and_then(|name| group.member(name));
-        if member.is_migrating && group.is_on_trial(member) && primary.is_some_and(Member::is_running) {
-            names.push(member.name.clone());
-        }
-    }
-    names
-}
-
-impl Run<'_, Fleet<'_>> {
-    /// If `cause` is about a replica on trial, switches all such replicas of its group back to the old engine, and wraps
-    /// `cause` in [`Error::Returned`]. Any other error is returned as it is.
-    ///
-    /// Replicas that have passed go back too: they may still drop writes later, when nothing watches them any more.
-    pub(super) fn return_replicas(&mut self, cause: Error) -> Error {
-        let (group, name) = match &cause {
-            Error::Failed { step, .. } if matches!(step.operation, Operation::Verify { .. }) => {
-                (step.group.clone(), step.nodes[0].clone())
-            }
-            Error::TimedOut { group, reason } => (group.clone(), reason.node.clone()),
-            Error::DidNotStart { node, .. } => {
-                let (group, name) = node.split_once('/').unwrap_or_default();
-                (group.to_owned(), name.to_owned())
-            }
-            _ => return cause,
-        };
-        // Only the operator decides about a run without an approved plan.
-        if !self.is_approved() || !self.fleet.refresh() {
-            return cause;
-        }
-        let mut names = self.fleet.group(&group).map(returnable_replicas).unwrap_or_default();
-        if !names.contains(&name) {
-            return cause;
-        }
-        // The replica that has failed goes first.
-        names.sort_by_key(|other| *other != name);
-
-        // First keep all of them from being promoted, because they may have dropped the same writes. An error here
-        // shows again in `return_replica`.
-        for name in &names {
-            let _ = self.fleet.hold_back(&group, name);
-        }
-        let mut nodes = Vec::new();
-        let mut problems = Vec::new();
-        for name in names {
-            match self.return_replica(&group, &name) {
-                Ok(()) => nodes.push(format!("{group}/{name}")),
-                Err(reason) => {
-                    problems.push((name, format!("could not be switched back to its old engine: {reason}")));
-                }
-            }
-        }
-        // A primary that has already moved is not switched back, so only report it.
-        let members = self.fleet.group(&group).into_iter().flat_map(Group::running);
-        for moved in
-            members.filter(|member| member.is_primary() && member.is_migrating && !member.work.migrates)
-        {
-            let text = "is already a primary on the new engine: the cluster runs both engines until \
-                        `apply` has finished";
-            problems.push((moved.name.clone(), text.to_owned()));
-        }
-        let problems = problems
-            .into_iter()
-            .filter_map(|(name, text)| {
-                let node = self.fleet.declared(&group, &name)?;
-                Some(self.fleet.problem(node, format!("{group}/{name} {text}")))
-            })
-            .collect();
-        Error::Returned { cause: Box::new(cause), nodes, problems }
-    }
-
-    /// Switches one replica back to the old engine. Waits until it is in sync again, because the next one to switch
-    /// may be the only other replica.
-    fn return_replica(&mut self, group: &str, name: &str) -> Result<(), StepError> {
-        let fleet = &*self.fleet;
-        let members = fleet.group(group).ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
-        let (node, host) = fleet.on_host(group, name)?;
-        fleet.hold_back(group, name)?;
-        fleet.confirm_roles(members, members.member(name).and_then(Member::primary))?;
-        node.return_to_old_engine(host)?;
-        node.is_verified.store(false, Ordering::Relaxed);
-
-        self.begin_wait();
-        self.fleet.refresh();
-        loop {
-            let members = self.group(group).ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
-            let link = members.member(name).and_then(|member| member.role.link());
-            let problem = match (members.check(&[Condition::Responds], &[name.to_owned()]), link) {
-                (Err(reason), _) => reason.problem,
-                (Ok(()), Some(Link::Up)) => return Ok(()),
-                (Ok(()), Some(Link::Syncing)) => Problem::Syncing,
-                (Ok(()), Some(Link::Lagging)) => Problem::Lagging,
-                (Ok(()), Some(Link::Down) | None) => Problem::LinkDown,
-            };
-            match self.pause(group, Unmet { node: name.to_owned(), problem }) {
-                Ok(()) => {}
-                Err(Error::TimedOut { reason, .. }) => return Err(StepError::TimedOut(reason.to_string())),
-                Err(_) => return Err(StepError::NotConnected(name.to_owned())),
-            }
-        }
-    }
 }

@@ -16,8 +16,8 @@ use cachewright_live::{ClientError, Timeouts};
 use cachewright_model::Slots;
 use cachewright_plan::Group;
 
-use super::SlotMove;
-use super::by_keys::KeyMove;
+use super::key_move::KeyMove;
+use super::slot_move::SlotMove;
 use crate::fleet::Fleet;
 use crate::fleet::command::{Words, words};
 use crate::fleet::error::StepError;

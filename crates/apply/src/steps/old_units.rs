@@ -1,0 +1,27 @@
+//! Retires and removes the units that are no longer needed.
+
+use cachewright_plan::{Group, RestartReason};
+
+use crate::fleet::Fleet;
+use crate::fleet::error::StepError;
+
+impl Fleet<'_> {
+    pub(super) fn retire(&self, group: &Group, name: &str, unit: &str) -> Result<(), StepError> {
+        let (node, host) = self.on_host(&group.name, name)?;
+        Ok(host.retire(unit, &node.layout.unit)?)
+    }
+
+    pub(super) fn remove(&self, group: &Group, name: &str) -> Result<(), StepError> {
+        match self.leftovers.get(&(group.name.clone(), name.to_owned())) {
+            Some((host, unit)) => Ok(host.remove(unit, self.stop_deadline(group, name, &**host)?)?),
+            None => Err(StepError::NotConnected(name.to_owned())),
+        }
+    }
+}
+
+/// The unit that a restart takes over from, if any.
+pub(crate) fn replaced_unit(reasons: &[RestartReason]) -> Option<&str> {
+    reasons.iter().find_map(|reason| {
+        if let RestartReason::Takeover(unit) = reason { Some(unit.as_str()) } else { None }
+    })
+}

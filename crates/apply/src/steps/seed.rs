@@ -1,0 +1,121 @@
+//! Gives a node its role at its first start in our unit.
+
+use cachewright_model::peers::Address;
+use cachewright_model::{NodeKind, ReadConfig};
+use cachewright_plan::{Group, GroupKind, ObservedNode};
+use cachewright_servers::names::{
+    APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_DATABASES, DATABASES, DBFILENAME,
+    DIR, SAVE,
+};
+use cachewright_servers::text::conf::write_directive;
+
+use crate::fleet::Fleet;
+use crate::host::{Host, HostError};
+use crate::node::DeclaredNode;
+
+/// The settings from which `start.sh` learns where the data of a server is.
+const DATA_SETTINGS: [&str; 8] = [
+    APPENDDIRNAME,
+    APPENDFILENAME,
+    APPENDONLY,
+    CLUSTER_CONFIG_FILE,
+    CLUSTER_DATABASES,
+    DATABASES,
+    DBFILENAME,
+    SAVE,
+];
+
+impl Fleet<'_> {
+    /// The *seed* of a node: the initial working file for its first start in our unit. It carries what the rendered
+    /// files cannot know, such as the current primary. `None` if the node needs no seed.
+    pub(crate) fn seed(&self, node: &DeclaredNode<'_>) -> Option<String> {
+        let server = self.observed(&node.node.group_dir(), &node.node.id().0)?;
+        let on_host = server.on_host.as_ref()?;
+        let group = self.group(&server.group)?;
+
+        // A server keeps its state if its data directory stays the same. A sentinel always does, or the others would
+        // remember its old ID for ever.
+        let keeps_state = node.node.deployment.is_sentinel()
+            || server.config().and_then(|config| config.text(DIR)) == node.layout.data_dir;
+        // With the same data directory, this means that `data-dir-shared` was turned on or off.
+        let moves_working_file = keeps_state
+            && server.config_file().and_then(|path| Some(path.rsplit_once('/')?.0))
+                != node.layout.work_dir.as_deref();
+        // As in a takeover, the server must keep its role, and find the data files that it has now.
+        if (on_host.foreign_unit.is_some() || moves_working_file) && group.member(&server.name)?.is_running()
+        {
+            return seed_from_running_server(node, server, group);
+        }
+
+        // The rendered files name the initial primary. A new node must start with the current one.
+        if !on_host.is_new {
+            return None;
+        }
+        if matches!(node.node.kind(), NodeKind::Sentinel) {
+            return self.seed_for_new_sentinel(node);
+        }
+        if let Some((host, port)) = self.primary_address(group) {
+            return Some(format!("replicaof {host} {port}\n"));
+        }
+        // `start.sh` treats even an empty snapshot as data, and would then ask the operator for the role.
+        if let GroupKind::Replicated { initial_primary } = &group.kind
+            && on_host.has_empty_snapshot
+        {
+            let (host, port) = self.replication_address(group, initial_primary).ok()?;
+            let role =
+                if *initial_primary == server.name { "no one".to_owned() } else { format!("{host} {port}") };
+            return Some(format!("replicaof {role}\n"));
+        }
+        None
+    }
+
+    /// A `sentinel monitor` line for each deployment that has a primary now. `None` if none has.
+    fn seed_for_new_sentinel(&self, node: &DeclaredNode<'_>) -> Option<String> {
+        let mut lines = Vec::new();
+        for (deployment, _, monitor) in self.model.monitored_deployments(node.node.deployment) {
+            let Some(group) = self.group(&deployment.name) else { continue };
+            let Some((host, port)) = self.primary_address(group) else { continue };
+            lines.push(format!(
+                "sentinel monitor {} {host} {port} {}\n",
+                monitor.master_name, monitor.quorum.value
+            ));
+        }
+        if lines.is_empty() { None } else { Some(lines.concat()) }
+    }
+
+    /// Writes the [`Self::seed`] of a node, unless its server already runs on the working file, which is more
+    /// complete.
+    pub(super) fn write_seed(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
+        let server = self.observed(&node.node.group_dir(), &node.node.id().0);
+        if server.and_then(ObservedNode::config_file) == node.layout.working_file().as_deref() {
+            return Ok(());
+        }
+        self.seed(node).map_or(Ok(()), |seed| node.seed(host, &seed))
+    }
+}
+
+/// The seed for a server that already runs: its role and the names of its data files, or a sentinel's whole configuration.
+fn seed_from_running_server(
+    node: &DeclaredNode<'_>,
+    server: &ObservedNode<'_>,
+    group: &Group,
+) -> Option<String> {
+    if node.node.deployment.is_sentinel() {
+        return String::from_utf8(node.read(server.config_file()?)?).ok();
+    }
+    let mut text = String::new();
+    for name in DATA_SETTINGS {
+        let Some(value) = server.config().and_then(|config| config.value(name)) else { continue };
+        for args in value.to_lines() {
+            text.extend(write_directive(name, &args).map(|line| line + "\n"));
+        }
+    }
+    // A cluster node has its role in `nodes.conf`, and refuses to start with `replicaof`.
+    if !group.is_cluster()
+        && let Some(Address { host, port }) = server.upstream()
+    {
+        let role = format!("replicaof {host} {port}\n");
+        text.push_str(&role);
+    }
+    Some(text)
+}
