@@ -44,7 +44,8 @@ use std::time::Duration;
 
 use cachewright_change::Risk;
 use cachewright_live::Masked;
-use cachewright_plan::{Goal, Loss, Step, Unmet};
+use cachewright_live::redis::RedisClient;
+use cachewright_plan::{Goal, Group, Loss, Step, Unmet};
 
 pub use self::fleet::Fleet;
 pub use self::fleet::claim::Claim;
@@ -165,4 +166,35 @@ pub fn run(fleet: &mut Fleet<'_>, options: &Options, console: &mut dyn Console) 
     // Also so that a failover that made the run fail is among the losses.
     let is_current = result.is_err() && !run.attempted.is_empty() && run.fleet.refresh();
     Outcome { result, losses: run.losses(), attempted: run.attempted, is_current }
+}
+
+/// The parts of `steps/` and `run/` that other crates call outside a run.
+impl Fleet<'_> {
+    /// Checks the hosts of all nodes that get files or are started, and returns all problems at once.
+    pub fn preflight(&self, steps: &[Step]) -> Result<(), Error> {
+        run::preflight::preflight(self, steps)
+    }
+
+    /// The steps towards a goal, from the last observation.
+    pub fn plan(&mut self, goal: &Goal) -> Vec<Step> {
+        run::plan::plan(self, goal)
+    }
+
+    /// Makes a server save a snapshot or rewrite its AOF, and waits for as long as that makes progress.
+    pub fn save(
+        &self,
+        client: &mut RedisClient,
+        group: &Group,
+        name: &str,
+        kind: SaveKind,
+        console: &mut dyn Console,
+    ) -> Result<(), StepError> {
+        steps::save::save(self, client, group, name, kind, console)
+    }
+
+    /// The way back for each deployment in which one of these steps was irreversible. It includes the servers that earlier
+    /// runs have upgraded.
+    pub fn undo_instructions(&self, attempted: &[Step]) -> Vec<UndoInstructions> {
+        steps::snapshot::undo_instructions(self, attempted)
+    }
 }

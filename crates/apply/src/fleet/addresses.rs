@@ -9,62 +9,63 @@ use cachewright_render::meet_address;
 use super::Fleet;
 use super::error::StepError;
 
-impl Fleet<'_> {
-    /// The host and port at which replicas and sentinels reach a server.
-    pub(crate) fn replication_address(
-        &self,
-        group: &Group,
-        name: &str,
-    ) -> Result<(String, String), StepError> {
-        let not_connected = || StepError::NotConnected(name.to_owned());
-        let server = self.observed(&group.name, name).ok_or_else(not_connected)?;
-        let deployment = self.deployment(&group.name).ok_or_else(not_connected)?;
-        let port = match server.node {
-            // Until a move to TLS has switched the server, its peers use its old port.
-            Some(node) => match server.listeners().and_then(Listeners::replication_port) {
-                Some(port) if server.on_host.is_some() => port,
-                _ => deployment.replication_port(node.node),
-            },
-            None => {
-                let uses_tls = deployment.tls.is_some_and(|tls| tls.replication);
-                server.port_for(uses_tls).ok_or_else(not_connected)?
-            }
-        };
-        Ok((server.host.clone(), port.to_string()))
-    }
+/// The host and port at which replicas and sentinels reach a server.
+pub(crate) fn replication_address(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    name: &str,
+) -> Result<(String, String), StepError> {
+    let not_connected = || StepError::NotConnected(name.to_owned());
+    let server = fleet.observed(&group.name, name).ok_or_else(not_connected)?;
+    let deployment = fleet.deployment(&group.name).ok_or_else(not_connected)?;
+    let port = match server.node {
+        // Until a move to TLS has switched the server, its peers use its old port.
+        Some(node) => match server.listeners().and_then(Listeners::replication_port) {
+            Some(port) if server.on_host.is_some() => port,
+            _ => deployment.replication_port(node.node),
+        },
+        None => {
+            let uses_tls = deployment.tls.is_some_and(|tls| tls.replication);
+            server.port_for(uses_tls).ok_or_else(not_connected)?
+        }
+    };
+    Ok((server.host.clone(), port.to_string()))
+}
 
-    /// The [`Self::replication_address`] of a group's current primary.
-    pub(crate) fn primary_address(&self, group: &Group) -> Option<(String, String)> {
-        self.replication_address(group, &group.primary()?.name).ok()
-    }
+/// The [`replication_address`] of a group's current primary.
+pub(crate) fn primary_address(fleet: &Fleet<'_>, group: &Group) -> Option<(String, String)> {
+    replication_address(fleet, group, &group.primary()?.name).ok()
+}
 
-    /// The IP address, port and bus port of a cluster node. `CLUSTER MEET` accepts no host name.
-    pub(crate) fn cluster_address(&self, group: &Group, name: &str) -> Result<Vec<String>, StepError> {
-        let server =
-            self.observed(&group.name, name).ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
-        let declared = server
-            .node
-            .zip(self.deployment(&group.name))
-            .map(|(node, deployment)| meet_address(deployment, node.node));
-        let announced = declared.as_ref().and_then(|declared| declared.address.as_ref());
-        let ip = announced
-            .into_iter()
-            .chain(&server.endpoint.addresses)
-            .chain(&server.endpoint.announced_hosts)
-            .find(|host| host.parse::<IpAddr>().is_ok())
-            .unwrap_or(&server.host);
-        let (port, declared_bus_port) = match &declared {
-            Some(declared) => (Some(declared.port), declared.bus_port),
-            // It has left the spec. Prefer its TLS port.
-            None => (server.port_for(true), None),
-        };
-        // After a move to TLS, the bus stays on its old port until the node restarts.
-        let bus_port = server.cluster_nodes().and_then(|nodes| nodes.myself().bus_port).or(declared_bus_port);
+/// The IP address, port and bus port of a cluster node. `CLUSTER MEET` accepts no host name.
+pub(crate) fn cluster_address(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    name: &str,
+) -> Result<Vec<String>, StepError> {
+    let server = fleet.observed(&group.name, name).ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
+    let declared = server
+        .node
+        .zip(fleet.deployment(&group.name))
+        .map(|(node, deployment)| meet_address(deployment, node.node));
+    let announced = declared.as_ref().and_then(|declared| declared.address.as_ref());
+    let ip = announced
+        .into_iter()
+        .chain(&server.endpoint.addresses)
+        .chain(&server.endpoint.announced_hosts)
+        .find(|host| host.parse::<IpAddr>().is_ok())
+        .unwrap_or(&server.host);
+    let (port, declared_bus_port) = match &declared {
+        Some(declared) => (Some(declared.port), declared.bus_port),
+        // It has left the spec. Prefer its TLS port.
+        None => (server.port_for(true), None),
+    };
+    // After a move to TLS, the bus stays on its old port until the node restarts.
+    let bus_port = server.cluster_nodes().and_then(|nodes| nodes.myself().bus_port).or(declared_bus_port);
 
-        let mut address = vec![ip.clone()];
-        address.extend([port, bus_port].iter().flatten().map(u16::to_string));
-        Ok(address)
-    }
+    let mut address = vec![ip.clone()];
+    address.extend([port, bus_port].iter().flatten().map(u16::to_string));
+    Ok(address)
 }
 
 /// The ID of a member in its cluster.

@@ -37,73 +37,69 @@ pub(super) fn closes_connections(command: &Words) -> bool {
     [["CLIENT", "KILL"], ["ACL", "DELUSER"]].iter().any(|name| command.starts_with(&words(name)))
 }
 
-impl Fleet<'_> {
-    /// Disconnects all clients of a server that takes no writes, once they have their replies.
-    pub(crate) fn disconnect_clients(
-        &self,
-        group: &Group,
-        replica: &mut RedisClient,
-    ) -> Result<(), StepError> {
-        self.wait_for_replies(group, replica)?;
-        Ok(replica.pipeline(kill_clients()).map(drop)?)
-    }
+/// Disconnects all clients of a server that takes no writes, once they have their replies.
+pub(crate) fn disconnect_clients(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    replica: &mut RedisClient,
+) -> Result<(), StepError> {
+    wait_for_replies(fleet, group, replica)?;
+    Ok(replica.pipeline(kill_clients()).map(drop)?)
+}
 
-    /// Prepares a server that may take writes for `commands`, which close connections. Returns the pipeline to send.
-    ///
-    /// The pipeline ends the pause first, because a pause also holds up our own `PUBLISH`. No write gets in between:
-    /// a server runs all commands that it has read from us before it resumes other clients (`processUnblockedClients`).
-    pub(crate) fn prepare_to_close(
-        &self,
-        group: &Group,
-        server: &mut RedisClient,
-        mut commands: Vec<Words>,
-    ) -> Result<Vec<Words>, StepError> {
-        if self.pause_writes(group, server)? {
-            commands.insert(0, words(&["CLIENT", "UNPAUSE"]));
-        }
-        Ok(commands)
+/// Prepares a server that may take writes for `commands`, which close connections. Returns the pipeline to send.
+///
+/// The pipeline ends the pause first, because a pause also holds up our own `PUBLISH`. No write gets in between:
+/// a server runs all commands that it has read from us before it resumes other clients (`processUnblockedClients`).
+pub(crate) fn prepare_to_close(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    server: &mut RedisClient,
+    mut commands: Vec<Words>,
+) -> Result<Vec<Words>, StepError> {
+    if pause_writes(fleet, group, server)? {
+        commands.insert(0, words(&["CLIENT", "UNPAUSE"]));
     }
+    Ok(commands)
+}
 
-    /// Pauses writes, and waits until the replies to earlier ones have left. The pause ends by itself before it could
-    /// cause a failover. Returns false if the server refuses it, as Redis 6.0 does.
-    pub(crate) fn pause_writes(&self, group: &Group, server: &mut RedisClient) -> Result<bool, StepError> {
-        let milliseconds = self.handover_limit(group).as_millis().to_string();
-        match server.command(&["CLIENT", "PAUSE", &milliseconds, "WRITE"]) {
-            Ok(_) => self.wait_for_replies(group, server).map(|()| true),
-            Err(ClientError::Rejected(_)) => Ok(false),
-            Err(error) => Err(error.into()),
-        }
+/// Pauses writes, and waits until the replies to earlier ones have left. The pause ends by itself before it could
+/// cause a failover. Returns false if the server refuses it, as Redis 6.0 does.
+pub(crate) fn pause_writes(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    server: &mut RedisClient,
+) -> Result<bool, StepError> {
+    let milliseconds = handover_limit(fleet, group).as_millis().to_string();
+    match server.command(&["CLIENT", "PAUSE", &milliseconds, "WRITE"]) {
+        Ok(_) => wait_for_replies(fleet, group, server).map(|()| true),
+        Err(ClientError::Rejected(_)) => Ok(false),
+        Err(error) => Err(error.into()),
     }
+}
 
-    /// Waits until each client has been seen without unsent replies. Reads go on, so there may never be a moment at
-    /// which that holds for all. A client that does not read its replies must not hold up the others for long.
-    fn wait_for_replies(&self, group: &Group, server: &mut RedisClient) -> Result<(), StepError> {
-        let limit = self.handover_limit(group) / 2;
-        let mut waiting = clients_with_unsent_replies(server)?;
-        if !waiting.is_empty() {
-            poll(limit, || {
-                waiting = &waiting & &clients_with_unsent_replies(server)?;
-                Ok(waiting.is_empty())
-            })?;
-        }
-        self.slow_readers.fetch_add(waiting.len(), Ordering::Relaxed);
-        Ok(())
+/// Waits until each client has been seen without unsent replies. Reads go on, so there may never be a moment at
+/// which that holds for all. A client that does not read its replies must not hold up the others for long.
+fn wait_for_replies(fleet: &Fleet<'_>, group: &Group, server: &mut RedisClient) -> Result<(), StepError> {
+    let limit = handover_limit(fleet, group) / 2;
+    let mut waiting = clients_with_unsent_replies(server)?;
+    if !waiting.is_empty() {
+        poll(limit, || {
+            waiting = &waiting & &clients_with_unsent_replies(server)?;
+            Ok(waiting.is_empty())
+        })?;
     }
+    fleet.slow_readers.fetch_add(waiting.len(), Ordering::Relaxed);
+    Ok(())
+}
 
-    pub(crate) fn report_slow_readers(&self, group: &str, console: &mut dyn Console) {
-        let count = self.slow_readers.swap(0, Ordering::Relaxed);
-        if count > 0 {
-            console.warn(&format!(
-                "{} of {group} did not read a large reply in time, and may have lost it. If that was a popped job, queue it again",
-                pluralize(count, "client")
-            ));
-        }
-    }
-
-    /// How long a handover may take before it is aborted. The sentinels replace a target that does not answer, so
-    /// they must have the old primary back before that.
-    pub(crate) fn handover_limit(&self, group: &Group) -> Duration {
-        ABORT_AFTER.min(self.failure_timeout(group) / 2)
+pub(crate) fn report_slow_readers(fleet: &Fleet<'_>, group: &str, console: &mut dyn Console) {
+    let count = fleet.slow_readers.swap(0, Ordering::Relaxed);
+    if count > 0 {
+        console.warn(&format!(
+            "{} of {group} did not read a large reply in time, and may have lost it. If that was a popped job, queue it again",
+            pluralize(count, "client")
+        ));
     }
 }
 
@@ -117,4 +113,10 @@ fn clients_with_unsent_replies(server: &mut RedisClient) -> Result<BTreeSet<Stri
     // `oll` counts the queued blocks of replies. With `w`, the server waits for room in the socket.
     let behind = list.lines().filter(|line| !line.contains(" oll=0 ") || line.contains(" events=rw "));
     Ok(behind.filter_map(|line| line.split(' ').next()).map(str::to_owned).collect())
+}
+
+/// How long a handover may take before it is aborted. The sentinels replace a target that does not answer, so
+/// they must have the old primary back before that.
+pub(crate) fn handover_limit(fleet: &Fleet<'_>, group: &Group) -> Duration {
+    ABORT_AFTER.min(fleet.failure_timeout(group) / 2)
 }

@@ -12,76 +12,73 @@ use time::OffsetDateTime;
 use super::Fleet;
 use crate::node::DeclaredNode;
 
-impl Fleet<'_> {
-    /// Finds the first fault in the certificate files of each node. Needs [`Fleet::logins`].
-    pub(crate) fn validate_certificates(&mut self) {
-        let now = OffsetDateTime::now_utc();
-        let mut faults = self.faults_of_links(now);
-        for (index, node) in self.nodes.iter().enumerate() {
-            faults.extend(self.check_own_connection(index, node, now).err().map(|fault| (index, fault)));
-        }
-        for (index, fault) in faults {
-            self.nodes[index].certificates.fault.get_or_insert(fault);
-        }
+/// Finds the first fault in the certificate files of each node. Needs [`Fleet::logins`].
+pub(crate) fn validate_certificates(fleet: &mut Fleet<'_>) {
+    let now = OffsetDateTime::now_utc();
+    let mut faults = faults_of_links(fleet, now);
+    for (index, node) in fleet.nodes.iter().enumerate() {
+        faults.extend(check_own_connection(fleet, index, node, now).err().map(|fault| (index, fault)));
     }
+    for (index, fault) in faults {
+        fleet.nodes[index].certificates.fault.get_or_insert(fault);
+    }
+}
 
-    /// The faults in TLS handshakes between nodes. Each comes with the index of the node that it blocks: the owner of
-    /// the certificate if that is selected, and otherwise its peer.
-    fn faults_of_links(&self, now: OffsetDateTime) -> Vec<(usize, CertificateFault)> {
-        let mut faults = Vec::new();
-        for link in self.model.links().into_iter().filter(Link::uses_tls) {
-            let Some(client) = self.declared_at(link.client) else { continue };
-            let Some(server) = self.declared_at(link.server) else { continue };
-            let mut handshakes = vec![(server, client, Usage::Server)];
-            if link.checks_client_certificate() {
-                handshakes.push((client, server, Usage::Client));
-            }
-            for (owner, peer, usage) in handshakes {
-                if let Err(fault) = check_nodes(owner, peer, usage, now) {
-                    let blocked = if owner.is_selected { owner } else { peer };
-                    let index = self.nodes.iter().position(|node| std::ptr::eq(node, blocked));
-                    faults.extend(index.map(|index| (index, fault)));
-                }
+/// The faults in TLS handshakes between nodes. Each comes with the index of the node that it blocks: the owner of
+/// the certificate if that is selected, and otherwise its peer.
+fn faults_of_links(fleet: &Fleet<'_>, now: OffsetDateTime) -> Vec<(usize, CertificateFault)> {
+    let mut faults = Vec::new();
+    for link in fleet.model.links().into_iter().filter(Link::uses_tls) {
+        let Some(client) = fleet.declared_at(link.client) else { continue };
+        let Some(server) = fleet.declared_at(link.server) else { continue };
+        let mut handshakes = vec![(server, client, Usage::Server)];
+        if link.checks_client_certificate() {
+            handshakes.push((client, server, Usage::Client));
+        }
+        for (owner, peer, usage) in handshakes {
+            if let Err(fault) = check_nodes(owner, peer, usage, now) {
+                let blocked = if owner.is_selected { owner } else { peer };
+                let index = fleet.nodes.iter().position(|node| std::ptr::eq(node, blocked));
+                faults.extend(index.map(|index| (index, fault)));
             }
         }
-        faults
     }
+    faults
+}
 
-    /// Checks that we can connect to a node once it has loaded its files. Our connection represents those of its
-    /// clients, whose host names we do not know.
-    fn check_own_connection(
-        &self,
-        index: usize,
-        node: &DeclaredNode<'_>,
-        now: OffsetDateTime,
-    ) -> Result<(), CertificateFault> {
-        let files = &node.certificates.on_disk;
-        // The first way to connect is the one that the spec describes.
-        let declared = self.logins[index].as_deref().ok().and_then(<[_]>::first);
-        let Some(way) = declared else { return Ok(()) };
-        let Some(certificate) = files.shown_as(Usage::Server) else { return Ok(()) };
-        let Some(client) = &way.tls else { return Ok(()) };
-        client.verify(&certificate, &way.address.host, now).map_err(CertificateFault::Untrusted)?;
+/// Checks that we can connect to a node once it has loaded its files. Our connection represents those of its
+/// clients, whose host names we do not know.
+fn check_own_connection(
+    fleet: &Fleet<'_>,
+    index: usize,
+    node: &DeclaredNode<'_>,
+    now: OffsetDateTime,
+) -> Result<(), CertificateFault> {
+    let files = &node.certificates.on_disk;
+    // The first way to connect is the one that the spec describes.
+    let declared = fleet.logins[index].as_deref().ok().and_then(<[_]>::first);
+    let Some(way) = declared else { return Ok(()) };
+    let Some(certificate) = files.shown_as(Usage::Server) else { return Ok(()) };
+    let Some(client) = &way.tls else { return Ok(()) };
+    client.verify(&certificate, &way.address.host, now).map_err(CertificateFault::Untrusted)?;
 
-        let checks_clients =
-            node.node.config().is_some_and(|config| !config.has_flag(TLS_AUTH_CLIENTS, "no"));
-        if !checks_clients {
-            return Ok(());
-        }
-        let Some(own) = client.certificate() else { return Ok(()) };
-        // Without `--cert`, we show the node's own certificate.
-        if self.access.tls.certificate.is_none() {
-            return check_nodes(node, node, Usage::Client, now);
-        }
-        let own = TlsFiles { certificate: Some(own.clone()), ..TlsFiles::default() };
-        let owner = LinkSide { name: "`--cert`", files: HostCertificates { on_disk: &own, loaded: None } };
-        check_handshake(
-            owner,
-            LinkSide { name: &node.node.name(), files: node.certificates.files() },
-            Usage::Client,
-            now,
-        )
+    let checks_clients = node.node.config().is_some_and(|config| !config.has_flag(TLS_AUTH_CLIENTS, "no"));
+    if !checks_clients {
+        return Ok(());
     }
+    let Some(own) = client.certificate() else { return Ok(()) };
+    // Without `--cert`, we show the node's own certificate.
+    if fleet.access.tls.certificate.is_none() {
+        return check_nodes(node, node, Usage::Client, now);
+    }
+    let own = TlsFiles { certificate: Some(own.clone()), ..TlsFiles::default() };
+    let owner = LinkSide { name: "`--cert`", files: HostCertificates { on_disk: &own, loaded: None } };
+    check_handshake(
+        owner,
+        LinkSide { name: &node.node.name(), files: node.certificates.files() },
+        Usage::Client,
+        now,
+    )
 }
 
 /// Checks that `peer` accepts the certificate that `owner` shows as a server or as a client.

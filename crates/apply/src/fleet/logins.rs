@@ -29,217 +29,214 @@ fn first_login_in_auth_file(node: &DeclaredNode<'_>) -> Option<Credentials> {
     Some(Credentials { user: Some(user.to_owned()), password: Secret(password.into()) })
 }
 
-impl Fleet<'_> {
-    /// The ways to connect to a node, the most likely first: all of [`Self::candidate_logins`] at the address in the
-    /// spec, and then at each of [`Self::other_listeners`].
-    pub(crate) fn logins_for(&self, node: &DeclaredNode<'_>) -> Result<Vec<ConnectOptions>, Error> {
-        // TLS files are read from the node's host, or else from this machine.
-        let read_file = |path: &Path| node.read(path.to_str()?).or_else(|| (self.access.read_file)(path));
-        let mut address_overrides = self.access.address_overrides.clone();
-        if let Some(path) = node.node.option(UNIX_SOCKET)
-            && node.host.is_some()
-        {
-            // The host forwards it, like a port.
-            let declared = declared_address(self.model, &node.node).to_string();
-            address_overrides.entry(declared).or_insert_with(|| Address::memcached_socket(path));
-        }
-        // The settings of this run, but as the admin and with the secrets of this node.
-        let access = |login| FleetAccess {
-            login,
-            as_admin: true,
-            tls: self.access.tls.clone(),
-            tls_cli_args: Vec::new(),
-            shell: self.access.shell.clone(),
-            address_overrides: address_overrides.clone(),
-            kubectl: self.access.kubectl.clone(),
-            // memcached's files do not contain the password of its monitoring login, so that is not among the node's
-            // secrets.
-            secrets: if node.node.deployment.is_memcached() { self.access.secrets } else { &node.secrets },
-            read_file: &read_file,
-            ..*self.access
-        };
-        let options = |login| connect_options(self.model, &[node.node], &access(login)).remove(0);
-        let base = ConnectOptions { known_secrets: self.known_secrets.clone(), ..options(None)? };
-        let from_cli = self.access.login.clone().and_then(|login| options(Some(login)).ok()?.login);
-
-        let logins = self.candidate_logins(node, from_cli, &base);
-        let others = self.other_listeners(node, &base, &access(None));
-
-        let mut ways = Vec::new();
-        for listener in [base].into_iter().chain(others) {
-            for login in &logins {
-                ways.push(ConnectOptions { login: login.clone(), ..listener.clone() });
-            }
-        }
-        Ok(ways)
+/// The ways to connect to a node, the most likely first: all of [`candidate_logins`] at the address in the
+/// spec, and then at each of [`other_listeners`].
+pub(crate) fn logins_for(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Result<Vec<ConnectOptions>, Error> {
+    // TLS files are read from the node's host, or else from this machine.
+    let read_file = |path: &Path| node.read(path.to_str()?).or_else(|| (fleet.access.read_file)(path));
+    let mut address_overrides = fleet.access.address_overrides.clone();
+    if let Some(path) = node.node.option(UNIX_SOCKET)
+        && node.host.is_some()
+    {
+        // The host forwards it, like a port.
+        let declared = declared_address(fleet.model, &node.node).to_string();
+        address_overrides.entry(declared).or_insert_with(|| Address::memcached_socket(path));
     }
+    // The settings of this run, but as the admin and with the secrets of this node.
+    let access = |login| FleetAccess {
+        login,
+        as_admin: true,
+        tls: fleet.access.tls.clone(),
+        tls_cli_args: Vec::new(),
+        shell: fleet.access.shell.clone(),
+        address_overrides: address_overrides.clone(),
+        kubectl: fleet.access.kubectl.clone(),
+        // memcached's files do not contain the password of its monitoring login, so that is not among the node's
+        // secrets.
+        secrets: if node.node.deployment.is_memcached() { fleet.access.secrets } else { &node.secrets },
+        read_file: &read_file,
+        ..*fleet.access
+    };
+    let options = |login| connect_options(fleet.model, &[node.node], &access(login)).remove(0);
+    let base = ConnectOptions { known_secrets: fleet.known_secrets.clone(), ..options(None)? };
+    let from_cli = fleet.access.login.clone().and_then(|login| options(Some(login)).ok()?.login);
 
-    /// The logins to try, without duplicates. The last one is `None`, for a server without a password. `base` is the
-    /// connection that the spec describes.
-    fn candidate_logins(
-        &self,
-        node: &DeclaredNode<'_>,
-        from_cli: Option<Credentials>,
-        base: &ConnectOptions,
-    ) -> Vec<Option<Credentials>> {
-        let mut candidates: Vec<Credentials> = from_cli.into_iter().chain(base.login.clone()).collect();
-        candidates.extend(self.logins_without_user(node));
-        candidates.extend(first_login_in_auth_file(node));
-        candidates.extend(node.secrets.previous_logins.iter().cloned());
-        // A server that we take over may have no users yet, only a `requirepass` that becomes the admin's password.
-        // It learns nothing from this: it has just been sent the same password.
-        if node.may_be_foreign
-            && let Some(admin) = &base.login
-        {
-            candidates.push(Credentials { user: None, password: admin.password.clone() });
-        }
-        // A borrowed password was read from another host. Do not send it before approval, unless the operator has
-        // typed it too: anything may listen on a host that a pull request has added.
-        let typed = self.access.login.as_ref().and_then(|login| login.password_for(&node.node));
-        candidates.retain(|login| {
-            !node.secrets.borrowed.contains(&login.password)
-                || typed.is_some_and(|typed| *typed == login.password)
-        });
-        let mut logins: Vec<Option<Credentials>> = Vec::new();
-        for login in candidates.into_iter().map(Some).chain([None]) {
-            if !logins.contains(&login) {
-                logins.push(login);
-            }
-        }
+    let logins = candidate_logins(fleet, node, from_cli, &base);
+    let others = other_listeners(fleet, node, &base, &access(None));
 
-        logins
+    let mut ways = Vec::new();
+    for listener in [base].into_iter().chain(others) {
+        for login in &logins {
+            ways.push(ConnectOptions { login: login.clone(), ..listener.clone() });
+        }
     }
+    Ok(ways)
+}
 
-    /// Where a node may listen instead of at `declared`, because the spec turns TLS on or off or gives it another port.
-    fn other_listeners(
-        &self,
-        node: &DeclaredNode<'_>,
-        declared: &ConnectOptions,
-        access: &FleetAccess<'_>,
-    ) -> Vec<ConnectOptions> {
-        if node.node.deployment.is_memcached() {
-            // The running memcached may still use plain TCP.
-            let mut address = declared.address.clone();
-            if address.socket_path().is_some() {
-                address = declared_address(self.model, &node.node);
-            }
-            if declared.tls.is_none() && address == declared.address {
-                return Vec::new();
-            }
-            return vec![ConnectOptions { address, tls: None, ..declared.clone() }];
-        }
-
-        // The working file, on which the server runs, has the ports from before the change.
-        let working =
-            ConfDoc::parse(node.layout.working_file().and_then(|path| node.read(&path)).unwrap_or_default());
-        let current = listeners_in(&working);
-        let at_port = |port, tls| ConnectOptions {
-            address: Address { port, ..declared.address.clone() },
-            tls,
-            ..declared.clone()
-        };
-        let declared_port = node.node.client_port();
-        let mut ways = Vec::new();
-
-        // The spec has TLS, but the server may still have a plain port: if its working file or the spec has one, or if
-        // it runs in a unit that we have yet to take over.
-        let own_port = node.node.node.port;
-        let may_be_plain = match current {
-            Some(current) if current.plain_port.is_some() => true,
-            _ => node.node.ports().len() > 1 || node.may_be_foreign && node.host.is_some(),
-        };
-        if declared.tls.is_some() && may_be_plain {
-            ways.push(at_port(own_port, None));
-        }
-
-        // The server has a TLS port, but the spec turns TLS off or has another port. Without TLS in the spec, only the
-        // working file names the certificates.
-        let Some(port) = current.and_then(|current| current.tls_port) else { return ways };
-        if declared.tls.is_none() {
-            let [ca_cert_file, certificate, key] =
-                [TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE].map(|name| value_in(&working, name));
-            let files = ServerTls {
-                server_name: None,
-                ca_cert_file: ca_cert_file.as_deref(),
-                certificate: certificate.as_deref(),
-                key: key.as_deref(),
-            };
-            let host = &self.model.host(node.node.host()).address;
-            ways.extend(
-                files.client(access).ok().map(|client| at_port(port, Some(client.with_default_name(host)))),
-            );
-        } else if port != declared_port {
-            ways.push(at_port(port, declared.tls.clone()));
-        }
-        ways
+/// The logins to try, without duplicates. The last one is `None`, for a server without a password. `base` is the
+/// connection that the spec describes.
+fn candidate_logins(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    from_cli: Option<Credentials>,
+    base: &ConnectOptions,
+) -> Vec<Option<Credentials>> {
+    let mut candidates: Vec<Credentials> = from_cli.into_iter().chain(base.login.clone()).collect();
+    candidates.extend(logins_without_user(fleet, node));
+    candidates.extend(first_login_in_auth_file(node));
+    candidates.extend(node.secrets.previous_logins.iter().cloned());
+    // A server that we take over may have no users yet, only a `requirepass` that becomes the admin's password.
+    // It learns nothing from this: it has just been sent the same password.
+    if node.may_be_foreign
+        && let Some(admin) = &base.login
+    {
+        candidates.push(Credentials { user: None, password: admin.password.clone() });
     }
-
-    /// Once a plan is approved, new hosts may see the passwords that the others have.
-    pub(crate) fn share_secrets(&mut self) {
-        for index in 0..self.nodes.len() {
-            let had_borrowed = !std::mem::take(&mut self.nodes[index].secrets.borrowed).is_empty();
-            if had_borrowed && !self.nodes[index].is_absent {
-                self.logins[index] = self.logins_for(&self.nodes[index]);
-            }
+    // A borrowed password was read from another host. Do not send it before approval, unless the operator has
+    // typed it too: anything may listen on a host that a pull request has added.
+    let typed = fleet.access.login.as_ref().and_then(|login| login.password_for(&node.node));
+    candidates.retain(|login| {
+        !node.secrets.borrowed.contains(&login.password)
+            || typed.is_some_and(|typed| *typed == login.password)
+    });
+    let mut logins: Vec<Option<Credentials>> = Vec::new();
+    for login in candidates.into_iter().map(Some).chain([None]) {
+        if !logins.contains(&login) {
+            logins.push(login);
         }
     }
 
-    /// Without `--user`, `REDISCLI_AUTH` is a password of the admin or of the default user.
-    fn logins_without_user(&self, node: &DeclaredNode<'_>) -> Vec<Credentials> {
-        let login = self.access.login.as_ref().filter(|login| login.user.is_none());
-        let Some(password) = login.and_then(|login| login.password_for(&node.node)) else {
-            return Vec::new();
-        };
-        let admin = node.node.deployment.admin().map(|admin| admin.name.value.clone());
-        [admin, None].map(|user| Credentials { user, password: password.clone() }).into()
-    }
+    logins
+}
 
-    /// Whether a server with these users would refuse the replicas or sentinels of a node. False if its users are unknown.
-    pub(crate) fn refuses_peers_of(
-        &self,
-        node: &DeclaredNode<'_>,
-        ServerConfig { users, .. }: &ServerConfig,
-    ) -> bool {
-        if users.incomplete_reason().is_some() {
-            return false;
+/// Where a node may listen instead of at `declared`, because the spec turns TLS on or off or gives it another port.
+fn other_listeners(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    declared: &ConnectOptions,
+    access: &FleetAccess<'_>,
+) -> Vec<ConnectOptions> {
+    if node.node.deployment.is_memcached() {
+        // The running memcached may still use plain TCP.
+        let mut address = declared.address.clone();
+        if address.socket_path().is_some() {
+            address = declared_address(fleet.model, &node.node);
         }
-        let sends_password =
-            [MASTERAUTH, PRIMARYAUTH].into_iter().any(|name| node.node.setting(name).is_some());
-        let is_open = users.get(DEFAULT_USER).is_some_and(Account::is_open);
-        if !sends_password && !is_open {
-            return true;
-        }
-        self.peer_logins(node).iter().any(|(_, login)| {
-            let user = users.get(login.user.as_deref().unwrap_or(DEFAULT_USER));
-            !user.is_some_and(|user| user.has_password(&login.password.0))
-        })
-    }
-
-    /// The logins that replicas and sentinels have in the spec.
-    pub(crate) fn peer_logins(&self, node: &DeclaredNode<'_>) -> Vec<(Client, Credentials)> {
-        if node.node.deployment.is_standalone() {
+        if declared.tls.is_none() && address == declared.address {
             return Vec::new();
         }
-        // A deployment without replicas has no replication link, but a new server still replicates from the one it
-        // replaces.
-        let of_replicas = node.node.config().map(PeerCredentials::for_replication);
-        let monitoring = self.model.links().into_iter().find(|link| {
-            matches!(link.kind, LinkKind::Monitoring(_))
-                && std::ptr::eq(link.server.config.deployment, node.node.deployment)
-        });
-        let of_sentinels = monitoring.and_then(|link| link.credentials());
-        // The sentinels' secret may be known only to them, and they are not among the nodes of every run.
-        let sentinel = monitoring.and_then(|link| self.declared_at(link.client));
-        let secret_value = |secret| node.secrets.get(secret).or_else(|| sentinel?.secrets.get(secret));
-
-        let mut logins = Vec::new();
-        for (client, credentials) in [(Client::Replicas, of_replicas), (Client::Sentinels, of_sentinels)] {
-            if let Some(PeerCredentials { user, password: Some(password) }) = credentials
-                && let Some(password) = secret_value(password.secret)
-            {
-                logins.push((client, Credentials { user: user.map(|user| user.value.to_owned()), password }));
-            }
-        }
-        logins
+        return vec![ConnectOptions { address, tls: None, ..declared.clone() }];
     }
+
+    // The working file, on which the server runs, has the ports from before the change.
+    let working =
+        ConfDoc::parse(node.layout.working_file().and_then(|path| node.read(&path)).unwrap_or_default());
+    let current = listeners_in(&working);
+    let at_port = |port, tls| ConnectOptions {
+        address: Address { port, ..declared.address.clone() },
+        tls,
+        ..declared.clone()
+    };
+    let declared_port = node.node.client_port();
+    let mut ways = Vec::new();
+
+    // The spec has TLS, but the server may still have a plain port: if its working file or the spec has one, or if
+    // it runs in a unit that we have yet to take over.
+    let own_port = node.node.node.port;
+    let may_be_plain = match current {
+        Some(current) if current.plain_port.is_some() => true,
+        _ => node.node.ports().len() > 1 || node.may_be_foreign && node.host.is_some(),
+    };
+    if declared.tls.is_some() && may_be_plain {
+        ways.push(at_port(own_port, None));
+    }
+
+    // The server has a TLS port, but the spec turns TLS off or has another port. Without TLS in the spec, only the
+    // working file names the certificates.
+    let Some(port) = current.and_then(|current| current.tls_port) else { return ways };
+    if declared.tls.is_none() {
+        let [ca_cert_file, certificate, key] =
+            [TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE].map(|name| value_in(&working, name));
+        let files = ServerTls {
+            server_name: None,
+            ca_cert_file: ca_cert_file.as_deref(),
+            certificate: certificate.as_deref(),
+            key: key.as_deref(),
+        };
+        let host = &fleet.model.host(node.node.host()).address;
+        ways.extend(
+            files.client(access).ok().map(|client| at_port(port, Some(client.with_default_name(host)))),
+        );
+    } else if port != declared_port {
+        ways.push(at_port(port, declared.tls.clone()));
+    }
+    ways
+}
+
+/// Once a plan is approved, new hosts may see the passwords that the others have.
+pub(crate) fn share_secrets(fleet: &mut Fleet<'_>) {
+    for index in 0..fleet.nodes.len() {
+        let had_borrowed = !std::mem::take(&mut fleet.nodes[index].secrets.borrowed).is_empty();
+        if had_borrowed && !fleet.nodes[index].is_absent {
+            fleet.logins[index] = logins_for(fleet, &fleet.nodes[index]);
+        }
+    }
+}
+
+/// Without `--user`, `REDISCLI_AUTH` is a password of the admin or of the default user.
+fn logins_without_user(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Vec<Credentials> {
+    let login = fleet.access.login.as_ref().filter(|login| login.user.is_none());
+    let Some(password) = login.and_then(|login| login.password_for(&node.node)) else {
+        return Vec::new();
+    };
+    let admin = node.node.deployment.admin().map(|admin| admin.name.value.clone());
+    [admin, None].map(|user| Credentials { user, password: password.clone() }).into()
+}
+
+/// Whether a server with these users would refuse the replicas or sentinels of a node. False if its users are unknown.
+pub(crate) fn refuses_peers_of(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    ServerConfig { users, .. }: &ServerConfig,
+) -> bool {
+    if users.incomplete_reason().is_some() {
+        return false;
+    }
+    let sends_password = [MASTERAUTH, PRIMARYAUTH].into_iter().any(|name| node.node.setting(name).is_some());
+    let is_open = users.get(DEFAULT_USER).is_some_and(Account::is_open);
+    if !sends_password && !is_open {
+        return true;
+    }
+    peer_logins(fleet, node).iter().any(|(_, login)| {
+        let user = users.get(login.user.as_deref().unwrap_or(DEFAULT_USER));
+        !user.is_some_and(|user| user.has_password(&login.password.0))
+    })
+}
+
+/// The logins that replicas and sentinels have in the spec.
+pub(crate) fn peer_logins(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Vec<(Client, Credentials)> {
+    if node.node.deployment.is_standalone() {
+        return Vec::new();
+    }
+    // A deployment without replicas has no replication link, but a new server still replicates from the one it
+    // replaces.
+    let of_replicas = node.node.config().map(PeerCredentials::for_replication);
+    let monitoring = fleet.model.links().into_iter().find(|link| {
+        matches!(link.kind, LinkKind::Monitoring(_))
+            && std::ptr::eq(link.server.config.deployment, node.node.deployment)
+    });
+    let of_sentinels = monitoring.and_then(|link| link.credentials());
+    // The sentinels' secret may be known only to them, and they are not among the nodes of every run.
+    let sentinel = monitoring.and_then(|link| fleet.declared_at(link.client));
+    let secret_value = |secret| node.secrets.get(secret).or_else(|| sentinel?.secrets.get(secret));
+
+    let mut logins = Vec::new();
+    for (client, credentials) in [(Client::Replicas, of_replicas), (Client::Sentinels, of_sentinels)] {
+        if let Some(PeerCredentials { user, password: Some(password) }) = credentials
+            && let Some(password) = secret_value(password.secret)
+        {
+            logins.push((client, Credentials { user: user.map(|user| user.value.to_owned()), password }));
+        }
+    }
+    logins
 }

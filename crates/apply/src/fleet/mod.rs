@@ -11,13 +11,13 @@ pub(crate) mod command;
 pub(crate) mod disconnect;
 pub(crate) mod error;
 pub(crate) mod fence;
-mod handshakes;
-mod hosts;
+pub(crate) mod handshakes;
+pub(crate) mod hosts;
 pub(crate) mod leftover;
-mod logins;
+pub(crate) mod logins;
 pub(crate) mod parallel;
 pub(crate) mod poll;
-mod send;
+pub(crate) mod send;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -47,7 +47,7 @@ pub(crate) struct KeptConnection {
     pub(crate) is_claim: bool,
 }
 
-/// The open hosts, the connections and the last observed state of a run. Most other files add methods to it.
+/// The open hosts, the connections and the last observed state of a run.
 pub struct Fleet<'a> {
     pub(crate) model: &'a Checked<Model>,
     pub access: &'a FleetAccess<'a>,

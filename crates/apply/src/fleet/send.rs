@@ -5,46 +5,44 @@ use cachewright_plan::Group;
 
 use super::Fleet;
 use super::command::{Words, words};
-use super::disconnect::closes_connections;
+use super::disconnect::{closes_connections, prepare_to_close};
 use super::error::StepError;
 
-impl Fleet<'_> {
-    pub(crate) fn send(&self, group: &Group, name: &str, command: &[&str]) -> Result<(), StepError> {
-        self.client(&group.name, name)?.command(command)?;
-        Ok(())
-    }
+pub(crate) fn send(fleet: &Fleet<'_>, group: &Group, name: &str, command: &[&str]) -> Result<(), StepError> {
+    fleet.client(&group.name, name)?.command(command)?;
+    Ok(())
+}
 
-    /// Sends commands and `CONFIG REWRITE` at once, so that the server runs all of them even if we are killed.
-    pub(crate) fn send_and_save(
-        &self,
-        group: &str,
-        name: &str,
-        commands: Vec<Words>,
-    ) -> Result<(), StepError> {
-        self.send_and_save_on(&mut self.client(group, name)?, group, name, commands)
-    }
+/// Sends commands and `CONFIG REWRITE` at once, so that the server runs all of them even if we are killed.
+pub(crate) fn send_and_save(
+    fleet: &Fleet<'_>,
+    group: &str,
+    name: &str,
+    commands: Vec<Words>,
+) -> Result<(), StepError> {
+    send_and_save_on(fleet, &mut fleet.client(group, name)?, group, name, commands)
+}
 
-    /// Like [`Self::send_and_save`], on an existing connection.
-    pub(crate) fn send_and_save_on(
-        &self,
-        client: &mut RedisClient,
-        group: &str,
-        name: &str,
-        mut commands: Vec<Words>,
-    ) -> Result<(), StepError> {
-        if let Some(group) = self.group(group)
-            && commands.iter().any(closes_connections)
-        {
-            commands = self.prepare_to_close(group, client, commands)?;
-        }
-        let rewrite = words(&["CONFIG", "REWRITE"]);
-        if self.is_own_process(group, name) {
-            commands.push(rewrite);
-            return Ok(client.pipeline(commands).map(drop)?);
-        }
-        client.pipeline(commands)?;
-        // The configuration file of a server that we have not taken over may be read-only, or not exist.
-        let _ = client.command(&rewrite);
-        Ok(())
+/// Like [`send_and_save`], on an existing connection.
+pub(crate) fn send_and_save_on(
+    fleet: &Fleet<'_>,
+    client: &mut RedisClient,
+    group: &str,
+    name: &str,
+    mut commands: Vec<Words>,
+) -> Result<(), StepError> {
+    if let Some(group) = fleet.group(group)
+        && commands.iter().any(closes_connections)
+    {
+        commands = prepare_to_close(fleet, group, client, commands)?;
     }
+    let rewrite = words(&["CONFIG", "REWRITE"]);
+    if fleet.is_own_process(group, name) {
+        commands.push(rewrite);
+        return Ok(client.pipeline(commands).map(drop)?);
+    }
+    client.pipeline(commands)?;
+    // The configuration file of a server that we have not taken over may be read-only, or not exist.
+    let _ = client.command(&rewrite);
+    Ok(())
 }

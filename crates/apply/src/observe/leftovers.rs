@@ -13,83 +13,84 @@ use crate::host::{Host, UnitLabel};
 use crate::node::DeclaredNode;
 use crate::node::secrets::logins_of_old_unit;
 
-impl Fleet<'_> {
-    /// The name of the member that runs in the unit which a node had before its port changed.
-    pub(crate) fn member_on_old_port(&self, node: &DeclaredNode<'_>) -> Option<&str> {
-        let group = node.node.group_dir();
-        let on_host = self.old_units.get(&self.model.host(node.node.host()).address.value)?;
-        let old = on_host.iter().find(|old| old.group == group && old.node == node.node.id().0)?;
-        let mut members = self.leftovers.iter();
-        let ((_, name), _) =
-            members.find(|(_, (host, unit))| Arc::ptr_eq(host, &old.host) && *unit == old.unit)?;
-        Some(name)
-    }
+/// The name of the member that runs in the unit which a node had before its port changed.
+pub(crate) fn member_on_old_port<'f>(fleet: &'f Fleet<'_>, node: &DeclaredNode<'_>) -> Option<&'f str> {
+    let group = node.node.group_dir();
+    let on_host = fleet.old_units.get(&fleet.model.host(node.node.host()).address.value)?;
+    let old = on_host.iter().find(|old| old.group == group && old.node == node.node.id().0)?;
+    let mut members = fleet.leftovers.iter();
+    let ((_, name), _) =
+        members.find(|(_, (host, unit))| Arc::ptr_eq(host, &old.host) && *unit == old.unit)?;
+    Some(name)
+}
 
-    /// Gives each node the logins of an old unit on its port. That unit answers there until the node has taken over.
-    pub(super) fn inherit_logins(&mut self) -> Result<(), Error> {
-        self.find_leftovers()?;
-        for node in &mut self.nodes {
-            for old in self.old_units.values().flatten().filter(|old| old.has_port_of(self.model, &node.node))
-            {
-                node.secrets.previous_logins.extend(old.logins.iter().cloned());
+/// Gives each node the logins of an old unit on its port. That unit answers there until the node has taken over.
+pub(super) fn inherit_logins(fleet: &mut Fleet<'_>) -> Result<(), Error> {
+    find_leftovers(fleet)?;
+    for node in &mut fleet.nodes {
+        for old in fleet.old_units.values().flatten().filter(|old| old.has_port_of(fleet.model, &node.node)) {
+            node.secrets.previous_logins.extend(old.logins.iter().cloned());
+        }
+    }
+    Ok(())
+}
+
+/// Fills [`Fleet::old_units`] for the hosts that have not been searched yet.
+pub(super) fn find_leftovers(fleet: &mut Fleet<'_>) -> Result<(), Error> {
+    for (address, host) in fleet.hosts.iter().filter_map(|(address, host)| Some((address, host.as_ref()?))) {
+        let Entry::Vacant(entry) = fleet.old_units.entry(address.clone()) else { continue };
+        let is_here = |node: &AnyNode<'_>| fleet.model.host(node.host()).address.value == *address;
+        let declared: Vec<String> = AnyNode::all(fleet.model)
+            .filter(is_here)
+            .map(|node| NodeLayout::new(fleet.model, &node).unit)
+            .collect();
+        let units = host.rendered_units().map_err(|error| Error::unreachable(address, &error))?;
+        let mut leftovers = Vec::new();
+        for (unit, text) in units {
+            let Some(UnitLabel { spec, group, node, ports }) = UnitLabel::parse(&text) else { continue };
+            if spec == fleet.model.name && !declared.contains(&unit) {
+                leftovers.push(Leftover {
+                    host: Arc::clone(host),
+                    address: address.clone(),
+                    unit,
+                    text,
+                    group,
+                    node,
+                    ports,
+                    logins: Vec::new(),
+                });
             }
         }
-        Ok(())
-    }
 
-    /// Fills [`Fleet::old_units`] for the hosts that have not been searched yet.
-    pub(super) fn find_leftovers(&mut self) -> Result<(), Error> {
-        for (address, host) in self.hosts.iter().filter_map(|(address, host)| Some((address, host.as_ref()?)))
-        {
-            let Entry::Vacant(entry) = self.old_units.entry(address.clone()) else { continue };
-            let is_here = |node: &AnyNode<'_>| self.model.host(node.host()).address.value == *address;
-            let declared: Vec<String> = AnyNode::all(self.model)
-                .filter(is_here)
-                .map(|node| NodeLayout::new(self.model, &node).unit)
-                .collect();
-            let units = host.rendered_units().map_err(|error| Error::unreachable(address, &error))?;
-            let mut leftovers = Vec::new();
-            for (unit, text) in units {
-                let Some(UnitLabel { spec, group, node, ports }) = UnitLabel::parse(&text) else { continue };
-                if spec == self.model.name && !declared.contains(&unit) {
-                    leftovers.push(Leftover {
-                        host: Arc::clone(host),
-                        address: address.clone(),
-                        unit,
-                        text,
-                        group,
-                        node,
-                        ports,
-                        logins: Vec::new(),
-                    });
-                }
+        for leftover in &mut leftovers {
+            let heir = fleet.nodes.iter().find(|node| leftover.is_replaced_by(fleet.model, &node.node));
+            let Some(heir) = heir else { continue };
+            leftover.logins = logins_of_old_unit(&**host, &leftover.unit, &leftover.text, heir)
+                .map_err(|error| Error::unreachable(address, &error))?;
+            for login in &leftover.logins {
+                fleet.known_secrets.add(&login.password);
             }
-
-            for leftover in &mut leftovers {
-                let heir = self.nodes.iter().find(|node| leftover.is_replaced_by(self.model, &node.node));
-                let Some(heir) = heir else { continue };
-                leftover.logins = logins_of_old_unit(&**host, &leftover.unit, &leftover.text, heir)
-                    .map_err(|error| Error::unreachable(address, &error))?;
-                for login in &leftover.logins {
-                    self.known_secrets.add(&login.password);
-                }
-            }
-            entry.insert(leftovers);
         }
-        Ok(())
+        entry.insert(leftovers);
     }
+    Ok(())
+}
 
-    /// Marks the nodes on `host` that would write the same data files as the server of an old unit that still runs.
-    pub(super) fn note_shared_data_dirs(&mut self, host: &Arc<dyn Host>, unit: &str, unit_text: &str) {
-        for node in &self.nodes {
-            let is_here = node.host.as_ref().is_some_and(|own| Arc::ptr_eq(own, host));
-            if !is_here || !node.would_overwrite(unit_text) {
-                continue;
-            }
-            let server = self.observed.iter_mut().find(|server| node.is_observed_as(server));
-            if let Some(on_host) = server.and_then(|server| server.on_host.as_mut()) {
-                on_host.shares_data_dir_with = Some(unit.to_owned());
-            }
+/// Marks the nodes on `host` that would write the same data files as the server of an old unit that still runs.
+pub(super) fn note_shared_data_dirs(
+    fleet: &mut Fleet<'_>,
+    host: &Arc<dyn Host>,
+    unit: &str,
+    unit_text: &str,
+) {
+    for node in &fleet.nodes {
+        let is_here = node.host.as_ref().is_some_and(|own| Arc::ptr_eq(own, host));
+        if !is_here || !node.would_overwrite(unit_text) {
+            continue;
+        }
+        let server = fleet.observed.iter_mut().find(|server| node.is_observed_as(server));
+        if let Some(on_host) = server.and_then(|server| server.on_host.as_mut()) {
+            on_host.shares_data_dir_with = Some(unit.to_owned());
         }
     }
 }

@@ -13,7 +13,7 @@
 
 mod applications;
 mod declared;
-mod leftovers;
+pub(crate) mod leftovers;
 mod obstacles;
 mod open;
 mod probe;
@@ -27,7 +27,9 @@ use std::time::SystemTime;
 
 use cachewright_plan::{Group, ObservedNode, Unmet};
 
+use self::declared::observe_declared;
 use self::scope::{Depth, Scope};
+use self::undeclared::observe_undeclared;
 use crate::Error;
 use crate::fleet::{Fleet, related_groups};
 
@@ -57,10 +59,11 @@ impl Fleet<'_> {
         // Whether all members of a group are read.
         let is_due = |group: &String| *scope == Scope::Everything || related.contains(group);
         match scope {
-            Scope::Everything => self.observe_declared(&|_, _| true, Depth::Full)?,
-            Scope::Group { depth, .. } => self.observe_declared(&|group, _| is_due(group), *depth)?,
+            Scope::Everything => observe_declared(self, &|_, _| true, Depth::Full)?,
+            Scope::Group { depth, .. } => observe_declared(self, &|group, _| is_due(group), *depth)?,
             Scope::Members { group, names, depth } => {
-                self.observe_declared(
+                observe_declared(
+                    self,
                     &|other_group, name| other_group == group && names.contains(name),
                     *depth,
                 )?;
@@ -74,7 +77,7 @@ impl Fleet<'_> {
                 self.connections.remove(&(server.group, server.name));
             }
             self.leftovers.retain(|(group, _), _| !is_due(group));
-            self.observe_undeclared(&is_due)?;
+            observe_undeclared(self, &is_due)?;
         }
 
         // Declared nodes come first, in the order of the spec.

@@ -4,9 +4,14 @@ use cachewright_live::{FleetAccess, NodeState, TrustedServers};
 use cachewright_model::{AnyNode, Checked, Model};
 use cachewright_render::Artifact;
 
+use super::leftovers::inherit_logins;
+use super::obstacles::find_obstacles;
 use super::scope::Scope;
 use crate::Error;
 use crate::fleet::Fleet;
+use crate::fleet::handshakes::validate_certificates;
+use crate::fleet::hosts::{open_hosts, read_hosts, resolve_names, resolve_secrets};
+use crate::fleet::logins::logins_for;
 use crate::host::Connector;
 
 impl<'a> Fleet<'a> {
@@ -20,15 +25,15 @@ impl<'a> Fleet<'a> {
         connector: Option<&'a Connector<'a>>,
     ) -> Result<Self, Error> {
         let mut fleet = Fleet::new(model, rendered, selected, access, trusted, connector);
-        fleet.open_hosts()?;
-        fleet.resolve_names();
-        fleet.read_hosts()?;
-        fleet.resolve_secrets();
-        fleet.inherit_logins()?;
-        fleet.logins = fleet.nodes.iter().map(|node| fleet.logins_for(node)).collect();
-        fleet.validate_certificates();
+        open_hosts(&mut fleet)?;
+        resolve_names(&mut fleet);
+        read_hosts(&mut fleet)?;
+        resolve_secrets(&mut fleet);
+        inherit_logins(&mut fleet)?;
+        fleet.logins = fleet.nodes.iter().map(|node| logins_for(&fleet, node)).collect();
+        validate_certificates(&mut fleet);
         fleet.observe(&Scope::Everything)?;
-        fleet.find_obstacles()?;
+        find_obstacles(&mut fleet)?;
         Ok(fleet)
     }
 

@@ -293,27 +293,25 @@ pub(super) fn is_monitored(options: &ConnectOptions, timeouts: Timeouts) -> bool
     matches!(reply, Some(Value::Array(fields)) if matches!(fields[..], [_, Value::Int(1..)]))
 }
 
-impl<'a> Fleet<'a> {
-    pub(super) fn probe(&self) -> Probe<'a> {
-        // A closed port is a normal state here, and `Run` observes again anyway.
-        let timeouts = Timeouts { retries: 0, ..self.access.timeouts };
-        Probe {
-            model: self.model,
-            timeouts,
-            without_napi_ids: self.access.without_napi_ids,
-            outdated_certificate: None,
-        }
+pub(super) fn probe<'a>(fleet: &Fleet<'a>) -> Probe<'a> {
+    // A closed port is a normal state here, and `Run` observes again anyway.
+    let timeouts = Timeouts { retries: 0, ..fleet.access.timeouts };
+    Probe {
+        model: fleet.model,
+        timeouts,
+        without_napi_ids: fleet.access.without_napi_ids,
+        outdated_certificate: None,
     }
+}
 
-    /// The `INFO` of a server, which is not recorded. `None` if it does not answer.
-    pub(super) fn info(&mut self, group: &str, name: &str) -> Option<Observed> {
-        let key = (group.to_owned(), name.to_owned());
-        let options = self.connections.get(&key)?;
-        let mut kept = self.kept.remove(&key);
-        let info = with_connection(&mut kept, options, self.probe().timeouts, RedisClient::info);
-        self.kept.extend(kept.map(|kept| (key, kept)));
-        info
-    }
+/// The `INFO` of a server, which is not recorded. `None` if it does not answer.
+pub(super) fn info(fleet: &mut Fleet<'_>, group: &str, name: &str) -> Option<Observed> {
+    let key = (group.to_owned(), name.to_owned());
+    let options = fleet.connections.get(&key)?;
+    let mut kept = fleet.kept.remove(&key);
+    let info = with_connection(&mut kept, options, probe(fleet).timeouts, RedisClient::info);
+    fleet.kept.extend(kept.map(|kept| (key, kept)));
+    info
 }
 
 /// Whether the default user has the `requirepass` of this node among its passwords.

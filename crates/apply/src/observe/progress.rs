@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use cachewright_live::{Count, Observed};
 use cachewright_plan::{Activity, Member, Problem, Unmet};
 
+use super::probe::info;
 use crate::fleet::Fleet;
 
 /// Measuring only begins after this time. Most waits are shorter, and not worth the extra commands.
@@ -196,60 +197,57 @@ impl Timer {
     }
 }
 
-impl Fleet<'_> {
-    /// Looks at the job behind a problem, with one `INFO` to the node and at most one to its primary.
-    pub(crate) fn measure_job(&mut self, group: &str, reason: &Unmet) -> Sample {
-        let name = reason.node.as_str();
-        let Some(server) = self.info(group, name) else {
-            // A server does not answer while it saves before its exit.
-            if !matches!(reason.problem, Problem::Busy(_)) {
-                return Sample::default();
-            }
-            return self.measure_save(group, name, None);
-        };
-        // A server that stops may first wait for its replicas, and answers meanwhile.
-        let is_changing = reason.problem == Problem::Busy(Activity::StartingOrStopping) && !server.is_loading;
-        let is_rewriting_aof = reason.problem == Problem::RewritingAof && server.jobs.is_saving;
-        if is_changing || is_rewriting_aof {
-            return self.measure_save(group, name, Some(&server));
+/// Looks at the job behind a problem, with one `INFO` to the node and at most one to its primary.
+pub(crate) fn measure_job(fleet: &mut Fleet<'_>, group: &str, reason: &Unmet) -> Sample {
+    let name = reason.node.as_str();
+    let Some(server) = info(fleet, group, name) else {
+        // A server does not answer while it saves before its exit.
+        if !matches!(reason.problem, Problem::Busy(_)) {
+            return Sample::default();
         }
+        return measure_save(fleet, group, name, None);
+    };
+    // A server that stops may first wait for its replicas, and answers meanwhile.
+    let is_changing = reason.problem == Problem::Busy(Activity::StartingOrStopping) && !server.is_loading;
+    let is_rewriting_aof = reason.problem == Problem::RewritingAof && server.jobs.is_saving;
+    if is_changing || is_rewriting_aof {
+        return measure_save(fleet, group, name, Some(&server));
+    }
 
-        let mut sample = Sample::default();
-        let member = self.group(group).and_then(|group| group.member(name));
-        let primary = member.and_then(Member::primary).map(str::to_owned);
-        // A load from a file does not depend on the primary.
-        let loads_from_file = server.jobs.loaded_bytes.is_some_and(|bytes| bytes.total.is_some());
-        if !loads_from_file
-            && let Some(primary) = &primary
-            && let Some(upstream) = server.upstream()
-            && let Some(source) = self.info(group, primary)
-        {
-            let offset = |server: &Observed| server.replication.as_ref()?.offset;
-            // With its link up, the replica only has to catch up. Otherwise it may be waiting for the snapshot of a
-            // full sync.
-            if upstream.is_up {
-                let offsets = offset(&source).zip(offset(&server));
-                sample
-                    .add(Gauge::LagBytes, offsets.map(|(written, applied)| written.saturating_sub(applied)));
-            } else if source.jobs.is_saving {
-                sample = self.measure_save(group, primary, Some(&source));
-            }
+    let mut sample = Sample::default();
+    let member = fleet.group(group).and_then(|group| group.member(name));
+    let primary = member.and_then(Member::primary).map(str::to_owned);
+    // A load from a file does not depend on the primary.
+    let loads_from_file = server.jobs.loaded_bytes.is_some_and(|bytes| bytes.total.is_some());
+    if !loads_from_file
+        && let Some(primary) = &primary
+        && let Some(upstream) = server.upstream()
+        && let Some(source) = info(fleet, group, primary)
+    {
+        let offset = |server: &Observed| server.replication.as_ref()?.offset;
+        // With its link up, the replica only has to catch up. Otherwise it may be waiting for the snapshot of a
+        // full sync.
+        if upstream.is_up {
+            let offsets = offset(&source).zip(offset(&server));
+            sample.add(Gauge::LagBytes, offsets.map(|(written, applied)| written.saturating_sub(applied)));
+        } else if source.jobs.is_saving {
+            sample = measure_save(fleet, group, primary, Some(&source));
         }
-        sample.add_incoming(&server, self.data_size(group, primary.as_deref().unwrap_or(name)));
-        sample
     }
+    sample.add_incoming(&server, data_size(fleet, group, primary.as_deref().unwrap_or(name)));
+    sample
+}
 
-    /// Measures a server that is saving. `server` is its `INFO`, if it answers.
-    pub(crate) fn measure_save(&self, group: &str, name: &str, server: Option<&Observed>) -> Sample {
-        let written_bytes = self.on_host(group, name).ok().and_then(|(node, host)| node.written_bytes(host));
-        let keys = server.and_then(|server| server.jobs.saved_keys);
-        Sample::saving(keys, written_bytes, self.data_size(group, name))
-    }
+/// Measures a server that is saving. `server` is its `INFO`, if it answers.
+pub(crate) fn measure_save(fleet: &Fleet<'_>, group: &str, name: &str, server: Option<&Observed>) -> Sample {
+    let written_bytes = fleet.on_host(group, name).ok().and_then(|(node, host)| node.written_bytes(host));
+    let keys = server.and_then(|server| server.jobs.saved_keys);
+    Sample::saving(keys, written_bytes, data_size(fleet, group, name))
+}
 
-    /// The last known size of a server's dataset, in bytes of memory. 0 if the server has never reported one.
-    fn data_size(&self, group: &str, name: &str) -> u64 {
-        self.data_sizes.get(&(group.to_owned(), name.to_owned())).copied().unwrap_or(0)
-    }
+/// The last known size of a server's dataset, in bytes of memory. 0 if the server has never reported one.
+fn data_size(fleet: &Fleet<'_>, group: &str, name: &str) -> u64 {
+    fleet.data_sizes.get(&(group.to_owned(), name.to_owned())).copied().unwrap_or(0)
 }
 
 /// The time between two polls. It grows with the wait, because a small delay then matters less.

@@ -9,212 +9,214 @@ use cachewright_model::{AnyNode, peers, sentinels_dir};
 use cachewright_plan::{ObservedNode, OnHost, UnitState};
 use cachewright_servers::catalog::Engine;
 
-use super::probe::accepts_requirepass;
+use super::leftovers::{find_leftovers, note_shared_data_dirs};
+use super::probe::{accepts_requirepass, probe};
 use crate::Error;
 use crate::fleet::Fleet;
 use crate::fleet::leftover::Leftover;
+use crate::fleet::logins::refuses_peers_of;
 use crate::host::HostError;
 
 /// An address, as the server with this index in `Fleet::observed` reports it.
 type Mention = (usize, peers::Address);
 
-impl<'a> Fleet<'a> {
-    /// Reads the servers that have a unit of this spec, and those that the user has confirmed. Any other server that
-    /// ours report gets no connection, and neither does its host.
-    pub(super) fn observe_undeclared(&mut self, is_due: &dyn Fn(&String) -> bool) -> Result<(), Error> {
-        // Collect the addresses that our servers report. `members` (cluster nodes and primaries) always matter to the
-        // plan. `listed` (replicas and sentinels) only matter if they run one of our units. Both map the group and
-        // the address as seen from this machine to a `Mention`.
-        let mut members = BTreeMap::new();
-        let mut listed = BTreeMap::new();
-        for (index, server) in self.observed.iter().enumerate().filter(|(_, server)| is_due(&server.group)) {
-            let peers = server
-                .cluster_nodes()
-                .into_iter()
-                .flat_map(ClusterNodes::all)
-                .filter(|node| !node.host.is_empty())
-                .map(ClusterNode::address);
-            let in_cluster = server.server().is_some_and(|state| state.observed.cluster.is_some());
-            let is_replicated = server.node.is_some_and(|node| !node.deployment.is_standalone());
-            let upstream = if is_replicated && !in_cluster { server.upstream() } else { None };
-            // The loopback address of a server is on its host, not on ours.
-            let entry = |address: peers::Address| {
-                ((server.group.clone(), server.endpoint.seen_from_outside(address.clone())), (index, address))
-            };
-            members.extend(peers.chain(upstream).map(entry));
-            listed.extend(server.listed_addresses().into_iter().map(entry));
-        }
-
-        // Open the trusted hosts among them. A host that has left the spec may still run our units.
-        for ((_, address), mention) in members.iter().chain(&listed) {
-            let host = &address.host;
-            if !self.trusted.contains(host, address.port) {
-                continue;
-            }
-            let is_open = self.hosts.contains_key(host)
-                || self.addresses.values().any(|addresses| addresses.contains(host));
-            if is_open || self.mentioned(mention, address).next().is_some() {
-                continue;
-            }
-            if let Some(connect) = self.connector {
-                let may_prompt = false;
-                self.hosts.insert(
-                    host.clone(),
-                    connect(host, host, may_prompt, &self.known_secrets).ok().map(Arc::from),
-                );
-            }
-        }
-
-        // Read the leftovers on all open hosts.
-        self.find_leftovers()?;
-        for leftover in self.old_units.values().flatten().cloned().collect::<Vec<_>>() {
-            let address = leftover.address.clone();
-            self.observe_leftover(leftover, is_due).map_err(|error| Error::unreachable(&address, &error))?;
-        }
-
-        // Add the reported members that are neither declared nor leftovers.
-        for ((group, address), mention) in members {
-            if self.mentioned(&mention, &address).any(|server| server.group == group) {
-                continue;
-            }
-            let reporter = &self.observed[mention.0].endpoint;
-            let was_removed = self.former_leftovers.values().any(|former| former.is_at(reporter, &address));
-            let peers::Address { host, port } = address;
-            let server =
-                ObservedNode::undeclared(self.model, group, format!("{host}:{port}"), &host, vec![port]);
-            if was_removed {
-                // The others may not have noticed yet that it has stopped. They must still forget it.
-                self.observed.push(server);
-            } else if self.trusted.contains(&host, port) || self.pod_tunnel(&server).is_some() {
-                self.observe_trusted(server).map_err(|error| Error::unreachable(&host, &error))?;
-            }
-        }
-        Ok(())
+/// Reads the servers that have a unit of this spec, and those that the user has confirmed. Any other server that
+/// ours report gets no connection, and neither does its host.
+pub(super) fn observe_undeclared(
+    fleet: &mut Fleet<'_>,
+    is_due: &dyn Fn(&String) -> bool,
+) -> Result<(), Error> {
+    // Collect the addresses that our servers report. `members` (cluster nodes and primaries) always matter to the
+    // plan. `listed` (replicas and sentinels) only matter if they run one of our units. Both map the group and
+    // the address as seen from this machine to a `Mention`.
+    let mut members = BTreeMap::new();
+    let mut listed = BTreeMap::new();
+    for (index, server) in fleet.observed.iter().enumerate().filter(|(_, server)| is_due(&server.group)) {
+        let peers = server
+            .cluster_nodes()
+            .into_iter()
+            .flat_map(ClusterNodes::all)
+            .filter(|node| !node.host.is_empty())
+            .map(ClusterNode::address);
+        let in_cluster = server.server().is_some_and(|state| state.observed.cluster.is_some());
+        let is_replicated = server.node.is_some_and(|node| !node.deployment.is_standalone());
+        let upstream = if is_replicated && !in_cluster { server.upstream() } else { None };
+        // The loopback address of a server is on its host, not on ours.
+        let entry = |address: peers::Address| {
+            ((server.group.clone(), server.endpoint.seen_from_outside(address.clone())), (index, address))
+        };
+        members.extend(peers.chain(upstream).map(entry));
+        listed.extend(server.listed_addresses().into_iter().map(entry));
     }
 
-    /// The way to a server outside the spec, if it is a pod that has the labels of its deployment, as in a removed shard.
-    /// Kubernetes vouches for it: whoever can create such a pod can also read the Secret.
-    fn pod_tunnel(&self, server: &ObservedNode<'_>) -> Option<Tunnel> {
-        let peer = self.nodes.iter().find(|node| node.node.group_dir() == server.group)?;
-        let kubectl = self.access.kubectl_for(&peer.node)?;
-        let pod = kubectl.pods().iter().find(|pod| {
-            let has_name = server.host.split('.').next() == Some(&pod.name);
-            pod.group == server.group && (has_name || pod.ip.as_ref() == Some(&server.host))
-        })?;
-        Some(Tunnel::Pod(Arc::clone(kubectl), pod.name.clone()))
-    }
-
-    /// Reads a server outside the spec that we may log in to, and adds it to the observation.
-    fn observe_trusted(&mut self, server: ObservedNode<'a>) -> Result<(), HostError> {
-        let server = self.read_undeclared(server, &[])?;
-        // It may be another name of a server that we have. As a member, it would be a second primary.
-        if self.observed.iter().any(|known| known.group == server.group && known.is_same_process(&server)) {
-            self.connections.remove(&(server.group, server.name));
-        } else {
-            self.observed.push(server);
+    // Open the trusted hosts among them. A host that has left the spec may still run our units.
+    for ((_, address), mention) in members.iter().chain(&listed) {
+        let host = &address.host;
+        if !fleet.trusted.contains(host, address.port) {
+            continue;
         }
-        Ok(())
-    }
-
-    /// The observed servers that a reported address may refer to. `outside` is that address as seen from this
-    /// machine.
-    fn mentioned(
-        &self,
-        (reporter, address): &Mention,
-        outside: &peers::Address,
-    ) -> impl Iterator<Item = &ObservedNode<'a>> {
-        let reporter = &self.observed[*reporter].endpoint;
-        self.observed.iter().filter(move |server| {
-            server.endpoint.is_at(reporter, address) || server.endpoint.is_at(reporter, outside)
-        })
-    }
-
-    /// Adds the server of an old unit to the observation, so that the plan can remove it.
-    fn observe_leftover(
-        &mut self,
-        leftover: Leftover,
-        is_due: &dyn Fn(&String) -> bool,
-    ) -> Result<(), HostError> {
-        let is_taken_over = AnyNode::all(self.model).any(|node| leftover.has_port_of(self.model, &node));
-        let Leftover { host, address, unit, text, group, node, ports, logins } = leftover;
-        let state = host.unit(&unit)?.state;
-        if state != UnitState::Stopped {
-            // It answers on the port of a declared node, so it has already been read as that node.
-            if is_taken_over {
-                return Ok(());
-            }
-            self.note_shared_data_dirs(&host, &unit, &text);
+        let is_open = fleet.hosts.contains_key(host)
+            || fleet.addresses.values().any(|addresses| addresses.contains(host));
+        if is_open || mentioned(fleet, mention, address).next().is_some() {
+            continue;
         }
+        if let Some(connect) = fleet.connector {
+            let may_prompt = false;
+            fleet.hosts.insert(
+                host.clone(),
+                connect(host, host, may_prompt, &fleet.known_secrets).ok().map(Arc::from),
+            );
+        }
+    }
 
-        let is_declared_group = self.nodes.iter().any(|node| node.node.group_dir() == group);
-        let is_selected = self.is_group_selected(&group);
-        if !is_due(&group) || !(is_declared_group || is_selected) {
+    // Read the leftovers on all open hosts.
+    find_leftovers(fleet)?;
+    for leftover in fleet.old_units.values().flatten().cloned().collect::<Vec<_>>() {
+        let address = leftover.address.clone();
+        observe_leftover(fleet, leftover, is_due).map_err(|error| Error::unreachable(&address, &error))?;
+    }
+
+    // Add the reported members that are neither declared nor leftovers.
+    for ((group, address), mention) in members {
+        if mentioned(fleet, &mention, &address).any(|server| server.group == group) {
+            continue;
+        }
+        let reporter = &fleet.observed[mention.0].endpoint;
+        let was_removed = fleet.former_leftovers.values().any(|former| former.is_at(reporter, &address));
+        let peers::Address { host, port } = address;
+        let server =
+            ObservedNode::undeclared(fleet.model, group, format!("{host}:{port}"), &host, vec![port]);
+        if was_removed {
+            // The others may not have noticed yet that it has stopped. They must still forget it.
+            fleet.observed.push(server);
+        } else if fleet.trusted.contains(&host, port) || pod_tunnel(fleet, &server).is_some() {
+            observe_trusted(fleet, server).map_err(|error| Error::unreachable(&host, &error))?;
+        }
+    }
+    Ok(())
+}
+
+/// The way to a server outside the spec, if it is a pod that has the labels of its deployment, as in a removed shard.
+/// Kubernetes vouches for it: whoever can create such a pod can also read the Secret.
+fn pod_tunnel(fleet: &Fleet<'_>, server: &ObservedNode<'_>) -> Option<Tunnel> {
+    let peer = fleet.nodes.iter().find(|node| node.node.group_dir() == server.group)?;
+    let kubectl = fleet.access.kubectl_for(&peer.node)?;
+    let pod = kubectl.pods().iter().find(|pod| {
+        let has_name = server.host.split('.').next() == Some(&pod.name);
+        pod.group == server.group && (has_name || pod.ip.as_ref() == Some(&server.host))
+    })?;
+    Some(Tunnel::Pod(Arc::clone(kubectl), pod.name.clone()))
+}
+
+/// Reads a server outside the spec that we may log in to, and adds it to the observation.
+fn observe_trusted<'a>(fleet: &mut Fleet<'a>, server: ObservedNode<'a>) -> Result<(), HostError> {
+    let server = read_undeclared(fleet, server, &[])?;
+    // It may be another name of a server that we have. As a member, it would be a second primary.
+    if fleet.observed.iter().any(|known| known.group == server.group && known.is_same_process(&server)) {
+        fleet.connections.remove(&(server.group, server.name));
+    } else {
+        fleet.observed.push(server);
+    }
+    Ok(())
+}
+
+/// The observed servers that a reported address may refer to. `outside` is that address as seen from this
+/// machine.
+fn mentioned<'f, 'a>(
+    fleet: &'f Fleet<'a>,
+    (reporter, address): &Mention,
+    outside: &peers::Address,
+) -> impl Iterator<Item = &'f ObservedNode<'a>> {
+    let reporter = &fleet.observed[*reporter].endpoint;
+    fleet.observed.iter().filter(move |server| {
+        server.endpoint.is_at(reporter, address) || server.endpoint.is_at(reporter, outside)
+    })
+}
+
+/// Adds the server of an old unit to the observation, so that the plan can remove it.
+fn observe_leftover(
+    fleet: &mut Fleet<'_>,
+    leftover: Leftover,
+    is_due: &dyn Fn(&String) -> bool,
+) -> Result<(), HostError> {
+    let is_taken_over = AnyNode::all(fleet.model).any(|node| leftover.has_port_of(fleet.model, &node));
+    let Leftover { host, address, unit, text, group, node, ports, logins } = leftover;
+    let state = host.unit(&unit)?.state;
+    if state != UnitState::Stopped {
+        // It answers on the port of a declared node, so it has already been read as that node.
+        if is_taken_over {
             return Ok(());
         }
-        // Members need unique names, and its old one may now belong to a node at another address.
-        let name = if self.observed(&group, &node).is_some() {
-            format!("{address}:{}", ports.first().unwrap_or(&0))
-        } else {
-            node
-        };
-        let name = if self.observed(&group, &name).is_some() { unit.clone() } else { name };
-        let is_server = !group.starts_with(&sentinels_dir("")) && !unit.starts_with(Engine::Memcached.name());
-        let runs_server = is_server && state == UnitState::Active;
-        let mut server = ObservedNode {
-            is_selected,
-            on_host: Some(OnHost { unit: state, runs_server, ..OnHost::default() }),
-            ..ObservedNode::undeclared(self.model, group, name, &address, ports)
-        };
-        let resolved = self.addresses.get(&address).cloned().unwrap_or_else(|| host.resolve(&address));
-        server.endpoint.addresses.extend(resolved);
-        let key = (server.group.clone(), server.name.clone());
-        self.former_leftovers.insert(key.clone(), server.endpoint.clone());
-        self.leftovers.insert(key, (host, unit));
-        if state == UnitState::Active {
-            server = self.read_undeclared(server, &logins)?;
-        }
-        self.observed.push(server);
-        Ok(())
+        note_shared_data_dirs(fleet, &host, &unit, &text);
     }
 
-    /// Reads a server that is not in the spec. Tries the logins of its deployment's declared servers, and
-    /// `own_logins`. A sentinel or memcached is not read, because only its unit matters.
-    fn read_undeclared(
-        &mut self,
-        mut server: ObservedNode<'a>,
-        own_logins: &[Credentials],
-    ) -> Result<ObservedNode<'a>, HostError> {
-        let peers =
-            self.nodes.iter().zip(&self.logins).filter(|(node, _)| {
-                node.node.group_dir() == server.group && node.node.deployment.is_server()
-            });
-        let Some((peer, _)) = peers.clone().find(|(_, ways)| ways.is_ok()) else { return Ok(server) };
-        // The nodes differ in the logins that they try: only a new one tries its password without a user.
-        let mut ways: Vec<ConnectOptions> = Vec::new();
-        // Keep one way for each login, with and without TLS, and point it at this server.
-        let of_peers = peers.clone().flat_map(|(_, ways)| ways.iter().flatten());
-        let with_own_logins = of_peers.clone().flat_map(|way| {
-            own_logins.iter().map(|login| ConnectOptions { login: Some(login.clone()), ..way.clone() })
-        });
-        for way in of_peers.cloned().chain(with_own_logins) {
-            if !ways.iter().any(|known| known.login == way.login && known.tls.is_some() == way.tls.is_some())
-            {
-                let port = server.port_for(way.tls.is_some()).unwrap_or_default();
-                ways.push(ConnectOptions { tunnel: self.pod_tunnel(&server), ..way.at(&server.host, port) });
-            }
-        }
-        let host = self.hosts.get(&server.host).and_then(Option::as_deref);
-        let (state, options) = self.probe().read(&peer.node, &ways, host)?;
-        for (heir, _) in peers {
-            // With an error, the server is unknown, and its status says so.
-            let changes = compare_alone(self.model, &heir.node, &state, &heir.drift_context(None));
-            server.heirs.push((heir.node, changes.unwrap_or_default()));
-        }
-        server.accepts_requirepass = accepts_requirepass(&state, peer);
-        server.state = state;
-        server.refuses_new_logins = server.config().is_some_and(|config| self.refuses_peers_of(peer, config));
-        self.connections
-            .extend(options.map(|options| ((server.group.clone(), server.name.clone()), options)));
-        Ok(server)
+    let is_declared_group = fleet.nodes.iter().any(|node| node.node.group_dir() == group);
+    let is_selected = fleet.is_group_selected(&group);
+    if !is_due(&group) || !(is_declared_group || is_selected) {
+        return Ok(());
     }
+    // Members need unique names, and its old one may now belong to a node at another address.
+    let name = if fleet.observed(&group, &node).is_some() {
+        format!("{address}:{}", ports.first().unwrap_or(&0))
+    } else {
+        node
+    };
+    let name = if fleet.observed(&group, &name).is_some() { unit.clone() } else { name };
+    let is_server = !group.starts_with(&sentinels_dir("")) && !unit.starts_with(Engine::Memcached.name());
+    let runs_server = is_server && state == UnitState::Active;
+    let mut server = ObservedNode {
+        is_selected,
+        on_host: Some(OnHost { unit: state, runs_server, ..OnHost::default() }),
+        ..ObservedNode::undeclared(fleet.model, group, name, &address, ports)
+    };
+    let resolved = fleet.addresses.get(&address).cloned().unwrap_or_else(|| host.resolve(&address));
+    server.endpoint.addresses.extend(resolved);
+    let key = (server.group.clone(), server.name.clone());
+    fleet.former_leftovers.insert(key.clone(), server.endpoint.clone());
+    fleet.leftovers.insert(key, (host, unit));
+    if state == UnitState::Active {
+        server = read_undeclared(fleet, server, &logins)?;
+    }
+    fleet.observed.push(server);
+    Ok(())
+}
+
+/// Reads a server that is not in the spec. Tries the logins of its deployment's declared servers, and
+/// `own_logins`. A sentinel or memcached is not read, because only its unit matters.
+fn read_undeclared<'a>(
+    fleet: &mut Fleet<'a>,
+    mut server: ObservedNode<'a>,
+    own_logins: &[Credentials],
+) -> Result<ObservedNode<'a>, HostError> {
+    let peers = fleet
+        .nodes
+        .iter()
+        .zip(&fleet.logins)
+        .filter(|(node, _)| node.node.group_dir() == server.group && node.node.deployment.is_server());
+    let Some((peer, _)) = peers.clone().find(|(_, ways)| ways.is_ok()) else { return Ok(server) };
+    // The nodes differ in the logins that they try: only a new one tries its password without a user.
+    let mut ways: Vec<ConnectOptions> = Vec::new();
+    // Keep one way for each login, with and without TLS, and point it at this server.
+    let of_peers = peers.clone().flat_map(|(_, ways)| ways.iter().flatten());
+    let with_own_logins = of_peers.clone().flat_map(|way| {
+        own_logins.iter().map(|login| ConnectOptions { login: Some(login.clone()), ..way.clone() })
+    });
+    for way in of_peers.cloned().chain(with_own_logins) {
+        if !ways.iter().any(|known| known.login == way.login && known.tls.is_some() == way.tls.is_some()) {
+            let port = server.port_for(way.tls.is_some()).unwrap_or_default();
+            ways.push(ConnectOptions { tunnel: pod_tunnel(fleet, &server), ..way.at(&server.host, port) });
+        }
+    }
+    let host = fleet.hosts.get(&server.host).and_then(Option::as_deref);
+    let (state, options) = probe(fleet).read(&peer.node, &ways, host)?;
+    for (heir, _) in peers {
+        // With an error, the server is unknown, and its status says so.
+        let changes = compare_alone(fleet.model, &heir.node, &state, &heir.drift_context(None));
+        server.heirs.push((heir.node, changes.unwrap_or_default()));
+    }
+    server.accepts_requirepass = accepts_requirepass(&state, peer);
+    server.state = state;
+    server.refuses_new_logins = server.config().is_some_and(|config| refuses_peers_of(fleet, peer, config));
+    fleet.connections.extend(options.map(|options| ((server.group.clone(), server.name.clone()), options)));
+    Ok(server)
 }

@@ -5,12 +5,20 @@ use std::time::{Duration, Instant};
 
 use cachewright_plan::{Goal, Group, Operation, Step, Unmet};
 
-use super::rollback::Rollback;
+use super::plan::plan;
+use super::preflight::preflight;
+use super::records::{after_step, before_step};
+use super::rollback::{Rollback, roll_back};
 use crate::fleet::Fleet;
 use crate::fleet::claim::Claim;
+use crate::fleet::disconnect::report_slow_readers;
 use crate::fleet::error::StepError;
-use crate::observe::progress::Sample;
+use crate::fleet::logins::share_secrets;
+use crate::observe::progress::{Sample, measure_job};
 use crate::observe::scope::Scope;
+use crate::steps::election::time_until_election;
+use crate::steps::execute;
+use crate::steps::gossip::resolve_disagreements;
 use crate::{Console, Error};
 
 pub(crate) trait Clock {
@@ -65,7 +73,7 @@ impl Backend for Fleet<'_> {
     }
 
     fn plan(&mut self, goal: &Goal) -> Vec<Step> {
-        Fleet::plan(self, goal)
+        plan(self, goal)
     }
 
     fn read(&mut self, scope: &Scope) -> Result<(), Error> {
@@ -73,19 +81,19 @@ impl Backend for Fleet<'_> {
     }
 
     fn measure(&mut self, group: &str, reason: &Unmet) -> Sample {
-        self.measure_job(group, reason)
+        measure_job(self, group, reason)
     }
 
     fn election_delay(&self, step: &Step, earlier: &[Step]) -> Duration {
-        self.time_until_election(step, earlier)
+        time_until_election(self, step, earlier)
     }
 
     fn check_hosts(&self, steps: &[Step]) -> Result<(), Error> {
-        self.preflight(steps)
+        preflight(self, steps)
     }
 
     fn note_approval(&mut self) {
-        self.share_secrets();
+        share_secrets(self);
         // The prompt may have been open for a long time, so the hosts may have changed.
         self.forget_inspections(|_| true);
     }
@@ -95,21 +103,21 @@ impl Backend for Fleet<'_> {
     }
 
     fn speed_up_gossip(&self, group: &str) {
-        let _ = self.resolve_disagreements(group);
+        let _ = resolve_disagreements(self, group);
     }
 
     fn prepare(&mut self, step: &Step, console: &mut dyn Console) -> Result<(), Error> {
         if let Some(reason) = self.lease_refusal(step) {
             console.warn(&format!("this step can lose writes if a primary freezes, because {reason}"));
         }
-        self.before_step(step)
+        before_step(self, step)
     }
 
     fn carry_out(&mut self, step: &Step, console: &mut dyn Console) -> Result<(), StepError> {
         // Files do no harm when they arrive late, and a step on many hosts takes long to prepare.
         let in_time = if step.operation == Operation::Install { Ok(()) } else { self.check_age(&step.group) };
-        let result = in_time.and_then(|()| self.execute(step, console));
-        self.report_slow_readers(&step.group, console);
+        let result = in_time.and_then(|()| execute(self, step, console));
+        report_slow_readers(self, &step.group, console);
 
         // Even a step that failed may have changed a host.
         let scope = self.group(&step.group).map(|group| Scope::for_step(group, step));
@@ -123,11 +131,11 @@ impl Backend for Fleet<'_> {
     }
 
     fn clean_up(&mut self, step: &Step) -> Result<(), Error> {
-        self.after_step(step)
+        after_step(self, step)
     }
 
     fn undo_start(&mut self, step: &Step, name: &str) -> Rollback {
-        self.roll_back(step, name)
+        roll_back(self, step, name)
     }
 }
 

@@ -10,23 +10,23 @@ use crate::Error;
 use crate::fleet::Fleet;
 use crate::fleet::command::words;
 use crate::fleet::error::StepError;
+use crate::fleet::send::send_and_save;
 use crate::node::migration_note::ON_TRIAL;
 
-impl Fleet<'_> {
-    /// Puts a replica on trial again, also for its next start.
-    fn hold_back(&self, group: &str, name: &str) -> Result<(), StepError> {
-        let (node, host) = self.on_host(group, name)?;
-        node.write_migration_note(host, &(node.migration_note().replace(ON_TRIAL, "") + ON_TRIAL))?;
-        if self.group(group).and_then(|group| group.member(name)).is_some_and(Member::is_running) {
-            let settings = ON_TRIAL.lines().filter_map(|line| line.split_once(' '));
-            self.send_and_save(
-                group,
-                name,
-                settings.map(|(name, value)| words(&["CONFIG", "SET", name, value])).collect(),
-            )?;
-        }
-        Ok(())
+/// Puts a replica on trial again, also for its next start.
+fn hold_back(fleet: &Fleet<'_>, group: &str, name: &str) -> Result<(), StepError> {
+    let (node, host) = fleet.on_host(group, name)?;
+    node.write_migration_note(host, &(node.migration_note().replace(ON_TRIAL, "") + ON_TRIAL))?;
+    if fleet.group(group).and_then(|group| group.member(name)).is_some_and(Member::is_running) {
+        let settings = ON_TRIAL.lines().filter_map(|line| line.split_once(' '));
+        send_and_save(
+            fleet,
+            group,
+            name,
+            settings.map(|(name, value)| words(&["CONFIG", "SET", name, value])).collect(),
+        )?;
     }
+    Ok(())
 }
 
 /// The replicas on trial that can safely go back to the old engine. One whose primary is down cannot, because it may have
@@ -73,7 +73,7 @@ impl Run<'_, Fleet<'_>> {
         // First keep all of them from being promoted, because they may have dropped the same writes. An error here
         // shows again in `return_replica`.
         for name in &names {
-            let _ = self.fleet.hold_back(&group, name);
+            let _ = hold_back(self.fleet, &group, name);
         }
         let mut nodes = Vec::new();
         let mut problems = Vec::new();
@@ -110,7 +110,7 @@ impl Run<'_, Fleet<'_>> {
         let fleet = &*self.fleet;
         let members = fleet.group(group).ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
         let (node, host) = fleet.on_host(group, name)?;
-        fleet.hold_back(group, name)?;
+        hold_back(fleet, group, name)?;
         fleet.confirm_roles(members, members.member(name).and_then(Member::primary))?;
         node.return_to_old_engine(host)?;
         node.is_verified.store(false, Ordering::Relaxed);

@@ -9,8 +9,8 @@
 
 pub(crate) mod backend;
 mod failed_trial;
-mod plan;
-mod preflight;
+pub(crate) mod plan;
+pub(crate) mod preflight;
 mod records;
 mod rollback;
 #[cfg(test)]

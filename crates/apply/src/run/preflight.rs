@@ -12,159 +12,160 @@ use cachewright_servers::names::{ACLFILE, APPENDONLY, DIR};
 use crate::fleet::Fleet;
 use crate::host::{Host, HostError};
 use crate::node::DeclaredNode;
+use crate::steps::backup_timer::check_backup_hosts;
+use crate::steps::seed::seed;
+use crate::steps::snapshot::check_room;
 use crate::{Error, HostProblem};
 
-impl Fleet<'_> {
-    /// Checks the hosts of all nodes that get files or are started, and returns all problems at once.
-    pub fn preflight(&self, steps: &[Step]) -> Result<(), Error> {
-        let names: BTreeSet<(&str, &str)> = steps
-            .iter()
-            .filter(|step| {
-                matches!(step.operation, Operation::Install | Operation::Start | Operation::Restart(_))
-            })
-            .flat_map(|step| step.nodes.iter().map(|node| (step.group.as_str(), node.as_str())))
-            .collect();
-        let mut problems = self.check_peer_passwords(steps);
-        // A plan that installs and starts nothing is not held up by a missing secret.
-        if !names.is_empty() {
-            problems.extend(self.secret_problems.iter().cloned());
-        }
-        for &(group, name) in &names {
-            let Some(node) = self.declared(group, name) else { continue };
-            let Some(host) = node.host.as_deref() else { continue };
-            let found = self.check_node(node, host, steps).map_err(|error| self.host_error(node, &error))?;
-            problems.extend(found.into_iter().map(|text| self.problem(node, text)));
-        }
-        // Plain files are installed without `apply`, so nothing has asked for an admin before.
-        for node in steps.iter().filter_map(|step| self.declared(&step.group, step.nodes.first()?)) {
-            if node.node.platform().has_plain_files() {
-                problems.extend(self.missing_admin(node).map(|text| self.problem(node, text)));
-            }
-        }
-        problems.extend(self.check_backup_hosts(steps)?);
-        // The check of the disk space runs as the server's user, which may be one of the things that a host lacks.
-        if problems.is_empty() && !names.is_empty() {
-            problems.extend(self.check_room(steps)?);
-        }
-        if problems.is_empty() { Ok(()) } else { Err(Error::NotReady(problems.into_iter().collect())) }
-    }
-
-    /// The problems that would keep one node from starting.
-    fn check_node(
-        &self,
-        node: &DeclaredNode<'_>,
-        host: &dyn Host,
-        steps: &[Step],
-    ) -> Result<Vec<String>, HostError> {
-        let group = node.node.group_dir();
-        let name = &node.node.id().0;
-        let on_host = self.observed(&group, name).and_then(|server| server.on_host.as_ref());
-        let mut found = node.check_host(host)?;
-
-        // If the cause is a missing user, that is already among the problems.
-        if let Some(error) = on_host.and_then(|on_host| on_host.data_dir_error.as_ref())
-            && !found.iter().any(|problem| problem.starts_with(error))
-        {
-            found.push(format!("cannot tell whether {group}/{name} has data: {error}"));
-        }
-        found.extend(self.missing_admin(node));
-
-        // The server will not start with files that the plan sets aside, so those must not be checked.
-        let loses_files = steps.iter().any(|step| {
-            step.operation == Operation::SetAside && step.group == group && step.nodes.contains(name)
-        });
-        let member = self.group(&group).and_then(|group| group.member(name));
-        let migrates = member.is_some_and(|member| member.work.migrates);
-        // Only stopped servers need this check: a running one has been compared with the version in the spec.
-        if let Some(on_host) = on_host
-            && on_host.has_saved_data
-            && on_host.foreign_unit.is_none()
-            && !loses_files
-            && !migrates
-            && node.has_unreadable_snapshot(host, &on_host.files)
-        {
-            let release = node.node.target().release();
-            let dir = &on_host.files.dir;
-            found.push(format!(
-                    "{group}/{name}: {release} cannot load the snapshot in {dir}: set `version` in the spec \
-                     to the version that wrote the snapshot, or move the file away if you do not need its keys"
-                ));
-        }
-
-        // `start.sh` refuses a new `appendonly` until the running server has that value too, unless the data directory
-        // changes as well. Each restart is checked again later.
-        let changes_aof =
-            self.changes_setting(&group, name, APPENDONLY) && !self.changes_setting(&group, name, DIR);
-        let has_all_secrets = node.secret_references().len() == node.secrets.wanted.len();
-        // A trial start would only repeat a problem with the host or a missing secret.
-        if found.is_empty() && has_all_secrets && !changes_aof && !loses_files {
-            match node.preview_start(host, self.seed(node).as_deref()) {
-                Err(HostError::Failed(reason)) => found.push(format!("{group}/{name}: {reason}")),
-                result => result?,
-            }
-        }
-        Ok(found)
-    }
-
-    /// The problem if the node's deployment declares users, but neither the spec nor `--user` names an admin.
-    fn missing_admin(&self, node: &DeclaredNode<'_>) -> Option<String> {
-        let deployment = node.node.deployment;
-        let lacks_admin = deployment.is_server()
-            && !deployment.users.is_empty()
-            && deployment.admin().is_none()
-            && self.access.login.as_ref().is_none_or(|login| login.user.is_none());
-        lacks_admin.then(|| {
-            format!(
-                "`{}` has no admin user to log in as: declare a user with `rules = \"~* +@all\"`",
-                deployment.name.value
-            )
+/// Checks the hosts of all nodes that get files or are started, and returns all problems at once.
+pub(crate) fn preflight(fleet: &Fleet<'_>, steps: &[Step]) -> Result<(), Error> {
+    let names: BTreeSet<(&str, &str)> = steps
+        .iter()
+        .filter(|step| {
+            matches!(step.operation, Operation::Install | Operation::Start | Operation::Restart(_))
         })
+        .flat_map(|step| step.nodes.iter().map(|node| (step.group.as_str(), node.as_str())))
+        .collect();
+    let mut problems = check_peer_passwords(fleet, steps);
+    // A plan that installs and starts nothing is not held up by a missing secret.
+    if !names.is_empty() {
+        problems.extend(fleet.secret_problems.iter().cloned());
     }
-
-    /// Whether the spec has another value for `setting` than the running server.
-    fn changes_setting(&self, group: &str, name: &str, setting: &str) -> bool {
-        let Some(server) = self.observed(group, name) else { return false };
-        server
-            .changes
-            .iter()
-            .any(|change| matches!(&change.subject, Subject::Setting(changed) if changed == setting))
+    for &(group, name) in &names {
+        let Some(node) = fleet.declared(group, name) else { continue };
+        let Some(host) = node.host.as_deref() else { continue };
+        let found = check_node(fleet, node, host, steps).map_err(|error| fleet.host_error(node, &error))?;
+        problems.extend(found.into_iter().map(|text| fleet.problem(node, text)));
     }
-
-    /// Finds the replicas and sentinels that would get a password which their peer does not accept. `check` cannot see
-    /// that, because two secrets may have the same value.
-    fn check_peer_passwords(&self, steps: &[Step]) -> BTreeSet<HostProblem> {
-        let mut problems = BTreeSet::new();
-        for link in self.model.links() {
-            let Some(client) = self.declared_at(link.client) else { continue };
-            let Some(server) = self.declared_at(link.server) else { continue };
-            let Some(PeerCredentials { user, password: Some(password) }) = link.credentials() else {
-                continue;
-            };
-            let Some(value) = client.secrets.get(password.secret) else { continue };
-            // A wrong password that is already in place must not hold up a failover, or an edit of something else.
-            if !steps.iter().any(|step| may_change_login(step, client, server)) {
-                continue;
-            }
-            // The passwords are then in a file that we do not read.
-            if server.node.deployment.users.is_empty() && server.node.setting(ACLFILE).is_some() {
-                continue;
-            }
-            let user = user.map_or(DEFAULT_USER, |user| user.value);
-            let config =
-                ServerConfig::from_node(self.model, &server.node, *server.node.target(), &server.secrets);
-            if config.users.get(user).is_some_and(|account| account.has_only_other_passwords(&value.0)) {
-                let text = format!(
-                    "{} would not be able to log in to `{}`: the value of the secret {} is not a password of \
-                     the user `{user}` on those servers",
-                    client.node.name(),
-                    server.node.group_dir(),
-                    password.secret
-                );
-                problems.insert(self.problem(client, text));
-            }
+    // Plain files are installed without `apply`, so nothing has asked for an admin before.
+    for node in steps.iter().filter_map(|step| fleet.declared(&step.group, step.nodes.first()?)) {
+        if node.node.platform().has_plain_files() {
+            problems.extend(missing_admin(fleet, node).map(|text| fleet.problem(node, text)));
         }
-        problems
     }
+    problems.extend(check_backup_hosts(fleet, steps)?);
+    // The check of the disk space runs as the server's user, which may be one of the things that a host lacks.
+    if problems.is_empty() && !names.is_empty() {
+        problems.extend(check_room(fleet, steps)?);
+    }
+    if problems.is_empty() { Ok(()) } else { Err(Error::NotReady(problems.into_iter().collect())) }
+}
+
+/// The problems that would keep one node from starting.
+fn check_node(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    host: &dyn Host,
+    steps: &[Step],
+) -> Result<Vec<String>, HostError> {
+    let group = node.node.group_dir();
+    let name = &node.node.id().0;
+    let on_host = fleet.observed(&group, name).and_then(|server| server.on_host.as_ref());
+    let mut found = node.check_host(host)?;
+
+    // If the cause is a missing user, that is already among the problems.
+    if let Some(error) = on_host.and_then(|on_host| on_host.data_dir_error.as_ref())
+        && !found.iter().any(|problem| problem.starts_with(error))
+    {
+        found.push(format!("cannot tell whether {group}/{name} has data: {error}"));
+    }
+    found.extend(missing_admin(fleet, node));
+
+    // The server will not start with files that the plan sets aside, so those must not be checked.
+    let loses_files = steps.iter().any(|step| {
+        step.operation == Operation::SetAside && step.group == group && step.nodes.contains(name)
+    });
+    let member = fleet.group(&group).and_then(|group| group.member(name));
+    let migrates = member.is_some_and(|member| member.work.migrates);
+    // Only stopped servers need this check: a running one has been compared with the version in the spec.
+    if let Some(on_host) = on_host
+        && on_host.has_saved_data
+        && on_host.foreign_unit.is_none()
+        && !loses_files
+        && !migrates
+        && node.has_unreadable_snapshot(host, &on_host.files)
+    {
+        let release = node.node.target().release();
+        let dir = &on_host.files.dir;
+        found.push(format!(
+            "{group}/{name}: {release} cannot load the snapshot in {dir}: set `version` in the spec \
+                 to the version that wrote the snapshot, or move the file away if you do not need its keys"
+        ));
+    }
+
+    // `start.sh` refuses a new `appendonly` until the running server has that value too, unless the data directory
+    // changes as well. Each restart is checked again later.
+    let changes_aof =
+        changes_setting(fleet, &group, name, APPENDONLY) && !changes_setting(fleet, &group, name, DIR);
+    let has_all_secrets = node.secret_references().len() == node.secrets.wanted.len();
+    // A trial start would only repeat a problem with the host or a missing secret.
+    if found.is_empty() && has_all_secrets && !changes_aof && !loses_files {
+        match node.preview_start(host, seed(fleet, node).as_deref()) {
+            Err(HostError::Failed(reason)) => found.push(format!("{group}/{name}: {reason}")),
+            result => result?,
+        }
+    }
+    Ok(found)
+}
+
+/// The problem if the node's deployment declares users, but neither the spec nor `--user` names an admin.
+fn missing_admin(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Option<String> {
+    let deployment = node.node.deployment;
+    let lacks_admin = deployment.is_server()
+        && !deployment.users.is_empty()
+        && deployment.admin().is_none()
+        && fleet.access.login.as_ref().is_none_or(|login| login.user.is_none());
+    lacks_admin.then(|| {
+        format!(
+            "`{}` has no admin user to log in as: declare a user with `rules = \"~* +@all\"`",
+            deployment.name.value
+        )
+    })
+}
+
+/// Whether the spec has another value for `setting` than the running server.
+fn changes_setting(fleet: &Fleet<'_>, group: &str, name: &str, setting: &str) -> bool {
+    let Some(server) = fleet.observed(group, name) else { return false };
+    server
+        .changes
+        .iter()
+        .any(|change| matches!(&change.subject, Subject::Setting(changed) if changed == setting))
+}
+
+/// Finds the replicas and sentinels that would get a password which their peer does not accept. `check` cannot see
+/// that, because two secrets may have the same value.
+fn check_peer_passwords(fleet: &Fleet<'_>, steps: &[Step]) -> BTreeSet<HostProblem> {
+    let mut problems = BTreeSet::new();
+    for link in fleet.model.links() {
+        let Some(client) = fleet.declared_at(link.client) else { continue };
+        let Some(server) = fleet.declared_at(link.server) else { continue };
+        let Some(PeerCredentials { user, password: Some(password) }) = link.credentials() else {
+            continue;
+        };
+        let Some(value) = client.secrets.get(password.secret) else { continue };
+        // A wrong password that is already in place must not hold up a failover, or an edit of something else.
+        if !steps.iter().any(|step| may_change_login(step, client, server)) {
+            continue;
+        }
+        // The passwords are then in a file that we do not read.
+        if server.node.deployment.users.is_empty() && server.node.setting(ACLFILE).is_some() {
+            continue;
+        }
+        let user = user.map_or(DEFAULT_USER, |user| user.value);
+        let config =
+            ServerConfig::from_node(fleet.model, &server.node, *server.node.target(), &server.secrets);
+        if config.users.get(user).is_some_and(|account| account.has_only_other_passwords(&value.0)) {
+            let text = format!(
+                "{} would not be able to log in to `{}`: the value of the secret {} is not a password of \
+                 the user `{user}` on those servers",
+                client.node.name(),
+                server.node.group_dir(),
+                password.secret
+            );
+            problems.insert(fleet.problem(client, text));
+        }
+    }
+    problems
 }
 
 /// Whether a step can change the password that `client` sends, or those that `server` accepts.

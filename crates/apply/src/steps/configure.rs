@@ -14,10 +14,12 @@ use cachewright_model::Listeners;
 use cachewright_plan::{Group, ObservedNode, Update};
 use cachewright_servers::names::{DBFILENAME, PORT, TLS_PORT};
 
+use super::lockout::{guard, options_after_change, prove_or_undo};
 use crate::Console;
 use crate::fleet::Fleet;
 use crate::fleet::command::{Words, with_password, words};
 use crate::fleet::error::StepError;
+use crate::fleet::send::send_and_save_on;
 use crate::node::DeclaredNode;
 
 /// An update that a server has refused, and its reply.
@@ -31,157 +33,160 @@ fn reloads_certificates(updates: &[Update]) -> bool {
     updates.iter().any(|update| update.subject == Subject::Certificate)
 }
 
-impl Fleet<'_> {
-    /// Sends `updates` to each of the servers `names`. A refused update is only a warning if a planned restart
-    /// applies it anyway.
-    pub(super) fn configure(
-        &self,
-        group: &Group,
-        names: &[String],
-        updates: &[Update],
-        console: &mut dyn Console,
-    ) -> Result<(), StepError> {
-        for (index, name) in names.iter().enumerate() {
-            let changed = &names[..index];
-            // A server that is leaving the spec only gets login updates, with the secrets of the node that replaces
-            // it.
-            if let Some(heir) = self.heir_of(&group.name, name) {
-                if let Some((_, reply)) = self.configure_server(heir, name, updates, changed)?.pop() {
-                    return Err(ClientError::Rejected(reply).into());
-                }
-                continue;
+/// Sends `updates` to each of the servers `names`. A refused update is only a warning if a planned restart
+/// applies it anyway.
+pub(super) fn configure(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    names: &[String],
+    updates: &[Update],
+    console: &mut dyn Console,
+) -> Result<(), StepError> {
+    for (index, name) in names.iter().enumerate() {
+        let changed = &names[..index];
+        // A server that is leaving the spec only gets login updates, with the secrets of the node that replaces
+        // it.
+        if let Some(heir) = heir_of(fleet, &group.name, name) {
+            if let Some((_, reply)) = configure_server(fleet, heir, name, updates, changed)?.pop() {
+                return Err(ClientError::Rejected(reply).into());
             }
-            let (node, host) = self.on_host(&group.name, name)?;
-            if node.node.deployment.is_memcached() {
-                self.configure_memcached(group, name, updates)?;
-                continue;
-            }
-
-            // `CONFIG REWRITE` changes the working file. The next start must build it from the rendered files again.
-            node.renew_at_next_start(host)?;
-            let refused = self.configure_server(node, name, updates, changed)?;
-
-            // Bring the files on the host in line with what the server has accepted.
-            let opens_tls_port = updates.iter().any(|update| changes_setting(update, TLS_PORT));
-            if refused.is_empty() && (reloads_certificates(updates) || opens_tls_port) {
-                node.record_certificates(host)?;
-            }
-            if updates.iter().any(|update| changes_setting(update, DBFILENAME))
-                && !refused.iter().any(|(update, _)| changes_setting(update, DBFILENAME))
-                && let Some(before) = self.observed(&group.name, name).and_then(ObservedNode::config)
-            {
-                node.rename_snapshot(host, before)?;
-            }
-
-            let restarts = group.member(name).is_some_and(|member| !member.work.restart.is_empty());
-            for (update, reply) in refused {
-                // A planned restart can apply it, as the setting may only work with the new binary, user or unit.
-                // But the logins between nodes must change before a rolling restart.
-                if !restarts || update.is_internal_login {
-                    return Err(ClientError::Rejected(reply).into());
-                }
-                node.refused.lock().unwrap_or_else(PoisonError::into_inner).push(update.subject.clone());
-                let subject = &update.subject;
-                console.warn(&format!(
-                    "{}/{name} refuses to change {subject} while it is running, so the planned restart will \
-                     apply the change: {reply}",
-                    group.name
-                ));
-            }
+            continue;
         }
-        Ok(())
-    }
-
-    fn configure_memcached(&self, group: &Group, name: &str, updates: &[Update]) -> Result<(), StepError> {
-        let (node, host) = self.on_host(&group.name, name)?;
-        let mut client = MemcachedClient::open(self.options(&group.name, name)?)?;
-        for command in updates.iter().flat_map(|update| &update.commands) {
-            client.command(&command.args.join(" "))?;
+        let (node, host) = fleet.on_host(&group.name, name)?;
+        if node.node.deployment.is_memcached() {
+            configure_memcached(fleet, group, name, updates)?;
+            continue;
         }
-        if reloads_certificates(updates) {
-            // As on other servers, the next one only gets its turn if this one accepts a new connection.
-            let before = self.options(&group.name, name)?.clone();
-            MemcachedClient::open(&self.options_after_change(node, before, Listeners::default())?)?;
+
+        // `CONFIG REWRITE` changes the working file. The next start must build it from the rendered files again.
+        node.renew_at_next_start(host)?;
+        let refused = configure_server(fleet, node, name, updates, changed)?;
+
+        // Bring the files on the host in line with what the server has accepted.
+        let opens_tls_port = updates.iter().any(|update| changes_setting(update, TLS_PORT));
+        if refused.is_empty() && (reloads_certificates(updates) || opens_tls_port) {
             node.record_certificates(host)?;
         }
-        Ok(())
-    }
-
-    /// The node that replaces a server which is leaving the spec. `None` for a server that is in the spec.
-    fn heir_of(&self, group: &str, name: &str) -> Option<&DeclaredNode<'_>> {
-        let (heir, _) = self.observed(group, name)?.heirs.first()?;
-        self.declared(group, &heir.id().0)
-    }
-
-    /// Updates the server `name` with the secrets of `node`. `changed` are the servers that already have these updates.
-    fn configure_server<'u>(
-        &self,
-        node: &DeclaredNode<'_>,
-        name: &str,
-        updates: &'u [Update],
-        changed: &[String],
-    ) -> Result<Vec<Refused<'u>>, StepError> {
-        let mut client = self.client(&node.node.group_dir(), name)?;
-        let (risky, others): (Vec<_>, Vec<_>) = updates.iter().partition(|update| update.affects_access);
-        let mut refused = Vec::new();
-        if !risky.is_empty() {
-            let guard = self.guard(node, name, &mut client, &risky)?;
-            refused = self.send_updates(node, name, &mut client, &risky)?;
-            self.prove_or_undo(node, name, &mut client, &guard, changed)?;
+        if updates.iter().any(|update| changes_setting(update, DBFILENAME))
+            && !refused.iter().any(|(update, _)| changes_setting(update, DBFILENAME))
+            && let Some(before) = fleet.observed(&group.name, name).and_then(ObservedNode::config)
+        {
+            node.rename_snapshot(host, before)?;
         }
-        refused.extend(self.send_updates(node, name, &mut client, &others)?);
-        Ok(refused)
-    }
 
-    /// Sends updates, and returns those that the server refuses. It continues after a refusal, because a later update
-    /// may be what the refused one needs at the next attempt.
-    fn send_updates<'u>(
-        &self,
-        node: &DeclaredNode<'_>,
-        name: &str,
-        client: &mut RedisClient,
-        updates: &[&'u Update],
-    ) -> Result<Vec<Refused<'u>>, StepError> {
-        // A missing secret must show before the first command.
-        let mut batches: Vec<Vec<Words>> = Vec::new();
-        for update in updates {
-            batches.push(self.commands_of(node, name, client, update)?);
-        }
-        let mut refused = Vec::new();
-        for (update, commands) in updates.iter().zip(batches) {
-            match self.send_and_save_on(client, &node.node.group_dir(), name, commands) {
-                Err(StepError::Server(ClientError::Rejected(reply))) => refused.push((*update, reply)),
-                result => result?,
+        let restarts = group.member(name).is_some_and(|member| !member.work.restart.is_empty());
+        for (update, reply) in refused {
+            // A planned restart can apply it, as the setting may only work with the new binary, user or unit.
+            // But the logins between nodes must change before a rolling restart.
+            if !restarts || update.is_internal_login {
+                return Err(ClientError::Rejected(reply).into());
             }
+            node.refused.lock().unwrap_or_else(PoisonError::into_inner).push(update.subject.clone());
+            let subject = &update.subject;
+            console.warn(&format!(
+                "{}/{name} refuses to change {subject} while it is running, so the planned restart will \
+                 apply the change: {reply}",
+                group.name
+            ));
         }
-        Ok(refused)
     }
+    Ok(())
+}
 
-    /// The commands of an update. If it changes a port, they also close the connections to the old port, which would
-    /// otherwise keep their old TLS mode.
-    pub(super) fn commands_of(
-        &self,
-        node: &DeclaredNode<'_>,
-        name: &str,
-        client: &mut RedisClient,
-        update: &Update,
-    ) -> Result<Vec<Words>, StepError> {
-        let mut commands: Vec<Words> =
-            update.commands.iter().map(|command| with_password(node, command)).collect::<Result<_, _>>()?;
-        let listeners = self.observed(&node.node.group_dir(), name).and_then(ObservedNode::listeners);
-        let old_port = match (&update.subject, listeners) {
-            (Subject::Setting(setting), Some(old)) if setting == PORT => old.plain_port,
-            (Subject::Setting(setting), Some(old)) if setting == TLS_PORT => old.tls_port,
-            _ => None,
-        };
-        if let Some(port) = old_port {
-            let clients = client.query_strings(&["CLIENT", "LIST"])?.concat();
-            let addresses: BTreeSet<&str> =
-                clients.split(' ').filter_map(|field| field.strip_prefix("laddr=")).collect();
-            for address in addresses.into_iter().filter(|address| address.ends_with(&format!(":{port}"))) {
-                commands.push(words(&["CLIENT", "KILL", "LADDR", address]));
-            }
-        }
-        Ok(commands)
+fn configure_memcached(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    name: &str,
+    updates: &[Update],
+) -> Result<(), StepError> {
+    let (node, host) = fleet.on_host(&group.name, name)?;
+    let mut client = MemcachedClient::open(fleet.options(&group.name, name)?)?;
+    for command in updates.iter().flat_map(|update| &update.commands) {
+        client.command(&command.args.join(" "))?;
     }
+    if reloads_certificates(updates) {
+        // As on other servers, the next one only gets its turn if this one accepts a new connection.
+        let before = fleet.options(&group.name, name)?.clone();
+        MemcachedClient::open(&options_after_change(fleet, node, before, Listeners::default())?)?;
+        node.record_certificates(host)?;
+    }
+    Ok(())
+}
+
+/// The node that replaces a server which is leaving the spec. `None` for a server that is in the spec.
+fn heir_of<'f>(fleet: &'f Fleet<'_>, group: &str, name: &str) -> Option<&'f DeclaredNode<'f>> {
+    let (heir, _) = fleet.observed(group, name)?.heirs.first()?;
+    fleet.declared(group, &heir.id().0)
+}
+
+/// Updates the server `name` with the secrets of `node`. `changed` are the servers that already have these updates.
+fn configure_server<'u>(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    name: &str,
+    updates: &'u [Update],
+    changed: &[String],
+) -> Result<Vec<Refused<'u>>, StepError> {
+    let mut client = fleet.client(&node.node.group_dir(), name)?;
+    let (risky, others): (Vec<_>, Vec<_>) = updates.iter().partition(|update| update.affects_access);
+    let mut refused = Vec::new();
+    if !risky.is_empty() {
+        let guard = guard(fleet, node, name, &mut client, &risky)?;
+        refused = send_updates(fleet, node, name, &mut client, &risky)?;
+        prove_or_undo(fleet, node, name, &mut client, &guard, changed)?;
+    }
+    refused.extend(send_updates(fleet, node, name, &mut client, &others)?);
+    Ok(refused)
+}
+
+/// Sends updates, and returns those that the server refuses. It continues after a refusal, because a later update
+/// may be what the refused one needs at the next attempt.
+fn send_updates<'u>(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    name: &str,
+    client: &mut RedisClient,
+    updates: &[&'u Update],
+) -> Result<Vec<Refused<'u>>, StepError> {
+    // A missing secret must show before the first command.
+    let mut batches: Vec<Vec<Words>> = Vec::new();
+    for update in updates {
+        batches.push(commands_of(fleet, node, name, client, update)?);
+    }
+    let mut refused = Vec::new();
+    for (update, commands) in updates.iter().zip(batches) {
+        match send_and_save_on(fleet, client, &node.node.group_dir(), name, commands) {
+            Err(StepError::Server(ClientError::Rejected(reply))) => refused.push((*update, reply)),
+            result => result?,
+        }
+    }
+    Ok(refused)
+}
+
+/// The commands of an update. If it changes a port, they also close the connections to the old port, which would
+/// otherwise keep their old TLS mode.
+pub(super) fn commands_of(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    name: &str,
+    client: &mut RedisClient,
+    update: &Update,
+) -> Result<Vec<Words>, StepError> {
+    let mut commands: Vec<Words> =
+        update.commands.iter().map(|command| with_password(node, command)).collect::<Result<_, _>>()?;
+    let listeners = fleet.observed(&node.node.group_dir(), name).and_then(ObservedNode::listeners);
+    let old_port = match (&update.subject, listeners) {
+        (Subject::Setting(setting), Some(old)) if setting == PORT => old.plain_port,
+        (Subject::Setting(setting), Some(old)) if setting == TLS_PORT => old.tls_port,
+        _ => None,
+    };
+    if let Some(port) = old_port {
+        let clients = client.query_strings(&["CLIENT", "LIST"])?.concat();
+        let addresses: BTreeSet<&str> =
+            clients.split(' ').filter_map(|field| field.strip_prefix("laddr=")).collect();
+        for address in addresses.into_iter().filter(|address| address.ends_with(&format!(":{port}"))) {
+            commands.push(words(&["CLIENT", "KILL", "LADDR", address]));
+        }
+    }
+    Ok(commands)
 }

@@ -19,84 +19,81 @@ const BETWEEN_CANDIDACIES: u32 = 4;
 const BETWEEN_VOTES: u32 = 2;
 const FIRST_VALKEY_WITHOUT_LIMITS: Version = Version::new(8, 1, 0);
 
-impl Fleet<'_> {
-    /// How long a step must wait until its shard is ready for an election. A lost election leaves no trace, and is
-    /// not considered. `earlier` are the steps of this run so far.
-    pub(crate) fn time_until_election(&self, step: &Step, earlier: &[Step]) -> Duration {
-        let Some(group) = self.group(&step.group).filter(|group| self.limits_elections(group)) else {
-            return Duration::ZERO;
-        };
-        // The primary of the shard. A temporary switchover is part of a rolling restart.
-        let (primary, is_rolling_restart) = match &step.operation {
-            Operation::SwitchOver { from, is_temporary } => (Some(from.as_str()), *is_temporary),
-            Operation::Restart(_) => (group.member(&step.nodes[0]).and_then(Member::primary), true),
-            _ => (None, false),
-        };
-        let Some(primary) = primary.and_then(|name| group.member(name)) else { return Duration::ZERO };
+/// How long a step must wait until its shard is ready for an election. A lost election leaves no trace, and is
+/// not considered. `earlier` are the steps of this run so far.
+pub(crate) fn time_until_election(fleet: &Fleet<'_>, step: &Step, earlier: &[Step]) -> Duration {
+    let Some(group) = fleet.group(&step.group).filter(|group| limits_elections(fleet, group)) else {
+        return Duration::ZERO;
+    };
+    // The primary of the shard. A temporary switchover is part of a rolling restart.
+    let (primary, is_rolling_restart) = match &step.operation {
+        Operation::SwitchOver { from, is_temporary } => (Some(from.as_str()), *is_temporary),
+        Operation::Restart(_) => (group.member(&step.nodes[0]).and_then(Member::primary), true),
+        _ => (None, false),
+    };
+    let Some(primary) = primary.and_then(|name| group.member(name)) else { return Duration::ZERO };
 
-        // A restart erases what a node knows about its elections, so a rolling restart waits before its first step.
-        let has_begun = earlier.iter().any(|other| {
-            other.group == step.group
-                && other.is_disruptive()
-                && other.nodes.iter().any(|name| is_in_shard(group, primary, name))
-        });
-        // A primary that has been a candidate may have won its role in a recent election.
-        let may_have_voted = is_rolling_restart && !has_begun && self.has_been_candidate(group, primary);
+    // A restart erases what a node knows about its elections, so a rolling restart waits before its first step.
+    let has_begun = earlier.iter().any(|other| {
+        other.group == step.group
+            && other.is_disruptive()
+            && other.nodes.iter().any(|name| is_in_shard(group, primary, name))
+    });
+    // A primary that has been a candidate may have won its role in a recent election.
+    let may_have_voted = is_rolling_restart && !has_begun && has_been_candidate(fleet, group, primary);
 
-        let is_switchover = matches!(step.operation, Operation::SwitchOver { .. });
-        let mut longest = Duration::ZERO;
-        for replica in group.replicas_of(&primary.name) {
-            let was_candidate = is_switchover && self.has_been_candidate(group, replica);
-            // The longer cooldown applies if this step promotes the former candidate. Otherwise only the voters have one.
-            let timeouts = if was_candidate && step.nodes.contains(&replica.name) {
-                BETWEEN_CANDIDACIES
-            } else if was_candidate || may_have_voted {
-                BETWEEN_VOTES
-            } else {
-                continue;
-            };
-            let cooldown = timeouts * self.longest_failure_timeout(group);
-            if let Some(age) = self.link_age(group, replica) {
-                longest = longest.max(cooldown.saturating_sub(age));
-            }
-        }
-        longest
-    }
-
-    /// How long a replica that has just lost an election cannot start another.
-    pub(super) fn time_after_lost_election(&self, group: &Group) -> Duration {
-        if self.limits_elections(group) {
-            BETWEEN_CANDIDACIES * self.longest_failure_timeout(group)
+    let is_switchover = matches!(step.operation, Operation::SwitchOver { .. });
+    let mut longest = Duration::ZERO;
+    for replica in group.replicas_of(&primary.name) {
+        let was_candidate = is_switchover && has_been_candidate(fleet, group, replica);
+        // The longer cooldown applies if this step promotes the former candidate. Otherwise only the voters have one.
+        let timeouts = if was_candidate && step.nodes.contains(&replica.name) {
+            BETWEEN_CANDIDACIES
+        } else if was_candidate || may_have_voted {
+            BETWEEN_VOTES
         } else {
-            Duration::ZERO
+            continue;
+        };
+        let cooldown = timeouts * fleet.longest_failure_timeout(group);
+        if let Some(age) = link_age(fleet, group, replica) {
+            longest = longest.max(cooldown.saturating_sub(age));
         }
     }
+    longest
+}
 
-    /// Whether the group is a cluster in which some server has the cooldowns.
-    fn limits_elections(&self, group: &Group) -> bool {
-        let mut servers = group.running().filter_map(|node| self.observed(&group.name, &node.name)?.server());
-        group.is_cluster()
-            && servers.any(|server| {
-                server.identity.engine != Engine::Valkey
-                    || server.identity.version < FIRST_VALKEY_WITHOUT_LIMITS
-            })
+/// How long a replica that has just lost an election cannot start another.
+pub(super) fn time_after_lost_election(fleet: &Fleet<'_>, group: &Group) -> Duration {
+    if limits_elections(fleet, group) {
+        BETWEEN_CANDIDACIES * fleet.longest_failure_timeout(group)
+    } else {
+        Duration::ZERO
     }
+}
 
-    /// Whether a member has asked for votes since its start.
-    fn has_been_candidate(&self, group: &Group, member: &Member) -> bool {
-        let observed = self.observed(&group.name, &member.name).and_then(|server| server.state.observed());
-        let health = observed.and_then(|observed| observed.cluster.as_ref()?.health.as_ref().ok());
-        health.is_some_and(|health| health.has_asked_for_votes)
-    }
+/// Whether the group is a cluster in which some server has the cooldowns.
+fn limits_elections(fleet: &Fleet<'_>, group: &Group) -> bool {
+    let mut servers = group.running().filter_map(|node| fleet.observed(&group.name, &node.name)?.server());
+    group.is_cluster()
+        && servers.any(|server| {
+            server.identity.engine != Engine::Valkey || server.identity.version < FIRST_VALKEY_WITHOUT_LIMITS
+        })
+}
 
-    /// For how long a replica has been connected to its primary. `None` if it does not say.
-    fn link_age(&self, group: &Group, replica: &Member) -> Option<Duration> {
-        let mut client = self.connect(&group.name, &replica.name).ok()?;
-        let link = client.query_strings(&["CLIENT", "LIST", "TYPE", "master"]).ok()?.concat();
-        let seconds = link.split(' ').find_map(|field| field.strip_prefix("age="))?.parse::<u64>().ok()?;
-        // The server subtracts whole seconds, so this can be one too many.
-        Some(Duration::from_secs(seconds.saturating_sub(1)))
-    }
+/// Whether a member has asked for votes since its start.
+fn has_been_candidate(fleet: &Fleet<'_>, group: &Group, member: &Member) -> bool {
+    let observed = fleet.observed(&group.name, &member.name).and_then(|server| server.state.observed());
+    let health = observed.and_then(|observed| observed.cluster.as_ref()?.health.as_ref().ok());
+    health.is_some_and(|health| health.has_asked_for_votes)
+}
+
+/// For how long a replica has been connected to its primary. `None` if it does not say.
+fn link_age(fleet: &Fleet<'_>, group: &Group, replica: &Member) -> Option<Duration> {
+    let mut client = fleet.connect(&group.name, &replica.name).ok()?;
+    let link = client.query_strings(&["CLIENT", "LIST", "TYPE", "master"]).ok()?.concat();
+    let seconds = link.split(' ').find_map(|field| field.strip_prefix("age="))?.parse::<u64>().ok()?;
+    // The server subtracts whole seconds, so this can be one too many.
+    Some(Duration::from_secs(seconds.saturating_sub(1)))
 }
 
 /// Whether `name` is this primary or one of its replicas.

@@ -3,10 +3,10 @@
 //! A sentinel only accepts a configuration whose epoch is higher than its own (`sentinelProcessHelloMessage` in sentinel.c).
 //! Ours is the observed one plus 1, and every failover since has at least that. So a late message changes nothing, whereas a
 //! late `SENTINEL FAILOVER` would start a failover that loses writes.
-//! [`Fleet::retract`] and [`Fleet::restart_failover_timers`] are exceptions: their second message has the observed epoch plus 2.
+//! [`retract`] and [`restart_failover_timers`] are exceptions: their second message has the observed epoch plus 2.
 //!
 //! The message has no reply, and Valkey has begun to restrict it (CVE-2026-125944 in schemas/vulnerabilities.toml).
-//! So success is judged by the primary that a sentinel reports afterwards, and [`Fleet::convince_sentinels`] falls
+//! So success is judged by the primary that a sentinel reports afterwards, and [`convince_sentinels`] falls
 //! back to `SENTINEL MONITOR`.
 //!
 //! An *epoch* is the version number that sentinels give the configuration of a primary. A *watcher* is a sentinel of
@@ -20,6 +20,7 @@ use cachewright_live::{ClientError, HELLO_CHANNEL, Monitored, Timeouts};
 use cachewright_model::peers::Address;
 use cachewright_plan::Group;
 
+use super::sentinels::monitor;
 use crate::Console;
 use crate::fleet::Fleet;
 use crate::fleet::command::{Words, words};
@@ -134,177 +135,195 @@ impl Hello<'_> {
     }
 }
 
-impl Fleet<'_> {
-    /// The message that announces `primary` with the next epoch. `None` unless [`Group::announcement`] has one.
-    pub(super) fn hello<'f>(&'f self, group: &'f Group, primary: &str) -> Option<Hello<'f>> {
-        let (address, epoch) = group.announcement(primary)?;
-        self.hello_with_address(group, address.clone(), epoch)
-    }
+/// The message that announces `primary` with the next epoch. `None` unless [`Group::announcement`] has one.
+pub(super) fn hello<'f>(fleet: &'f Fleet<'_>, group: &'f Group, primary: &str) -> Option<Hello<'f>> {
+    let (address, epoch) = group.announcement(primary)?;
+    hello_with_address(fleet, group, address.clone(), epoch)
+}
 
-    fn hello_with_address<'f>(&'f self, group: &'f Group, primary: Address, epoch: u64) -> Option<Hello<'f>> {
-        Some(Hello {
-            master_name: Group::monitor(self.model, &group.name)?.1,
-            primary,
-            previous: self.views(group).into_iter().map(|(_, view)| view.primary.address()).collect(),
-            epoch,
-            senders: self
-                .views(group)
-                .into_iter()
-                .map(|(name, view)| (name, reachable_peers(view)))
-                .collect(),
-        })
-    }
+fn hello_with_address<'f>(
+    fleet: &'f Fleet<'_>,
+    group: &'f Group,
+    primary: Address,
+    epoch: u64,
+) -> Option<Hello<'f>> {
+    Some(Hello {
+        master_name: Group::monitor(fleet.model, &group.name)?.1,
+        primary,
+        previous: fleet.views(group).into_iter().map(|(_, view)| view.primary.address()).collect(),
+        epoch,
+        senders: fleet.views(group).into_iter().map(|(name, view)| (name, reachable_peers(view))).collect(),
+    })
+}
 
-    /// Announces the observed primary again, after `hello` was sent for a switchover that then failed.
-    pub(super) fn retract(&self, group: &Group, hello: &Hello<'_>, primary: &str) -> Result<(), StepError> {
-        let Some(observed) = hello.previous.last() else { return Ok(()) };
-        let retraction = Hello {
-            primary: observed.clone(),
-            // A sentinel that has not got `hello` yet must ignore it when it arrives.
-            previous: vec![hello.primary.clone(), observed.clone()],
-            epoch: hello.epoch + 1,
-            senders: hello.senders.clone(),
-            ..*hello
-        };
-        self.convince_sentinels(group, &retraction, primary).map(drop)
-    }
+/// Announces the observed primary again, after `hello` was sent for a switchover that then failed.
+pub(super) fn retract(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    hello: &Hello<'_>,
+    primary: &str,
+) -> Result<(), StepError> {
+    let Some(observed) = hello.previous.last() else { return Ok(()) };
+    let retraction = Hello {
+        primary: observed.clone(),
+        // A sentinel that has not got `hello` yet must ignore it when it arrives.
+        previous: vec![hello.primary.clone(), observed.clone()],
+        epoch: hello.epoch + 1,
+        senders: hello.senders.clone(),
+        ..*hello
+    };
+    convince_sentinels(fleet, group, &retraction, primary).map(drop)
+}
 
-    /// Keeps the sentinels that name `replica` from replacing it before they have seen its promotion.
-    ///
-    /// They replace a primary that has reported the role of a replica for 20 seconds plus `down-after-milliseconds`
-    /// (`sentinelCheckSubjectivelyDown` in sentinel.c), and only ask for its role every ten seconds. A change of the
-    /// primary's address restarts that time, and ends a failover that is under way (`sentinelResetMaster`). So this
-    /// announces another server, and then `replica` again. `SENTINEL RESET` would also make them forget the other
-    /// servers and each other.
-    ///
-    /// A sentinel that refuses the messages is left as it is. Sent through a server, the second one would get lost,
-    /// because the first makes the sentinel reconnect.
-    pub(super) fn restart_failover_timers(&self, group: &Group, replica: &str) -> Result<(), StepError> {
-        let Some([away, back]) = self.round_trip(group, replica) else { return Ok(()) };
-        self.ask_sentinels(group, &back, |sentinel, sender| {
-            if back.named_by(sentinel)?.as_ref() != Some(&back.primary) {
-                return Ok(());
-            }
-            // In one write, so that no interruption leaves the sentinel with the other server.
-            match sentinel.pipeline([away.publish(sender), back.publish(sender)]) {
-                Ok(_) | Err(ClientError::Rejected(_)) => Ok(()),
-                Err(error) => Err(error),
-            }
-        })
-        .map(drop)
-    }
-
-    /// A message that announces another server in place of `named`, and one that announces `named` again. `None` unless
-    /// a sentinel names that member, and lists another server.
-    fn round_trip<'f>(&'f self, group: &'f Group, named: &str) -> Option<[Hello<'f>; 2]> {
-        let views = self.views(group);
-        let watcher = group.watchers.iter().find(|watcher| watcher.names(named))?;
-        let (_, view) = views.iter().find(|(name, _)| *name == watcher.name)?;
-        let epoch = views.iter().filter_map(|(_, view)| view.epoch).max()?;
-        Some([
-            self.hello_with_address(group, view.replicas().next()?.address(), epoch + 1)?,
-            self.hello_with_address(group, view.primary.address(), epoch + 2)?,
-        ])
-    }
-
-    /// Makes the sentinels name the primary of `hello`. Sends them the message, also through the server if they refuse
-    /// it, and repeats it for [`HELLO_TIMEOUT`]. After that, it reconfigures them.
-    ///
-    /// Returns when no sentinel that responds names a previous primary, or when one of them has chosen a third server.
-    /// `primary` is the member in `hello`, and has that role already.
-    ///
-    /// Fails with [`StepError::SentinelsUnchanged`] if all that respond still name a previous primary.
-    pub(super) fn convince_sentinels(
-        &self,
-        group: &Group,
-        hello: &Hello<'_>,
-        primary: &str,
-    ) -> Result<Notice, StepError> {
-        let mut answers = self.tell_sentinels(group, hello)?;
-        if answers.iter().any(|answer| answer.refuses_message) && !any_names(&answers, Named::Other) {
-            // The server may refuse it too. The answers below show whether it has worked.
-            let _ = self.publish_on_server(group, hello, primary);
+/// Keeps the sentinels that name `replica` from replacing it before they have seen its promotion.
+///
+/// They replace a primary that has reported the role of a replica for 20 seconds plus `down-after-milliseconds`
+/// (`sentinelCheckSubjectivelyDown` in sentinel.c), and only ask for its role every ten seconds. A change of the
+/// primary's address restarts that time, and ends a failover that is under way (`sentinelResetMaster`). So this
+/// announces another server, and then `replica` again. `SENTINEL RESET` would also make them forget the other
+/// servers and each other.
+///
+/// A sentinel that refuses the messages is left as it is. Sent through a server, the second one would get lost,
+/// because the first makes the sentinel reconnect.
+pub(super) fn restart_failover_timers(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    replica: &str,
+) -> Result<(), StepError> {
+    let Some([away, back]) = round_trip(fleet, group, replica) else { return Ok(()) };
+    ask_sentinels(fleet, group, &back, |sentinel, sender| {
+        if back.named_by(sentinel)?.as_ref() != Some(&back.primary) {
+            return Ok(());
         }
-        let start = Instant::now();
-        loop {
-            if any_names(&answers, Named::Other) || !any_names(&answers, Named::Previous) {
-                return Ok(Notice::Usual);
-            }
-            if start.elapsed() > HELLO_TIMEOUT {
-                break;
-            }
-            std::thread::sleep(REPEAT_INTERVAL);
-            answers = self.tell_sentinels(group, hello)?;
+        // In one write, so that no interruption leaves the sentinel with the other server.
+        match sentinel.pipeline([away.publish(sender), back.publish(sender)]) {
+            Ok(_) | Err(ClientError::Rejected(_)) => Ok(()),
+            Err(error) => Err(error),
         }
+    })
+    .map(drop)
+}
 
-        let Err(error) = self.monitor_again(group, primary, answers.len()) else {
-            return Ok(Notice::Reconfigured);
-        };
-        // The fallback has failed too. The caller needs to know whether any sentinel has changed.
-        if self.tell_sentinels(group, hello)?.iter().all(|answer| answer.named == Named::Previous) {
-            return Err(StepError::SentinelsUnchanged(Box::new(error)));
+/// A message that announces another server in place of `named`, and one that announces `named` again. `None` unless
+/// a sentinel names that member, and lists another server.
+fn round_trip<'f>(fleet: &'f Fleet<'_>, group: &'f Group, named: &str) -> Option<[Hello<'f>; 2]> {
+    let views = fleet.views(group);
+    let watcher = group.watchers.iter().find(|watcher| watcher.names(named))?;
+    let (_, view) = views.iter().find(|(name, _)| *name == watcher.name)?;
+    let epoch = views.iter().filter_map(|(_, view)| view.epoch).max()?;
+    Some([
+        hello_with_address(fleet, group, view.replicas().next()?.address(), epoch + 1)?,
+        hello_with_address(fleet, group, view.primary.address(), epoch + 2)?,
+    ])
+}
+
+/// Makes the sentinels name the primary of `hello`. Sends them the message, also through the server if they refuse
+/// it, and repeats it for [`HELLO_TIMEOUT`]. After that, it reconfigures them.
+///
+/// Returns when no sentinel that responds names a previous primary, or when one of them has chosen a third server.
+/// `primary` is the member in `hello`, and has that role already.
+///
+/// Fails with [`StepError::SentinelsUnchanged`] if all that respond still name a previous primary.
+pub(super) fn convince_sentinels(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    hello: &Hello<'_>,
+    primary: &str,
+) -> Result<Notice, StepError> {
+    let mut answers = tell_sentinels(fleet, group, hello)?;
+    if answers.iter().any(|answer| answer.refuses_message) && !any_names(&answers, Named::Other) {
+        // The server may refuse it too. The answers below show whether it has worked.
+        let _ = publish_on_server(fleet, group, hello, primary);
+    }
+    let start = Instant::now();
+    loop {
+        if any_names(&answers, Named::Other) || !any_names(&answers, Named::Previous) {
+            return Ok(Notice::Usual);
         }
-        Err(error)
+        if start.elapsed() > HELLO_TIMEOUT {
+            break;
+        }
+        std::thread::sleep(REPEAT_INTERVAL);
+        answers = tell_sentinels(fleet, group, hello)?;
     }
 
-    /// The fallback for sentinels that ignore the message: makes all of them forget the deployment and monitor it
-    /// again. `responding` is the number of sentinels that have just answered.
-    fn monitor_again(&self, group: &Group, primary: &str, responding: usize) -> Result<(), StepError> {
-        // Their epoch starts again at 0. A sentinel that was left out would bring the previous primary back.
-        let set = self.deployment(&group.name).and_then(|deployment| self.model.sentinels_of(deployment));
-        if set.is_none_or(|set| responding < set.nodes.len()) {
-            return Err(StepError::NotConnected("one of the sentinels".to_owned()));
-        }
-        if !self.connect(&group.name, primary)?.replication()?.is_primary() {
-            return Err(StepError::Outdated(format!("{primary} is no longer the primary")));
-        }
-        self.monitor_on_all(group, primary)
+    let Err(error) = monitor_again(fleet, group, primary, answers.len()) else {
+        return Ok(Notice::Reconfigured);
+    };
+    // The fallback has failed too. The caller needs to know whether any sentinel has changed.
+    if tell_sentinels(fleet, group, hello)?.iter().all(|answer| answer.named == Named::Previous) {
+        return Err(StepError::SentinelsUnchanged(Box::new(error)));
     }
+    Err(error)
+}
 
-    pub(super) fn monitor_on_all(&self, group: &Group, primary: &str) -> Result<(), StepError> {
-        let watchers: Vec<String> = group.watchers.iter().map(|watcher| watcher.name.clone()).collect();
-        self.monitor(group, &watchers, primary)
+/// The fallback for sentinels that ignore the message: makes all of them forget the deployment and monitor it
+/// again. `responding` is the number of sentinels that have just answered.
+fn monitor_again(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    primary: &str,
+    responding: usize,
+) -> Result<(), StepError> {
+    // Their epoch starts again at 0. A sentinel that was left out would bring the previous primary back.
+    let set = fleet.deployment(&group.name).and_then(|deployment| fleet.model.sentinels_of(deployment));
+    if set.is_none_or(|set| responding < set.nodes.len()) {
+        return Err(StepError::NotConnected("one of the sentinels".to_owned()));
     }
+    if !fleet.connect(&group.name, primary)?.replication()?.is_primary() {
+        return Err(StepError::Outdated(format!("{primary} is no longer the primary")));
+    }
+    monitor_on_all(fleet, group, primary)
+}
 
-    fn publish_on_server(&self, group: &Group, hello: &Hello<'_>, name: &str) -> Result<(), StepError> {
-        let mut server = self.connect(&group.name, name)?;
-        let mut commands = hello.through_server();
-        // Channel permissions came in the same version as `FAILOVER`.
-        if group.member(name).is_some_and(|member| member.has_failover_command) {
-            commands = with_hello_channel(&mut server, commands)?;
-        }
-        Ok(server.pipeline(commands).map(drop)?)
-    }
+pub(super) fn monitor_on_all(fleet: &Fleet<'_>, group: &Group, primary: &str) -> Result<(), StepError> {
+    let watchers: Vec<String> = group.watchers.iter().map(|watcher| watcher.name.clone()).collect();
+    monitor(fleet, group, &watchers, primary)
+}
 
-    /// Sends `hello` to all sentinels at once. Fails if none responds.
-    fn tell_sentinels(&self, group: &Group, hello: &Hello<'_>) -> Result<Vec<Answer>, StepError> {
-        self.ask_sentinels(group, hello, |sentinel, sender| hello.tell(sentinel, sender))
+fn publish_on_server(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    hello: &Hello<'_>,
+    name: &str,
+) -> Result<(), StepError> {
+    let mut server = fleet.connect(&group.name, name)?;
+    let mut commands = hello.through_server();
+    // Channel permissions came in the same version as `FAILOVER`.
+    if group.member(name).is_some_and(|member| member.has_failover_command) {
+        commands = with_hello_channel(&mut server, commands)?;
     }
+    Ok(server.pipeline(commands).map(drop)?)
+}
 
-    /// Runs `request` on each sentinel that `hello` has a sender for, all at once. It gets a connection and that sender.
-    /// Has the results of the sentinels that respond, and fails if none does.
-    fn ask_sentinels<T: Send>(
-        &self,
-        group: &Group,
-        hello: &Hello<'_>,
-        request: impl Fn(&mut RedisClient, &str) -> Result<T, ClientError> + Sync,
-    ) -> Result<Vec<T>, StepError> {
-        let set = group.sentinel_group.clone().unwrap_or_default();
-        let mut jobs = Vec::new();
-        for (name, senders) in &hello.senders {
-            if let Some(sender) = senders.first() {
-                jobs.push((self.options(&set, name)?, sender));
-            }
+/// Sends `hello` to all sentinels at once. Fails if none responds.
+fn tell_sentinels(fleet: &Fleet<'_>, group: &Group, hello: &Hello<'_>) -> Result<Vec<Answer>, StepError> {
+    ask_sentinels(fleet, group, hello, |sentinel, sender| hello.tell(sentinel, sender))
+}
+
+/// Runs `request` on each sentinel that `hello` has a sender for, all at once. It gets a connection and that sender.
+/// Has the results of the sentinels that respond, and fails if none does.
+fn ask_sentinels<T: Send>(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    hello: &Hello<'_>,
+    request: impl Fn(&mut RedisClient, &str) -> Result<T, ClientError> + Sync,
+) -> Result<Vec<T>, StepError> {
+    let set = group.sentinel_group.clone().unwrap_or_default();
+    let mut jobs = Vec::new();
+    for (name, senders) in &hello.senders {
+        if let Some(sender) = senders.first() {
+            jobs.push((fleet.options(&set, name)?, sender));
         }
-        let timeouts = Timeouts { reply: SENTINEL_TIMEOUT, ..self.access.timeouts };
-        let results = in_parallel(&jobs, usize::MAX, |(options, sender)| {
-            request(&mut RedisClient::open((*options).clone(), timeouts)?, sender)
-        });
-        if results.iter().any(Result::is_ok) {
-            return Ok(results.into_iter().flatten().collect());
-        }
-        Ok(results.into_iter().collect::<Result<_, ClientError>>()?)
     }
+    let timeouts = Timeouts { reply: SENTINEL_TIMEOUT, ..fleet.access.timeouts };
+    let results = in_parallel(&jobs, usize::MAX, |(options, sender)| {
+        request(&mut RedisClient::open((*options).clone(), timeouts)?, sender)
+    });
+    if results.iter().any(Result::is_ok) {
+        return Ok(results.into_iter().flatten().collect());
+    }
+    Ok(results.into_iter().collect::<Result<_, ClientError>>()?)
 }
 
 /// The other sentinels that a sentinel can reach, each as `HOST,PORT,RUN_ID`.

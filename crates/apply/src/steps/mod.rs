@@ -6,11 +6,11 @@
 //! Commands that change a server go through [`Fleet::client`], which first checks that the server is as it was observed.
 
 mod announce;
-mod backup_timer;
+pub(crate) mod backup_timer;
 mod cluster;
 mod configure;
-mod election;
-mod gossip;
+pub(crate) mod election;
+pub(crate) mod gossip;
 mod hello;
 mod install;
 mod lockout;
@@ -20,9 +20,9 @@ pub(crate) mod previous_files;
 mod promote;
 mod replicate;
 pub(crate) mod save;
-mod seed;
+pub(crate) mod seed;
 mod sentinels;
-mod slots;
+pub(crate) mod slots;
 pub(crate) mod snapshot;
 mod start;
 mod switchover;
@@ -32,107 +32,118 @@ mod verify;
 use cachewright_change::Risk;
 use cachewright_plan::{Group, Operation, Step};
 
+use self::announce::{announce, monitor_primary};
+use self::backup_timer::{schedule_backups, stop_backups};
+use self::cluster::{assign_slots, forget, leave_shard, meet};
+use self::configure::configure;
+use self::install::install;
+use self::migration::{end_migration, verify};
+use self::old_units::{remove, retire};
+use self::promote::{elect, promote, promote_without_vote};
+use self::replicate::{replicate, set_priority};
+use self::sentinels::reset_sentinel;
+use self::slots::atomic::cancel_slot_migrations;
+use self::slots::take_back::return_slots;
+use self::slots::{close_slots, move_slots};
+use self::snapshot::keep_snapshot;
+use self::start::{restart, start, start_accepting_loss};
+use self::switchover::switch_over;
+use self::tls_switch::{stop_sentinels, switch_tls};
 use crate::Console;
 use crate::fleet::Fleet;
 use crate::fleet::addresses::node_id;
 use crate::fleet::error::StepError;
+use crate::fleet::send::{send, send_and_save};
 use crate::node::data_dir::Aside;
 
-impl Fleet<'_> {
-    /// Carries out the operations that treat the nodes of a step together, and passes the others to
-    /// [`Self::execute_on`] node by node. `console` gets the warnings and the progress of the step.
-    pub(crate) fn execute(&self, step: &Step, console: &mut dyn Console) -> Result<(), StepError> {
-        let Some(group) = self.group(&step.group) else { return Ok(()) };
-        match &step.operation {
-            Operation::Verify { primary, ends_trial } => {
-                if let Some(warning) = self.verify(group, &step.nodes[0], primary, *ends_trial)? {
-                    console.warn(&warning);
-                }
-                Ok(())
+/// Carries out the operations that treat the nodes of a step together, and passes the others to
+/// [`execute_on`] node by node. `console` gets the warnings and the progress of the step.
+pub(crate) fn execute(fleet: &Fleet<'_>, step: &Step, console: &mut dyn Console) -> Result<(), StepError> {
+    let Some(group) = fleet.group(&step.group) else { return Ok(()) };
+    match &step.operation {
+        Operation::Verify { primary, ends_trial } => {
+            if let Some(warning) = verify(fleet, group, &step.nodes[0], primary, *ends_trial)? {
+                console.warn(&warning);
             }
-            Operation::ScheduleBackups { starts_one } => {
-                self.schedule_backups(group, &step.nodes, *starts_one)
-            }
-            Operation::CancelSlotMigration => self.cancel_slot_migrations(group, &step.nodes),
-            Operation::Install => self.install(&group.name, &step.nodes),
-            Operation::Configure(updates) => self.configure(group, &step.nodes, updates, console),
-            Operation::StopSentinels => self.stop_sentinels(group, &step.nodes),
-            Operation::SwitchTls(_) => self.switch_tls(group, &step.nodes),
-            Operation::Monitor { primary } => self.monitor_primary(group, step, primary),
-            // The operator has accepted the loss, so `start.sh` must not refuse this start.
-            Operation::Start if step.risks.iter().any(|warning| warning.risk == Risk::DataLoss) => {
-                self.start_accepting_loss(group, step, console)
-            }
-            operation => {
-                step.nodes.iter().try_for_each(|name| self.execute_on(group, name, operation, console))
-            }
+            Ok(())
+        }
+        Operation::ScheduleBackups { starts_one } => schedule_backups(fleet, group, &step.nodes, *starts_one),
+        Operation::CancelSlotMigration => cancel_slot_migrations(fleet, group, &step.nodes),
+        Operation::Install => install(fleet, &group.name, &step.nodes),
+        Operation::Configure(updates) => configure(fleet, group, &step.nodes, updates, console),
+        Operation::StopSentinels => stop_sentinels(fleet, group, &step.nodes),
+        Operation::SwitchTls(_) => switch_tls(fleet, group, &step.nodes),
+        Operation::Monitor { primary } => monitor_primary(fleet, group, step, primary),
+        // The operator has accepted the loss, so `start.sh` must not refuse this start.
+        Operation::Start if step.risks.iter().any(|warning| warning.risk == Risk::DataLoss) => {
+            start_accepting_loss(fleet, group, step, console)
+        }
+        operation => {
+            step.nodes.iter().try_for_each(|name| execute_on(fleet, group, name, operation, console))
         }
     }
+}
 
-    /// Carries out an operation on the single node `name`.
-    fn execute_on(
-        &self,
-        group: &Group,
-        name: &str,
-        operation: &Operation,
-        console: &mut dyn Console,
-    ) -> Result<(), StepError> {
-        let on_host = || self.on_host(&group.name, name);
-        match operation {
-            // These are not carried out node by node.
-            Operation::Manual(_)
-            | Operation::Wait
-            | Operation::Install
-            | Operation::Configure(_)
-            | Operation::StopSentinels
-            | Operation::SwitchTls(_)
-            | Operation::Monitor { .. }
-            | Operation::CancelSlotMigration
-            | Operation::ScheduleBackups { .. }
-            | Operation::Restore(_)
-            | Operation::Verify { .. } => Ok(()),
-            Operation::StopBackups => self.stop_backups(group, name),
-            Operation::EndMigration => {
-                on_host().and_then(|(node, host)| self.end_migration(group, node, host, console))
-            }
-            Operation::SetPriority { priority, .. } => self.set_priority(group, name, *priority),
-            Operation::Start => {
-                on_host().and_then(|(node, host)| self.start(group, node, host, None, console))
-            }
-            Operation::Snapshot => {
-                on_host().and_then(|(node, host)| self.keep_snapshot(group, node, host, console))
-            }
-            Operation::SetAside => {
-                on_host().and_then(|(node, host)| Ok(node.set_files_aside(host, Aside::Everything)?))
-            }
-            Operation::Retire(unit) => self.retire(group, name, unit),
-            Operation::Restart(reasons) => {
-                on_host().and_then(|(node, host)| self.restart(group, node, host, reasons, console))
-            }
-            Operation::Remove => self.remove(group, name),
-            Operation::SwitchOver { from, is_temporary } => {
-                self.switch_over(group, from, name, *is_temporary).map(|notice| notice.report(group, console))
-            }
-            Operation::Announce => self.announce(group, name).map(|notice| notice.report(group, console)),
-            Operation::Promote if group.is_cluster() => self.elect(group, name),
-            Operation::PromoteWithoutVote => self.promote_without_vote(group, name),
-            Operation::Promote => self.promote(group, name),
-            Operation::Replicate { primary } if group.is_cluster() => {
-                self.leave_shard(group, name, &["CLUSTER", "REPLICATE", node_id(group, primary)?])
-            }
-            Operation::Replicate { primary } => self.replicate(group, name, primary),
-            Operation::SaveRole => self.send_and_save(&group.name, name, Vec::new()),
-            Operation::ResetSentinel => self.reset_sentinel(group, name),
-            Operation::Meet => self.meet(group, name),
-            Operation::AssignSlots(slots) => self.assign_slots(group, name, slots),
-            Operation::MoveSlots { from, slots } => self
-                .move_slots(group, [from, name], slots, console)
-                .map_err(|error| error.or_outdated(&format!("{from} or {name}"))),
-            Operation::ReturnSlots { from, slots } => self.return_slots(group, from, name, slots),
-            Operation::CloseSlots(slots) => self.close_slots(group, name, slots),
-            Operation::ResetNode => self.send(group, name, &["CLUSTER", "RESET", "HARD"]),
-            Operation::Detach => self.leave_shard(group, name, &["CLUSTER", "RESET", "SOFT"]),
-            Operation::Forget => self.forget(group, name),
+/// Carries out an operation on the single node `name`.
+fn execute_on(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    name: &str,
+    operation: &Operation,
+    console: &mut dyn Console,
+) -> Result<(), StepError> {
+    let on_host = || fleet.on_host(&group.name, name);
+    match operation {
+        // These are not carried out node by node.
+        Operation::Manual(_)
+        | Operation::Wait
+        | Operation::Install
+        | Operation::Configure(_)
+        | Operation::StopSentinels
+        | Operation::SwitchTls(_)
+        | Operation::Monitor { .. }
+        | Operation::CancelSlotMigration
+        | Operation::ScheduleBackups { .. }
+        | Operation::Restore(_)
+        | Operation::Verify { .. } => Ok(()),
+        Operation::StopBackups => stop_backups(fleet, group, name),
+        Operation::EndMigration => {
+            on_host().and_then(|(node, host)| end_migration(fleet, group, node, host, console))
         }
+        Operation::SetPriority { priority, .. } => set_priority(fleet, group, name, *priority),
+        Operation::Start => on_host().and_then(|(node, host)| start(fleet, group, node, host, None, console)),
+        Operation::Snapshot => {
+            on_host().and_then(|(node, host)| keep_snapshot(fleet, group, node, host, console))
+        }
+        Operation::SetAside => {
+            on_host().and_then(|(node, host)| Ok(node.set_files_aside(host, Aside::Everything)?))
+        }
+        Operation::Retire(unit) => retire(fleet, group, name, unit),
+        Operation::Restart(reasons) => {
+            on_host().and_then(|(node, host)| restart(fleet, group, node, host, reasons, console))
+        }
+        Operation::Remove => remove(fleet, group, name),
+        Operation::SwitchOver { from, is_temporary } => {
+            switch_over(fleet, group, from, name, *is_temporary).map(|notice| notice.report(group, console))
+        }
+        Operation::Announce => announce(fleet, group, name).map(|notice| notice.report(group, console)),
+        Operation::Promote if group.is_cluster() => elect(fleet, group, name),
+        Operation::PromoteWithoutVote => promote_without_vote(fleet, group, name),
+        Operation::Promote => promote(fleet, group, name),
+        Operation::Replicate { primary } if group.is_cluster() => {
+            leave_shard(fleet, group, name, &["CLUSTER", "REPLICATE", node_id(group, primary)?])
+        }
+        Operation::Replicate { primary } => replicate(fleet, group, name, primary),
+        Operation::SaveRole => send_and_save(fleet, &group.name, name, Vec::new()),
+        Operation::ResetSentinel => reset_sentinel(fleet, group, name),
+        Operation::Meet => meet(fleet, group, name),
+        Operation::AssignSlots(slots) => assign_slots(fleet, group, name, slots),
+        Operation::MoveSlots { from, slots } => move_slots(fleet, group, [from, name], slots, console)
+            .map_err(|error| error.or_outdated(&format!("{from} or {name}"))),
+        Operation::ReturnSlots { from, slots } => return_slots(fleet, group, from, name, slots),
+        Operation::CloseSlots(slots) => close_slots(fleet, group, name, slots),
+        Operation::ResetNode => send(fleet, group, name, &["CLUSTER", "RESET", "HARD"]),
+        Operation::Detach => leave_shard(fleet, group, name, &["CLUSTER", "RESET", "SOFT"]),
+        Operation::Forget => forget(fleet, group, name),
     }
 }

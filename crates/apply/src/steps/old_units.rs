@@ -5,17 +5,15 @@ use cachewright_plan::{Group, RestartReason};
 use crate::fleet::Fleet;
 use crate::fleet::error::StepError;
 
-impl Fleet<'_> {
-    pub(super) fn retire(&self, group: &Group, name: &str, unit: &str) -> Result<(), StepError> {
-        let (node, host) = self.on_host(&group.name, name)?;
-        Ok(host.retire(unit, &node.layout.unit)?)
-    }
+pub(super) fn retire(fleet: &Fleet<'_>, group: &Group, name: &str, unit: &str) -> Result<(), StepError> {
+    let (node, host) = fleet.on_host(&group.name, name)?;
+    Ok(host.retire(unit, &node.layout.unit)?)
+}
 
-    pub(super) fn remove(&self, group: &Group, name: &str) -> Result<(), StepError> {
-        match self.leftovers.get(&(group.name.clone(), name.to_owned())) {
-            Some((host, unit)) => Ok(host.remove(unit, self.stop_deadline(group, name, &**host)?)?),
-            None => Err(StepError::NotConnected(name.to_owned())),
-        }
+pub(super) fn remove(fleet: &Fleet<'_>, group: &Group, name: &str) -> Result<(), StepError> {
+    match fleet.leftovers.get(&(group.name.clone(), name.to_owned())) {
+        Some((host, unit)) => Ok(host.remove(unit, fleet.stop_deadline(group, name, &**host)?)?),
+        None => Err(StepError::NotConnected(name.to_owned())),
     }
 }
 

@@ -5,23 +5,26 @@
 //! does a node with a change that may lock everyone out, until `lockout.rs` has proved it.
 //!
 //! The *previous files* are that copy, in [`PREVIOUS_DIR`]. Their label names the server process that ran on them, so
-//! they are only put back while no later process has started with the new files. [`Fleet::keep_previous_files`] saves
-//! them, and [`Fleet::roll_back`] restores them.
+//! they are only put back while no later process has started with the new files. [`keep_previous_files`] saves
+//! them, and [`roll_back`] restores them.
 //!
 //! A node whose port changes gets a new unit. Its *unit on the old port* keeps running meanwhile, and shares the
 //! install directory with the new one.
 //!
 //! [`PREVIOUS_DIR`]: crate::node::previous_files::PREVIOUS_DIR
+//! [`roll_back`]: crate::run::rollback::roll_back
 
 use std::collections::BTreeSet;
 
 use cachewright_plan::{Group, Member};
 
+use super::migration::begin_migration;
 use crate::HostProblem;
 use crate::fleet::Fleet;
 use crate::host::{Host, HostError};
 use crate::node::DeclaredNode;
 use crate::node::previous_files::PreviousFiles;
+use crate::observe::leftovers::member_on_old_port;
 
 /// What to do with the files of a node that is down, where no process shows whether it has run on its new files. It may
 /// have done so for months, and the previous ones may have a revoked password.
@@ -40,122 +43,128 @@ pub(crate) fn needs_previous_files(member: &Member) -> bool {
     !member.work.restart.is_empty() || member.work.changes_access()
 }
 
-impl Fleet<'_> {
-    /// What identifies the running process of a node. `None` if it does not answer.
-    pub(crate) fn process(&self, group: &str, name: &str) -> Option<String> {
-        let member = self.group(group)?.member(name)?;
-        let observed = self.observed(group, name)?.state.observed();
-        let id = observed.and_then(|observed| {
-            observed.run_id.clone().or_else(|| observed.process_id.map(|pid| pid.to_string()))
-        });
-        // A running server may report neither a run ID nor a process ID.
-        id.or_else(|| member.is_running().then(|| "unknown".to_owned()))
-    }
+/// What identifies the running process of a node. `None` if it does not answer.
+pub(crate) fn process(fleet: &Fleet<'_>, group: &str, name: &str) -> Option<String> {
+    let member = fleet.group(group)?.member(name)?;
+    let observed = fleet.observed(group, name)?.state.observed();
+    let id = observed.and_then(|observed| {
+        observed.run_id.clone().or_else(|| observed.process_id.map(|pid| pid.to_string()))
+    });
+    // A running server may report neither a run ID nor a process ID.
+    id.or_else(|| member.is_running().then(|| "unknown".to_owned()))
+}
 
-    /// Like [`Self::process`], for the unit that a node had before its port changed. Both use the same install directory.
-    pub(crate) fn process_on_old_port(&self, node: &DeclaredNode<'_>) -> Option<String> {
-        self.process(&node.node.group_dir(), self.member_on_old_port(node)?)
-    }
+/// Like [`process`], for the unit that a node had before its port changed. Both use the same install directory.
+pub(crate) fn process_on_old_port(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Option<String> {
+    process(fleet, &node.node.group_dir(), member_on_old_port(fleet, node)?)
+}
 
-    /// Saves the installed files of a node, before new ones replace them.
-    pub(super) fn keep_previous_files(
-        &self,
-        node: &DeclaredNode<'_>,
-        host: &dyn Host,
-    ) -> Result<(), HostError> {
-        let group = node.node.group_dir();
-        let name = &node.node.id().0;
-        // Nothing shows that the files of a stopped server are good.
-        let Some(process) = self.process(&group, name) else {
-            return self.keep_files_for_old_port(node, host);
-        };
-        let member = self.group(&group).and_then(|group| group.member(name));
-        if let Some(member) = member.filter(|member| member.work.migrates) {
-            return self.begin_migration(member, node, host);
+/// Saves the installed files of a node, before new ones replace them.
+pub(super) fn keep_previous_files(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    host: &dyn Host,
+) -> Result<(), HostError> {
+    let group = node.node.group_dir();
+    let name = &node.node.id().0;
+    // Nothing shows that the files of a stopped server are good.
+    let Some(process) = process(fleet, &group, name) else {
+        return keep_files_for_old_port(fleet, node, host);
+    };
+    let member = fleet.group(&group).and_then(|group| group.member(name));
+    if let Some(member) = member.filter(|member| member.work.migrates) {
+        return begin_migration(fleet, member, node, host);
+    }
+    if member.is_some_and(|member| !needs_previous_files(member)) {
+        // The server takes the whole change while it runs, so older files would undo some of it.
+        return node.drop_previous_files(host);
+    }
+    // An interrupted run has installed the current files, and they have never been started either.
+    if current_previous_files(fleet, node, host)?.is_some() {
+        return Ok(());
+    }
+    node.save_previous_files(host, &process)
+}
+
+/// For a node that is not running: saves the installed files if its unit on the old port still runs on them.
+fn keep_files_for_old_port(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    host: &dyn Host,
+) -> Result<(), HostError> {
+    let Some(process) = process_on_old_port(fleet, node) else { return Ok(()) };
+    // An interrupted run may already have replaced the installed files.
+    let is_saved = node.previous_files(host)?.is_some_and(|previous| previous.process == process);
+    if is_saved { Ok(()) } else { node.save_previous_files(host, &process) }
+}
+
+/// The previous files of a node, if its server still runs on those files.
+pub(crate) fn current_previous_files(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    host: &dyn Host,
+) -> Result<Option<PreviousFiles>, HostError> {
+    let process = process(fleet, &node.node.group_dir(), &node.node.id().0);
+    Ok(node.previous_files(host)?.filter(|previous| Some(&previous.process) == process.as_ref()))
+}
+
+/// Restores the previous files of all nodes that still have an unverified access change, which would lock clients
+/// out at their next start. `proved` are the nodes of `group` that have passed the check since the last
+/// observation. Returns the restored nodes, and the failures.
+pub(super) fn restore_unproved(
+    fleet: &Fleet<'_>,
+    group: &str,
+    proved: &[String],
+) -> (Vec<String>, Vec<HostProblem>) {
+    let mut restored = Vec::new();
+    let mut problems = Vec::new();
+    for node in &fleet.nodes {
+        let own_group = node.node.group_dir();
+        let member = fleet.group(&own_group).and_then(|group| group.member(&node.node.id().0));
+        let Some(member) = member else { continue };
+        let Some(host) = node.host.as_deref() else { continue };
+        let is_proved = own_group == group && proved.contains(&member.name);
+        if !member.work.changes_access() || is_proved {
+            continue;
         }
-        if member.is_some_and(|member| !needs_previous_files(member)) {
-            // The server takes the whole change while it runs, so older files would undo some of it.
-            return node.drop_previous_files(host);
+        match restore_if_untried(fleet, node, host, IfDown::Keep) {
+            Ok(true) => restored.push(node.node.name()),
+            Ok(false) => {}
+            Err(error) => problems.push(fleet.problem(node, error.to_string())),
         }
-        // An interrupted run has installed the current files, and they have never been started either.
-        if self.current_previous_files(node, host)?.is_some() {
-            return Ok(());
+    }
+    (restored, problems)
+}
+
+/// Starts the stopped sentinels of a deployment with their previous files. Returns where that has failed.
+pub(super) fn restore_sentinels(fleet: &Fleet<'_>, group: &Group) -> Vec<HostProblem> {
+    let set = group.sentinel_group.clone().unwrap_or_default();
+    let mut problems = Vec::new();
+    for watcher in &group.watchers {
+        let Ok((node, host)) = fleet.on_host(&set, &watcher.name) else { continue };
+        let restored = restore_if_untried(fleet, node, host, IfDown::Restore);
+        if let Err(error) = restored.and_then(|_| host.start(&node.layout.unit, None, None)) {
+            problems.push(fleet.problem(node, error.to_string()));
         }
-        node.save_previous_files(host, &process)
     }
+    problems
+}
 
-    /// For a node that is not running: saves the installed files if its unit on the old port still runs on them.
-    fn keep_files_for_old_port(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
-        let Some(process) = self.process_on_old_port(node) else { return Ok(()) };
-        // An interrupted run may already have replaced the installed files.
-        let is_saved = node.previous_files(host)?.is_some_and(|previous| previous.process == process);
-        if is_saved { Ok(()) } else { node.save_previous_files(host, &process) }
-    }
-
-    /// The previous files of a node, if its server still runs on those files.
-    pub(crate) fn current_previous_files(
-        &self,
-        node: &DeclaredNode<'_>,
-        host: &dyn Host,
-    ) -> Result<Option<PreviousFiles>, HostError> {
-        let process = self.process(&node.node.group_dir(), &node.node.id().0);
-        Ok(node.previous_files(host)?.filter(|previous| Some(&previous.process) == process.as_ref()))
-    }
-
-    /// Restores the previous files of all nodes that still have an unverified access change, which would lock clients
-    /// out at their next start. `proved` are the nodes of `group` that have passed the check since the last
-    /// observation. Returns the restored nodes, and the failures.
-    pub(super) fn restore_unproved(&self, group: &str, proved: &[String]) -> (Vec<String>, Vec<HostProblem>) {
-        let mut restored = Vec::new();
-        let mut problems = Vec::new();
-        for node in &self.nodes {
-            let own_group = node.node.group_dir();
-            let member = self.group(&own_group).and_then(|group| group.member(&node.node.id().0));
-            let Some(member) = member else { continue };
-            let Some(host) = node.host.as_deref() else { continue };
-            let is_proved = own_group == group && proved.contains(&member.name);
-            if !member.work.changes_access() || is_proved {
-                continue;
-            }
-            match self.restore_if_untried(node, host, IfDown::Keep) {
-                Ok(true) => restored.push(node.node.name()),
-                Ok(false) => {}
-                Err(error) => problems.push(self.problem(node, error.to_string())),
-            }
-        }
-        (restored, problems)
-    }
-
-    /// Starts the stopped sentinels of a deployment with their previous files. Returns where that has failed.
-    pub(super) fn restore_sentinels(&self, group: &Group) -> Vec<HostProblem> {
-        let set = group.sentinel_group.clone().unwrap_or_default();
-        let mut problems = Vec::new();
-        for watcher in &group.watchers {
-            let Ok((node, host)) = self.on_host(&set, &watcher.name) else { continue };
-            let restored = self.restore_if_untried(node, host, IfDown::Restore);
-            if let Err(error) = restored.and_then(|_| host.start(&node.layout.unit, None, None)) {
-                problems.push(self.problem(node, error.to_string()));
-            }
-        }
-        problems
-    }
-
-    /// Restores a node's previous files, if it has never run on its new ones. Returns whether it did.
-    pub(crate) fn restore_if_untried(
-        &self,
-        node: &DeclaredNode<'_>,
-        host: &dyn Host,
-        if_down: IfDown<'_>,
-    ) -> Result<bool, HostError> {
-        let Some(previous) = node.previous_files(host)? else { return Ok(false) };
-        let is_untried = match self.process(&node.node.group_dir(), &node.node.id().0) {
-            Some(process) => process == previous.process,
-            None => match if_down {
-                IfDown::Keep => false,
-                IfDown::Restore => true,
-                IfDown::RestoreIfSavedBy(runs) => runs.contains(&previous.run),
-            },
-        };
-        if is_untried { node.restore(host) } else { Ok(false) }
-    }
+/// Restores a node's previous files, if it has never run on its new ones. Returns whether it did.
+pub(crate) fn restore_if_untried(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    host: &dyn Host,
+    if_down: IfDown<'_>,
+) -> Result<bool, HostError> {
+    let Some(previous) = node.previous_files(host)? else { return Ok(false) };
+    let is_untried = match process(fleet, &node.node.group_dir(), &node.node.id().0) {
+        Some(process) => process == previous.process,
+        None => match if_down {
+            IfDown::Keep => false,
+            IfDown::Restore => true,
+            IfDown::RestoreIfSavedBy(runs) => runs.contains(&previous.run),
+        },
+    };
+    if is_untried { node.restore(host) } else { Ok(false) }
 }

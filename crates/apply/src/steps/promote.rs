@@ -3,50 +3,49 @@
 use cachewright_plan::{Group, Member};
 
 use super::announce::is_reported_as_primary;
-use super::switchover::HANDOVER_TIMEOUT;
+use super::hello::restart_failover_timers;
+use super::switchover::{HANDOVER_TIMEOUT, not_elected};
 use crate::fleet::Fleet;
 use crate::fleet::addresses::node_id;
 use crate::fleet::command::words;
 use crate::fleet::error::StepError;
 use crate::fleet::poll::poll;
+use crate::fleet::send::send_and_save_on;
 
-impl Fleet<'_> {
-    /// Makes a replica outside a cluster a primary, without a handover.
-    pub(super) fn promote(&self, group: &Group, name: &str) -> Result<(), StepError> {
-        // Clients write to a server that the sentinels name as soon as it is promoted. If the sentinels then finished a
-        // failover to another replica, those writes would be lost.
-        if is_reported_as_primary(group, name) {
-            let running = || group.running().map(|member| member.name.as_str());
-            // The new epochs would overrule a failover that has finished since the observation.
-            self.confirm_roles(group, running())?;
-            self.restart_failover_timers(group, name)?;
-            // A failover that this has ended may already have promoted its replica.
-            self.confirm_roles(group, running())?;
-        }
-        let mut replica = self.client_for_promotion(group, name)?;
-        self.send_and_save_on(&mut replica, &group.name, name, vec![words(&["REPLICAOF", "NO", "ONE"])])
+/// Makes a replica outside a cluster a primary, without a handover.
+pub(super) fn promote(fleet: &Fleet<'_>, group: &Group, name: &str) -> Result<(), StepError> {
+    // Clients write to a server that the sentinels name as soon as it is promoted. If the sentinels then finished a
+    // failover to another replica, those writes would be lost.
+    if is_reported_as_primary(group, name) {
+        let running = || group.running().map(|member| member.name.as_str());
+        // The new epochs would overrule a failover that has finished since the observation.
+        fleet.confirm_roles(group, running())?;
+        restart_failover_timers(fleet, group, name)?;
+        // A failover that this has ended may already have promoted its replica.
+        fleet.confirm_roles(group, running())?;
     }
+    let mut replica = fleet.client_for_promotion(group, name)?;
+    send_and_save_on(fleet, &mut replica, &group.name, name, vec![words(&["REPLICAOF", "NO", "ONE"])])
+}
 
-    /// Starts an election for a cluster replica whose primary is down, and waits for the result.
-    pub(super) fn elect(&self, group: &Group, name: &str) -> Result<(), StepError> {
-        let mut replica = self.client_for_promotion(group, name)?;
-        replica.command(&["CLUSTER", "FAILOVER", "FORCE"])?;
-        let has_won = poll(HANDOVER_TIMEOUT, || Ok(replica.replication()?.is_primary()))?;
-        if !has_won {
-            return Err(self.not_elected(group, name));
-        }
-        // Shortly after a switchover and back, Redis wins with the votes and the epoch of its previous election. The other
-        // nodes then keep the old primary.
-        let nodes = replica.cluster_nodes()?;
-        let primary =
-            group.member(name).and_then(Member::primary).map(|old| node_id(group, old)).transpose()?;
-        if nodes.others().any(|node| Some(node.id.as_str()) == primary && node.epoch > nodes.myself().epoch) {
-            replica.command(&["CLUSTER", "BUMPEPOCH"])?;
-        }
-        Ok(())
+/// Starts an election for a cluster replica whose primary is down, and waits for the result.
+pub(super) fn elect(fleet: &Fleet<'_>, group: &Group, name: &str) -> Result<(), StepError> {
+    let mut replica = fleet.client_for_promotion(group, name)?;
+    replica.command(&["CLUSTER", "FAILOVER", "FORCE"])?;
+    let has_won = poll(HANDOVER_TIMEOUT, || Ok(replica.replication()?.is_primary()))?;
+    if !has_won {
+        return Err(not_elected(fleet, group, name));
     }
+    // Shortly after a switchover and back, Redis wins with the votes and the epoch of its previous election. The other
+    // nodes then keep the old primary.
+    let nodes = replica.cluster_nodes()?;
+    let primary = group.member(name).and_then(Member::primary).map(|old| node_id(group, old)).transpose()?;
+    if nodes.others().any(|node| Some(node.id.as_str()) == primary && node.epoch > nodes.myself().epoch) {
+        replica.command(&["CLUSTER", "BUMPEPOCH"])?;
+    }
+    Ok(())
+}
 
-    pub(super) fn promote_without_vote(&self, group: &Group, name: &str) -> Result<(), StepError> {
-        Ok(self.client_for_promotion(group, name)?.command(&["CLUSTER", "FAILOVER", "TAKEOVER"]).map(drop)?)
-    }
+pub(super) fn promote_without_vote(fleet: &Fleet<'_>, group: &Group, name: &str) -> Result<(), StepError> {
+    Ok(fleet.client_for_promotion(group, name)?.command(&["CLUSTER", "FAILOVER", "TAKEOVER"]).map(drop)?)
 }

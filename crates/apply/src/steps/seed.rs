@@ -10,6 +10,7 @@ use cachewright_servers::names::{
 use cachewright_servers::text::conf::write_directive;
 
 use crate::fleet::Fleet;
+use crate::fleet::addresses::{primary_address, replication_address};
 use crate::host::{Host, HostError};
 use crate::node::DeclaredNode;
 
@@ -25,73 +26,74 @@ const DATA_SETTINGS: [&str; 8] = [
     SAVE,
 ];
 
-impl Fleet<'_> {
-    /// The *seed* of a node: the initial working file for its first start in our unit. It carries what the rendered
-    /// files cannot know, such as the current primary. `None` if the node needs no seed.
-    pub(crate) fn seed(&self, node: &DeclaredNode<'_>) -> Option<String> {
-        let server = self.observed(&node.node.group_dir(), &node.node.id().0)?;
-        let on_host = server.on_host.as_ref()?;
-        let group = self.group(&server.group)?;
+/// The *seed* of a node: the initial working file for its first start in our unit. It carries what the rendered
+/// files cannot know, such as the current primary. `None` if the node needs no seed.
+pub(crate) fn seed(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Option<String> {
+    let server = fleet.observed(&node.node.group_dir(), &node.node.id().0)?;
+    let on_host = server.on_host.as_ref()?;
+    let group = fleet.group(&server.group)?;
 
-        // A server keeps its state if its data directory stays the same. A sentinel always does, or the others would
-        // remember its old ID for ever.
-        let keeps_state = node.node.deployment.is_sentinel()
-            || server.config().and_then(|config| config.text(DIR)) == node.layout.data_dir;
-        // With the same data directory, this means that `data-dir-shared` was turned on or off.
-        let moves_working_file = keeps_state
-            && server.config_file().and_then(|path| Some(path.rsplit_once('/')?.0))
-                != node.layout.work_dir.as_deref();
-        // As in a takeover, the server must keep its role, and find the data files that it has now.
-        if (on_host.foreign_unit.is_some() || moves_working_file) && group.member(&server.name)?.is_running()
-        {
-            return seed_from_running_server(node, server, group);
-        }
-
-        // The rendered files name the initial primary. A new node must start with the current one.
-        if !on_host.is_new {
-            return None;
-        }
-        if matches!(node.node.kind(), NodeKind::Sentinel) {
-            return self.seed_for_new_sentinel(node);
-        }
-        if let Some((host, port)) = self.primary_address(group) {
-            return Some(format!("replicaof {host} {port}\n"));
-        }
-        // `start.sh` treats even an empty snapshot as data, and would then ask the operator for the role.
-        if let GroupKind::Replicated { initial_primary } = &group.kind
-            && on_host.has_empty_snapshot
-        {
-            let (host, port) = self.replication_address(group, initial_primary).ok()?;
-            let role =
-                if *initial_primary == server.name { "no one".to_owned() } else { format!("{host} {port}") };
-            return Some(format!("replicaof {role}\n"));
-        }
-        None
+    // A server keeps its state if its data directory stays the same. A sentinel always does, or the others would
+    // remember its old ID for ever.
+    let keeps_state = node.node.deployment.is_sentinel()
+        || server.config().and_then(|config| config.text(DIR)) == node.layout.data_dir;
+    // With the same data directory, this means that `data-dir-shared` was turned on or off.
+    let moves_working_file = keeps_state
+        && server.config_file().and_then(|path| Some(path.rsplit_once('/')?.0))
+            != node.layout.work_dir.as_deref();
+    // As in a takeover, the server must keep its role, and find the data files that it has now.
+    if (on_host.foreign_unit.is_some() || moves_working_file) && group.member(&server.name)?.is_running() {
+        return seed_from_running_server(node, server, group);
     }
 
-    /// A `sentinel monitor` line for each deployment that has a primary now. `None` if none has.
-    fn seed_for_new_sentinel(&self, node: &DeclaredNode<'_>) -> Option<String> {
-        let mut lines = Vec::new();
-        for (deployment, _, monitor) in self.model.monitored_deployments(node.node.deployment) {
-            let Some(group) = self.group(&deployment.name) else { continue };
-            let Some((host, port)) = self.primary_address(group) else { continue };
-            lines.push(format!(
-                "sentinel monitor {} {host} {port} {}\n",
-                monitor.master_name, monitor.quorum.value
-            ));
-        }
-        if lines.is_empty() { None } else { Some(lines.concat()) }
+    // The rendered files name the initial primary. A new node must start with the current one.
+    if !on_host.is_new {
+        return None;
     }
+    if matches!(node.node.kind(), NodeKind::Sentinel) {
+        return seed_for_new_sentinel(fleet, node);
+    }
+    if let Some((host, port)) = primary_address(fleet, group) {
+        return Some(format!("replicaof {host} {port}\n"));
+    }
+    // `start.sh` treats even an empty snapshot as data, and would then ask the operator for the role.
+    if let GroupKind::Replicated { initial_primary } = &group.kind
+        && on_host.has_empty_snapshot
+    {
+        let (host, port) = replication_address(fleet, group, initial_primary).ok()?;
+        let role =
+            if *initial_primary == server.name { "no one".to_owned() } else { format!("{host} {port}") };
+        return Some(format!("replicaof {role}\n"));
+    }
+    None
+}
 
-    /// Writes the [`Self::seed`] of a node, unless its server already runs on the working file, which is more
-    /// complete.
-    pub(super) fn write_seed(&self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
-        let server = self.observed(&node.node.group_dir(), &node.node.id().0);
-        if server.and_then(ObservedNode::config_file) == node.layout.working_file().as_deref() {
-            return Ok(());
-        }
-        self.seed(node).map_or(Ok(()), |seed| node.seed(host, &seed))
+/// A `sentinel monitor` line for each deployment that has a primary now. `None` if none has.
+fn seed_for_new_sentinel(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Option<String> {
+    let mut lines = Vec::new();
+    for (deployment, _, monitor) in fleet.model.monitored_deployments(node.node.deployment) {
+        let Some(group) = fleet.group(&deployment.name) else { continue };
+        let Some((host, port)) = primary_address(fleet, group) else { continue };
+        lines.push(format!(
+            "sentinel monitor {} {host} {port} {}\n",
+            monitor.master_name, monitor.quorum.value
+        ));
     }
+    if lines.is_empty() { None } else { Some(lines.concat()) }
+}
+
+/// Writes the [`seed`] of a node, unless its server already runs on the working file, which is more
+/// complete.
+pub(super) fn write_seed(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    host: &dyn Host,
+) -> Result<(), HostError> {
+    let server = fleet.observed(&node.node.group_dir(), &node.node.id().0);
+    if server.and_then(ObservedNode::config_file) == node.layout.working_file().as_deref() {
+        return Ok(());
+    }
+    seed(fleet, node).map_or(Ok(()), |seed| node.seed(host, &seed))
 }
 
 /// The seed for a server that already runs: its role and the names of its data files, or a sentinel's whole configuration.

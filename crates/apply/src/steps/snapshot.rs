@@ -11,7 +11,7 @@ use cachewright_servers::names::{APPENDONLY, CLUSTER_CONFIG_FILE, DBFILENAME, DI
 use cachewright_servers::text::shell;
 use cachewright_servers::value::format_size_rounded;
 
-use super::save::SaveKind;
+use super::save::{SaveKind, save};
 use crate::fleet::Fleet;
 use crate::fleet::error::StepError;
 use crate::host::{Host, HostError, HostFile};
@@ -48,140 +48,137 @@ struct DiskSpace {
     needed: u64,
 }
 
-impl Fleet<'_> {
-    /// Makes a server save, and keeps that snapshot in [`DeclaredNode::snapshot_dir`] together with `restore.sh`.
-    pub(super) fn keep_snapshot(
-        &self,
-        group: &Group,
-        node: &DeclaredNode<'_>,
-        host: &dyn Host,
-        console: &mut dyn Console,
-    ) -> Result<(), StepError> {
-        let name = &node.node.id().0;
-        let unknown = || StepError::UnknownDataFiles(name.clone());
-        let server = self.observed(&group.name, name).ok_or_else(unknown)?;
-        let config = server.config().ok_or_else(unknown)?;
-        let setting = |name| config.text(name).ok_or_else(unknown);
-        let dir = node.snapshot_dir().ok_or_else(unknown)?;
-        let data_dir = setting(DIR)?;
-        let cluster_file = match config.text(CLUSTER_CONFIG_FILE) {
-            _ if !group.is_cluster() => String::new(),
-            Some(name) => name,
-            // Redis 6 does not report it. If the spec has another name than the server, the copy fails.
-            None => {
-                let declared = node.node.config().and_then(|config| config.text(CLUSTER_CONFIG_FILE));
-                declared.unwrap_or("nodes.conf").to_owned()
-            }
-        };
-        // If the data directory changes with the upgrade, the way back leads to the old one.
-        let working_file = if node.layout.data_dir.as_ref() == Some(&data_dir) {
-            node.layout.working_file()
-        } else {
-            server.config_file().map(str::to_owned)
-        };
-        // The shell assignments at the top of `restore.sh`.
-        let variables =
-            [("data", &data_dir), ("working", &working_file.ok_or_else(unknown)?), ("snapshot", &dir)]
-                .map(|(name, value)| shell::quote(value).map(|value| format!("{name}={value}\n")));
-        let variables = variables.into_iter().collect::<Result<String, _>>().map_err(|_| unknown())?;
-
-        // One connection for both files: after a long save, the observation is too old for a new one.
-        let mut client = self.client(&group.name, name)?;
-        self.save(&mut client, group, name, SaveKind::Snapshot, console)?;
-        // The new engine loads these files, and an AOF may have commands that it lacks.
-        if group.member(name).is_some_and(|member| member.work.migrates)
-            && config.boolean(APPENDONLY) == Some(true)
-        {
-            self.save(&mut client, group, name, SaveKind::AppendOnlyFile, console)?;
+/// Makes a server save, and keeps that snapshot in [`DeclaredNode::snapshot_dir`] together with `restore.sh`.
+pub(super) fn keep_snapshot(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    node: &DeclaredNode<'_>,
+    host: &dyn Host,
+    console: &mut dyn Console,
+) -> Result<(), StepError> {
+    let name = &node.node.id().0;
+    let unknown = || StepError::UnknownDataFiles(name.clone());
+    let server = fleet.observed(&group.name, name).ok_or_else(unknown)?;
+    let config = server.config().ok_or_else(unknown)?;
+    let setting = |name| config.text(name).ok_or_else(unknown);
+    let dir = node.snapshot_dir().ok_or_else(unknown)?;
+    let data_dir = setting(DIR)?;
+    let cluster_file = match config.text(CLUSTER_CONFIG_FILE) {
+        _ if !group.is_cluster() => String::new(),
+        Some(name) => name,
+        // Redis 6 does not report it. If the spec has another name than the server, the copy fails.
+        None => {
+            let declared = node.node.config().and_then(|config| config.text(CLUSTER_CONFIG_FILE));
+            declared.unwrap_or("nodes.conf").to_owned()
         }
-        // This also creates the new data directory, if there is one.
-        node.renew_at_next_start(host)?;
-        // A server without snapshots would load this one at every start, however old it is.
-        let original = if config.saves_snapshots() == Some(false) { "remove" } else { "keep" };
-        let args = [
-            "sh",
-            "-c",
-            KEEP_SNAPSHOT_SCRIPT,
-            "sh",
-            &dir,
-            &data_dir,
-            &setting(DBFILENAME)?,
-            original,
-            &cluster_file,
-        ];
-        host.run(node.service(), &args)?;
-        let bytes = format!("#!/bin/sh\n{variables}\n{RESTORE_SCRIPT}").into_bytes();
-        let script = HostFile { path: format!("{dir}/{RESTORE_FILE}"), mode: 0o600, bytes };
-        host.write_private(node.service(), &[script])?;
-        node.has_snapshot.store(true, Ordering::Relaxed);
-        Ok(())
-    }
+    };
+    // If the data directory changes with the upgrade, the way back leads to the old one.
+    let working_file = if node.layout.data_dir.as_ref() == Some(&data_dir) {
+        node.layout.working_file()
+    } else {
+        server.config_file().map(str::to_owned)
+    };
+    // The shell assignments at the top of `restore.sh`.
+    let variables =
+        [("data", &data_dir), ("working", &working_file.ok_or_else(unknown)?), ("snapshot", &dir)]
+            .map(|(name, value)| shell::quote(value).map(|value| format!("{name}={value}\n")));
+    let variables = variables.into_iter().collect::<Result<String, _>>().map_err(|_| unknown())?;
 
-    /// The file systems that are too full for the snapshots of a plan.
-    pub(crate) fn check_room(&self, steps: &[Step]) -> Result<Vec<HostProblem>, Error> {
-        // By host and mount point.
-        let mut disks: BTreeMap<(String, String), DiskSpace> = BTreeMap::new();
-        for step in steps.iter().filter(|step| step.operation == Operation::Snapshot) {
-            for name in &step.nodes {
-                let Some(node) = self.declared(&step.group, name) else { continue };
-                let Some((host, dir)) = node.host.as_deref().zip(node.snapshot_dir()) else { continue };
-                let (free, mount_point) =
-                    free_space(node, host, &dir).map_err(|error| self.host_error(node, &error))?;
-                // The data takes less room in a snapshot than in memory.
-                let member = self.group(&step.group).and_then(|group| group.member(name));
-                let size = member.map_or(0, |member| member.data.dataset_size);
-                // The snapshot stays, so a server that saves must still have room for its next file.
-                let config = self.observed(&step.group, name).and_then(ObservedNode::config);
-                let copies = if config.is_some_and(saves_nothing) { 1 } else { 2 };
-                let host = self.model.host(node.node.host()).name.value.clone();
-                disks.entry((host, mount_point)).or_insert(DiskSpace { free, needed: 0 }).needed +=
-                    copies * size;
-            }
+    // One connection for both files: after a long save, the observation is too old for a new one.
+    let mut client = fleet.client(&group.name, name)?;
+    save(fleet, &mut client, group, name, SaveKind::Snapshot, console)?;
+    // The new engine loads these files, and an AOF may have commands that it lacks.
+    if group.member(name).is_some_and(|member| member.work.migrates)
+        && config.boolean(APPENDONLY) == Some(true)
+    {
+        save(fleet, &mut client, group, name, SaveKind::AppendOnlyFile, console)?;
+    }
+    // This also creates the new data directory, if there is one.
+    node.renew_at_next_start(host)?;
+    // A server without snapshots would load this one at every start, however old it is.
+    let original = if config.saves_snapshots() == Some(false) { "remove" } else { "keep" };
+    let args = [
+        "sh",
+        "-c",
+        KEEP_SNAPSHOT_SCRIPT,
+        "sh",
+        &dir,
+        &data_dir,
+        &setting(DBFILENAME)?,
+        original,
+        &cluster_file,
+    ];
+    host.run(node.service(), &args)?;
+    let bytes = format!("#!/bin/sh\n{variables}\n{RESTORE_SCRIPT}").into_bytes();
+    let script = HostFile { path: format!("{dir}/{RESTORE_FILE}"), mode: 0o600, bytes };
+    host.write_private(node.service(), &[script])?;
+    node.has_snapshot.store(true, Ordering::Relaxed);
+    Ok(())
+}
+
+/// The file systems that are too full for the snapshots of a plan.
+pub(crate) fn check_room(fleet: &Fleet<'_>, steps: &[Step]) -> Result<Vec<HostProblem>, Error> {
+    // By host and mount point.
+    let mut disks: BTreeMap<(String, String), DiskSpace> = BTreeMap::new();
+    for step in steps.iter().filter(|step| step.operation == Operation::Snapshot) {
+        for name in &step.nodes {
+            let Some(node) = fleet.declared(&step.group, name) else { continue };
+            let Some((host, dir)) = node.host.as_deref().zip(node.snapshot_dir()) else { continue };
+            let (free, mount_point) =
+                free_space(node, host, &dir).map_err(|error| fleet.host_error(node, &error))?;
+            // The data takes less room in a snapshot than in memory.
+            let member = fleet.group(&step.group).and_then(|group| group.member(name));
+            let size = member.map_or(0, |member| member.data.dataset_size);
+            // The snapshot stays, so a server that saves must still have room for its next file.
+            let config = fleet.observed(&step.group, name).and_then(ObservedNode::config);
+            let copies = if config.is_some_and(saves_nothing) { 1 } else { 2 };
+            let host = fleet.model.host(node.node.host()).name.value.clone();
+            disks.entry((host, mount_point)).or_insert(DiskSpace { free, needed: 0 }).needed += copies * size;
         }
-        let full = disks.into_iter().filter(|(_, space)| space.free < space.needed);
-        let problems = full.map(|((host, mount_point), space)| {
-            let free = format_size_rounded(space.free);
-            let needed = format_size_rounded(space.needed);
-            let text = format!(
-                "{mount_point} has {free} free, but the snapshot before the upgrade may need {needed}: free some space"
-            );
-            HostProblem { host, text }
-        });
-        Ok(problems.collect())
     }
+    let full = disks.into_iter().filter(|(_, space)| space.free < space.needed);
+    let problems = full.map(|((host, mount_point), space)| {
+        let free = format_size_rounded(space.free);
+        let needed = format_size_rounded(space.needed);
+        let text = format!(
+            "{mount_point} has {free} free, but the snapshot before the upgrade may need {needed}: free some space"
+        );
+        HostProblem { host, text }
+    });
+    Ok(problems.collect())
+}
 
-    /// The way back for each deployment in which one of these steps was irreversible. It includes the servers that earlier
-    /// runs have upgraded.
-    pub fn undo_instructions(&self, attempted: &[Step]) -> Vec<UndoInstructions> {
-        let mut instructions = Vec::new();
-        for group in &self.groups {
-            let is_upgraded =
-                attempted.iter().any(|step| step.group == group.name && step.has_risk(Risk::Irreversible));
-            if !is_upgraded {
-                continue;
-            }
-            // A server that has been upgraded has no irreversible work left.
-            let mut upgraded: Vec<&Member> =
-                group.members.iter().filter(|member| !member.work.is_irreversible()).collect();
-            // Replicas first: once they are stopped, nothing can start a failover.
-            upgraded.sort_by_key(|member| member.is_running() && member.is_primary());
-            let commands: Vec<String> =
-                upgraded.iter().filter_map(|member| self.restore_command(group, member)).collect();
-            if !commands.is_empty() {
-                instructions.push(UndoInstructions { group: group.name.clone(), commands });
-            }
+/// The way back for each deployment in which one of these steps was irreversible. It includes the servers that earlier
+/// runs have upgraded.
+pub(crate) fn undo_instructions(fleet: &Fleet<'_>, attempted: &[Step]) -> Vec<UndoInstructions> {
+    let mut instructions = Vec::new();
+    for group in &fleet.groups {
+        let is_upgraded =
+            attempted.iter().any(|step| step.group == group.name && step.has_risk(Risk::Irreversible));
+        if !is_upgraded {
+            continue;
         }
-        instructions
+        // A server that has been upgraded has no irreversible work left.
+        let mut upgraded: Vec<&Member> =
+            group.members.iter().filter(|member| !member.work.is_irreversible()).collect();
+        // Replicas first: once they are stopped, nothing can start a failover.
+        upgraded.sort_by_key(|member| member.is_running() && member.is_primary());
+        let commands: Vec<String> =
+            upgraded.iter().filter_map(|member| restore_command(fleet, group, member)).collect();
+        if !commands.is_empty() {
+            instructions.push(UndoInstructions { group: group.name.clone(), commands });
+        }
     }
+    instructions
+}
 
-    /// The shell command that stops a server and restores its snapshot from before the upgrade.
-    fn restore_command(&self, group: &Group, member: &Member) -> Option<String> {
-        let node = self.declared(&group.name, &member.name)?;
-        let script = format!("{}/{RESTORE_FILE}", node.snapshot_dir()?);
-        // A server that this run has added has no snapshot, and so no script.
-        node.read(&script)?;
-        node.host.as_ref()?.command_to_stop_and_run(node.service(), &node.layout.unit, &script)
-    }
+/// The shell command that stops a server and restores its snapshot from before the upgrade.
+fn restore_command(fleet: &Fleet<'_>, group: &Group, member: &Member) -> Option<String> {
+    let node = fleet.declared(&group.name, &member.name)?;
+    let script = format!("{}/{RESTORE_FILE}", node.snapshot_dir()?);
+    // A server that this run has added has no snapshot, and so no script.
+    node.read(&script)?;
+    node.host.as_ref()?.command_to_stop_and_run(node.service(), &node.layout.unit, &script)
 }
 
 fn saves_nothing(config: &ServerConfig) -> bool {

@@ -24,7 +24,7 @@ use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::{CLUSTER_DATABASES, MASTERUSER};
 
 use super::keys::decode;
-use super::slot_move::{Batch, SlotMove};
+use super::slot_move::{Batch, SlotMove, connect_to_copies};
 use crate::fleet::Fleet;
 use crate::fleet::addresses::node_id;
 use crate::fleet::error::StepError;
@@ -193,124 +193,126 @@ impl Migration {
     }
 }
 
-impl Fleet<'_> {
-    fn protocol(&self, group: &Group, name: &str) -> Option<Protocol> {
-        Protocol::for_server(&self.observed(&group.name, name)?.server()?.identity)
+fn protocol_of(fleet: &Fleet<'_>, group: &Group, name: &str) -> Option<Protocol> {
+    Protocol::for_server(&fleet.observed(&group.name, name)?.server()?.identity)
+}
+
+/// Moves the pending slots with an atomic migration, if both servers support one. Slots that it cannot move stay
+/// pending, for a move by keys.
+pub(super) fn move_atomically(fleet: &Fleet<'_>, slot_move: &mut SlotMove<'_>) -> Result<(), StepError> {
+    let SlotMove { group, from, to, .. } = *slot_move;
+    let Some(protocol) = protocol_of(fleet, group, from) else { return Ok(()) };
+    if fleet.moves_slots_by_keys.load(Ordering::Relaxed) {
+        return Ok(());
+    }
+    // A move by keys can only be finished by keys.
+    let has_open_slots = group
+        .running()
+        .any(|member| member.cluster.as_ref().is_some_and(|state| !state.open_slots.is_empty()));
+    if protocol_of(fleet, group, to) != Some(protocol) || has_open_slots {
+        return Ok(());
     }
 
-    /// Moves the pending slots with an atomic migration, if both servers support one. Slots that it cannot move stay
-    /// pending, for a move by keys.
-    pub(super) fn move_atomically(&self, slot_move: &mut SlotMove<'_>) -> Result<(), StepError> {
-        let SlotMove { group, from, to, .. } = *slot_move;
-        let Some(protocol) = self.protocol(group, from) else { return Ok(()) };
-        if self.moves_slots_by_keys.load(Ordering::Relaxed) {
-            return Ok(());
-        }
-        // A move by keys can only be finished by keys.
-        let has_open_slots = group
-            .running()
-            .any(|member| member.cluster.as_ref().is_some_and(|state| !state.open_slots.is_empty()));
-        if self.protocol(group, to) != Some(protocol) || has_open_slots {
-            return Ok(());
-        }
-
-        // Valkey's snapshot ends in the last database that has keys, and the writes that follow it assume database 0. So
-        // those land in the wrong database (seen on 9.0 and 9.1). A database that is empty now may get keys at any time.
-        let config = self.observed(&group.name, from).and_then(|source| source.config());
-        if protocol == Protocol::Valkey
-            && config.and_then(|config| config.number(CLUSTER_DATABASES)) > Some(1)
-        {
-            return Ok(());
-        }
-
-        // Valkey's source logs in to the target as a replica would. A source that is leaving the spec may use a
-        // user that the target no longer has.
-        let user = config.and_then(|config| config.text(MASTERUSER)).filter(|user| !user.is_empty());
-        let user = user.as_deref().unwrap_or(DEFAULT_USER);
-        let target_config = self.observed(&group.name, to).and_then(|target| target.config());
-        if protocol == Protocol::Valkey && target_config.is_none_or(|config| config.users.get(user).is_none())
-        {
-            return Ok(());
-        }
-
-        let connections = 1;
-        let [source, target] = self.lease(group, [from, to], connections)?;
-        let mut migration = Migration { protocol, source, target };
-        // Notice a frozen side before the cluster can replace it.
-        for server in [&mut migration.source, &mut migration.target] {
-            server.set_reply_timeout(self.failure_timeout(group) * 3 / 4);
-        }
-        migration.driver().run_on_expiry(protocol.cancel_command())?;
-        let mut revocation = None;
-        if protocol == Protocol::Valkey {
-            revocation = allow_import(migration.target.client(), user)?;
-        }
-        let result = self.move_batches(slot_move, &mut migration);
-        // If this fails or is never reached, the permissions are drift, and the next run removes them.
-        let revoked =
-            revocation.map_or(Ok(()), |command| migration.target.client().command(&command).map(drop));
-        result.and(revoked.map_err(StepError::from))
+    // Valkey's snapshot ends in the last database that has keys, and the writes that follow it assume database 0. So
+    // those land in the wrong database (seen on 9.0 and 9.1). A database that is empty now may get keys at any time.
+    let config = fleet.observed(&group.name, from).and_then(|source| source.config());
+    if protocol == Protocol::Valkey && config.and_then(|config| config.number(CLUSTER_DATABASES)) > Some(1) {
+        return Ok(());
     }
 
-    /// Migrates the pending slots, one batch at a time. If the servers fail a migration, this still returns `Ok`, and
-    /// leaves the remaining slots pending for a move by keys.
-    fn move_batches(&self, slot_move: &mut SlotMove<'_>, migration: &mut Migration) -> Result<(), StepError> {
-        let SlotMove { group, from, to, .. } = *slot_move;
-        let mut replicas = self.connect_to_copies(group, to)?;
-        while !slot_move.pending.is_empty() {
-            let before = migration.target.client().info()?;
-            // Valkey does not evict the keys that it is importing, so a full cache has to take them bit by bit.
-            let max_bytes = match Memory::from_observed(&before).limit {
-                limit if slot_move.may_evict(&before) && limit > 0 => MAX_BATCH_BYTES.min(limit / 8),
-                _ => MAX_BATCH_BYTES,
-            };
-            let batch = slot_move.next_batch(migration.target.client(), SLOT_COUNT.into(), max_bytes)?;
-            let command = migration.protocol.start_command(&batch.slots, node_id(group, to)?);
-            let started = migration.driver().client().command(&command);
-            let result = match started {
-                Err(ClientError::Rejected(reply)) => Err(StepError::MigrationFailed(reply)),
-                Err(error) => Err(error.into()),
-                Ok(_) => migration.watch(slot_move, &batch, &before),
-            };
-            if let Err(error) = result {
-                // If the server does not answer, the next plan has a step for this.
-                let cancel = migration.protocol.cancel_command();
-                let _ = migration.driver().client().command(cancel);
-                // Another attempt would fail too if a module does not support it, or if clients write too fast.
-                if let StepError::MigrationFailed(_) = error {
-                    // Also for later steps: after a long attempt, this one is outdated and planned again.
-                    self.moves_slots_by_keys.store(true, Ordering::Relaxed);
-                    slot_move.console.warn(&format!(
-                        "moving the slots of {from} key by key with `MIGRATE` \
-                        instead, because {error}"
-                    ));
-                    return Ok(());
-                }
-                return Err(error);
+    // Valkey's source logs in to the target as a replica would. A source that is leaving the spec may use a
+    // user that the target no longer has.
+    let user = config.and_then(|config| config.text(MASTERUSER)).filter(|user| !user.is_empty());
+    let user = user.as_deref().unwrap_or(DEFAULT_USER);
+    let target_config = fleet.observed(&group.name, to).and_then(|target| target.config());
+    if protocol == Protocol::Valkey && target_config.is_none_or(|config| config.users.get(user).is_none()) {
+        return Ok(());
+    }
+
+    let connections = 1;
+    let [source, target] = fleet.lease(group, [from, to], connections)?;
+    let mut migration = Migration { protocol, source, target };
+    // Notice a frozen side before the cluster can replace it.
+    for server in [&mut migration.source, &mut migration.target] {
+        server.set_reply_timeout(fleet.failure_timeout(group) * 3 / 4);
+    }
+    migration.driver().run_on_expiry(protocol.cancel_command())?;
+    let mut revocation = None;
+    if protocol == Protocol::Valkey {
+        revocation = allow_import(migration.target.client(), user)?;
+    }
+    let result = move_batches(fleet, slot_move, &mut migration);
+    // If this fails or is never reached, the permissions are drift, and the next run removes them.
+    let revoked = revocation.map_or(Ok(()), |command| migration.target.client().command(&command).map(drop));
+    result.and(revoked.map_err(StepError::from))
+}
+
+/// Migrates the pending slots, one batch at a time. If the servers fail a migration, this still returns `Ok`, and
+/// leaves the remaining slots pending for a move by keys.
+fn move_batches(
+    fleet: &Fleet<'_>,
+    slot_move: &mut SlotMove<'_>,
+    migration: &mut Migration,
+) -> Result<(), StepError> {
+    let SlotMove { group, from, to, .. } = *slot_move;
+    let mut replicas = connect_to_copies(fleet, group, to)?;
+    while !slot_move.pending.is_empty() {
+        let before = migration.target.client().info()?;
+        // Valkey does not evict the keys that it is importing, so a full cache has to take them bit by bit.
+        let max_bytes = match Memory::from_observed(&before).limit {
+            limit if slot_move.may_evict(&before) && limit > 0 => MAX_BATCH_BYTES.min(limit / 8),
+            _ => MAX_BATCH_BYTES,
+        };
+        let batch = slot_move.next_batch(migration.target.client(), SLOT_COUNT.into(), max_bytes)?;
+        let command = migration.protocol.start_command(&batch.slots, node_id(group, to)?);
+        let started = migration.driver().client().command(&command);
+        let result = match started {
+            Err(ClientError::Rejected(reply)) => Err(StepError::MigrationFailed(reply)),
+            Err(error) => Err(error.into()),
+            Ok(_) => migration.watch(slot_move, &batch, &before),
+        };
+        if let Err(error) = result {
+            // If the server does not answer, the next plan has a step for this.
+            let cancel = migration.protocol.cancel_command();
+            let _ = migration.driver().client().command(cancel);
+            // Another attempt would fail too if a module does not support it, or if clients write too fast.
+            if let StepError::MigrationFailed(_) = error {
+                // Also for later steps: after a long attempt, this one is outdated and planned again.
+                fleet.moves_slots_by_keys.store(true, Ordering::Relaxed);
+                slot_move.console.warn(&format!(
+                    "moving the slots of {from} key by key with `MIGRATE` \
+                    instead, because {error}"
+                ));
+                return Ok(());
             }
-            slot_move.await_replicas(&mut migration.source, &mut migration.target, &mut replicas)?;
-            slot_move.finish(&batch);
+            return Err(error);
         }
-        Ok(())
+        slot_move.await_replicas(&mut migration.source, &mut migration.target, &mut replicas)?;
+        slot_move.finish(&batch);
     }
+    Ok(())
+}
 
-    /// On Valkey only the source can cancel a migration, and only the target shows it. So all primaries get the command.
-    pub(crate) fn cancel_slot_migrations(&self, group: &Group, busy: &[String]) -> Result<(), StepError> {
-        for primary in group.running().filter(|member| member.is_primary()) {
-            let Some(protocol) = self.protocol(group, &primary.name) else { continue };
-            match self.client(&group.name, &primary.name)?.command(protocol.cancel_command()) {
-                // This primary has no migration to cancel.
-                Err(ClientError::Rejected(_)) => {}
-                result => _ = result?,
-            }
+/// On Valkey only the source can cancel a migration, and only the target shows it. So all primaries get the command.
+pub(crate) fn cancel_slot_migrations(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    busy: &[String],
+) -> Result<(), StepError> {
+    for primary in group.running().filter(|member| member.is_primary()) {
+        let Some(protocol) = protocol_of(fleet, group, &primary.name) else { continue };
+        match fleet.client(&group.name, &primary.name)?.command(protocol.cancel_command()) {
+            // This primary has no migration to cancel.
+            Err(ClientError::Rejected(_)) => {}
+            result => _ = result?,
         }
-        // The target of Valkey needs a moment to notice. If it does not, the next plan has this step again.
-        for name in busy {
-            let mut client = self.connect(&group.name, name)?;
-            poll(self.failure_timeout(group), || Ok(!client.info()?.is_migrating_atomically()))?;
-        }
-        Ok(())
     }
+    // The target of Valkey needs a moment to notice. If it does not, the next plan has this step again.
+    for name in busy {
+        let mut client = fleet.connect(&group.name, name)?;
+        poll(fleet.failure_timeout(group), || Ok(!client.info()?.is_migrating_atomically()))?;
+    }
+    Ok(())
 }
 
 /// Gives a user of the target what an import needs. Returns the command that takes it away again, unless the user had it.

@@ -9,7 +9,7 @@ use cachewright_plan::Group;
 use cachewright_servers::catalog::Version;
 
 use crate::fleet::Fleet;
-use crate::fleet::addresses::node_id;
+use crate::fleet::addresses::{cluster_address, node_id};
 use crate::fleet::command::{Words, words};
 use crate::fleet::error::StepError;
 use crate::fleet::fence::Leased;
@@ -64,39 +64,37 @@ impl KeyMove {
     }
 }
 
-impl Fleet<'_> {
-    /// Connects to both primaries. `slot_count` is how many slots are going to move, which limits the useful number
-    /// of connections.
-    pub(super) fn connect_for_keys(
-        &self,
-        group: &Group,
-        [from, to]: [&str; 2],
-        slot_count: usize,
-    ) -> Result<KeyMove, StepError> {
-        let server = self.observed(&group.name, from).and_then(|source| source.server());
-        let identity = &server.ok_or_else(|| StepError::NotConnected(from.to_owned()))?.identity;
-        let replicates_open_slots = identity.replicates_open_slots();
-        // Only the versions that replicate open slots gain from several connections: see `VALKEY_CONNECTIONS`.
-        let connections = if replicates_open_slots { slot_count.clamp(1, VALKEY_CONNECTIONS) } else { 1 };
-        let [source, target] = self.lease(group, [from, to], connections)?;
-        let login = match &self.options(&group.name, to)?.login {
-            Some(login) => {
-                let user = login.user.as_deref().unwrap_or(DEFAULT_USER);
-                [words(&["AUTH2", user]), vec![login.password.0.clone()]].concat()
-            }
-            None => Vec::new(),
-        };
-        Ok(KeyMove {
-            // Without a lease, `CLIENT` may be disabled.
-            can_pause: identity.version >= Version::new(6, 2, 0) && source.has_lease(),
-            source,
-            target,
-            source_id: node_id(group, from)?.to_owned(),
-            target_id: node_id(group, to)?.to_owned(),
-            address: self.cluster_address(group, to)?,
-            login,
-            failure_timeout: self.failure_timeout(group),
-            replicates_open_slots,
-        })
-    }
+/// Connects to both primaries. `slot_count` is how many slots are going to move, which limits the useful number
+/// of connections.
+pub(super) fn connect_for_keys(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    [from, to]: [&str; 2],
+    slot_count: usize,
+) -> Result<KeyMove, StepError> {
+    let server = fleet.observed(&group.name, from).and_then(|source| source.server());
+    let identity = &server.ok_or_else(|| StepError::NotConnected(from.to_owned()))?.identity;
+    let replicates_open_slots = identity.replicates_open_slots();
+    // Only the versions that replicate open slots gain from several connections: see `VALKEY_CONNECTIONS`.
+    let connections = if replicates_open_slots { slot_count.clamp(1, VALKEY_CONNECTIONS) } else { 1 };
+    let [source, target] = fleet.lease(group, [from, to], connections)?;
+    let login = match &fleet.options(&group.name, to)?.login {
+        Some(login) => {
+            let user = login.user.as_deref().unwrap_or(DEFAULT_USER);
+            [words(&["AUTH2", user]), vec![login.password.0.clone()]].concat()
+        }
+        None => Vec::new(),
+    };
+    Ok(KeyMove {
+        // Without a lease, `CLIENT` may be disabled.
+        can_pause: identity.version >= Version::new(6, 2, 0) && source.has_lease(),
+        source,
+        target,
+        source_id: node_id(group, from)?.to_owned(),
+        target_id: node_id(group, to)?.to_owned(),
+        address: cluster_address(fleet, group, to)?,
+        login,
+        failure_timeout: fleet.failure_timeout(group),
+        replicates_open_slots,
+    })
 }

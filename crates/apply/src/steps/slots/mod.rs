@@ -10,14 +10,14 @@
 //!
 //! [`Leased`]: crate::fleet::fence::Leased
 
-mod atomic;
+pub(super) mod atomic;
 mod by_keys;
 mod key_move;
 mod keys;
-mod sizes;
+pub(crate) mod sizes;
 mod slot_move;
 mod stalls;
-mod take_back;
+pub(super) mod take_back;
 
 use std::collections::VecDeque;
 
@@ -26,45 +26,50 @@ use cachewright_live::redis::RedisClient;
 use cachewright_model::Slots;
 use cachewright_plan::Group;
 
+use self::atomic::move_atomically;
+use self::by_keys::move_by_keys;
 use self::key_move::set_slots;
 use self::keys::decode;
-use self::slot_move::SlotMove;
+use self::slot_move::{SlotMove, evictable_on};
+use super::gossip::hasten_gossip;
 use crate::Console;
 use crate::fleet::Fleet;
 use crate::fleet::error::StepError;
 use crate::observe::progress::Progress;
 
-impl Fleet<'_> {
-    /// Moves slots from one primary to another: atomically as far as possible, and the rest key by key.
-    pub(super) fn move_slots(
-        &self,
-        group: &Group,
-        [from, to]: [&str; 2],
-        slots: &Slots,
-        console: &mut dyn Console,
-    ) -> Result<(), StepError> {
-        let source = group.member(from).ok_or_else(|| StepError::NotConnected(from.to_owned()))?;
-        let size_of = |slot: u16| group.size_of(source, &[slot].into_iter().collect()).bytes;
-        let pending: VecDeque<(u16, u64)> = slots.iter().map(|slot| (slot, size_of(slot))).collect();
-        let progress = Progress { done: 0, total: pending.iter().map(|(_, size)| size).sum() };
-        let evictable = self.evictable_on(group, to);
-        let mut slot_move =
-            SlotMove { group, from, to, pending, evictable, wait: self.wait, progress, console };
+/// Moves slots from one primary to another: atomically as far as possible, and the rest key by key.
+pub(super) fn move_slots(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    [from, to]: [&str; 2],
+    slots: &Slots,
+    console: &mut dyn Console,
+) -> Result<(), StepError> {
+    let source = group.member(from).ok_or_else(|| StepError::NotConnected(from.to_owned()))?;
+    let size_of = |slot: u16| group.size_of(source, &[slot].into_iter().collect()).bytes;
+    let pending: VecDeque<(u16, u64)> = slots.iter().map(|slot| (slot, size_of(slot))).collect();
+    let progress = Progress { done: 0, total: pending.iter().map(|(_, size)| size).sum() };
+    let evictable = evictable_on(fleet, group, to);
+    let mut slot_move = SlotMove { group, from, to, pending, evictable, wait: fleet.wait, progress, console };
 
-        copy_functions(&mut self.client(&group.name, from)?, &mut self.client(&group.name, to)?)?;
-        self.move_atomically(&mut slot_move)?;
-        if !slot_move.pending.is_empty() {
-            self.move_by_keys(&mut slot_move)?;
-        }
-        self.hasten_gossip(&group.name, to)
+    copy_functions(&mut fleet.client(&group.name, from)?, &mut fleet.client(&group.name, to)?)?;
+    move_atomically(fleet, &mut slot_move)?;
+    if !slot_move.pending.is_empty() {
+        move_by_keys(fleet, &mut slot_move)?;
     }
+    hasten_gossip(fleet, &group.name, to)
+}
 
-    /// Clears the `MIGRATING` or `IMPORTING` state of these slots on one node.
-    pub(super) fn close_slots(&self, group: &Group, name: &str, slots: &Slots) -> Result<(), StepError> {
-        let connections = 1;
-        let [mut node] = self.lease(group, [name], connections)?;
-        Ok(set_slots(&mut node, slots, &["STABLE"])?)
-    }
+/// Clears the `MIGRATING` or `IMPORTING` state of these slots on one node.
+pub(super) fn close_slots(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    name: &str,
+    slots: &Slots,
+) -> Result<(), StepError> {
+    let connections = 1;
+    let [mut node] = fleet.lease(group, [name], connections)?;
+    Ok(set_slots(&mut node, slots, &["STABLE"])?)
 }
 
 /// Copies the function libraries to a target that has none. A new primary lacks them, and only the atomic migration

@@ -24,31 +24,31 @@ const MAX_ELEMENTS: &[u8] = b"10000";
 /// `MEMORY USAGE` leaves out the TTL of a key, and its share of the hash tables.
 const KEY_OVERHEAD: u64 = 40;
 
-impl Fleet<'_> {
-    /// The size of each slot, summed over all databases. Keys are only sampled if the target is short of memory
-    /// (`is_tight`). Otherwise they are counted, and assumed to have the average size.
-    pub(crate) fn weigh(&self, unweighed: &UnmeasuredSlots) -> Result<BTreeMap<u16, DataSize>, StepError> {
-        let UnmeasuredSlots { group, owner, slots, is_tight } = unweighed;
-        let mut client = self.connect(group, owner)?;
-        let total_keys: u64 =
-            client.info()?.counters.databases.values().filter_map(|database| database.keys).sum();
-        let member = self.group(group).and_then(|group| group.member(owner));
-        let average = member.map_or(0, |member| member.data.dataset_size) / total_keys.max(1);
+/// The size of each slot, summed over all databases. Keys are only sampled if the target is short of memory
+/// (`is_tight`). Otherwise they are counted, and assumed to have the average size.
+pub(crate) fn weigh(
+    fleet: &Fleet<'_>,
+    unweighed: &UnmeasuredSlots,
+) -> Result<BTreeMap<u16, DataSize>, StepError> {
+    let UnmeasuredSlots { group, owner, slots, is_tight } = unweighed;
+    let mut client = fleet.connect(group, owner)?;
+    let total_keys: u64 =
+        client.info()?.counters.databases.values().filter_map(|database| database.keys).sum();
+    let member = fleet.group(group).and_then(|group| group.member(owner));
+    let average = member.map_or(0, |member| member.data.dataset_size) / total_keys.max(1);
 
-        let slots: Vec<u16> = slots.iter().collect();
-        let mut sizes: BTreeMap<u16, DataSize> =
-            slots.iter().map(|slot| (*slot, DataSize::default())).collect();
-        for database in databases(&mut client)? {
-            client.command(&["SELECT", &database])?;
-            let counts = count_keys(&mut client, &slots)?;
-            let measured = if *is_tight { measure_slots(&mut client, &counts)? } else { BTreeMap::new() };
-            for (slot, count) in counts {
-                let guess = DataSize { bytes: count * average, bytes_with_ttl: 0 };
-                *sizes.entry(slot).or_default() += measured.get(&slot).copied().unwrap_or(guess);
-            }
+    let slots: Vec<u16> = slots.iter().collect();
+    let mut sizes: BTreeMap<u16, DataSize> = slots.iter().map(|slot| (*slot, DataSize::default())).collect();
+    for database in databases(&mut client)? {
+        client.command(&["SELECT", &database])?;
+        let counts = count_keys(&mut client, &slots)?;
+        let measured = if *is_tight { measure_slots(&mut client, &counts)? } else { BTreeMap::new() };
+        for (slot, count) in counts {
+            let guess = DataSize { bytes: count * average, bytes_with_ttl: 0 };
+            *sizes.entry(slot).or_default() += measured.get(&slot).copied().unwrap_or(guess);
         }
-        Ok(sizes)
     }
+    Ok(sizes)
 }
 
 /// The slots that have keys in the selected database, each with their number.

@@ -120,34 +120,32 @@ pub(super) fn room(server: &Observed, evictable: Evictable) -> u64 {
     if evictable.covers_keys_of(server) { u64::MAX } else { Memory::from_observed(server).room() }
 }
 
-impl Fleet<'_> {
-    /// The keys that a member may evict to make room for moved slots: none, unless the operator has accepted
-    /// eviction.
-    pub(super) fn evictable_on(&self, group: &Group, name: &str) -> Evictable {
-        match group.member(name) {
-            Some(member) if self.accepts_eviction => member.evictable,
-            _ => Evictable::Nothing,
-        }
+/// The keys that a member may evict to make room for moved slots: none, unless the operator has accepted
+/// eviction.
+pub(super) fn evictable_on(fleet: &Fleet<'_>, group: &Group, name: &str) -> Evictable {
+    match group.member(name) {
+        Some(member) if fleet.accepts_eviction => member.evictable,
+        _ => Evictable::Nothing,
     }
+}
 
-    pub(super) fn connect_to_replicas(
-        &self,
-        group: &Group,
-        primary: &str,
-    ) -> Result<Vec<RedisClient>, StepError> {
-        group.replicas_of(primary).map(|replica| self.connect(&group.name, &replica.name)).collect()
-    }
+pub(super) fn connect_to_replicas(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    primary: &str,
+) -> Result<Vec<RedisClient>, StepError> {
+    group.replicas_of(primary).map(|replica| fleet.connect(&group.name, &replica.name)).collect()
+}
 
-    /// Connects to the replicas of `target` that a move waits for. That leaves out an undeclared one whose link is
-    /// down: a primary that has given up its last slot follows the target until it is removed, and may never sync,
-    /// because it still has the old login.
-    pub(super) fn connect_to_copies(
-        &self,
-        group: &Group,
-        target: &str,
-    ) -> Result<Vec<RedisClient>, StepError> {
-        let copies =
-            group.replicas_of(target).filter(|replica| replica.is_declared || replica.has_link(Link::Up));
-        copies.map(|replica| self.connect(&group.name, &replica.name)).collect()
-    }
+/// Connects to the replicas of `target` that a move waits for. That leaves out an undeclared one whose link is
+/// down: a primary that has given up its last slot follows the target until it is removed, and may never sync,
+/// because it still has the old login.
+pub(super) fn connect_to_copies(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    target: &str,
+) -> Result<Vec<RedisClient>, StepError> {
+    let copies =
+        group.replicas_of(target).filter(|replica| replica.is_declared || replica.has_link(Link::Up));
+    copies.map(|replica| fleet.connect(&group.name, &replica.name)).collect()
 }
