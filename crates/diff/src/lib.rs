@@ -72,7 +72,7 @@ mod versions;
 use std::collections::BTreeSet;
 
 use cachewright_change::risks::refills_new_data_dir;
-use cachewright_change::{Action, Change, ChangeClass, Subject, config, order};
+use cachewright_change::{Change, ChangeClass, Subject, config, order};
 use cachewright_diagnostic::Tag;
 use cachewright_model::sizing::footprint::container_memory;
 use cachewright_model::spec::SecretRef;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use cachewright_live::Credentials;
 use cachewright_model::{AnyNode, Model};
+use cachewright_plan::takes_place_of;
 
 use crate::host::Host;
 
@@ -24,8 +25,7 @@ pub(crate) struct Leftover {
 impl Leftover {
     /// Whether a node of the spec takes its place, as after its deployment was renamed.
     pub(crate) fn has_port_of(&self, model: &Model, node: &AnyNode<'_>) -> bool {
-        model.host(node.host()).address.value == self.address
-            && node.ports().iter().any(|port| self.ports.contains(port))
+        takes_place_of(model, node, &self.address, &self.ports)
     }
 
     /// Whether a node takes over from this unit: it is a server of the same group, or has the unit's port.

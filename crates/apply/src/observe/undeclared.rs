@@ -5,12 +5,11 @@ use std::sync::Arc;
 
 use cachewright_change::running::compare_alone;
 use cachewright_live::{ClusterNode, ClusterNodes, ConnectOptions, Credentials, Tunnel};
-use cachewright_model::{AnyNode, peers, sentinels_dir};
-use cachewright_plan::{ObservedNode, OnHost, UnitState};
-use cachewright_servers::catalog::Engine;
+use cachewright_model::{AnyNode, peers};
+use cachewright_plan::{ObservedNode, UnitState};
 
 use super::leftovers::{find_leftovers, note_shared_data_dirs};
-use super::probe::{accepts_requirepass, probe};
+use super::probe::probe;
 use crate::Error;
 use crate::fleet::Fleet;
 use crate::fleet::leftover::Leftover;
@@ -155,20 +154,12 @@ fn observe_leftover(
     if !is_due(&group) || !(is_declared_group || is_selected) {
         return Ok(());
     }
-    // Members need unique names, and its old one may now belong to a node at another address.
-    let name = if fleet.observed(&group, &node).is_some() {
-        format!("{address}:{}", ports.first().unwrap_or(&0))
-    } else {
-        node
-    };
-    let name = if fleet.observed(&group, &name).is_some() { unit.clone() } else { name };
-    let is_server = !group.starts_with(&sentinels_dir("")) && !unit.starts_with(Engine::Memcached.name());
-    let runs_server = is_server && state == UnitState::Active;
-    let mut server = ObservedNode {
-        is_selected,
-        on_host: Some(OnHost { unit: state, runs_server, ..OnHost::default() }),
-        ..ObservedNode::undeclared(fleet.model, group, name, &address, ports)
-    };
+    let mut server = ObservedNode::undeclared(fleet.model, group, node, &address, ports).in_old_unit(
+        &unit,
+        state,
+        &fleet.observed,
+    );
+    server.is_selected = is_selected;
     let resolved = fleet.addresses.get(&address).cloned().unwrap_or_else(|| host.resolve(&address));
     server.endpoint.addresses.extend(resolved);
     let key = (server.group.clone(), server.name.clone());
@@ -214,7 +205,6 @@ fn read_undeclared<'a>(
         let changes = compare_alone(fleet.model, &heir.node, &state, &heir.drift_context(None));
         server.heirs.push((heir.node, changes.unwrap_or_default()));
     }
-    server.accepts_requirepass = accepts_requirepass(&state, peer);
     server.state = state;
     server.refuses_new_logins = server.config().is_some_and(|config| refuses_peers_of(fleet, peer, config));
     fleet.connections.extend(options.map(|options| ((server.group.clone(), server.name.clone()), options)));

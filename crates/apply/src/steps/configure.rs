@@ -44,14 +44,6 @@ pub(super) fn configure(
 ) -> Result<(), StepError> {
     for (index, name) in names.iter().enumerate() {
         let changed = &names[..index];
-        // A server that is leaving the spec only gets login updates, with the secrets of the node that replaces
-        // it.
-        if let Some(heir) = heir_of(fleet, &group.name, name) {
-            if let Some((_, reply)) = configure_server(fleet, heir, name, updates, changed)?.pop() {
-                return Err(ClientError::Rejected(reply).into());
-            }
-            continue;
-        }
         let (node, host) = fleet.on_host(&group.name, name)?;
         if node.node.deployment.is_memcached() {
             configure_memcached(fleet, group, name, updates)?;
@@ -113,13 +105,7 @@ fn configure_memcached(
     Ok(())
 }
 
-/// The node that replaces a server which is leaving the spec. `None` for a server that is in the spec.
-fn heir_of<'f>(fleet: &'f Fleet<'_>, group: &str, name: &str) -> Option<&'f DeclaredNode<'f>> {
-    let (heir, _) = fleet.observed(group, name)?.heirs.first()?;
-    fleet.declared(group, &heir.id().0)
-}
-
-/// Updates the server `name` with the secrets of `node`. `changed` are the servers that already have these updates.
+/// `changed` are the servers that already have these updates.
 fn configure_server<'u>(
     fleet: &Fleet<'_>,
     node: &DeclaredNode<'_>,

@@ -36,7 +36,7 @@ pub(super) struct Guard {
     changes_listeners: bool,
 }
 
-/// Reads what it takes to undo these updates on the server `name`, which is `node` or is replaced by it.
+/// Reads what it takes to undo these updates on the server `name`.
 pub(super) fn guard(
     fleet: &Fleet<'_>,
     node: &DeclaredNode<'_>,
@@ -182,8 +182,7 @@ fn prove_own_login(
 ) -> Result<(), ClientError> {
     let ways = ways(fleet, node);
     let mut outcome = Ok(());
-    // A server that leaves may have been read with the login of another node.
-    for way in ways.iter().filter(|way| way.tls.is_some() == options.tls.is_some()).chain([options]) {
+    for way in ways.iter().filter(|way| way.tls.is_some() == options.tls.is_some()) {
         match log_in(fleet, options, way.login.as_ref()).and_then(|mut client| client.config_get(PORT)) {
             Ok(_) => return Ok(()),
             // Keep the first error.
