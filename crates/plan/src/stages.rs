@@ -49,17 +49,17 @@ impl Planner<'_> {
                 self.each(Self::replace_leaving_primary);
                 self.each(Self::forget_leaving_nodes);
                 self.each_even_unselected(Self::reset_sentinels);
-                self.each(Self::restore_priorities);
+                self.each(Self::end_temporary_roles);
             }
             Goal::Failover { to, .. } => {
                 self.repair();
                 self.each(|planner| planner.fail_over(to));
-                self.each(Self::restore_priorities);
+                self.each(Self::end_temporary_roles);
             }
             Goal::Vacate { host } => {
                 self.repair();
                 self.try_each(|planner| planner.vacate(host));
-                self.each(Self::restore_priorities);
+                self.each(Self::end_temporary_roles);
                 self.each(|planner| planner.name_remaining_primaries(host));
             }
             Goal::Promote { to, .. } => {
@@ -110,7 +110,7 @@ impl Planner<'_> {
                 self.each_whatever_its_roles(Self::update_live);
                 self.each_even_unselected(Self::reset_outvoted_sentinels);
             }
-            Stage::Restart => self.each(Self::restart_servers),
+            Stage::Restart => { self.each(Self::restart_servers); self.each(Self::end_temporary_roles); }
             Stage::Membership => {
                 self.each(Self::install_after_sync);
                 self.try_each(Self::reshape_cluster);

@@ -206,21 +206,26 @@ impl Planner<'_> {
         risks
     }
 
+    /// Removes the marks of temporary primaries. A server that kept its mark would give the role back after any later
+    /// switchover to it.
+    pub(super) fn end_temporary_roles(&mut self) {
+        self.set_priorities(|member| member.priority >= TEMPORARY_PRIORITY_BASE);
+    }
+
     /// Sets each `replica-priority` to the spec's value. This comes last, because switchovers change priorities.
     pub(super) fn restore_priorities(&mut self) {
-        for member in self.members(|member| {
-            member.is_declared && member.is_running() && member.priority != member.wanted_priority
-        }) {
-            // Its priority of 0 keeps it from being promoted, and must stay until the trial ends.
-            if self.group().is_on_trial(&member) {
-                continue;
-            }
-            // The marker of a temporary primary is always removed. Any other value is an ordinary change of a setting.
-            let priority = member.wanted_priority;
+        self.set_priorities(|member| member.is_selected);
+    }
+
+    fn set_priorities(&mut self, is_due: impl Fn(&Member) -> bool) {
+        let due = self.members(|member| {
+            let differs = member.is_declared && member.is_running() && member.priority != member.wanted_priority;
+            // A priority of 0 keeps a replica on trial from being promoted, and must stay until the trial ends.
+            differs && is_due(member) && !self.group().is_on_trial(member)
+        });
+        for member in due {
             let ends_temporary_role = member.priority >= TEMPORARY_PRIORITY_BASE;
-            if ends_temporary_role || (member.is_selected && *self.goal == Goal::Everything) {
-                self.add([member.name], Operation::SetPriority { priority, ends_temporary_role });
-            }
+            self.add([member.name], Operation::SetPriority { priority: member.wanted_priority, ends_temporary_role });
         }
     }
 }
