@@ -168,14 +168,9 @@ impl Planner<'_> {
     /// Gives each slot without an owner to its declared shard.
     fn assign_slots(&mut self) -> Result<(), Unpredictable> {
         let states = self.group().members.iter().filter_map(|member| member.cluster.as_ref());
-        let assigned: Vec<Slots> =
-            states.map(|state| state.slots.clone()).filter(|slots| !slots.0.is_empty()).collect();
+        let unassigned = Slots::uncovered(states.map(|state| &state.slots));
         for (shard, primary) in self.group().shards() {
-            let free: Slots = shard
-                .slots
-                .iter()
-                .filter(|slot| !assigned.iter().any(|slots| slots.contains(*slot)))
-                .collect();
+            let free = shard.slots.intersection(&unassigned);
             if free.0.is_empty() {
                 continue;
             }
@@ -267,7 +262,11 @@ impl Planner<'_> {
             let current = state.map_or(&no_slots, |state| &state.slots);
             ShardSlots { declared: &shard.slots, is_pinned: shard.has_pinned_slots, current }
         });
-        let wanted = wanted_slots(&shards.collect::<Vec<_>>());
+        let shards: Vec<_> = shards.collect();
+        if shards.iter().all(|shard| shard.current == shard.declared) {
+            return;
+        }
+        let wanted = wanted_slots(&shards);
         for (target, slots) in targets.iter_mut().zip(wanted) {
             target.shard.slots = slots;
         }
@@ -294,17 +293,16 @@ impl Planner<'_> {
         let mut first_partial_move = None;
         for TargetShard { primary: to, shard } in targets {
             for from in self.group().running().filter(|member| member.name != *to && member.has_slots()) {
-                let mut slots: Vec<u16> = from.slots().filter(|slot| shard.slots.contains(*slot)).collect();
-                let stays_primary = targets.iter().any(|target| target.primary == from.name);
-                let is_partial = stays_primary && slots.len() == from.slots().count();
+                let mut slots = from.own_slots().intersection(&shard.slots);
+                let is_partial = slots.count() == from.own_slots().count()
+                    && targets.iter().any(|target| target.primary == from.name);
                 if is_partial {
-                    slots.pop();
+                    slots = slots.iter().take(usize::from(slots.count()) - 1).collect();
                 }
-                if slots.is_empty() {
+                if slots.0.is_empty() {
                     continue;
                 }
-                let next =
-                    SlotMove { from: from.name.clone(), to: to.clone(), slots: slots.into_iter().collect() };
+                let next = SlotMove { from: from.name.clone(), to: to.clone(), slots };
                 if !is_partial {
                     return Some(next);
                 }

@@ -9,9 +9,7 @@ use std::collections::BTreeMap;
 use cachewright_live::{Contender, Link, Role, choose_primary};
 use cachewright_model::BackupPolicy;
 use cachewright_model::peers::Address;
-use cachewright_model::{
-    AnyNode, Deployment, Model, ReadConfig, SLOT_COUNT, Shard, Slots, Topology, sentinels_dir,
-};
+use cachewright_model::{AnyNode, Deployment, Model, ReadConfig, Shard, Slots, Topology, sentinels_dir};
 use cachewright_servers::names::{
     MAXMEMORY, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY,
 };
@@ -334,6 +332,10 @@ impl Member {
         self.cluster.iter().flat_map(|cluster| cluster.slots.iter())
     }
 
+    pub(super) fn own_slots(&self) -> Slots {
+        self.cluster.as_ref().map(|cluster| cluster.slots.clone()).unwrap_or_default()
+    }
+
     pub(super) fn has_slots(&self) -> bool {
         self.slots().next().is_some()
     }
@@ -443,7 +445,8 @@ impl Group {
     /// Whether the running servers have the data: a primary with keys, or in a cluster an owner for each slot.
     pub(super) fn serves_all_keys(&self) -> bool {
         if self.is_cluster() {
-            return self.running().flat_map(Member::slots).count() >= usize::from(SLOT_COUNT);
+            let owned = self.running().filter_map(|member| Some(&member.cluster.as_ref()?.slots));
+            return Slots::uncovered(owned).0.is_empty();
         }
         self.running().any(|member| member.is_primary() && member.data.has_keys)
     }

@@ -1,8 +1,10 @@
 //! What each step does to the groups, as far as later steps depend on it. `cachewright-apply` does the same to the
 //! servers.
 
+use std::cmp::Reverse;
+
 use cachewright_live::{Link, Role};
-use cachewright_model::{SLOT_COUNT, Slots};
+use cachewright_model::Slots;
 
 use crate::BackupTimer;
 use crate::group::{
@@ -209,27 +211,20 @@ impl Group {
 
     /// Makes a node and all nodes of the cluster know each other.
     fn meet(&mut self, name: &str) {
-        // Unlike `seed`, this needs no search. Any node will do if the cluster is only being formed.
-        let others = self.running().filter(|member| member.name != name);
+        // `seed` compares all pairs of nodes, which takes too long to do for each new one.
+        let others = self.members.iter_mut().filter(|member| member.is_running() && member.name != name);
         let known = others.min_by_key(|member| {
-            std::cmp::Reverse((
-                member.cluster.as_ref().map_or(1, |state| state.view.len()),
-                member.has_slots(),
-            ))
+            Reverse((member.cluster.as_ref().map_or(1, |state| state.view.len()), member.has_slots()))
         });
-        let Some(known) = known.map(|member| member.name.clone()) else { return };
-
-        let mut view = std::collections::BTreeMap::new();
-        self.update(&known, |member| view.clone_from(&cluster_state(member).view));
+        let Some(view) = known.map(|member| cluster_state(member).view.clone()) else { return };
         // The servers see to it that each primary has an epoch of its own.
         let epoch = view.values().map(|peer| peer.epoch).max().unwrap_or(0) + 1;
         let peer = PeerView { epoch, is_reachable: true, ..PeerView::default() };
-        let mut id = String::new();
-        self.update(name, |member| {
-            let state = cluster_state(member);
-            id.clone_from(&state.id);
-            state.view.clone_from(&view);
-        });
+        let Some(own) = self.members.iter_mut().find(|member| member.name == name).map(cluster_state) else {
+            return;
+        };
+        own.view.clone_from(&view);
+        let id = own.id.clone();
         for state in self.members.iter_mut().filter_map(|member| member.cluster.as_mut()) {
             if state.id == id || view.contains_key(&state.id) {
                 state.view.insert(id.clone(), peer.clone());
@@ -240,13 +235,11 @@ impl Group {
     /// Makes a node the only owner of some slots.
     fn assign_slots(&mut self, owner: &str, slots: &Slots) {
         for state in self.members.iter_mut().filter_map(|member| member.cluster.as_mut()) {
-            if state.slots.intersection(slots).count() > 0 {
-                state.slots = state.slots.iter().filter(|slot| !slots.contains(*slot)).collect();
-            }
+            state.slots = state.slots.difference(slots);
         }
         self.update(owner, |member| {
             let own = &mut cluster_state(member).slots;
-            *own = (0..SLOT_COUNT).filter(|slot| own.contains(*slot) || slots.contains(*slot)).collect();
+            *own = own.union(slots);
         });
         self.close_slots(slots);
     }

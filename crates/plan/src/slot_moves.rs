@@ -180,10 +180,6 @@ impl Member {
         let mut open_slots = self.cluster.iter().flat_map(|state| &state.open_slots);
         open_slots.any(|open| open.slot == slot && open.is_migrating)
     }
-
-    fn own_slots(&self) -> Slots {
-        self.slots().collect()
-    }
 }
 
 impl Group {
@@ -196,9 +192,16 @@ impl Group {
         let average =
             DataSize { bytes, bytes_with_ttl: if owner.data.has_keys_with_ttl { bytes } else { 0 } };
         let mut size = DataSize::default();
-        for slot in slots.iter() {
-            size += self.slot_sizes.get(&slot).copied().unwrap_or(average);
+        let mut unmeasured = u64::from(slots.count());
+        for (_, measured) in slots.0.iter().flat_map(|range| self.slot_sizes.range(range.first..=range.last))
+        {
+            size += *measured;
+            unmeasured -= 1;
         }
+        size += DataSize {
+            bytes: unmeasured * average.bytes,
+            bytes_with_ttl: unmeasured * average.bytes_with_ttl,
+        };
         size
     }
 

@@ -82,16 +82,25 @@ impl Slots {
     pub fn intersection(&self, other: &Slots) -> Slots {
         let mut shared = Vec::new();
         for a in &self.0 {
-            for b in &other.0 {
-                let first = a.first.max(b.first);
-                let last = a.last.min(b.last);
-                if first <= last {
-                    shared.push(SlotRange { first, last });
-                }
+            let start = other.0.partition_point(|b| b.last < a.first);
+            for b in other.0[start..].iter().take_while(|b| b.first <= a.last) {
+                shared.push(SlotRange { first: a.first.max(b.first), last: a.last.min(b.last) });
             }
         }
-        shared.sort_unstable();
         Slots::from_sorted_ranges(shared.into_iter())
+    }
+
+    /// The slots that `other` lacks.
+    #[must_use]
+    pub fn difference(&self, other: &Slots) -> Slots {
+        self.intersection(&Slots::uncovered([other].into_iter()))
+    }
+
+    /// The slots in either.
+    #[must_use]
+    pub fn union(&self, other: &Slots) -> Slots {
+        let in_neither = Slots::uncovered([self, other].into_iter());
+        Slots::uncovered([&in_neither].into_iter())
     }
 
     /// The slots that none of the shards has.
@@ -214,6 +223,19 @@ mod tests {
 
     fn parse(text: &str) -> Result<String, &'static str> {
         text.parse::<Slots>().map(|slots| slots.to_string()).map_err(|error| error.reason)
+    }
+
+    #[test]
+    fn set_operations_agree_with_single_slots() {
+        let sets = ["0-16383", "0", "16383", "0-9,20-29,16000-16383", "5-24", "10-19,30"];
+        let sets = sets.map(|text| text.parse::<Slots>().unwrap());
+        for a in &sets {
+            for b in &sets {
+                assert_eq!(a.intersection(b), Slots::from_fn(|slot| a.contains(slot) && b.contains(slot)));
+                assert_eq!(a.difference(b), Slots::from_fn(|slot| a.contains(slot) && !b.contains(slot)));
+                assert_eq!(a.union(b), Slots::from_fn(|slot| a.contains(slot) || b.contains(slot)));
+            }
+        }
     }
 
     #[test]
