@@ -110,7 +110,10 @@ impl Planner<'_> {
                 self.each_whatever_its_roles(Self::update_live);
                 self.each_even_unselected(Self::reset_outvoted_sentinels);
             }
-            Stage::Restart => { self.each(Self::restart_servers); self.each(Self::end_temporary_roles); }
+            Stage::Restart => {
+                self.each(Self::restart_servers);
+                self.each(Self::end_temporary_roles);
+            }
             Stage::Membership => {
                 self.each(Self::install_after_sync);
                 self.try_each(Self::reshape_cluster);

@@ -219,13 +219,17 @@ impl Planner<'_> {
 
     fn set_priorities(&mut self, is_due: impl Fn(&Member) -> bool) {
         let due = self.members(|member| {
-            let differs = member.is_declared && member.is_running() && member.priority != member.wanted_priority;
+            let differs =
+                member.is_declared && member.is_running() && member.priority != member.wanted_priority;
             // A priority of 0 keeps a replica on trial from being promoted, and must stay until the trial ends.
             differs && is_due(member) && !self.group().is_on_trial(member)
         });
         for member in due {
             let ends_temporary_role = member.priority >= TEMPORARY_PRIORITY_BASE;
-            self.add([member.name], Operation::SetPriority { priority: member.wanted_priority, ends_temporary_role });
+            self.add(
+                [member.name],
+                Operation::SetPriority { priority: member.wanted_priority, ends_temporary_role },
+            );
         }
     }
 }

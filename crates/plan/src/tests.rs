@@ -7,6 +7,7 @@
 mod crashes;
 mod day_two;
 mod dead_primary;
+mod generated;
 mod losses;
 mod nodes;
 mod returning;
