@@ -16,9 +16,9 @@ use cachewright_servers::names::{
 
 use super::BackupTimer;
 use super::DataFiles;
-use super::slot_moves::{DataSize, Evictable, Memory};
 use super::step::Transfer;
 use super::work::Work;
+use crate::jobs::slot_moves::{DataSize, Evictable, Memory};
 
 /// A deployment or a sentinel set.
 #[derive(Debug, Clone)]

@@ -1,8 +1,8 @@
 //! Turns the state of a fleet into the steps that make it match the spec. This crate does no I/O and reads no clock;
 //! its `clippy.toml` enforces that. It uses `cachewright-live` only for the types of what servers have reported.
 //!
-//! [`plan`] is a pure function from [`Group`]s to [`Step`]s. `from_servers/` builds the groups from running servers, for `apply`
-//! and `drift`. `from_specs.rs` builds them from two specs, for `diff` and `upgrade`.
+//! [`plan`] is a pure function from [`Group`]s to [`Step`]s. `from_servers/` builds the groups from what servers report.
+//! For `diff` and `upgrade`, `from_specs.rs` gives it the healthy servers of the old spec.
 //!
 //! A plan depends only on the state. `apply` carries out its first step and plans again, so the same code continues after
 //! an interruption. The later steps come from a simulation of the earlier ones.
@@ -14,66 +14,52 @@
 //!
 //! | to change | edit |
 //! |---|---|
-//! | a kind of step, and the order of steps across deployments | [`Operation`] and `Phase` in `step.rs` |
-//! | when a step is due | the file for its job, such as `restart.rs`, `switchover.rs`, `cluster.rs`, `slot_moves.rs`, `replication.rs`, `tls.rs` or `migration.rs` |
-//! | when a stopped primary may start | `crashes.rs`, and templates/scripts/crashes.sh with it |
-//! | what a server that returns to the spec starts with | `returning.rs` |
-//! | which changes are live, in which order, and which need a proof | `work.rs` |
+//! | the order of the steps | `stages.rs` |
+//! | which kinds of change can share a run | `combinations.rs` |
+//! | a kind of step; what later steps can expect of it | [`Operation`] in `step.rs`; `simulate.rs` |
+//! | when a step is due, and its risks | its file in `jobs/` |
+//! | when a stopped primary may start | `jobs/crashes.rs`, and templates/scripts/crashes.sh with it |
+//! | which changes are live, in which stage, and which need a proof | `work/` |
+//! | which old server a node of the spec is | `pairing.rs` |
 //! | what a step waits for; when that is a resync loop | `condition.rs`; `resync.rs` |
 //! | what counts as a possible loss of writes | `losses.rs` |
 //! | what is left when there are no more steps | `remaining.rs` |
 //! | the notes on what clients see | `clients.rs` |
 //! | the text and the JSON of a plan | `report.rs` |
-//! | what a step does | `execute.rs` in `cachewright-apply` |
+//! | what a step does | `steps/` in `cachewright-apply` |
 
-mod backups;
 mod clients;
-mod cluster;
 mod combinations;
 mod condition;
-mod crashes;
 mod data_files;
-mod dead_primary;
 mod from_servers;
 mod from_specs;
 mod group;
+mod jobs;
 mod lines;
 mod losses;
-mod migration;
-mod nodes;
 mod pairing;
 mod planner;
 mod pool;
-mod refusals;
 mod remaining;
-mod replication;
 pub mod report;
-mod restart;
 mod resync;
-mod returning;
-mod sentinels;
 mod simulate;
-mod slot_moves;
 mod stages;
 mod step;
-mod switchover;
-mod takeover;
 #[cfg(test)]
 mod tests;
-mod tls;
-mod trust;
-mod vacate;
 mod work;
 
-pub use self::backups::BackupTimer;
 pub use self::condition::{Condition, Problem, Unmet};
 pub use self::data_files::DataFiles;
 pub use self::group::{Activity, Group, GroupKind, Member, Status};
+pub use self::jobs::backups::BackupTimer;
+pub use self::jobs::slot_moves::{DataSize, Evictable, Memory, UnmeasuredSlots, unmeasured_slots};
 pub use self::losses::{Loss, LossDetector};
 use self::planner::{Planner, Unpredictable};
 pub use self::remaining::Remaining;
 pub use self::resync::{ResyncCause, ResyncWatch};
-pub use self::slot_moves::{DataSize, Evictable, Memory, UnmeasuredSlots, unmeasured_slots};
 pub use self::step::{Operation, RestoreStep, Step, Transfer, Warning};
 pub use self::work::{RestartReason, Update};
 pub use crate::from_servers::{ObservedNode, OnHost, UnitState, for_drift, groups};
@@ -105,7 +91,7 @@ pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
         let mut own: Vec<&mut Step> = steps.iter_mut().filter(|step| step.group == group.name).collect();
         pool::add_risk(group, &mut own);
         clients::add_notes(group, goal, &mut own);
-        nodes::check_health_first(group, &mut own);
+        jobs::nodes::check_health_first(group, &mut own);
     }
     steps
 }

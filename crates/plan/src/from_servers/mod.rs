@@ -31,11 +31,11 @@ use cachewright_servers::names::{CLUSTER_DATABASES, DATABASES, ENABLE_SASL, REQU
 pub use self::groups::{for_drift, groups};
 use super::combinations::ChangeKind;
 use super::group::{Activity, Data, Saved, Status};
-use super::slot_moves::{Memory, has_keys_with_ttl};
 use super::step::{Blocker, Warning};
-use super::takeover::Rival;
 use super::work::{Circumstances, RestartReason, Work, changes_peer_login};
 use super::{BackupTimer, DataFiles};
+use crate::jobs::slot_moves::{Memory, has_keys_with_ttl};
+use crate::jobs::takeover::Rival;
 
 const UNREAD_MEMCACHED: &str = "the running memcached cannot be read with the TLS, login and socket settings of the \
                                 spec, so it is unknown what changes. The changes may lock clients out, or let more in: \

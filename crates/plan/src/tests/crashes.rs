@@ -12,8 +12,8 @@ use std::process::{Command, Stdio};
 use strum::VariantArray;
 
 use super::*;
-use crate::crashes::StartVerdict;
 use crate::group::Saved;
+use crate::jobs::crashes::StartVerdict;
 
 /// The replication offset of the primary's snapshot. crashes.sh beside this file writes it.
 const SNAPSHOT_OFFSET: u64 = 10;

@@ -5,7 +5,7 @@
 //! nodes, and each risk after a `!`.
 
 use super::*;
-use crate::switchover::TargetError;
+use crate::jobs::switchover::TargetError;
 
 fn new_node(name: &str) -> Member {
     Member { is_new: true, status: Status::Stopped, data: Data::default(), ..primary(name) }

@@ -1,7 +1,7 @@
 //! Other units that want a node's port, and data files of unknown origin.
 
 use super::*;
-use crate::takeover::Rival;
+use crate::jobs::takeover::Rival;
 
 fn new_node(name: &str) -> Member {
     let mut member = Member { status: Status::Stopped, is_new: true, data: Data::default(), ..primary(name) };

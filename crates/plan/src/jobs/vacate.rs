@@ -1,13 +1,13 @@
 //! Moves the primaries off one host, so that it can be rebooted.
 
-use super::group::{GroupKind, Member};
-use super::step::{Blocker, Operation};
 use super::switchover::Tenure;
-use super::{Condition, Planner, Unpredictable};
+use crate::group::{GroupKind, Member};
+use crate::step::{Blocker, Operation};
+use crate::{Condition, Planner, Unpredictable};
 
 impl Planner<'_> {
     /// Plans a switchover for each primary on the host with this address.
-    pub(super) fn vacate(&mut self, host: &str) -> Result<(), Unpredictable> {
+    pub(crate) fn vacate(&mut self, host: &str) -> Result<(), Unpredictable> {
         let primaries = self.primaries_on(host);
         // A primary that is down cannot do a switchover, but the cluster may be about to replace it.
         let down = primaries.iter().filter(|primary| !primary.is_running());
@@ -22,7 +22,7 @@ impl Planner<'_> {
     }
 
     /// These manual steps come last, so that the other primaries still leave the host.
-    pub(super) fn name_remaining_primaries(&mut self, host: &str) {
+    pub(crate) fn name_remaining_primaries(&mut self, host: &str) {
         for primary in self.primaries_on(host) {
             self.add([primary.name], Operation::Manual(Blocker::NoReplicaElsewhere));
         }

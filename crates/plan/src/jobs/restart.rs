@@ -8,10 +8,10 @@ use cachewright_change::memcached::Items;
 use cachewright_change::risks::ONLY_SERVER_RESTARTS;
 use cachewright_live::Link;
 
-use super::group::{Group, GroupKind, Member};
-use super::step::{Blocker, Operation, Transfer, Warning};
 use super::switchover::Tenure;
-use super::{Condition, Planner};
+use crate::group::{Group, GroupKind, Member};
+use crate::step::{Blocker, Operation, Transfer, Warning};
+use crate::{Condition, Planner};
 
 /// A note on each snapshot step, because an interrupted run never prints the commands that restore the snapshots.
 const HOW_TO_UNDO: &str = "`cachewright explain upgrade#go-back` shows how to restore these snapshots";
@@ -90,7 +90,7 @@ fn is_staying(member: &Member) -> bool {
 }
 
 impl Planner<'_> {
-    pub(super) fn restart_servers(&mut self) {
+    pub(crate) fn restart_servers(&mut self) {
         self.keep_snapshots();
         self.restart_nodes();
         self.end_migration();
@@ -114,7 +114,7 @@ impl Planner<'_> {
     }
 
     /// Restarts all replicas first: an old version may be unable to copy the data of a new one.
-    pub(super) fn restart_nodes(&mut self) {
+    pub(crate) fn restart_nodes(&mut self) {
         // Each pass simulates the step that it adds, so after its switchover, a primary comes up again as a replica.
         loop {
             let unverified =

@@ -13,9 +13,9 @@ use cachewright_live::Observed;
 use cachewright_model::{ReadConfig, Slots};
 use cachewright_servers::names::{IMPORT_MODE, MAXMEMORY, MAXMEMORY_POLICY};
 
-use super::group::{Group, Member};
-use super::step::{Blocker, Operation, Step, Transfer, Warning};
-use super::{Condition, Goal, Planner, Unpredictable, report};
+use crate::group::{Group, Member};
+use crate::step::{Blocker, Operation, Step, Transfer, Warning};
+use crate::{Condition, Goal, Planner, Unpredictable, report};
 
 /// The memory that a new node needs for its connections once slots arrive. It notifies each peer of each slot, and
 /// Redis 6.2 never shrinks those buffers. Measured on that version with seven peers.
@@ -57,7 +57,7 @@ pub enum Evictable {
 }
 
 impl Evictable {
-    pub(super) fn from_config(config: &impl ReadConfig) -> Self {
+    pub(crate) fn from_config(config: &impl ReadConfig) -> Self {
         // Valkey then acts as with `noeviction` (`performEvictions` in evict.c).
         if config.bool_equals(IMPORT_MODE, true) {
             return Evictable::Nothing;
@@ -88,7 +88,7 @@ impl Evictable {
     }
 }
 
-pub(super) fn has_keys_with_ttl(observed: &Observed) -> bool {
+pub(crate) fn has_keys_with_ttl(observed: &Observed) -> bool {
     observed.counters.databases.values().any(|database| database.expiring_keys > Some(0))
 }
 
@@ -291,7 +291,7 @@ enum OpenState {
 impl Planner<'_> {
     /// Cancels atomic slot migrations, which the servers continue when the run that started them is killed. Such a
     /// migration could end in the middle of any later step, and leave slots on a node that this plan removes.
-    pub(super) fn cancel_atomic_migrations(&mut self) {
+    pub(crate) fn cancel_atomic_migrations(&mut self) {
         let migrating =
             self.names(|member| member.cluster.as_ref().is_some_and(|state| state.is_migrating_atomically));
         self.add(migrating, Operation::CancelSlotMigration);
@@ -299,7 +299,7 @@ impl Planner<'_> {
 
     /// Finishes or undoes interrupted slot moves. This comes before all other moves, because commands with several keys
     /// fail in open slots.
-    pub(super) fn close_open_slots(&mut self) -> Result<(), Unpredictable> {
+    pub(crate) fn close_open_slots(&mut self) -> Result<(), Unpredictable> {
         // A frozen primary that wakes up after its failover still claims its slots. If it counted as their owner, the
         // move of its successor would seem to be over, and closing the slot would hide the keys that are on the target.
         // So wait until each open slot has one owner.
@@ -348,7 +348,7 @@ impl Planner<'_> {
             .risks([Warning::new(Risk::Downtime, reason)]);
     }
 
-    pub(super) fn move_slots(&mut self, from: &str, to: &str, slots: &Slots) {
+    pub(crate) fn move_slots(&mut self, from: &str, to: &str, slots: &Slots) {
         self.add_move(from, to, slots, self.group().health());
     }
 

@@ -11,10 +11,10 @@ use cachewright_live::choose_seed;
 use cachewright_model::Slots;
 use cachewright_model::placement::{RunningNode, ShardSlots, shard_primaries, wanted_slots};
 
-use super::group::{DeclaredShard, Group, GroupKind, Member, Status};
-use super::step::{Blocker, Operation, Warning};
 use super::switchover::Tenure;
-use super::{Condition, Planner, Unpredictable};
+use crate::group::{DeclaredShard, Group, GroupKind, Member, Status};
+use crate::step::{Blocker, Operation, Warning};
+use crate::{Condition, Planner, Unpredictable};
 
 /// A shard of the spec, and the node that is to be its primary.
 struct TargetShard {
@@ -88,7 +88,7 @@ impl Group {
 impl Planner<'_> {
     /// Adds new nodes, and finishes what an interrupted run has left. It first makes sure that all owners of slots
     /// run, and last gives out the slots that have no owner.
-    pub(super) fn join_cluster(&mut self) -> Result<(), Unpredictable> {
+    pub(crate) fn join_cluster(&mut self) -> Result<(), Unpredictable> {
         if !self.group().is_cluster() {
             return Ok(());
         }
@@ -192,7 +192,7 @@ impl Planner<'_> {
     }
 
     /// Gives each shard its declared nodes and slots.
-    pub(super) fn reshape_cluster(&mut self) -> Result<(), Unpredictable> {
+    pub(crate) fn reshape_cluster(&mut self) -> Result<(), Unpredictable> {
         if !self.group().is_fully_selected() {
             return Ok(());
         }
@@ -242,7 +242,7 @@ impl Planner<'_> {
     }
 
     /// Whether the shard of this primary is to have all of these slots.
-    pub(super) fn wants_slots(&self, primary: &str, slots: &Slots) -> bool {
+    pub(crate) fn wants_slots(&self, primary: &str, slots: &Slots) -> bool {
         let shards = self.group().shards().into_iter();
         let mut targets: Vec<TargetShard> = shards
             .map(|(shard, primary)| TargetShard { primary: primary.unwrap_or_default(), shard })
@@ -313,7 +313,7 @@ impl Planner<'_> {
     }
 
     /// Removes the nodes that are not in the spec from the cluster, once they have no slots.
-    pub(super) fn forget_leaving_nodes(&mut self) {
+    pub(crate) fn forget_leaving_nodes(&mut self) {
         if !self.group().is_fully_selected() {
             return;
         }

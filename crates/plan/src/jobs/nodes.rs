@@ -3,11 +3,11 @@
 use cachewright_change::Risk;
 
 use super::crashes::StartVerdict;
-use super::group::{Activity, Group, GroupKind, Member, Status};
-use super::stages::Stage;
-use super::step::{Operation, Step, Warning};
-use super::work::Update;
-use super::{Condition, Goal, Planner, Unpredictable};
+use crate::group::{Activity, Group, GroupKind, Member, Status};
+use crate::stages::Stage;
+use crate::step::{Operation, Step, Warning};
+use crate::work::Update;
+use crate::{Condition, Goal, Planner, Unpredictable};
 
 const MORE_MAY_FOLLOW: &str = "the role and data of a stopped server are only known once it runs, so more steps may \
                                follow. `apply` stops before any step with a risk that you have not accepted";
@@ -17,7 +17,7 @@ fn is_install_due(member: &Member) -> bool {
     member.is_selected && member.work.needs_install && !member.work.migrates
 }
 
-pub(super) fn is_start_due(member: &Member) -> bool {
+pub(crate) fn is_start_due(member: &Member) -> bool {
     member.is_declared && member.is_selected && member.status == Status::Stopped
 }
 
@@ -37,7 +37,7 @@ fn unchecked_install_risk(member: &Member) -> Warning {
 
 /// Makes `Install` require a healthy group if the step after it does. `apply` then refuses an unhealthy group before it
 /// replaces any files. `group` is the state before its `steps`.
-pub(super) fn check_health_first(group: &Group, steps: &mut [&mut Step]) {
+pub(crate) fn check_health_first(group: &Group, steps: &mut [&mut Step]) {
     // Starting its sentinels may make the group healthy, but those steps belong to another group.
     if group.watchers.iter().any(|watcher| watcher.is_selected && watcher.status == Status::Stopped) {
         return;
@@ -53,7 +53,7 @@ pub(super) fn check_health_first(group: &Group, steps: &mut [&mut Step]) {
 
 impl Planner<'_> {
     /// Ends the plan early if the state of a server is not known yet.
-    pub(super) fn settle(&mut self) -> Result<(), Unpredictable> {
+    pub(crate) fn settle(&mut self) -> Result<(), Unpredictable> {
         let can_start = *self.goal == Goal::Everything;
         // `Promote` replaces a primary that is down, so it must not wait for servers that are down.
         let expects_all = !matches!(self.goal, Goal::Promote { .. });
@@ -76,7 +76,7 @@ impl Planner<'_> {
         Ok(())
     }
 
-    pub(super) fn install(&mut self) {
+    pub(crate) fn install(&mut self) {
         let stopped_with_data = self.members(|member| {
             is_install_due(member) && member.status == Status::Stopped && member.data.has_keys
         });
@@ -86,7 +86,7 @@ impl Planner<'_> {
     }
 
     /// Installs the files that [`Planner::install`] has left out.
-    pub(super) fn install_after_sync(&mut self) {
+    pub(crate) fn install_after_sync(&mut self) {
         self.add(self.names(is_install_due), Operation::Install).requires(&[Condition::Synchronized]);
     }
 
@@ -103,7 +103,7 @@ impl Planner<'_> {
     }
 
     /// Makes the live updates of the current stage, in one step for all nodes that need the same ones.
-    pub(super) fn update_live(&mut self) {
+    pub(crate) fn update_live(&mut self) {
         let mut batches: Vec<(Vec<Update>, Vec<String>)> = Vec::new();
         let mut members = self.members(|member| member.is_selected && !member.work.updates.is_empty());
         for member in &mut members {
@@ -129,13 +129,13 @@ impl Planner<'_> {
         }
     }
 
-    pub(super) fn start_servers(&mut self) -> Result<(), Unpredictable> {
+    pub(crate) fn start_servers(&mut self) -> Result<(), Unpredictable> {
         if self.group().kind == GroupKind::Sentinels { Ok(()) } else { self.start_nodes() }
     }
 
     /// Starts the stopped nodes: first those that have run before, then the new ones. If the former have roles, the
     /// plan ends here.
-    pub(super) fn start_nodes(&mut self) -> Result<(), Unpredictable> {
+    pub(crate) fn start_nodes(&mut self) -> Result<(), Unpredictable> {
         let (new, existing): (Vec<_>, Vec<_>) =
             self.members(is_start_due).into_iter().partition(|member| member.is_new);
         // All starts are judged by the observed state, because what a server loads is only known once it runs.
@@ -199,7 +199,7 @@ impl Planner<'_> {
     }
 
     /// Stops and uninstalls the members that have left the spec.
-    pub(super) fn remove_units(&mut self) {
+    pub(crate) fn remove_units(&mut self) {
         if !self.group().is_fully_selected() {
             return;
         }

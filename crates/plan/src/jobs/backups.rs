@@ -3,9 +3,9 @@
 use cachewright_change::{Risk, backup};
 use cachewright_model::BackupPolicy;
 
-use super::Planner;
-use super::group::Member;
-use super::step::{Operation, Warning};
+use crate::Planner;
+use crate::group::Member;
+use crate::step::{Operation, Warning};
 
 /// The backup timer that is installed on a node's host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub struct BackupTimer {
 
 impl Planner<'_> {
     /// These steps come last, so that the first backup finds running servers that have its user.
-    pub(super) fn schedule_backups(&mut self) {
+    pub(crate) fn schedule_backups(&mut self) {
         // A node that leaves is gone by then, and takes its timer along.
         let members = self.members(|member| member.is_declared);
         let installed: Vec<&BackupPolicy> =

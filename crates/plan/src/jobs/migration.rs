@@ -7,12 +7,12 @@
 use cachewright_live::Link;
 use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, RDB_VERSION_CHECK};
 
-use super::group::{Group, Member, Status};
-use super::step::{Blocker, Operation};
-use super::{Planner, Unpredictable};
+use crate::group::{Group, Member, Status};
+use crate::step::{Blocker, Operation};
+use crate::{Planner, Unpredictable};
 
 /// The settings that differ from the spec until the migration ends. `replica-priority` has steps of its own.
-pub(super) const MIGRATION_SETTINGS: [&str; 2] = [CLUSTER_REPLICA_NO_FAILOVER, RDB_VERSION_CHECK];
+pub(crate) const MIGRATION_SETTINGS: [&str; 2] = [CLUSTER_REPLICA_NO_FAILOVER, RDB_VERSION_CHECK];
 
 const ON_TRIAL: &str = "the replica cannot be promoted until its keys have been compared with the primary's. If the \
                         keys differ, `apply` returns the replica to its old engine";
@@ -29,7 +29,7 @@ impl Group {
 
     /// Whether the keys of a replica on trial must be compared with its primary's. A replica can drop a write at any
     /// time, so this can become true again.
-    pub(super) fn needs_verification(&self, member: &Member) -> bool {
+    pub(crate) fn needs_verification(&self, member: &Member) -> bool {
         member.is_running()
             && self.is_on_trial(member)
             && (!member.is_verified || member.data.dropped_writes > 0)
@@ -38,7 +38,7 @@ impl Group {
 
 impl Planner<'_> {
     /// A node that does not run would start on the new engine without a trial, and perhaps unable to load any data.
-    pub(super) fn refuse_stopped_nodes_in_migration(&mut self) -> Result<(), Unpredictable> {
+    pub(crate) fn refuse_stopped_nodes_in_migration(&mut self) -> Result<(), Unpredictable> {
         let is_under_way =
             self.group().members.iter().any(|member| member.work.migrates || member.is_migrating);
         let stopped = self.names(|member| {
@@ -53,7 +53,7 @@ impl Planner<'_> {
 
     /// Installs the files of a node right before it migrates, and no earlier, because its old unit cannot start with
     /// them.
-    pub(super) fn prepare_migration(&mut self, member: &Member) {
+    pub(crate) fn prepare_migration(&mut self, member: &Member) {
         let primary = self.group().primary_of(member);
         // The primary, on the new engine, dropped writes between its last check and its promotion. This replica still
         // has them, and would lose them too.
@@ -71,7 +71,7 @@ impl Planner<'_> {
     }
 
     /// Adds a step that compares the keys of a replica on trial with those of its primary.
-    pub(super) fn verify(&mut self, replica: &Member) {
+    pub(crate) fn verify(&mut self, replica: &Member) {
         let primary = replica.primary().unwrap_or_default().to_owned();
         // If the primary stays on the old engine after this run, nothing would notice writes that the replica drops
         // later.
@@ -81,7 +81,7 @@ impl Planner<'_> {
     }
 
     /// Once no member is left on the old engine, adds the step that drops the settings of the migration.
-    pub(super) fn end_migration(&mut self) {
+    pub(crate) fn end_migration(&mut self) {
         if self.group().members.iter().all(|member| !member.work.migrates) {
             let nodes = self.names(|member| member.is_selected && member.is_running() && member.is_migrating);
             let health = self.group().health();

@@ -1,13 +1,13 @@
 //! Refuses a run before its first step, for what the edit and the command line ask of the servers.
 
-use super::group::{Group, GroupKind, Status};
-use super::step::Blocker;
-use super::{Planner, Unpredictable};
+use crate::group::{Group, GroupKind, Status};
+use crate::step::Blocker;
+use crate::{Planner, Unpredictable};
 
 impl Planner<'_> {
     /// Logins and TLS between servers and sentinels must change on all of them in one run. A node that is left out would
     /// be locked out, or lock out the others.
-    pub(super) fn refuse_partial_changes(&mut self) {
+    pub(crate) fn refuse_partial_changes(&mut self) {
         if self.groups().iter().any(may_change_internal_login) {
             self.each_even_unselected(|planner| {
                 let left_out =
@@ -25,7 +25,7 @@ impl Planner<'_> {
     }
 
     /// Reports all blockers of the members, not only the first.
-    pub(super) fn refuse_impossible_work(&mut self) -> Result<(), Unpredictable> {
+    pub(crate) fn refuse_impossible_work(&mut self) -> Result<(), Unpredictable> {
         let mut outcome = Ok(());
         for member in self.members(|member| !member.is_declared) {
             if let Some(blocker) = &member.work.copy_blocker

@@ -6,9 +6,9 @@
 
 use cachewright_change::Risk;
 
-use super::group::{Group, GroupKind, Member};
-use super::step::{Operation, Warning};
-use super::{Condition, Goal, Planner};
+use crate::group::{Group, GroupKind, Member};
+use crate::step::{Operation, Warning};
+use crate::{Condition, Goal, Planner};
 
 /// Marks a temporary primary: its `replica-priority` is this number, plus the index of the member that gets the role
 /// back.
@@ -19,7 +19,7 @@ const TEMPORARY_PRIORITY_BASE: u32 = 900_000;
 
 /// How long the target of a switchover stays the primary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Tenure {
+pub(crate) enum Tenure {
     Permanent,
     /// Until the old primary has restarted.
     Temporary,
@@ -62,7 +62,7 @@ impl Group {
 
     /// The best replica that passes `is_wanted`: one that is not on trial if possible, and then the lowest priority
     /// above 0.
-    pub(super) fn successor_among<'g>(
+    pub(crate) fn successor_among<'g>(
         &'g self,
         primary: &'g str,
         is_wanted: impl Fn(&Member) -> bool,
@@ -117,12 +117,12 @@ impl Group {
     }
 
     /// Users may name a node as `node` or as `group/node`. Returns `node` for both.
-    pub(super) fn strip_group_name<'n>(&self, name: &'n str) -> &'n str {
+    pub(crate) fn strip_group_name<'n>(&self, name: &'n str) -> &'n str {
         name.strip_prefix(&format!("{}/", self.name)).unwrap_or(name)
     }
 
     /// If `primary` is only temporary, the running replica that gets the role back.
-    pub(super) fn original_primary(&self, primary: &Member) -> Option<&Member> {
+    pub(crate) fn original_primary(&self, primary: &Member) -> Option<&Member> {
         let index = usize::try_from(primary.priority.checked_sub(TEMPORARY_PRIORITY_BASE)?).ok()?;
         let member = self.members.get(index)?;
         (member.is_declared && member.is_running() && member.primary() == Some(&primary.name))
@@ -135,11 +135,11 @@ fn join_names<'g>(members: impl Iterator<Item = &'g Member>) -> String {
 }
 
 impl Planner<'_> {
-    pub(super) fn successor(&self, primary: &str) -> Option<String> {
+    pub(crate) fn successor(&self, primary: &str) -> Option<String> {
         self.group().successor(primary).map(|member| member.name.clone())
     }
 
-    pub(super) fn fail_over(&mut self, to: &str) {
+    pub(crate) fn fail_over(&mut self, to: &str) {
         let primary = self.group().member(to).and_then(|to| self.group().primary_of(to)).cloned();
         if let Some(primary) = primary {
             self.switch_over(&primary, to, Tenure::Permanent);
@@ -147,7 +147,7 @@ impl Planner<'_> {
     }
 
     /// Adds a step that makes the replica `to` the primary in place of `primary`.
-    pub(super) fn switch_over(&mut self, primary: &Member, to: &str, tenure: Tenure) {
+    pub(crate) fn switch_over(&mut self, primary: &Member, to: &str, tenure: Tenure) {
         if let Some(replica) =
             self.group().member(to).filter(|to| self.group().needs_verification(to)).cloned()
         {
@@ -208,12 +208,12 @@ impl Planner<'_> {
 
     /// Removes the marks of temporary primaries. A server that kept its mark would give the role back after any later
     /// switchover to it.
-    pub(super) fn end_temporary_roles(&mut self) {
+    pub(crate) fn end_temporary_roles(&mut self) {
         self.set_priorities(|member| member.priority >= TEMPORARY_PRIORITY_BASE);
     }
 
     /// Sets each `replica-priority` to the spec's value. This comes last, because switchovers change priorities.
-    pub(super) fn restore_priorities(&mut self) {
+    pub(crate) fn restore_priorities(&mut self) {
         self.set_priorities(|member| member.is_selected);
     }
 

@@ -4,10 +4,10 @@ use cachewright_change::Risk;
 use cachewright_live::Link;
 use cachewright_model::peers::Address;
 
-use super::group::{Group, GroupKind, Member, SentinelView, Status, Watcher};
-use super::step::{Blocker, Operation, Warning};
 use super::switchover::Tenure;
-use super::{Condition, Goal, Planner, Unpredictable};
+use crate::group::{Group, GroupKind, Member, SentinelView, Status, Watcher};
+use crate::step::{Blocker, Operation, Warning};
+use crate::{Condition, Goal, Planner, Unpredictable};
 
 impl Group {
     /// The address and the epoch to announce so that the sentinels accept a member as their primary. `None` if they do
@@ -31,7 +31,7 @@ impl Group {
     }
 
     /// Whether some running replica reports that its link to this primary is up.
-    pub(super) fn has_connected_replica(&self, primary: &str) -> bool {
+    pub(crate) fn has_connected_replica(&self, primary: &str) -> bool {
         self.replicas_of(primary).any(|replica| replica.has_link(Link::Up))
     }
 
@@ -58,7 +58,7 @@ impl Planner<'_> {
     /// Gets to one primary that all replicas and sentinels follow. This also finishes an interrupted switchover.
     ///
     /// It resolves a second primary, corrects the sentinels, points stray replicas to the primary, and saves the roles.
-    pub(super) fn repair_roles(&mut self) -> Result<(), Unpredictable> {
+    pub(crate) fn repair_roles(&mut self) -> Result<(), Unpredictable> {
         match self.group().kind {
             GroupKind::Replicated { .. } => {}
             GroupKind::Standalone => return self.end_replication(),
@@ -224,7 +224,7 @@ impl Planner<'_> {
     }
 
     /// If the primary has left the spec, hands its role to a replica that stays.
-    pub(super) fn replace_leaving_primary(&mut self) {
+    pub(crate) fn replace_leaving_primary(&mut self) {
         if !self.group().is_fully_selected() {
             return;
         }

@@ -4,25 +4,25 @@
 
 use cachewright_live::Link;
 
-use super::group::{GroupKind, PrimaryLink, SentinelView, Status};
-use super::step::Operation;
-use super::{Condition, Planner, Unpredictable};
+use crate::group::{GroupKind, PrimaryLink, SentinelView, Status};
+use crate::step::Operation;
+use crate::{Condition, Planner, Unpredictable};
 
 /// Whether the sentinels of the spec could fail over without any other.
 const SELF_SUFFICIENT: [Condition; 2] = [Condition::Synchronized, Condition::Discovered];
 
 impl Planner<'_> {
-    pub(super) fn start_sentinels(&mut self) -> Result<(), Unpredictable> {
+    pub(crate) fn start_sentinels(&mut self) -> Result<(), Unpredictable> {
         if self.group().kind == GroupKind::Sentinels { self.start_nodes() } else { Ok(()) }
     }
 
-    pub(super) fn restart_sentinels(&mut self) {
+    pub(crate) fn restart_sentinels(&mut self) {
         if self.group().kind == GroupKind::Sentinels {
             self.restart_nodes();
         }
     }
 
-    pub(super) fn remove_sentinels(&mut self) {
+    pub(crate) fn remove_sentinels(&mut self) {
         if self.group().kind == GroupKind::Sentinels || self.group().is_former_sentinel_set() {
             self.remove_units();
         }
@@ -30,7 +30,7 @@ impl Planner<'_> {
 
     /// Tells the sentinels that do not monitor the deployment yet about its current primary. From their rendered files,
     /// they would learn the initial primary instead.
-    pub(super) fn monitor(&mut self) {
+    pub(crate) fn monitor(&mut self) {
         let Some(primary) = self.group().primary().map(|primary| primary.name.clone()) else { return };
         let unaware = self.watchers(|watcher| {
             let is_lost = watcher.view.as_ref().is_none_or(|view| view.link == PrimaryLink::OnOldPort);
@@ -43,7 +43,7 @@ impl Planner<'_> {
     ///
     /// Their removal is a step of their own group, and so cannot require anything of this one. Like a requirement, this
     /// wait is only checked once that step is the next.
-    pub(super) fn await_remaining_sentinels(&mut self) {
+    pub(crate) fn await_remaining_sentinels(&mut self) {
         let group = self.group();
         let loses_sentinel = !group.watchers.is_empty()
             && self.sentinels().any(|sentinel| sentinel.is_selected && sentinel.is_leaving());
@@ -63,12 +63,12 @@ impl Planner<'_> {
 
     /// Removed sentinels count towards the majority until a reset. If they deny it to the others, the reset cannot wait
     /// for the servers that leave: restarts and switchovers need that majority.
-    pub(super) fn reset_outvoted_sentinels(&mut self) {
+    pub(crate) fn reset_outvoted_sentinels(&mut self) {
         self.reset_watchers(|view| view.has_stale && !view.has_quorum);
     }
 
     /// Resets the sentinels that remember a removed server or sentinel. They never forget one by themselves.
-    pub(super) fn reset_sentinels(&mut self) {
+    pub(crate) fn reset_sentinels(&mut self) {
         self.reset_watchers(|view| view.has_stale);
     }
 

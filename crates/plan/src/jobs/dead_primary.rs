@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use cachewright_change::Risk;
 use cachewright_live::Link;
 
-use super::group::{Activity, Group, GroupKind, Member, Status};
-use super::step::{Blocker, Operation, Warning};
-use super::{Condition, Goal, Planner, Unpredictable};
+use crate::group::{Activity, Group, GroupKind, Member, Status};
+use crate::step::{Blocker, Operation, Warning};
+use crate::{Condition, Goal, Planner, Unpredictable};
 
 impl Group {
     /// The goal of `failover` if the primary of `requested` is down. Without a name, each primary that is down gets
@@ -62,7 +62,7 @@ impl Group {
     }
 
     /// Whether a member is a running replica whose primary is down.
-    pub(super) fn is_orphan(&self, member: &Member) -> bool {
+    pub(crate) fn is_orphan(&self, member: &Member) -> bool {
         let primary = self.primary_of(member);
         let has_lost_primary = match self.kind {
             GroupKind::Cluster(_) => {
@@ -141,7 +141,7 @@ impl Group {
 
 impl Planner<'_> {
     /// Promotes the replicas named in `to`. It refuses if the primary of one of them may still run.
-    pub(super) fn promote(&mut self, to: &[String]) -> Result<(), Unpredictable> {
+    pub(crate) fn promote(&mut self, to: &[String]) -> Result<(), Unpredictable> {
         let targets = self.members(|member| to.contains(&member.name) && !member.is_primary());
         for target in &targets {
             // The replica sees better than we do whether its primary is down.

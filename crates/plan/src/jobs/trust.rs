@@ -3,13 +3,13 @@
 
 use cachewright_live::Link;
 
-use super::group::{Group, Member, PrimaryLink, Status};
-use super::step::Blocker;
-use super::{Goal, Planner, Unpredictable};
+use crate::group::{Group, Member, PrimaryLink, Status};
+use crate::step::Blocker;
+use crate::{Goal, Planner, Unpredictable};
 
 impl Planner<'_> {
     /// Stops if a server that we may not log in to has the deployment's data.
-    pub(super) fn require_trust(&mut self) -> Result<(), Unpredictable> {
+    pub(crate) fn require_trust(&mut self) -> Result<(), Unpredictable> {
         let mut outcome = Ok(());
         for member in self.members(Member::is_untrusted) {
             if self.depends_on(&member)

@@ -5,9 +5,9 @@
 
 use cachewright_change::Risk;
 
-use super::Planner;
-use super::group::{Group, GroupKind, Member};
-use super::step::{Operation, Warning};
+use crate::Planner;
+use crate::group::{Group, GroupKind, Member};
+use crate::step::{Operation, Warning};
 
 impl Group {
     /// Whether others have taken over from a member since its removal. If not, its files may be the only copy of the keys,
@@ -35,7 +35,7 @@ impl Group {
 impl Planner<'_> {
     /// Moves outdated files aside, so that their servers start as new ones. This must come before the units are
     /// installed, because [`Member::has_abandoned_files`] is false afterwards.
-    pub(super) fn set_outdated_files_aside(&mut self) {
+    pub(crate) fn set_outdated_files_aside(&mut self) {
         let names = self.names(|member| {
             member.is_selected && member.has_abandoned_files && self.group().has_outdated_files(member)
         });

@@ -13,10 +13,10 @@ use cachewright_change::Risk;
 use cachewright_change::tls_move::Direction;
 use cachewright_live::Link;
 
-use super::group::{Group, Member, Status};
 use super::nodes::is_start_due;
-use super::step::{Blocker, Operation, Warning};
-use super::{Condition, Planner};
+use crate::group::{Group, Member, Status};
+use crate::step::{Blocker, Operation, Warning};
+use crate::{Condition, Planner};
 
 const NO_SENTINELS: &str = "until the sentinels have started again, there is no automatic failover, and clients that \
                             query the sentinels get no answer";
@@ -38,7 +38,7 @@ impl Group {
 
 impl Planner<'_> {
     /// Refuses a switch that would leave a server or a sentinel behind.
-    pub(super) fn refuse_partial_switch(&mut self) {
+    pub(crate) fn refuse_partial_switch(&mut self) {
         let nodes: Vec<&Member> =
             self.group().members.iter().chain(self.sentinels()).filter(|node| node.is_declared).collect();
         let is_partial =
@@ -48,7 +48,7 @@ impl Planner<'_> {
         }
     }
 
-    pub(super) fn stop_sentinels(&mut self) {
+    pub(crate) fn stop_sentinels(&mut self) {
         if self.group().due_switch().is_none() {
             return;
         }
@@ -64,7 +64,7 @@ impl Planner<'_> {
     }
 
     /// Adds the step that switches all servers at once, if any is due.
-    pub(super) fn switch_tls(&mut self) {
+    pub(crate) fn switch_tls(&mut self) {
         let Some(direction) = self.group().due_switch() else { return };
         let has_roles = self.group().has_roles();
         // A server that has switched already, by a restart, may still follow the old port of its primary.

@@ -6,11 +6,11 @@
 
 use cachewright_change::Risk;
 
-use super::group::{Group, Member, Saved, Status};
-use super::step::Warning;
+use crate::group::{Group, Member, Saved, Status};
+use crate::step::Warning;
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum StartVerdict {
+pub(crate) enum StartVerdict {
     Safe,
     /// These stopped replicas may have the only copy of the data. They must start first, so that `start.sh` can ask
     /// them.
@@ -49,7 +49,7 @@ fn has_newer_data(replica: &Member, primary: &Member) -> bool {
 
 impl Group {
     /// Whether `stopped` can start now without a loss of data, or what must happen first.
-    pub(super) fn judge_start(&self, stopped: &Member) -> StartVerdict {
+    pub(crate) fn judge_start(&self, stopped: &Member) -> StartVerdict {
         let name = &stopped.name;
         let saved = stopped.data.saved;
         let is_watched = !self.watchers.is_empty();

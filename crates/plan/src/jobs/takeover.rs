@@ -3,9 +3,9 @@
 
 use cachewright_change::Risk;
 
-use super::group::{GroupKind, Member, Status};
-use super::step::{Blocker, Operation, OtherServers, Warning};
-use super::{Planner, Unpredictable};
+use crate::group::{GroupKind, Member, Status};
+use crate::step::{Blocker, Operation, OtherServers, Warning};
+use crate::{Planner, Unpredictable};
 
 /// Another systemd unit that wants the port of a node, and whose server has no role that the node must take over. Each
 /// variant holds the unit's name.
@@ -22,7 +22,7 @@ pub enum Rival {
 }
 
 impl Rival {
-    pub(super) fn unit(&self) -> &str {
+    pub(crate) fn unit(&self) -> &str {
         match self {
             Rival::Enabled(unit)
             | Rival::Stopped(unit)
@@ -35,7 +35,7 @@ impl Rival {
 impl Planner<'_> {
     /// Disables the rivals. This comes after the files are installed: an old unit is only kept from starting while the
     /// node's unit exists.
-    pub(super) fn retire_rivals(&mut self) {
+    pub(crate) fn retire_rivals(&mut self) {
         for member in self.members(|member| member.is_selected && !member.work.rivals.is_empty()) {
             for rival in member.work.rivals {
                 let unit = rival.unit();
@@ -57,7 +57,7 @@ impl Planner<'_> {
 
     /// Blocks the start of a server that has data files of unknown origin. As a replica, it would drop that data. As a
     /// primary, it would make the others copy it.
-    pub(super) fn refuse_unknown_data(&mut self) -> Result<(), Unpredictable> {
+    pub(crate) fn refuse_unknown_data(&mut self) -> Result<(), Unpredictable> {
         if !matches!(self.group().kind, GroupKind::Replicated { .. }) || self.group().declared().count() < 2 {
             return Ok(());
         }
