@@ -70,13 +70,6 @@ pub(super) fn remove(table: &mut Value, key: &str) -> Option<Value> {
     table.as_object_mut()?.shift_remove(key)
 }
 
-fn copy_tls(from: &Value, to: &mut Value) {
-    match from.get("tls") {
-        Some(tls) => to["tls"] = tls.clone(),
-        None => drop(remove(to, "tls")),
-    }
-}
-
 impl Draft {
     pub(super) fn new(server: &'static Server, shape: Shape, login: Login) -> Self {
         let mut root = json!({ "format": 1, "name": "site" });
@@ -148,16 +141,6 @@ impl Draft {
     pub(super) fn has_tls(&self) -> bool {
         self.cache().get("tls").is_some()
             || self.sentinels().is_some_and(|sentinels| sentinels.get("tls").is_some())
-    }
-
-    /// This spec with the `tls` tables and certificates of another.
-    pub(super) fn with_tls_of(&self, other: &Draft) -> Draft {
-        let mut draft = Draft { certificates: other.certificates, ..self.clone() };
-        copy_tls(other.cache(), draft.cache_mut());
-        if let (Some(from), Some(to)) = (other.sentinels(), draft.sentinels_mut()) {
-            copy_tls(from, to);
-        }
-        draft
     }
 
     /// The name of the set of sentinels.

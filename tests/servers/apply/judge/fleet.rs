@@ -52,6 +52,28 @@ impl Plan {
         self.0.iter().any(|step| step["operation"] == operation)
     }
 
+    /// If the edit takes two runs: the part of the spec that must wait for the second.
+    pub(super) fn keys_to_put_off(&self) -> Option<String> {
+        let mut descriptions = self.0.iter().filter_map(|step| step["description"].as_str());
+        let (_, rest) =
+            descriptions.find_map(|text| text.split_once("First apply this spec with the previous "))?;
+        Some(rest.split_once(". ")?.0.to_owned())
+    }
+
+    /// A line for each step, with its conditions and risks.
+    pub(super) fn outline(&self) -> String {
+        let mut text = String::new();
+        for step in &self.0 {
+            let risks = Plan(vec![step.clone()]).risks();
+            let [deployment, description, requires] =
+                ["deployment", "description", "requires"].map(|key| &step[key]);
+            text += &format!("{deployment} {description} {requires} {risks:?}\n");
+        }
+        // `--local` gives the hosts other addresses, and the files other paths.
+        let local = regex::Regex::new(r#"\b(10|127)\.\d+\.\d+\.\d+|/[^ ,"]+"#).unwrap();
+        local.replace_all(&text, "…").into_owned()
+    }
+
     pub(super) fn has_note(&self) -> bool {
         self.0.iter().any(|step| step["note"].is_string())
     }

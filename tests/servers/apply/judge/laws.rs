@@ -15,6 +15,7 @@ use super::draft::Draft;
 use super::failover;
 use super::fleet::{Fleet, Plan};
 use super::logins::{Outcomes, risks_in};
+use super::two_runs::next_spec;
 use crate::support::cli::Run;
 use crate::support::spec_risks::SpecRisks;
 use crate::support::writer::Symptom;
@@ -46,6 +47,7 @@ pub(super) enum Violation {
     NoFailover,
     NoWayBack,
     UnpredictedRestart,
+    UnpredictedRuns,
     Panic,
 }
 
@@ -62,6 +64,9 @@ impl fmt::Display for Violation {
             Self::NoFailover => write!(f, "a dead primary is no longer replaced, and nothing said so"),
             Self::NoWayBack => write!(f, "the previous spec cannot be applied again"),
             Self::UnpredictedRestart => write!(f, "the plan has a restart, but `diff` has none"),
+            Self::UnpredictedRuns => {
+                write!(f, "`diff` and `plan` disagree on whether the edit takes two runs")
+            }
             Self::Panic => write!(f, "the test panicked"),
         }
     }
@@ -70,6 +75,8 @@ impl fmt::Display for Violation {
 #[derive(Default)]
 pub(super) struct Verdict {
     pub(super) ending: Ending,
+    /// Whether it was refused because it takes two runs.
+    pub(super) takes_two_runs: bool,
     /// The risks that the plan has named.
     pub(super) risks: BTreeSet<String>,
     pub(super) experience: Experience,
@@ -130,6 +137,13 @@ pub(super) fn judge(fleet: &mut Fleet, new: &Draft, warnings: &BTreeSet<String>,
         // The check removes the large keys that the clients have written.
         clients.check(fleet, [&old, new]);
         return expect_no_change(fleet, new);
+    }
+    let put_off = plan.as_ref().and_then(Plan::keys_to_put_off);
+    verdict.takes_two_runs = put_off.is_some();
+    // A blocker that only the servers show comes before that refusal.
+    let is_comparable = verdict.takes_two_runs || plan.as_ref().is_some_and(|plan| !plan.has("manual"));
+    if is_comparable && Plan::parse(&diff).is_some_and(|predicted| predicted.keys_to_put_off() != put_off) {
+        verdict.violations.push(Violation::UnpredictedRuns);
     }
     // `apply` accepts all risks of the plan, but only those about this run excuse harm.
     verdict.risks = plan.as_ref().map(Plan::risks).unwrap_or_default();
@@ -330,28 +344,20 @@ fn expect_no_change(fleet: &mut Fleet, new: &Draft) -> Verdict {
 
 /// Adds the risks of the way back to `risks`, and returns whether the servers match `old` again.
 fn go_back(fleet: &mut Fleet, old: &Draft, risks: &mut BTreeSet<String>) -> bool {
-    way_back(fleet, old).iter().all(|draft| {
-        let Some(plan) = fleet.plan(draft) else { return false };
+    while let Some(draft) = next_spec(fleet, old) {
+        let Some(plan) = fleet.plan(&draft) else { return false };
         risks.extend(plan.risks_of_this_run());
-        fleet.apply(draft, &plan.risks()) && fleet.adopt(draft)
-    })
-}
-
-/// The specs to apply to get back to `old`. That is usually just `old`.
-///
-/// A run that turns TLS on or off can add servers, but cannot remove any. So undoing it may take two runs, as the plan
-/// and docs/tls.md say. The first undoes all but TLS.
-pub(super) fn way_back(fleet: &mut Fleet, old: &Draft) -> Vec<Draft> {
-    let halfway = old.with_tls_of(&fleet.draft);
-    let switches_tls = old.has_tls() != fleet.draft.has_tls();
-    if switches_tls && fleet.plan(old).is_some_and(|plan| plan.has("manual")) {
-        vec![halfway, old.clone()]
-    } else {
-        vec![old.clone()]
+        if !fleet.apply(&draft, &plan.risks()) || !fleet.adopt(&draft) {
+            return false;
+        }
+        if draft == *old {
+            return true;
+        }
     }
+    false
 }
 
-/// Whether `apply` would accept the old spec again. Planning that is much cheaper than applying it.
+/// Whether `apply` would accept the old spec again in one run. Planning that is much cheaper than applying it.
 pub(super) fn has_way_back(fleet: &mut Fleet, old: &Draft) -> bool {
     let has_way = fleet.plan(old).is_some_and(|plan| !plan.has("manual"));
     if !has_way {

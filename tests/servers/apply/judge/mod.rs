@@ -10,7 +10,8 @@
 //! - `diff` names those risks of the plan that need no live data, and only risks that `schemas/spec-risks.toml` declares
 //!   for the edited keys.
 //! - A set that could fail over still can, unless `check` warns of that or the edit asks for it.
-//! - The previous spec can be applied again, unless the plan said `irreversible`. After a switch of TLS, that may take two runs.
+//! - The previous spec can be applied again, unless the plan said `irreversible`.
+//! - If an edit takes two runs, `diff` says so too, and the advised edits lead there (`two_runs`).
 //! - An empty `diff` means no drift, and `diff` predicts a restart if the plan has one.
 //!
 //! A failure prints its seed and the number of its walk. To run only that walk of the same test:
@@ -19,6 +20,7 @@
 //! PROPTEST_RNG_SEED=7 CACHEWRIGHT_WALK=12 scripts/test --faults --long long_run_of_random_edits
 //! ```
 
+mod agreement;
 mod certificates;
 mod clients;
 mod draft;
@@ -31,6 +33,7 @@ mod script;
 mod settings;
 mod structure;
 mod tally;
+mod two_runs;
 mod walk;
 
 use std::process::Command;

@@ -32,6 +32,9 @@ pub(super) struct Tally {
     risks: BTreeMap<String, RiskCount>,
     /// The edits that `check` has rejected.
     pub(super) rejected: usize,
+    /// The edits that were refused because they take two runs, and those of them that were then applied in parts.
+    with_two_runs: usize,
+    pub(super) applied_in_parts: usize,
     /// How often the previous spec was applied again.
     pub(super) ways_back: usize,
     pub(super) switchovers: usize,
@@ -53,7 +56,10 @@ impl Tally {
                 self.not_tried += 1;
                 return false;
             }
-            Ending::Refused => self.refused += 1,
+            Ending::Refused => {
+                self.refused += 1;
+                self.with_two_runs += usize::from(verdict.takes_two_runs);
+            }
             Ending::Applied | Ending::TakenBack | Ending::Broken => self.add_risks(verdict),
         }
         *self.edits.entry(server).or_default() += 1;
@@ -98,6 +104,11 @@ impl fmt::Display for Tally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{} edits: {:?}", self.total(), self.edits)?;
         writeln!(f, "  {} refused, {} with risks of which none happened", self.refused, self.false_alarms)?;
+        writeln!(
+            f,
+            "  {} take two runs, of which {} were then applied",
+            self.with_two_runs, self.applied_in_parts
+        )?;
         for (risk, RiskCount { named, happened }) in &self.risks {
             writeln!(f, "  {risk}: named {named} times, happened {happened} times")?;
         }

@@ -19,6 +19,7 @@ use super::fleet::Fleet;
 use super::laws::{self, Ending, Verdict, Violation};
 use super::script::{self, Script};
 use super::tally::Tally;
+use super::two_runs::next_spec;
 use super::{failover, schema, settings, structure};
 use crate::numbered::WALK_VARIABLE;
 
@@ -133,14 +134,39 @@ impl Walker<'_> {
         let mut verdict = self.try_edit(fleet, &new, &warnings, fill);
         assert_ne!(verdict.ending, Ending::NotTried);
         // A script is meant to reach the code that it is about, so show why it has not.
-        if verdict.ending == Ending::Refused {
+        if verdict.ending == Ending::Refused && !verdict.takes_two_runs {
             println!("{}", fleet.transcript);
         }
         self.tally.lock().unwrap().add(old.server.to_string(), &verdict);
-        if verdict.must_have_way_back() && !laws::has_way_back(fleet, &old) {
+        if verdict.must_have_way_back()
+            && !next_spec(fleet, &old).is_some_and(|next| laws::has_way_back(fleet, &next))
+        {
             verdict.violations.push(Violation::NoWayBack);
         }
         self.report(fleet, &old, &new, &verdict)
+            && (!verdict.takes_two_runs || self.apply_in_parts(fleet, &new, fill))
+    }
+
+    /// Makes the edits that `plan` advises in place of `new`, and judges each. Returns whether the walk can go on.
+    fn apply_in_parts(&mut self, fleet: &mut Fleet, new: &Draft, fill: Fill) -> bool {
+        while let Some(part) = next_spec(fleet, new) {
+            let old = fleet.draft.clone();
+            let warnings = fleet.check(&mut part.clone()).unwrap();
+            let verdict = self.try_edit(fleet, &part, &warnings, fill);
+            if !self.report(fleet, &old, &part, &verdict) {
+                return false;
+            }
+            if fleet.draft == *new {
+                self.tally.lock().unwrap().applied_in_parts += 1;
+                return true;
+            }
+            // Like any edit, a part can be refused for a reason of its own, or taken back.
+            if fleet.draft != part {
+                break;
+            }
+        }
+        println!("{}: the parts of the edit were not all applied\n{}", self.label, fleet.transcript);
+        true
     }
 
     /// Starts a fleet, and makes random edits until none is `left` or the fleet is of no further use.
@@ -156,24 +182,24 @@ impl Walker<'_> {
             let old = fleet.draft.clone();
             let (new, warnings) = self.draw(&mut fleet);
             let fill = *self.random.pick(&[Fill::Light, Fill::Light, Fill::Crowded]);
-            let mut verdict = self.try_edit(&mut fleet, &new, &warnings, fill);
+            let verdict = self.try_edit(&mut fleet, &new, &warnings, fill);
             let is_counted = self.tally.lock().unwrap().add(old.server.to_string(), &verdict);
             if is_counted {
                 *left -= 1;
             }
 
-            // Check the way back: mostly by planning it, and sometimes by applying it. A second run cannot be planned
-            // ahead.
-            let must_have_way_back = verdict.must_have_way_back();
-            let goes_back = self.random.one_in(WAY_BACK_ONE_IN)
-                || (must_have_way_back && laws::way_back(&mut fleet, &old).len() > 1);
-            if must_have_way_back && !goes_back && !laws::has_way_back(&mut fleet, &old) {
-                verdict.violations.push(Violation::NoWayBack);
-            }
-            if !self.report(&fleet, &old, &new, &verdict) {
+            if !self.report(&fleet, &old, &new, &verdict)
+                || (verdict.takes_two_runs && !self.apply_in_parts(&mut fleet, &new, fill))
+            {
                 return;
             }
-            if must_have_way_back && goes_back && !self.go_back(&mut fleet, &old) {
+            // Check the way back: mostly by planning it, and sometimes by applying it. That is also the only way to check
+            // one that takes two runs.
+            let goes_back = self.random.one_in(WAY_BACK_ONE_IN);
+            if verdict.must_have_way_back()
+                && (goes_back || !laws::has_way_back(&mut fleet, &old))
+                && !self.go_back(&mut fleet, &old)
+            {
                 return;
             }
         }
@@ -254,7 +280,14 @@ impl Walker<'_> {
 
     /// Returns whether the walk can go on.
     fn go_back(&mut self, fleet: &mut Fleet, old: &Draft) -> bool {
-        laws::way_back(fleet, old).iter().all(|draft| self.step_back(fleet, draft))
+        loop {
+            // Without a valid first part, the whole edit is tried, and its refusal is reported.
+            let next = next_spec(fleet, old).unwrap_or_else(|| old.clone());
+            let can_go_on = self.step_back(fleet, &next);
+            if !can_go_on || next == *old || fleet.draft != next {
+                return can_go_on;
+            }
+        }
     }
 
     /// Judges a run of the way back like any edit, except that it must not be refused. Returns whether the walk can go on.
