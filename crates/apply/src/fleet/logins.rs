@@ -14,7 +14,6 @@ use cachewright_model::{Secret, SecretSource, ServerConfig};
 use cachewright_servers::names::{
     AUTH_FILE, MASTERAUTH, PRIMARYAUTH, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE, UNIX_SOCKET,
 };
-use cachewright_servers::text::conf::ConfDoc;
 
 use super::Fleet;
 use super::error::Client;
@@ -129,8 +128,7 @@ fn other_listeners(
     }
 
     // The working file, on which the server runs, has the ports from before the change.
-    let working =
-        ConfDoc::parse(node.layout.working_file().and_then(|path| node.read(&path)).unwrap_or_default());
+    let working = node.current_working_file();
     let current = listeners_in(&working);
     let at_port = |port, tls| ConnectOptions {
         address: Address { port, ..declared.address.clone() },

@@ -5,11 +5,13 @@ use std::sync::atomic::Ordering;
 
 use cachewright_model::Service;
 use cachewright_plan::{DataFiles, OnHost, UnitState};
+use cachewright_render::NodeLayout;
 use cachewright_servers::catalog::{Engine, Release, Version, VersionRange};
 use cachewright_servers::text::conf::ConfDoc;
 
 use super::DeclaredNode;
-use super::secrets::SECRETS_FILE;
+use super::previous_files::PREVIOUS_DIR;
+use super::secrets::{SECRETS_FILE, working_file_of};
 use super::working_file::{has_argument, is_working_file, listeners_in, primary_in};
 use crate::host::{Host, HostError, RESTART_REQUESTED};
 
@@ -107,8 +109,12 @@ impl DeclaredNode<'_> {
         let working = ConfDoc::parse(working_file.unwrap_or_default());
         let has_old_secrets = self.is_sentinel_with_old_secrets(&working);
 
+        let runs_elsewhere = has_moved && unit.state == UnitState::Active;
+        let listeners =
+            if runs_elsewhere { listeners_in(&self.current_working_file()) } else { listeners_in(&working) };
+
         Ok(OnHost {
-            listeners: listeners_in(&working),
+            listeners,
             loaded_certificates: self.loaded_certificates(host, unit.state)?,
             unit: unit.state,
             // A file or a secret differs, systemd has not loaded the unit, or the running unit would not start at boot.
@@ -145,6 +151,18 @@ impl DeclaredNode<'_> {
             backup_timer: self.inspect_backup_timer(host)?,
             ..OnHost::default()
         })
+    }
+
+    /// The working file that the server runs on. If the spec has a new data directory, only the installed unit names that
+    /// file, or after an interrupted run the previous unit. Empty if there is none.
+    pub(crate) fn current_working_file(&self) -> ConfDoc {
+        let NodeLayout { install_dir, unit, .. } = &self.layout;
+        let units = [format!("{install_dir}/{unit}"), format!("{install_dir}/{PREVIOUS_DIR}/{unit}")];
+        let named =
+            units.iter().filter_map(|path| working_file_of(&String::from_utf8_lossy(&self.read(path)?)));
+        ConfDoc::parse(
+            named.chain(self.layout.working_file()).find_map(|path| self.read(&path)).unwrap_or_default(),
+        )
     }
 
     /// Whether `start.sh` has made a working file in the data directory, under the current name or an earlier one.

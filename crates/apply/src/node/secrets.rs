@@ -129,7 +129,7 @@ impl Installation<'_> {
     }
 }
 
-fn working_file_of(unit_text: &str) -> Option<String> {
+pub(super) fn working_file_of(unit_text: &str) -> Option<String> {
     command_line(unit_text, "ExecStart").into_iter().find(|word| is_working_file(word))
 }
 

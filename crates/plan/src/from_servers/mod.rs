@@ -658,7 +658,10 @@ impl<'m> ObservedNode<'m> {
         if let Some(host) = &self.on_host {
             work.rivals = self.rivals(host, status);
             if node.deployment.is_sentinel() && !work.restart.is_empty() {
-                work.restart_risks.extend(sentinel_port_risks(host, node));
+                // We lack the working file of another unit, but a reply without a certificate shows a plain port.
+                let plain = Listeners { plain_port: Some(node.node.port), ..Listeners::default() };
+                let old = host.listeners.or(self.state.certificate().is_none().then_some(plain));
+                work.restart_risks.extend(sentinel_port_risks(old, node));
             }
             if self.is_checked_by_stamp() && host.has_old_stamp {
                 work.restart_risks.push(Warning::new(Risk::Unchecked, UNREAD_MEMCACHED));
@@ -694,8 +697,8 @@ fn needs_no_password(model: &Model, node: &AnyNode<'_>) -> bool {
 
 /// The risks of changing the ports of a sentinel. A sentinel does not report its ports, so they are not among its
 /// changes.
-fn sentinel_port_risks(host: &OnHost, node: &AnyNode<'_>) -> Vec<Warning> {
-    let Some(old) = host.listeners else { return Vec::new() };
+fn sentinel_port_risks(old: Option<Listeners>, node: &AnyNode<'_>) -> Vec<Warning> {
+    let Some(old) = old else { return Vec::new() };
     let Some(new) = node.config().and_then(|config| Listeners::from_config(&config)) else {
         return Vec::new();
     };
