@@ -9,7 +9,7 @@ use cachewright_change::Subject;
 use cachewright_servers::names::DIR;
 
 use self::ChangeKind::{
-    ClusterDataDir, Engine, NewServers, PeerLogins, RemovedSentinels, RemovedServers, Takeover, Tls, Version,
+    DataDir, Engine, NewServers, PeerLogins, RemovedSentinels, RemovedServers, Takeover, Tls, Version,
 };
 use super::group::{Group, Member, Status};
 use super::step::Blocker;
@@ -17,27 +17,29 @@ use super::work::RestartReason;
 use super::{Planner, Unpredictable};
 
 /// The pairs that one replicated deployment or cluster cannot get in one run. docs/apply-reference.md has the same table.
-const TWO_RUNS: [TwoRuns; 9] = [
-    // A server that leaves gets no changes, but must replicate to and from those that take over.
-    TwoRuns { first: PeerLogins, second: RemovedServers },
-    // The switch changes all servers at once, and stops all sentinels. It can only do that in the units of the spec.
-    TwoRuns { first: RemovedServers, second: Tls },
+const TWO_RUNS: [TwoRuns; 10] = [
+    // The switch changes all servers at once, and stops all sentinels. It needs the units and directories of the spec.
     TwoRuns { first: RemovedSentinels, second: Tls },
     TwoRuns { first: Engine, second: Tls },
     TwoRuns { first: Takeover, second: Tls },
+    TwoRuns { first: DataDir, second: Tls },
     // The order of the switch depends on the version.
     TwoRuns { first: Version, second: Tls },
     // Only a replica that restarts on the other engine has its keys compared with its primary's.
     TwoRuns { first: NewServers, second: Engine },
-    TwoRuns { first: RemovedServers, second: Engine },
-    // The node comes back with a new ID, and cannot get its slots while the old ID has a replica.
-    TwoRuns { first: RemovedServers, second: ClusterDataDir },
+    // A server that leaves gets no changes, but must replicate to and from those that take over.
+    TwoRuns { first: PeerLogins, second: RemovedServers },
+    TwoRuns { first: Tls, second: RemovedServers },
+    TwoRuns { first: Engine, second: RemovedServers },
+    // A server fills its new directory from its peers. A cluster node also gets a new ID, and cannot get its slots back
+    // while the old ID has a replica.
+    TwoRuns { first: DataDir, second: RemovedServers },
 ];
 
 /// The kinds of change that [`TWO_RUNS`] has rules for. The text continues "the spec …".
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
 pub(crate) enum ChangeKind {
-    #[strum(to_string = "changes how replicas or sentinels log in to the servers")]
+    #[strum(to_string = "changes a login that the servers or sentinels use among themselves")]
     PeerLogins,
     #[strum(to_string = "changes TLS between the servers")]
     Tls,
@@ -45,10 +47,12 @@ pub(crate) enum ChangeKind {
     Version,
     #[strum(to_string = "switches between Redis and Valkey")]
     Engine,
-    #[strum(to_string = "takes over or renames servers or sentinels")]
+    #[strum(
+        to_string = "moves servers or sentinels to new systemd units (as for a takeover, a new name or a new `port`)"
+    )]
     Takeover,
-    #[strum(to_string = "changes the data directory of cluster nodes")]
-    ClusterDataDir,
+    #[strum(to_string = "changes the data directory")]
+    DataDir,
     #[strum(to_string = "adds or moves servers")]
     NewServers,
     /// Only those that still run count, so a dead host can be replaced in any run.
@@ -72,8 +76,11 @@ impl fmt::Display for TwoRuns {
         write!(
             f,
             "the spec {first}, and also {second}, which takes two runs. First apply this spec with the previous {keys}. \
-             Then change the {keys}, and apply again"
+             Then apply the rest of the edit"
         )?;
+        if *second == RemovedServers {
+            f.write_str(". Servers that are down can leave in the first run")?;
+        }
         if *first == PeerLogins {
             f.write_str(". If the hosts that leave must not see the new password, swap the two edits")?;
         }
@@ -90,8 +97,10 @@ impl ChangeKind {
             Version => "version",
             Engine => "engine and version",
             Takeover => "names",
-            ClusterDataDir => "`data-dir`",
-            NewServers | RemovedServers | RemovedSentinels => "hosts, ports, shards and replicas",
+            DataDir => "`data-dir`",
+            NewServers | RemovedServers | RemovedSentinels => {
+                "list of servers (their number, hosts and ports)"
+            }
         }
     }
 
@@ -107,7 +116,6 @@ impl ChangeKind {
             _ if work.kinds.contains(&self) => true,
             Tls => work.tls_switch.is_some(),
             NewServers => is_added(group, member),
-            ClusterDataDir if !group.is_cluster() => false,
             _ => work.restart.iter().any(|reason| reason.kind() == Some(self)),
         }
     }
@@ -127,7 +135,7 @@ impl RestartReason {
             RestartReason::Version { from, to } if from.engine != to.engine => Some(Engine),
             RestartReason::Version { .. } => Some(Version),
             RestartReason::Takeover(_) => Some(Takeover),
-            RestartReason::Changed(Subject::Setting(name)) if name == DIR => Some(ClusterDataDir),
+            RestartReason::Changed(Subject::Setting(name)) if name == DIR => Some(DataDir),
             _ => None,
         }
     }

@@ -20,6 +20,7 @@ use cachewright_servers::value::format_bytes;
 use serde::Serialize;
 
 use crate::lines::{Line, fold};
+use crate::step::Blocker;
 use crate::{Goal, Group, Operation, Remaining, RestoreStep, Step, Transfer, Update, Warning};
 
 /// Describes a step in one line, without the name of its group: `restart a for databases`.
@@ -29,6 +30,8 @@ pub fn describe(step: &Step) -> String {
 
 fn describe_operation(operation: &Operation, nodes: &str) -> String {
     match operation {
+        // There is nothing to do on the nodes.
+        Operation::Manual(Blocker::TwoRuns(pair)) => format!("refused, because {pair}"),
         Operation::Manual(blocker) => format!("by hand, on {nodes}: {blocker}"),
         Operation::Wait => format!("wait for {nodes}; the next steps depend on the result"),
         Operation::Install => format!("install files for {nodes}"),

@@ -2,8 +2,6 @@
 //!
 //! A *watcher* is a sentinel that should monitor a deployment, and its *view* is what it knows about it.
 
-use cachewright_live::Link;
-
 use crate::group::{GroupKind, PrimaryLink, SentinelView, Status};
 use crate::step::Operation;
 use crate::{Condition, Planner, Unpredictable};
@@ -47,11 +45,8 @@ impl Planner<'_> {
         let group = self.group();
         let loses_sentinel = !group.watchers.is_empty()
             && self.sentinels().any(|sentinel| sentinel.is_selected && sentinel.is_leaving());
-        // A replica may only connect after a later stage: once its primary has a first password, or after its restart.
-        let needs_later_stage = group.declared().any(|member| {
-            member.work.changes_internal_login()
-                || (member.has_link(Link::Down) && !member.work.restart.is_empty())
-        });
+        // A new replica sends the password of the spec, and cannot connect until its primary has a first one.
+        let needs_later_stage = group.declared().any(|member| member.work.changes_internal_login());
         if loses_sentinel
             && !needs_later_stage
             && group.check(&SELF_SUFFICIENT, &[]).is_err()

@@ -293,3 +293,24 @@ fn new_servers_do_not_start_empty_beside_an_old_one_without_a_risk() {
     group.members[1].data = Data::default();
     assert_eq!(outline(&group), ["start a", "remove old !data-loss"]);
 }
+
+#[test]
+fn a_server_that_is_down_can_leave_in_any_run() {
+    let mut group = replicated();
+    group.members[0].work.tls_switch = Some(cachewright_change::tls_move::Direction::ToTls);
+    group.members[2].is_declared = false;
+    assert_eq!(outline(&group), ["manual c"]);
+    group.members[2].status = Status::Stopped;
+    assert_eq!(outline(&group), ["switch-tls b,a", "remove c"]);
+}
+
+#[test]
+fn a_sentinel_only_leaves_once_the_others_could_fail_over() {
+    let mut sentinels = independent(GroupKind::Sentinels);
+    sentinels.members[1].is_declared = false;
+    let mut group = Group { sentinel_group: Some(sentinels.name.clone()), ..watched(replicated()) };
+    let first = |group: &Group| line(&plan(&[group.clone(), sentinels.clone()], &Goal::Everything)[0]);
+    assert_eq!(first(&group), "remove b !removal");
+    group.members[2].role = Role::Replica { primary: Some("a".to_owned()), link: Link::Syncing };
+    assert_eq!(first(&group), "wait a,b,c");
+}

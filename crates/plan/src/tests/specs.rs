@@ -219,6 +219,30 @@ fn replication_does_not_move_to_tls_one_node_at_a_time() {
     assert_eq!((switch.operation.name(), switch.nodes.join(" ")), ("switch-tls", "b a".to_owned()));
 }
 
+#[test]
+fn an_edit_that_takes_two_runs_is_refused_with_its_parts() {
+    let tls = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\" }\nreplicas =";
+    let moved = SPEC.replace("replicas =", "port = 6400\nreplicas =");
+    let edits = [
+        moved.replace("REPLICA", "REPLICA_2"),
+        moved.replace("[redis.", "[valkey."),
+        SPEC.replace("replicas =", tls).replace("7.2", "8.0"),
+    ];
+    let steps: Vec<String> = edits.iter().flat_map(|new| described(&between(SPEC, new))).collect();
+    insta::assert_snapshot!(steps.join("\n"));
+}
+
+#[test]
+fn common_pairs_share_a_run() {
+    let upgraded = SPEC.replace("7.2", "8.0").replace("1gb", "2gb").replace("\"APP\"", "\"APP_2\"");
+    for new in
+        [upgraded.replace("REPLICA", "REPLICA_2"), upgraded.replace("replicas =", "port = 6400\nreplicas =")]
+    {
+        let steps = lines(&between(SPEC, &new));
+        assert!(steps.iter().any(|step| step.starts_with("switch-over")), "{steps:?}");
+    }
+}
+
 /// A memcached for which we only know what its host reports, and this error.
 fn memcached(error: Error, on_host: OnHost) -> Member {
     let model = model(SPEC);

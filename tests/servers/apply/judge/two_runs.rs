@@ -16,8 +16,7 @@ pub(super) fn next_spec(fleet: &mut Fleet, target: &Draft) -> Option<Draft> {
     match keys.as_str() {
         "`tls` settings" => keep_tls(&mut rest, &previous),
         "engine and version" => rest.set_server(previous.server),
-        "`data-dir`" => keep_key(&mut rest, &previous, "data-dir"),
-        "hosts, ports, shards and replicas" => keep_servers(&mut rest, &previous),
+        "list of servers (their number, hosts and ports)" => keep_servers(&mut rest, &previous),
         _ => panic!("unknown advice: {keys}"),
     }
     fleet.check(&mut rest)?;
