@@ -195,7 +195,7 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
         platforms::adjust_for_host(new_node, &mut changes);
         servers.sort(&mut changes);
         if new_node.platform().has_units() && !kept.contains(&new_node.name()) {
-            nodes::leave_to_new_server(&mut changes);
+            nodes::leave_to_new_server(new_node, &mut changes);
         }
 
         let is_alone = new_node.deployment.is_server() && new_node.deployment.is_standalone();

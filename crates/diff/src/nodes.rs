@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_change::risks::{Harm, removal_hazard};
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 use cachewright_model::{AnyNode, Model};
+use cachewright_servers::names::DIR;
 
 use super::NodeDiff;
 
@@ -123,7 +124,15 @@ fn port(node: &AnyNode<'_>) -> u16 {
 }
 
 /// Nothing changes live on a server that is replaced.
-pub(super) fn leave_to_new_server(changes: &mut [Change]) {
+pub(super) fn leave_to_new_server(node: &AnyNode<'_>, changes: &mut Vec<Change>) {
+    // In a set or a cluster, the new server gets the keys from the old ones, whatever those have saved and where.
+    if node.deployment.is_server() && !node.deployment.is_standalone() {
+        changes.retain(|change| change.subject != Subject::Data);
+        for change in changes.iter_mut().filter(|change| change.is_setting(DIR)) {
+            change.hazard = None;
+            change.note = None;
+        }
+    }
     for change in changes.iter_mut().filter(|change| matches!(change.action, Some(Action::Commands(_)))) {
         change.action = Some(Action::Restart);
     }
