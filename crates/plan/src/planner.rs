@@ -42,7 +42,11 @@ impl<'g> Planner<'g> {
     }
 
     /// The blockers come first, so that `apply` stops before it changes anything.
-    pub(crate) fn into_steps(self) -> Vec<Step> {
+    pub(crate) fn into_steps(mut self) -> Vec<Step> {
+        // The edit must be split, and each part will have other steps.
+        if self.blockers.iter().any(|step| matches!(step.operation, Operation::Manual(Blocker::TwoRuns(_)))) {
+            self.steps.clear();
+        }
         self.blockers.into_iter().chain(self.steps).filter(|step| !step.nodes.is_empty()).collect()
     }
 

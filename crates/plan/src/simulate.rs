@@ -72,7 +72,7 @@ impl Group {
                 member.work.tls_switch = None;
             }),
             Operation::SetPriority { priority, .. } => {
-                self.update(name, |member| member.priority = *priority)
+                self.update(name, |member| member.priority = *priority);
             }
             Operation::ScheduleBackups { .. } | Operation::StopBackups => self.update(name, |member| {
                 member.backup_timer =
@@ -105,7 +105,7 @@ impl Group {
             Operation::Meet => self.meet(name),
             Operation::ResetNode | Operation::Detach | Operation::Forget => self.update(name, leave_cluster),
             Operation::AssignSlots(slots) | Operation::ReturnSlots { slots, .. } => {
-                self.assign_slots(name, slots)
+                self.assign_slots(name, slots);
             }
             Operation::MoveSlots { from, slots } => self.move_slots(from, name, slots),
             Operation::CloseSlots(slots) => self.close_slots(slots),

@@ -182,7 +182,7 @@ impl Planner<'_> {
             match verdict {
                 StartVerdict::Safe => safe.push(&member.name),
                 StartVerdict::AfterStartOf(replicas) => {
-                    self.expect_failover(replicas, &[Condition::Responds])
+                    self.expect_failover(replicas, &[Condition::Responds]);
                 }
                 StartVerdict::AfterFailover => self.expect_failover(name, &[Condition::Replaced]),
                 // A step of its own, because it overrules `start.sh` for all of its nodes.
