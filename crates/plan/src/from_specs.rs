@@ -30,7 +30,44 @@ pub struct DiffSide<'m> {
 
 /// The steps that `apply` takes for an edit of the spec.
 pub fn for_diff(old: DiffSide<'_>, new: DiffSide<'_>) -> Vec<Step> {
-    plan(&groups(new.model, &before_edit(old, new)), &Goal::Everything)
+    let mut servers = before_edit(old, new);
+    let steps = plan(&groups(new.model, &servers), &Goal::Everything);
+    if add_heirs(new.model, &mut servers, &steps) {
+        plan(&groups(new.model, &servers), &Goal::Everything)
+    } else {
+        steps
+    }
+}
+
+/// Compares each leaving server with the nodes that take over from it in these steps, which gives the risks of those
+/// steps. Returns whether any comparison was missing. All pairs would take minutes for a large cluster.
+fn add_heirs<'m>(model: &'m Model, servers: &mut [ObservedNode<'m>], steps: &[Step]) -> bool {
+    let mut has_added = false;
+    for step in steps {
+        if let Operation::SwitchOver { from, .. } | Operation::MoveSlots { from, .. } = &step.operation
+            && let Some(server) =
+                servers.iter_mut().find(|server| server.group == step.group && server.name == *from)
+            && let Some(&(first, _)) = server.heirs.first()
+            && let Some(heir) = nodes(first.deployment).find(|node| node.id().0 == step.nodes[0])
+            && server.heirs.iter().all(|(known, _)| known.id() != heir.id())
+        {
+            add_heir(model, server, heir);
+            has_added = true;
+        }
+    }
+    has_added
+}
+
+fn add_heir<'m>(model: &Model, server: &mut ObservedNode<'m>, heir: AnyNode<'m>) {
+    // With an error, the two are different kinds of servers, and nothing passes between them.
+    server.heirs.extend(compare(model, &server.state, &heir).map(|changes| (heir, changes)));
+}
+
+fn compare(model: &Model, state: &NodeState, node: &AnyNode<'_>) -> Result<Vec<Change>, Error> {
+    // The time only matters for certificates, and the state has none.
+    let context =
+        DriftContext { secrets: &NoSecrets, certificates: None, now: time::OffsetDateTime::UNIX_EPOCH };
+    compare_alone(model, node, state, &context)
 }
 
 pub(crate) fn before_edit<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Vec<ObservedNode<'m>> {
@@ -141,7 +178,7 @@ impl<'m> Edit<'m> {
             // The old timer is removed with the old unit.
             on_host.backup_timer = backup_timer(None, &node);
         }
-        let server = match self.compare(&state, &node) {
+        let server = match compare(self.new, &state, &node) {
             Ok(changes) => ObservedNode::new(self.new, node, state, changes),
             Err(error) => ObservedNode::new(self.new, node, NodeState::Unknown(error), Vec::new()),
         };
@@ -165,21 +202,15 @@ impl<'m> Edit<'m> {
         // `apply` can only read it with the logins of a server that is still in its deployment.
         if let Some(deployment) = self.new.servers().find(|deployment| deployment.dir_name() == server.group)
         {
-            for heir in nodes(deployment) {
-                // With an error, the two are different kinds of servers, and nothing passes between them.
-                server.heirs.extend(self.compare(&state, &heir).map(|changes| (heir, changes)));
-            }
             server.versions = Some(old.target().versions);
             server.state = state;
+            // For a cluster, `add_heirs` has the others.
+            let count = if deployment.in_cluster() { 1 } else { deployment.nodes.len() };
+            for heir in nodes(deployment).take(count) {
+                add_heir(self.new, &mut server, heir);
+            }
         }
         server
-    }
-
-    fn compare(&self, state: &NodeState, node: &AnyNode<'_>) -> Result<Vec<Change>, Error> {
-        // The time only matters for certificates, and the state has none.
-        let context =
-            DriftContext { secrets: &NoSecrets, certificates: None, now: time::OffsetDateTime::UNIX_EPOCH };
-        compare_alone(self.new, node, state, &context)
     }
 
     /// `apply` finds a removed node on the hosts of the spec, or with `--trust` through the servers that know it.
