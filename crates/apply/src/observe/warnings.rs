@@ -82,7 +82,7 @@ impl Fleet<'_> {
     }
 }
 
-/// A warning as it appears in [`WARNINGS_FILE`](crate::node::warnings::WARNINGS_FILE).
+/// A warning as it appears in `WARNINGS_FILE`.
 fn warning_line(warning: &Diagnostic) -> String {
     format!("{}: {}\n", warning.rule.name, warning.title)
 }
