@@ -4,15 +4,12 @@
 //! crash at its next restart. So each node that still has to restart keeps its last good files, until it has started. So
 //! does a node with a change that may lock everyone out, until `lockout.rs` has proved it.
 //!
-//! The *previous files* are that copy, in [`PREVIOUS_DIR`]. Their label names the server process that ran on them, so
+//! The *previous files* are that copy, in `PREVIOUS_DIR`. Their label names the server process that ran on them, so
 //! they are only put back while no later process has started with the new files. [`keep_previous_files`] saves
-//! them, and [`roll_back`] restores them.
+//! them, and `roll_back` restores them.
 //!
 //! A node whose port changes gets a new unit. Its *unit on the old port* keeps running meanwhile, and shares the
 //! install directory with the new one.
-//!
-//! [`PREVIOUS_DIR`]: crate::node::previous_files::PREVIOUS_DIR
-//! [`roll_back`]: crate::run::rollback::roll_back
 
 use std::collections::BTreeSet;
 
