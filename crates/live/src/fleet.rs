@@ -306,7 +306,9 @@ impl TlsClients {
         let mut clients = BTreeMap::new();
         for node in nodes {
             let Some(spec) = declared_tls(node) else { continue };
-            clients.entry(node.group_dir()).or_insert_with(|| spec.client(access));
+            clients
+                .entry(node.group_dir())
+                .or_insert_with(|| spec.client(access.tls.clone(), access.read_file));
         }
         TlsClients(clients)
     }
@@ -354,11 +356,14 @@ fn declared_tls<'m>(node: &AnyNode<'m>) -> Option<ServerTls<'m>> {
 }
 
 impl ServerTls<'_> {
-    /// Builds a TLS client for this server. Settings from the command line take precedence. The server's own files fill the
-    /// gaps, if this machine can read them.
-    pub fn client(self, access: &FleetAccess<'_>) -> Result<TlsClient, Error> {
-        let read = |path: Option<&str>| (access.read_file)(Path::new(path?));
-        let mut settings = access.tls.clone();
+    /// Builds a TLS client for this server. The `settings` from the command line take precedence. The server's own files
+    /// fill the gaps, if they can be read.
+    pub fn client(
+        self,
+        mut settings: TlsSettings,
+        read_file: &dyn Fn(&Path) -> Option<Vec<u8>>,
+    ) -> Result<TlsClient, Error> {
+        let read = |path: Option<&str>| read_file(Path::new(path?));
         if settings.ca_certs.is_none() {
             settings.ca_certs = read(self.ca_cert_file);
         }

@@ -6,19 +6,17 @@
 use std::path::Path;
 
 use cachewright_live::{
-    Address, ConnectOptions, Credentials, Error, FleetAccess, ServerTls, connect_options, declared_address,
+    Address, ConnectOptions, Credentials, Error, FleetAccess, connect_options, declared_address,
 };
 use cachewright_model::peers::{LinkKind, PeerCredentials};
 use cachewright_model::users::{Account, DEFAULT_USER};
 use cachewright_model::{Secret, SecretSource, ServerConfig};
-use cachewright_servers::names::{
-    AUTH_FILE, MASTERAUTH, PRIMARYAUTH, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE, UNIX_SOCKET,
-};
+use cachewright_servers::names::{AUTH_FILE, MASTERAUTH, PRIMARYAUTH, UNIX_SOCKET};
 
 use super::Fleet;
 use super::error::Client;
 use crate::node::DeclaredNode;
-use crate::node::working_file::{listeners_in, value_in};
+use crate::node::working_file::Transport;
 
 /// The first `USER:PASSWORD` in a memcached's auth file. Sending it reveals nothing, because it comes from that
 /// server's own host.
@@ -61,7 +59,7 @@ pub(crate) fn logins_for(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Result<V
     let from_cli = fleet.access.login.clone().and_then(|login| options(Some(login)).ok()?.login);
 
     let logins = candidate_logins(fleet, node, from_cli, &base);
-    let others = other_listeners(fleet, node, &base, &access(None));
+    let others = other_listeners(fleet, node, &base);
 
     let mut ways = Vec::new();
     for listener in [base].into_iter().chain(others) {
@@ -113,7 +111,6 @@ fn other_listeners(
     fleet: &Fleet<'_>,
     node: &DeclaredNode<'_>,
     declared: &ConnectOptions,
-    access: &FleetAccess<'_>,
 ) -> Vec<ConnectOptions> {
     if node.node.deployment.is_memcached() {
         // The running memcached may still use plain TCP.
@@ -128,8 +125,8 @@ fn other_listeners(
     }
 
     // The working file, on which the server runs, has the ports from before the change.
-    let working = node.current_working_file();
-    let current = listeners_in(&working);
+    let own = || Transport::new(&node.current_working_file(), fleet.access, |path| node.read(path));
+    let current = node.inherited_transport.clone().or_else(own);
     let at_port = |port, tls| ConnectOptions {
         address: Address { port, ..declared.address.clone() },
         tls,
@@ -141,8 +138,8 @@ fn other_listeners(
     // The spec has TLS, but the server may still have a plain port: if its working file or the spec has one, or if
     // it runs in a unit that we have yet to take over.
     let own_port = node.node.node.port;
-    let may_be_plain = match current {
-        Some(current) if current.plain_port.is_some() => true,
+    let may_be_plain = match &current {
+        Some(current) if current.listeners.plain_port.is_some() => true,
         _ => node.node.ports().len() > 1 || node.may_be_foreign && node.host.is_some(),
     };
     if declared.tls.is_some() && may_be_plain {
@@ -151,20 +148,11 @@ fn other_listeners(
 
     // The server has a TLS port, but the spec turns TLS off or has another port. Without TLS in the spec, only the
     // working file names the certificates.
-    let Some(port) = current.and_then(|current| current.tls_port) else { return ways };
+    let Some(current) = current else { return ways };
+    let Some(port) = current.listeners.tls_port else { return ways };
     if declared.tls.is_none() {
-        let [ca_cert_file, certificate, key] =
-            [TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE].map(|name| value_in(&working, name));
-        let files = ServerTls {
-            server_name: None,
-            ca_cert_file: ca_cert_file.as_deref(),
-            certificate: certificate.as_deref(),
-            key: key.as_deref(),
-        };
         let host = &fleet.model.host(node.node.host()).address;
-        ways.extend(
-            files.client(access).ok().map(|client| at_port(port, Some(client.with_default_name(host)))),
-        );
+        ways.extend(current.tls.map(|client| at_port(port, Some(client.with_default_name(host)))));
     } else if port != declared_port {
         ways.push(at_port(port, declared.tls.clone()));
     }

@@ -109,9 +109,11 @@ impl DeclaredNode<'_> {
         let working = ConfDoc::parse(working_file.unwrap_or_default());
         let has_old_secrets = self.is_sentinel_with_old_secrets(&working);
 
-        let runs_elsewhere = has_moved && unit.state == UnitState::Active;
-        let listeners =
-            if runs_elsewhere { listeners_in(&self.current_working_file()) } else { listeners_in(&working) };
+        let listeners = match (unit.state, &self.inherited_transport) {
+            (UnitState::Active, _) if has_moved => listeners_in(&self.current_working_file()),
+            (UnitState::Stopped, Some(inherited)) => Some(inherited.listeners),
+            _ => listeners_in(&working),
+        };
 
         Ok(OnHost {
             listeners,

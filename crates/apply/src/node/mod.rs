@@ -40,6 +40,7 @@ use cachewright_servers::catalog::Release;
 use self::certificates::NodeCertificates;
 pub use self::inspect::parse_version;
 use self::secrets::NodeSecrets;
+use self::working_file::Transport;
 use crate::host::{Host, HostFile};
 
 const PRIVATE_MODE: u32 = 0o600;
@@ -76,6 +77,8 @@ pub(crate) struct DeclaredNode<'m> {
     pub(crate) certificates: NodeCertificates,
     /// Whether its unit was not running when the run began, so that a server on its port is not ours.
     pub(crate) may_be_foreign: bool,
+    /// How to connect to the old unit of ours that ran on its port when the run began.
+    pub(crate) inherited_transport: Option<Transport>,
     /// Whether the new files have already passed the check for a restart that was then postponed. The check is not
     /// repeated, because on a slow host it would make the next observation too old as well.
     pub(crate) is_restart_postponed: AtomicBool,
@@ -109,6 +112,7 @@ impl<'m> DeclaredNode<'m> {
             program_file: String::new(),
             certificates: NodeCertificates::default(),
             may_be_foreign: false,
+            inherited_transport: None,
             is_restart_postponed: AtomicBool::new(false),
             stamp: start_stamp(model, &node),
         }

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cachewright_files::parse_secrets;
-use cachewright_live::Credentials;
+use cachewright_live::{Credentials, FleetAccess};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Backup, REPOSITORY_USER, Secret, SecretSource, Service};
@@ -30,7 +30,7 @@ use cachewright_servers::text::env_file::EnvFile;
 use super::DeclaredNode;
 use super::acl::listed_rules;
 use super::previous_files::PREVIOUS_DIR;
-use super::working_file::is_working_file;
+use super::working_file::{Transport, is_working_file};
 use crate::host::{Host, HostError, ProvidedSecrets, command_line};
 
 /// The file in a data directory from which `start.sh` reads `NAME=value` lines.
@@ -133,6 +133,28 @@ pub(super) fn working_file_of(unit_text: &str) -> Option<String> {
     command_line(unit_text, "ExecStart").into_iter().find(|word| is_working_file(word))
 }
 
+/// Only a unit's own user can read its data directory, and that of another engine has another name.
+fn service_of_old_unit(unit_text: &str, heir: &DeclaredNode<'_>) -> Service {
+    let mut service = heir.service().clone();
+    if let Some(user) = command_line(unit_text, "User").pop() {
+        service.user = user;
+        service.group = command_line(unit_text, "Group").pop();
+    }
+    service
+}
+
+/// How to connect to a unit that has left the spec, from its own files. `heir` is a node that replaces it.
+pub(crate) fn transport_of_old_unit(
+    host: &dyn Host,
+    unit_text: &str,
+    heir: &DeclaredNode<'_>,
+    access: &FleetAccess<'_>,
+) -> Option<Transport> {
+    let service = service_of_old_unit(unit_text, heir);
+    let read = |path: &str| host.read(&service, &[path]).ok()?.pop()?;
+    Transport::new(&ConfDoc::parse(read(&working_file_of(unit_text)?)?), access, read)
+}
+
 /// The logins of the admins of a unit that has left the spec, from its own files. `heir` is a node that replaces it.
 pub(crate) fn logins_of_old_unit(
     host: &dyn Host,
@@ -143,12 +165,7 @@ pub(crate) fn logins_of_old_unit(
     let start_script = command_line(unit_text, "ExecStartPre").pop().unwrap_or_default();
     let Some(install_dir) = start_script.strip_suffix("/start.sh") else { return Ok(Vec::new()) };
     let working_file = working_file_of(unit_text);
-    // Only its own user can read its data directory, and that of another engine has another name.
-    let mut service = heir.service().clone();
-    if let Some(user) = command_line(unit_text, "User").pop() {
-        service.user = user;
-        service.group = command_line(unit_text, "Group").pop();
-    }
+    let service = service_of_old_unit(unit_text, heir);
     let installation =
         Installation { host, unit, service: &service, install_dir, working_file: working_file.as_deref() };
     match NodeSecrets::read_installed(&installation, heir) {

@@ -1,8 +1,14 @@
 //! Recognizes and reads a *working file*, the copy of the configuration that a server runs on and rewrites.
 
+use std::path::Path;
+
+use cachewright_live::{FleetAccess, ServerTls, TlsClient};
 use cachewright_model::Listeners;
 use cachewright_model::peers::Address;
-use cachewright_servers::names::{PORT, REPLICAOF, SLAVEOF, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION};
+use cachewright_servers::names::{
+    PORT, REPLICAOF, SLAVEOF, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE,
+    TLS_CLUSTER, TLS_KEY_FILE, TLS_PORT, TLS_REPLICATION,
+};
 use cachewright_servers::text::conf::ConfDoc;
 
 pub(super) const WORKING_FILES: [&str; 3] = ["redis.conf", "valkey.conf", "sentinel.conf"];
@@ -41,4 +47,36 @@ pub(crate) fn listeners_in(working: &ConfDoc) -> Option<Listeners> {
         tls_replication: is_on(TLS_REPLICATION),
         tls_cluster: is_on(TLS_CLUSTER),
     })
+}
+
+/// How to connect to the server that runs on a working file. The spec may no longer have its ports or certificates.
+#[derive(Clone)]
+pub(crate) struct Transport {
+    pub(crate) listeners: Listeners,
+    /// `None` without a TLS port, or if the certificate files are unusable.
+    pub(crate) tls: Option<TlsClient>,
+}
+
+impl Transport {
+    /// `read` reads a file on the server's host. Certificates that it does not find are read from this machine.
+    pub(crate) fn new(
+        working: &ConfDoc,
+        access: &FleetAccess<'_>,
+        read: impl Fn(&str) -> Option<Vec<u8>>,
+    ) -> Option<Self> {
+        let listeners = listeners_in(working)?;
+        let path = |name| value_in(working, name).filter(|path| !path.is_empty());
+        let ca_cert_file = path(TLS_CA_CERT_FILE);
+        let certificate = path(TLS_CLIENT_CERT_FILE).or_else(|| path(TLS_CERT_FILE));
+        let key = path(TLS_CLIENT_KEY_FILE).or_else(|| path(TLS_KEY_FILE));
+        let files = ServerTls {
+            server_name: None,
+            ca_cert_file: ca_cert_file.as_deref(),
+            certificate: certificate.as_deref(),
+            key: key.as_deref(),
+        };
+        let read_file = |path: &Path| read(path.to_str()?).or_else(|| (access.read_file)(path));
+        let tls = listeners.tls_port.and_then(|_| files.client(access.tls.clone(), &read_file).ok());
+        Some(Transport { listeners, tls })
+    }
 }

@@ -4,6 +4,7 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use cachewright_model::AnyNode;
+use cachewright_plan::UnitState;
 use cachewright_render::NodeLayout;
 
 use crate::Error;
@@ -11,7 +12,7 @@ use crate::fleet::Fleet;
 use crate::fleet::leftover::Leftover;
 use crate::host::{Host, UnitLabel};
 use crate::node::DeclaredNode;
-use crate::node::secrets::logins_of_old_unit;
+use crate::node::secrets::{logins_of_old_unit, transport_of_old_unit};
 
 /// The name of the member that runs in the unit which a node had before its port changed.
 pub(crate) fn member_on_old_port<'f>(fleet: &'f Fleet<'_>, node: &DeclaredNode<'_>) -> Option<&'f str> {
@@ -24,12 +25,15 @@ pub(crate) fn member_on_old_port<'f>(fleet: &'f Fleet<'_>, node: &DeclaredNode<'
     Some(name)
 }
 
-/// Gives each node the logins of an old unit on its port. That unit answers there until the node has taken over.
-pub(super) fn inherit_logins(fleet: &mut Fleet<'_>) -> Result<(), Error> {
+/// Gives each node the ways into an old unit on its port. That unit answers there until the node has taken over.
+pub(super) fn inherit_from_old_units(fleet: &mut Fleet<'_>) -> Result<(), Error> {
     find_leftovers(fleet)?;
     for node in &mut fleet.nodes {
         for old in fleet.old_units.values().flatten().filter(|old| old.has_port_of(fleet.model, &node.node)) {
             node.secrets.previous_logins.extend(old.logins.iter().cloned());
+            if old.transport.is_some() {
+                node.inherited_transport.clone_from(&old.transport);
+            }
         }
     }
     Ok(())
@@ -58,6 +62,7 @@ pub(super) fn find_leftovers(fleet: &mut Fleet<'_>) -> Result<(), Error> {
                     node,
                     ports,
                     logins: Vec::new(),
+                    transport: None,
                 });
             }
         }
@@ -69,6 +74,10 @@ pub(super) fn find_leftovers(fleet: &mut Fleet<'_>) -> Result<(), Error> {
                 .map_err(|error| Error::unreachable(address, &error))?;
             for login in &leftover.logins {
                 fleet.known_secrets.add(&login.password);
+            }
+            let unit = host.unit(&leftover.unit).map_err(|error| Error::unreachable(address, &error))?;
+            if unit.state != UnitState::Stopped {
+                leftover.transport = transport_of_old_unit(&**host, &leftover.text, heir, fleet.access);
             }
         }
         entry.insert(leftovers);

@@ -4,7 +4,7 @@ use cachewright_live::{FleetAccess, NodeState, TrustedServers};
 use cachewright_model::{AnyNode, Checked, Model};
 use cachewright_render::Artifact;
 
-use super::leftovers::inherit_logins;
+use super::leftovers::inherit_from_old_units;
 use super::obstacles::find_obstacles;
 use super::scope::Scope;
 use crate::Error;
@@ -29,7 +29,7 @@ impl<'a> Fleet<'a> {
         resolve_names(&mut fleet);
         read_hosts(&mut fleet)?;
         resolve_secrets(&mut fleet);
-        inherit_logins(&mut fleet)?;
+        inherit_from_old_units(&mut fleet)?;
         fleet.logins = fleet.nodes.iter().map(|node| logins_for(&fleet, node)).collect();
         validate_certificates(&mut fleet);
         fleet.observe(&Scope::Everything)?;

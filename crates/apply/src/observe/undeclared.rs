@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cachewright_change::running::compare_alone;
-use cachewright_live::{ClusterNode, ClusterNodes, ConnectOptions, Credentials, Tunnel};
+use cachewright_live::{ClusterNode, ClusterNodes, ConnectOptions, Credentials, TlsClient, Tunnel};
 use cachewright_model::{AnyNode, peers};
 use cachewright_plan::{ObservedNode, UnitState};
 
@@ -109,7 +109,7 @@ fn pod_tunnel(fleet: &Fleet<'_>, server: &ObservedNode<'_>) -> Option<Tunnel> {
 
 /// Reads a server outside the spec that we may log in to, and adds it to the observation.
 fn observe_trusted<'a>(fleet: &mut Fleet<'a>, server: ObservedNode<'a>) -> Result<(), HostError> {
-    let server = read_undeclared(fleet, server, &[])?;
+    let server = read_undeclared(fleet, server, &[], None)?;
     // It may be another name of a server that we have. As a member, it would be a second primary.
     if fleet.observed.iter().any(|known| known.group == server.group && known.is_same_process(&server)) {
         fleet.connections.remove(&(server.group, server.name));
@@ -139,7 +139,7 @@ fn observe_leftover(
     is_due: &dyn Fn(&String) -> bool,
 ) -> Result<(), HostError> {
     let is_taken_over = AnyNode::all(fleet.model).any(|node| leftover.has_port_of(fleet.model, &node));
-    let Leftover { host, address, unit, text, group, node, ports, logins } = leftover;
+    let Leftover { host, address, unit, text, group, node, ports, logins, transport } = leftover;
     let state = host.unit(&unit)?.state;
     if state != UnitState::Stopped {
         // It answers on the port of a declared node, so it has already been read as that node.
@@ -166,7 +166,7 @@ fn observe_leftover(
     fleet.former_leftovers.insert(key.clone(), server.endpoint.clone());
     fleet.leftovers.insert(key, (host, unit));
     if state == UnitState::Active {
-        server = read_undeclared(fleet, server, &logins)?;
+        server = read_undeclared(fleet, server, &logins, transport.and_then(|transport| transport.tls))?;
     }
     fleet.observed.push(server);
     Ok(())
@@ -178,6 +178,7 @@ fn read_undeclared<'a>(
     fleet: &mut Fleet<'a>,
     mut server: ObservedNode<'a>,
     own_logins: &[Credentials],
+    own_tls: Option<TlsClient>,
 ) -> Result<ObservedNode<'a>, HostError> {
     let peers = fleet
         .nodes
@@ -196,6 +197,16 @@ fn read_undeclared<'a>(
         if !ways.iter().any(|known| known.login == way.login && known.tls.is_some() == way.tls.is_some()) {
             let port = server.port_for(way.tls.is_some()).unwrap_or_default();
             ways.push(ConnectOptions { tunnel: pod_tunnel(fleet, &server), ..way.at(&server.host, port) });
+        }
+    }
+    // Only its own files name the certificates if the spec has dropped TLS, and all declared servers are new.
+    if let Some(client) = own_tls
+        && ways.iter().all(|way| way.tls.is_none())
+    {
+        let tls = Some(client.with_default_name(&server.host));
+        let port = server.port_for(true).unwrap_or_default();
+        for way in ways.clone() {
+            ways.push(ConnectOptions { tls: tls.clone(), ..way.at(&server.host, port) });
         }
     }
     let host = fleet.hosts.get(&server.host).and_then(Option::as_deref);

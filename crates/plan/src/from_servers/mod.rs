@@ -658,7 +658,7 @@ impl<'m> ObservedNode<'m> {
         if let Some(host) = &self.on_host {
             work.rivals = self.rivals(host, status);
             if node.deployment.is_sentinel() && !work.restart.is_empty() {
-                // We lack the working file of another unit, but a reply without a certificate shows a plain port.
+                // We lack the working file of someone else's unit, but a reply without a certificate shows a plain port.
                 let plain = Listeners { plain_port: Some(node.node.port), ..Listeners::default() };
                 let old = host.listeners.or(self.state.certificate().is_none().then_some(plain));
                 work.restart_risks.extend(sentinel_port_risks(old, node));
