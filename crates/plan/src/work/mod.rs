@@ -220,6 +220,8 @@ impl Work {
             }
             &RestartReason::Version { from, to } if loads_data => self.add_upgrade(node, from, to),
             RestartReason::Takeover(unit) => {
+                // The new unit has no record of the loaded certificates, which does not mean that they have changed.
+                self.restart.retain(|other| !matches!(other, RestartReason::Changed(Subject::Certificate)));
                 self.restart_risks
                     .push(Warning::new(Risk::Takeover, format!("{unit} is stopped and disabled")));
             }
