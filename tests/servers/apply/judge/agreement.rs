@@ -8,7 +8,7 @@ use std::sync::Mutex;
 
 use cachewright_test_servers::random::{self, Random};
 use cachewright_test_servers::servers::{Engine, Servers};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::clients::{Clients, Fill};
 use super::draft::{Draft, Login, Shape};
@@ -17,7 +17,8 @@ use super::{script, servers};
 use crate::apply::changes::newest;
 use crate::numbered::run_numbered;
 
-/// Layers for [`script::edit`]. `check` rejects those that do not fit a topology.
+/// Layers for [`script::edit`]. `check` rejects those that do not fit a topology. No edit may need two secrets to have
+/// the same value, because only `plan` sees the values.
 const EDITS: &str = r#"
 servers = [
     { config.maxmemory = "16mb" },
@@ -29,6 +30,7 @@ servers = [
     { server = "redis 8" },
     { server = "valkey 9" },
     { tls = { cert-file = "/c", key-file = "/k", ca-cert-file = "/a" } },
+    { unset = ["tls"] },
     { data-dir = "/srv/other" },
     { port = 7100 },
     { hosts = ["h4", "h2", "h3", "h5"] },
@@ -42,7 +44,7 @@ servers = [
 sentinels = [
     { sentinels.hosts = ["h1", "h2", "h4"] },
     { sentinels.port = 26400 },
-    { sentinels.auth.password.env = "SENTINEL_2" },
+    { sentinels.auth = { user = "sentinel", password.env = "SENTINEL_2" } },
     { sentinels.config.requirepass.env = "OF_SENTINELS" },
     { sentinel.master-name = "renamed" },
     { sentinel-set = "other" },
@@ -65,16 +67,26 @@ fn edits_for(draft: &Draft) -> Vec<Value> {
     edits
 }
 
+/// Like [`script::edit`], but the sentinels get or lose TLS together with the servers.
+fn edit(draft: &mut Draft, layer: &Value) {
+    let had_tls = draft.cache().get("tls").is_some();
+    script::edit(draft, layer);
+    if draft.sentinels().is_some() && had_tls != draft.cache().get("tls").is_some() {
+        script::edit(draft, &json!({ "sentinels": layer }));
+    }
+}
+
+fn with_tls(mut draft: Draft) -> Draft {
+    let layer = edits_for(&draft).into_iter().find(|layer| layer.get("tls").is_some()).unwrap();
+    edit(&mut draft, &layer);
+    draft
+}
+
 /// `None` if the layers change nothing, or `check` rejects the result.
 fn edited(fleet: &mut Fleet, layers: &[&Value]) -> Option<Draft> {
     let mut draft = fleet.draft.clone();
     for layer in layers {
-        script::edit(&mut draft, layer);
-        if let Some(tls) = layer.get("tls")
-            && let Some(sentinels) = draft.sentinels_mut()
-        {
-            sentinels["tls"] = tls.clone();
-        }
+        edit(&mut draft, layer);
     }
     fleet.check(&mut draft)?;
     (draft != fleet.draft).then_some(draft)
@@ -148,6 +160,13 @@ fn heavy_long_run_of_diff_and_plan_on_all_pairs() {
         Draft::new(middle, Shape::Shards, Login::Users),
         Draft::new(middle, Shape::Standalone, Login::Users),
         Draft::new(newest(Engine::Memcached), Shape::Memcached, Login::Open),
+        with_tls(Draft::new(oldest, Shape::Sentinel, Login::Users)),
+        with_tls(Draft::new(oldest, Shape::Cluster, Login::Users)),
+        with_tls(Draft::new(oldest, Shape::Replicated, Login::Users)),
+        with_tls(Draft::new(oldest, Shape::Standalone, Login::Users)),
+        Draft::new(oldest, Shape::Sentinel, Login::OnePassword),
+        Draft::new(oldest, Shape::Sentinel, Login::Open),
+        Draft::new(middle, Shape::Shards, Login::OnePassword),
     ];
     assert_agreement(&drafts, 1);
 }
