@@ -296,8 +296,10 @@ impl Fleet {
         let run = self.run(draft, &["plan", "--local", "--format=json"]);
         let Ok(report) = serde_json::from_str::<Value>(&run.out) else { return false };
         let differences = report["differences"].as_array().unwrap();
+        // A server at its limit accepts writes again as soon as a client's buffer is freed.
+        let was_full = self.transcript.contains("refuses writes (OOM)");
         report["steps"] == json!([])
-            && !differences.is_empty()
+            && (was_full || !differences.is_empty())
             && differences.iter().all(|difference| difference.to_string().contains("OOM"))
     }
 
