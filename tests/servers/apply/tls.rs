@@ -300,6 +300,21 @@ fn heavy_long_run_of_moves_between_all_ports() {
     }
 }
 
+/// The servers of a handover with TLS can block each other for five seconds. A test cannot force that.
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_the_sentinels_wait_longer_only_during_a_switchover() {
+    let spec = Spec::new(newest(Engine::Redis), Topology::Sentinel);
+    let site = Site::local(Spec { tls: Some(TlsPorts::Same), down_after: 5000, ..spec });
+    site.succeed(&["failover", "cache", "--yes"]);
+    for host in ["h1", "h2", "h3"] {
+        let log = site.log(SENTINELS, host);
+        let (before, _) = log.split_once("+switch-master").expect(&log);
+        assert!(before.contains("down-after-milliseconds 8000"), "{log}");
+    }
+    site.succeed(&["drift"]);
+}
+
 /// The replicas still name the plain port of their primary, which is no longer in the spec.
 #[test]
 #[ignore = "needs servers: run scripts/test"]

@@ -29,7 +29,7 @@ use crate::fleet::parallel::in_parallel;
 use crate::node::acl::listed_rules;
 
 /// Clients may be waiting, and the sentinels that do answer tell the others within two seconds.
-const SENTINEL_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const SENTINEL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a sentinel gets to take the message, from us or from another sentinel. They send theirs every two seconds.
 /// Sentinels undo a promotion after eight seconds at the earliest (`sentinelRefreshInstanceInfo` in sentinel.c).
 const HELLO_TIMEOUT: Duration = Duration::from_secs(3);

@@ -15,6 +15,7 @@ mod hello;
 mod install;
 mod lockout;
 mod migration;
+mod mutual_wait;
 pub(crate) mod old_units;
 pub(crate) mod previous_files;
 mod promote;

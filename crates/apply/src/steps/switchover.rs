@@ -19,6 +19,7 @@ use cachewright_servers::names::{NOTIFY_KEYSPACE_EVENTS, REPLICA_SERVE_STALE_DAT
 
 use super::election::time_after_lost_election;
 use super::hello::{Hello, Notice, convince_sentinels, hello, monitor_on_all, retract, with_hello_channel};
+use super::mutual_wait::{MUTUAL_WAIT, RaisedDownAfter};
 use super::replicate::{replicate, set_priority};
 use crate::fleet::Fleet;
 use crate::fleet::addresses::{node_id, replication_address};
@@ -35,10 +36,7 @@ use crate::interrupt::uninterrupted;
 const CATCH_UP_MILLISECONDS: &str = "2000";
 /// A replica that lags more before the handover may not make it in that time.
 const MAX_LAG: Duration = Duration::from_millis(500);
-/// With TLS, both servers of a handover may wait for the other's reply to `PING`, and answer no client meanwhile. This ends
-/// that wait (`CONFIG_REPL_SYNCIO_TIMEOUT` in server.h; seen on Redis 6.2.6).
-const MUTUAL_WAIT: Duration = Duration::from_secs(5);
-/// After such a wait, a handover needs a few more round trips.
+/// After a [`MUTUAL_WAIT`], a handover needs a few more round trips.
 const RESUME_TIME: Duration = Duration::from_millis(500);
 /// After `CLUSTER_MF_TIMEOUT` (cluster.h), a replica gives up a manual failover.
 pub(super) const HANDOVER_TIMEOUT: Duration = Duration::from_secs(6);
@@ -101,6 +99,7 @@ fn switch_roles(fleet: &Fleet<'_>, group: &Group, from: &str, to: &str) -> Resul
     }
 
     old.set_reply_timeout(fleet.access.timeouts.reply + MUTUAL_WAIT);
+    let raised_down_after = RaisedDownAfter::new(fleet, group, from);
     let is_watched = !group.watchers.is_empty();
     let hello = hello(fleet, group, to);
     // Sentinel may replace a frozen primary, which must then not run our commands when it thaws.
@@ -110,6 +109,8 @@ fn switch_roles(fleet: &Fleet<'_>, group: &Group, from: &str, to: &str) -> Resul
 
     // On Redis 6.0, and if the handover fails, clients depend on what comes next.
     uninterrupted(|| {
+        // Dropped in here, before a pending Ctrl-C ends the process.
+        let _raised_down_after = raised_down_after;
         match group.member(to).and_then(|to| to.listed_address.as_ref()) {
             Some(address) if has_failover_command(group, from) => {
                 while_serving_stale_data(fleet, group, to, || {
