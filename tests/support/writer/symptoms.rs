@@ -70,6 +70,10 @@ impl Symptoms {
             _ if self.is_stuck() => Symptom::Stuck,
             _ => return,
         };
+        // This server may have taken the place of the others. A client that it locks out cannot tell.
+        if symptom == Symptom::Denied {
+            self.unavailable.retain(|other, _| other == address);
+        }
         self.seen.entry(symptom).or_insert(text);
     }
 
