@@ -300,6 +300,21 @@ fn heavy_long_run_of_moves_between_all_ports() {
     }
 }
 
+/// A replica that gets `REPLICAOF` right after a pause may never apply a write again, although its link is up.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn replicas_apply_writes_after_a_move_to_tls() {
+    let mut site = Site::local(Spec::new(newest(Engine::Redis), Topology::Replicated));
+    let writer = site.writer();
+    move_to(&mut site, Some(TlsPorts::Same), Kills::None);
+    reconnect(&site, &writer);
+    writer.finish();
+    // It only gets stuck if a write arrives during the pause.
+    assert!(!site.query::<String>("h2", "INFO commandstats").contains("client|pause"));
+    let offset = |node| site.info(node, "master_repl_offset");
+    until("the replica has all writes", || offset("h2") == offset("h1"));
+}
+
 /// The servers of a handover with TLS can block each other for five seconds. A test cannot force that.
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]

@@ -47,7 +47,7 @@ pub(crate) fn disconnect_clients(
     Ok(replica.pipeline(kill_clients()).map(drop)?)
 }
 
-/// Prepares a server that may take writes for `commands`, which close connections. Returns the pipeline to send.
+/// Prepares a primary for `commands`, which close connections. Returns the pipeline to send.
 ///
 /// The pipeline ends the pause first, because a pause also holds up our own `PUBLISH`. No write gets in between:
 /// a server runs all commands that it has read from us before it resumes other clients (`processUnblockedClients`).
@@ -65,6 +65,9 @@ pub(crate) fn prepare_to_close(
 
 /// Pauses writes, and waits until the replies to earlier ones have left. The pause ends by itself before it could
 /// cause a failover. Returns false if the server refuses it, as Redis 6.0 does.
+///
+/// Never pause a replica. That also holds up the writes from its primary, and if their link closes before they resume,
+/// the replica reconnects but applies nothing any more (seen on Redis 6.2 to 8.8, but not on Valkey 9.1).
 pub(crate) fn pause_writes(
     fleet: &Fleet<'_>,
     group: &Group,
@@ -80,7 +83,11 @@ pub(crate) fn pause_writes(
 
 /// Waits until each client has been seen without unsent replies. Reads go on, so there may never be a moment at
 /// which that holds for all. A client that does not read its replies must not hold up the others for long.
-fn wait_for_replies(fleet: &Fleet<'_>, group: &Group, server: &mut RedisClient) -> Result<(), StepError> {
+pub(super) fn wait_for_replies(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    server: &mut RedisClient,
+) -> Result<(), StepError> {
     let limit = handover_limit(fleet, group) / 2;
     let mut waiting = clients_with_unsent_replies(server)?;
     if !waiting.is_empty() {

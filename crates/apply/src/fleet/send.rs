@@ -5,7 +5,7 @@ use cachewright_plan::Group;
 
 use super::Fleet;
 use super::command::{Words, words};
-use super::disconnect::{closes_connections, prepare_to_close};
+use super::disconnect::{closes_connections, prepare_to_close, wait_for_replies};
 use super::error::StepError;
 
 pub(crate) fn send(fleet: &Fleet<'_>, group: &Group, name: &str, command: &[&str]) -> Result<(), StepError> {
@@ -34,7 +34,11 @@ pub(crate) fn send_and_save_on(
     if let Some(group) = fleet.group(group)
         && commands.iter().any(closes_connections)
     {
-        commands = prepare_to_close(fleet, group, client, commands)?;
+        if group.member(name).is_some_and(|member| !member.is_primary()) {
+            wait_for_replies(fleet, group, client)?;
+        } else {
+            commands = prepare_to_close(fleet, group, client, commands)?;
+        }
     }
     let rewrite = words(&["CONFIG", "REWRITE"]);
     if fleet.is_own_process(group, name) {
