@@ -371,10 +371,10 @@ fn a_running_source_is_copied_and_its_later_writes_are_reported() {
     // This time, the source keeps getting writes during the restore.
     let mut command = site.command(&["restore", "cache", "--yes", "--accept=data-loss", "--from", &url]);
     let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-    until("the restore has ended", || {
+    // Not `until`: the whole copy can fit into one of its pauses.
+    while child.try_wait().unwrap().is_none() {
         running.command(&["INCR", "key"]);
-        child.try_wait().unwrap().is_some()
-    });
+    }
     let output = child.wait_with_output().unwrap();
     let warning = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.code() == Some(1) && warning.contains("since its snapshot began"), "{warning}");
