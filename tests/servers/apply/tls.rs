@@ -330,6 +330,20 @@ fn heavy_the_sentinels_wait_longer_only_during_a_switchover() {
     site.succeed(&["drift"]);
 }
 
+/// It has no link that would refuse the certificate, and a restart cannot be undone like a reload.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_standalone_server_gets_no_certificate_that_locks_us_out() {
+    let own = authority("own");
+    let mut site = start_with_tls(Spec::new(newest(Engine::Redis), Topology::Standalone), &own);
+    // The plain port keeps the server readable.
+    move_to(&mut site, Some(TlsPorts::Both), Kills::None);
+    own.renew_with(Terms { usage: "serverAuth", ..terms() });
+    install(&site, &own, &[&own]);
+    let printed = expect_refusal(&site);
+    assert!(printed.contains("lacks `clientAuth`"), "{printed}");
+}
+
 /// The replicas still name the plain port of their primary, which is no longer in the spec.
 #[test]
 #[ignore = "needs servers: run scripts/test"]

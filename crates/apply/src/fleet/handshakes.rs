@@ -66,11 +66,11 @@ fn check_own_connection(
     if !checks_clients {
         return Ok(());
     }
-    let Some(own) = client.certificate() else { return Ok(()) };
-    // Without `--cert`, we show the node's own certificate.
+    // Without `--cert`, we show the node's own certificate. `client` lacks it if it is only for servers.
     if fleet.access.tls.certificate.is_none() {
         return check_nodes(node, node, Usage::Client, now);
     }
+    let Some(own) = client.certificate() else { return Ok(()) };
     let own = TlsFiles { certificate: Some(own.clone()), ..TlsFiles::default() };
     let owner = LinkSide { name: "`--cert`", files: HostCertificates { on_disk: &own, loaded: None } };
     check_handshake(
