@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cachewright_test_servers::wait::try_until;
+use cachewright_test_servers::wait::{self, try_until};
 use redis::{FromRedisValue, InfoDict};
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -71,6 +71,28 @@ fn cluster_node_is_ready(access: &Access, address: &str) -> bool {
     let has_candidate =
         |id: &&str| nodes.iter().any(|node| node[PRIMARY] == *id && !node[FLAGS].contains("fail"));
     primaries.len() >= 3 && primaries.iter().all(has_candidate)
+}
+
+/// The address of a replica that does not reach the offset that its primary has now. Its link may look healthy.
+pub(super) fn stuck_replica(fleet: &Fleet) -> Option<String> {
+    if fleet.draft.is_memcached() {
+        return None;
+    }
+    let access = fleet.admin_access();
+    let position = |address: &str| {
+        let info: InfoDict = query(&access, address, &["INFO", "replication"])?;
+        Some((info.get::<String>("master_replid")?, info.get::<u64>("master_repl_offset")?))
+    };
+    let positions: Vec<_> = fleet.servers.values().filter_map(|address| position(address)).collect();
+    let is_behind = |address: &str| {
+        position(address).is_some_and(|(own_id, own_offset)| {
+            positions.iter().any(|(id, offset)| *id == own_id && *offset > own_offset)
+        })
+    };
+    let mut addresses = fleet.servers.values();
+    addresses
+        .find(|address| try_until(wait::TIMEOUT, || (!is_behind(address)).then_some(())).is_none())
+        .cloned()
 }
 
 /// The process IDs of the servers that answer and are primaries.

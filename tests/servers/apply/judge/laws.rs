@@ -44,6 +44,7 @@ pub(super) enum Violation {
     /// A risk that `diff` has missed, and the evidence for it.
     NotInDiff(String, String),
     UndeclaredRisk(String),
+    StuckReplica(String),
     NoFailover,
     NoWayBack,
     UnpredictedRestart,
@@ -60,6 +61,9 @@ impl fmt::Display for Violation {
             Self::NotInDiff(risk, example) => write!(f, "`diff` does not name {risk} ({example})"),
             Self::UndeclaredRisk(risk) => {
                 write!(f, "schemas/spec-risks.toml lacks {risk} for the edited keys")
+            }
+            Self::StuckReplica(address) => {
+                write!(f, "the replica {address} does not apply its primary's writes")
             }
             Self::NoFailover => write!(f, "a dead primary is no longer replaced, and nothing said so"),
             Self::NoWayBack => write!(f, "the previous spec cannot be applied again"),
@@ -202,6 +206,9 @@ pub(super) fn judge(fleet: &mut Fleet, new: &Draft, warnings: &BTreeSet<String>,
         }
     }
 
+    if verdict.ending == Ending::Applied {
+        verdict.violations.extend(failover::stuck_replica(fleet).map(Violation::StuckReplica));
+    }
     // A set that could fail over before must be able to do so again soon.
     if verdict.ending == Ending::Applied
         && could_fail_over

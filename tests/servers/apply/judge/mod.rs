@@ -9,6 +9,7 @@
 //! - If more `logins` get through, or fewer, `diff` has named that risk.
 //! - `diff` names those risks of the plan that need no live data, and only risks that `schemas/spec-risks.toml` declares
 //!   for the edited keys.
+//! - Each replica has applied the writes of its primary.
 //! - A set that could fail over still can, unless `check` warns of that or the edit asks for it.
 //! - The previous spec can be applied again, unless the plan said `irreversible`.
 //! - If an edit takes two runs, `diff` says so too, and the advised edits lead there (`two_runs`).
