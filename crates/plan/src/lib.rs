@@ -38,6 +38,7 @@ mod group;
 mod jobs;
 mod lines;
 mod losses;
+mod min_replicas;
 mod pairing;
 mod planner;
 mod pool;

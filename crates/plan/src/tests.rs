@@ -389,6 +389,16 @@ fn restarting_a_required_replica_is_downtime() {
 }
 
 #[test]
+fn a_switchover_is_downtime_if_the_old_primary_is_not_enough_for_the_new_one() {
+    let mut group = replicated();
+    let goal = Goal::Failover { group: group.name.clone(), to: "b".to_owned() };
+    for (min_replicas, risks) in [(1, 0), (2, 1)] {
+        group.members[1].min_replicas = min_replicas;
+        assert_eq!(plan(std::slice::from_ref(&group), &goal)[0].risks.len(), risks);
+    }
+}
+
+#[test]
 fn a_primary_is_not_upgraded_ahead_of_its_replicas() {
     let mut group = needing_restart(replicated());
     group.members[0].work.restart_risks.push(step::Warning::new(Risk::Irreversible, ""));

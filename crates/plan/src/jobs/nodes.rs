@@ -121,7 +121,10 @@ impl Planner<'_> {
             }
         }
         for (updates, nodes) in batches {
-            let risks: Vec<Warning> = updates.iter().flat_map(|update| update.risks.clone()).collect();
+            let mut risks: Vec<Warning> = updates.iter().flat_map(|update| update.risks.clone()).collect();
+            if updates.iter().any(|update| update.disconnects_replicas) {
+                risks.extend(self.group().risk_of_reconnecting());
+            }
             let note = updates.iter().find_map(|update| update.note);
             // An old port only closes once the peers are connected through the new one.
             let requires = if self.stage == Stage::Finish { self.group().health() } else { &[] };

@@ -179,14 +179,9 @@ impl Planner<'_> {
         if restarts_as_primary && !is_memcached {
             risks.push(Warning::new(Risk::Downtime, ONLY_SERVER_RESTARTS));
         }
-        // The count includes this replica, so one fewer is left while it restarts.
-        if let Some(primary) = self.group().primary_of(member)
-            && self.group().replicas_of(&primary.name).count() <= primary.min_replicas as usize
-        {
-            risks.push(Warning::new(
-                Risk::Downtime,
-                "with `min-replicas-to-write`, the primary refuses writes while a replica restarts",
-            ));
+        if let Some(primary) = self.group().primary_of(member) {
+            let others = self.group().replicas_of(&primary.name).filter(|replica| replica.name != *name);
+            risks.extend(primary.risk_with_replicas(others.count()));
         }
         if loses_data {
             risks.push(Warning::new(Risk::DataLoss, "the server comes back without its keys"));

@@ -75,7 +75,8 @@ impl Planner<'_> {
         // If the switch locks everyone out, `apply` notices that on the first server.
         members.sort_by_key(Member::is_primary);
         let updates = members.iter().flat_map(|member| member.work.switch_updates());
-        let risks: Vec<Warning> = updates.flat_map(|update| update.risks.clone()).collect();
+        let mut risks: Vec<Warning> = updates.flat_map(|update| update.risks.clone()).collect();
+        risks.extend(self.group().risk_of_reconnecting());
 
         // Do not wait for health while the sentinels are stopped: that would prolong the time without failover.
         let expects_health = self.group().is_untouched() && self.group().watchers.is_empty();

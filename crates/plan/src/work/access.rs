@@ -5,8 +5,9 @@ use cachewright_change::order::protected_mode;
 use cachewright_change::{Change, ComparedValue, Risk, Subject};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model};
-use cachewright_servers::names::{REQUIREPASS, SLAVEOF};
+use cachewright_servers::names::{MASTERUSER, PRIMARYUSER, REQUIREPASS, SLAVEOF};
 use cachewright_servers::text::acl::AclRule;
+use cachewright_servers::value::Value;
 
 /// Whether an existing user is turned on, or gains what a replica or a sentinel needs. Other gains may only come from how
 /// the next version reads its rules, and no update would end that difference.
@@ -53,6 +54,16 @@ pub(super) fn removes_user(change: &Change) -> bool {
     matches!(change.subject, Subject::User(_))
         && change.wanted == ComparedValue::Absent
         && change.access.is_none()
+}
+
+/// The user in the running server's `masteruser`, if one of its `changes` removes that user.
+pub(super) fn removed_replication_user(changes: &[&Change]) -> Option<Subject> {
+    let login =
+        changes.iter().find(|change| change.is_setting(MASTERUSER) || change.is_setting(PRIMARYUSER))?;
+    let ComparedValue::Setting { lines, .. } = &login.live else { return None };
+    let [Value::Text(name)] = lines.as_slice() else { return None };
+    let user = Subject::User(String::from_utf8_lossy(name).into_owned());
+    changes.iter().any(|change| change.subject == user && removes_user(change)).then_some(user)
 }
 
 /// The certificate, any setting of TLS, and any port that a server listens on or announces.

@@ -20,7 +20,7 @@ use cachewright_servers::names::{
     TLS_REPLICATION,
 };
 
-use self::access::{is_default_login, is_internal_user};
+use self::access::{is_default_login, is_internal_user, removed_replication_user};
 pub(crate) use self::leaving::changes_peer_login;
 use self::tls::is_used_between_nodes;
 pub use self::update::Update;
@@ -124,6 +124,11 @@ impl Work {
         changes.sort_by_key(|change| apply_rank(change));
         for change in &changes {
             work.add(model, node, change, &circumstances);
+        }
+        if let Some(user) = removed_replication_user(&changes)
+            && let Some(update) = work.updates.iter_mut().find(|update| update.subject == user)
+        {
+            update.disconnects_replicas = true;
         }
         if let Some(tls_move) = &circumstances.tls_move {
             work.order_tls_move(node, tls_move, &circumstances.restart);

@@ -82,6 +82,7 @@ impl Work {
             note: None,
             is_internal_login: false,
             affects_access: true,
+            disconnects_replicas: false,
             precedes_restart: true,
         };
         self.updates.insert(0, update);

@@ -48,6 +48,8 @@ pub struct Update {
     /// Whether it changes how `apply`, replicas or sentinels reach the server. Replicas get such an update first, and
     /// `apply` undoes it if the server then refuses a new connection.
     pub affects_access: bool,
+    /// Whether it deletes the user that the replicas have logged in as, which closes their connections.
+    pub(crate) disconnects_replicas: bool,
     /// Whether it is also made if the server is about to restart.
     pub(super) precedes_restart: bool,
 }
@@ -82,6 +84,7 @@ impl Work {
             is_internal_login,
             affects_access: node.kind() == NodeKind::Server
                 && (is_internal_login || may_lock_out_apply(node, change)),
+            disconnects_replicas: false,
             precedes_restart: precedes_restart(node, change, is_internal_login, &circumstances.restart),
         };
 
