@@ -282,12 +282,11 @@ impl<'a, 'm> ServerPair<'a, 'm> {
         // Every version listens on all addresses by default. 7.0 only spells that default differently, and
         // reads the old spelling as no address at all.
         changes.retain(|change| !matches!(&change.subject, Subject::Default(name) if name == BIND));
-        let migrates = old.target.engine != new.target.engine && versions::can_migrate(self.nodes[1]);
         for change in &mut changes {
             // `NotInSpec` is for running servers. In an edit, removing a setting is a change like any other.
             change.class = ChangeClass::Changed;
             // A new data directory loses nothing if each node copies its data from a primary.
-            if change.is_setting(DIR) && (migrates || refills_new_data_dir(self.nodes[1])) {
+            if change.is_setting(DIR) && refills_new_data_dir(self.nodes[1]) {
                 change.hazard = None;
                 change.note = None;
             }

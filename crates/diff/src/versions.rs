@@ -86,7 +86,7 @@ pub(super) fn version_change(
 }
 
 /// Whether `apply` can move the node's deployment to another engine through replication, without loading old files.
-pub(super) fn can_migrate(node: &AnyNode<'_>) -> bool {
+fn can_migrate(node: &AnyNode<'_>) -> bool {
     node.deployment.has_replicas() && node.platform().has_units()
 }
 

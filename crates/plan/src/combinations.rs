@@ -31,8 +31,7 @@ const TWO_RUNS: [TwoRuns; 10] = [
     TwoRuns { first: PeerLogins, second: RemovedServers },
     TwoRuns { first: Tls, second: RemovedServers },
     TwoRuns { first: Engine, second: RemovedServers },
-    // A server fills its new directory from its peers. A cluster node also gets a new ID, and cannot get its slots back
-    // while the old ID has a replica.
+    // A server fills its new directory from its peers.
     TwoRuns { first: DataDir, second: RemovedServers },
 ];
 

@@ -4,7 +4,7 @@
 //! Each node that moves has a note beside its rendered files, which `start.sh` appends to the configuration. It names the
 //! old unit, and has the settings of the migration. A note without text means that there is no migration.
 //!
-//! The steps for a node are [`begin_migration`], [`hand_over_files`] at its restart, [`verify`]
+//! The steps for a node are [`begin_migration`], [`write_note`] at its restart, [`verify`]
 //! and [`end_migration`]. [`Run::return_replicas`] is the way back. `member.work.migrates` means that a member
 //! has yet to move, and `member.is_migrating` that it has a note.
 //!
@@ -19,8 +19,7 @@ use cachewright_live::redis::RedisClient;
 use cachewright_model::ReadConfig;
 use cachewright_plan::{Group, Member, ObservedNode, RestartReason};
 use cachewright_servers::names::{
-    APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_REPLICA_NO_FAILOVER, DBFILENAME, DIR, RDB_VERSION_CHECK,
-    REPLICA_PRIORITY,
+    APPENDONLY, CLUSTER_REPLICA_NO_FAILOVER, DBFILENAME, DIR, RDB_VERSION_CHECK, REPLICA_PRIORITY,
 };
 
 use super::old_units::replaced_unit;
@@ -31,7 +30,7 @@ use crate::fleet::Fleet;
 use crate::fleet::command::words;
 use crate::fleet::error::StepError;
 use crate::fleet::send::send_and_save_on;
-use crate::host::{Host, HostError, HostFile};
+use crate::host::{Host, HostError};
 use crate::node::DeclaredNode;
 use crate::node::migration_note::{OLD_UNIT_PREFIX, ON_TRIAL, RELAXED};
 use crate::observe::progress::POLL_INTERVAL;
@@ -61,7 +60,7 @@ pub(super) fn begin_migration(
 }
 
 /// Writes the note of a node: its old unit, and the settings that it needs for the move.
-fn write_note(
+pub(super) fn write_note(
     fleet: &Fleet<'_>,
     member: &Member,
     node: &DeclaredNode<'_>,
@@ -81,30 +80,6 @@ fn write_note(
         note += ON_TRIAL;
     }
     node.write_migration_note(host, &note)
-}
-
-/// Writes the files that the new engine needs from the old one. Call this right before the old server stops.
-pub(super) fn hand_over_files(
-    fleet: &Fleet<'_>,
-    group: &Group,
-    member: &Member,
-    node: &DeclaredNode<'_>,
-    host: &dyn Host,
-) -> Result<(), StepError> {
-    // Its primary may have changed since its files were installed.
-    write_note(fleet, member, node, host)?;
-    let unknown = || StepError::UnknownDataFiles(member.name.clone());
-    let config =
-        fleet.observed(&group.name, &member.name).and_then(ObservedNode::config).ok_or_else(unknown)?;
-    if member.keeps_data_dir || !group.is_cluster() {
-        return Ok(());
-    }
-    // In its new directory, the server must remain the same member of the cluster. The cluster file has the
-    // format of `CLUSTER NODES`, so write that reply: the old file may belong to another user.
-    let nodes = fleet.client(&group.name, &member.name)?.query_strings(&["CLUSTER", "NODES"])?.concat();
-    let name = config.text(CLUSTER_CONFIG_FILE).unwrap_or_else(|| "nodes.conf".to_owned());
-    let path = format!("{}/{name}", node.layout.data_dir.as_ref().ok_or_else(unknown)?);
-    Ok(host.write_private(node.service(), &[HostFile { path, mode: 0o600, bytes: nodes.into_bytes() }])?)
 }
 
 /// Checks that a replica on the new engine has the keys of its primary, and drops no writes. With `ends_trial`,

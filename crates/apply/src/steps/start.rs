@@ -7,7 +7,8 @@ use cachewright_plan::{Group, Member, ObservedNode, RestartReason, Status, Step,
 use cachewright_servers::names::{SAVE, SHUTDOWN_ON_SIGTERM};
 use cachewright_servers::value::Value;
 
-use super::migration::hand_over_files;
+use super::cluster::copy_cluster_file;
+use super::migration::write_note;
 use super::old_units::replaced_unit;
 use super::save::watch_stop;
 use super::seed::{seed, write_seed};
@@ -42,7 +43,11 @@ pub(super) fn restart(
     }
     node.renew_at_next_start(host)?;
     if member.work.migrates {
-        hand_over_files(fleet, group, member, node, host)?;
+        // Its primary may have changed since its files were installed.
+        write_note(fleet, member, node, host)?;
+    }
+    if group.is_cluster() && !member.keeps_data_dir {
+        copy_cluster_file(fleet, group, node, host)?;
     }
     let result = start(fleet, group, node, host, replaced_unit(reasons), console);
     node.is_restart_postponed.store(matches!(result, Err(StepError::Outdated(_))), Ordering::Relaxed);

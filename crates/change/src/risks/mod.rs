@@ -400,9 +400,9 @@ pub fn removal_hazard(deployment: &Deployment) -> Hazard {
 }
 
 /// Whether a node keeps its keys when its data directory changes: `apply` restarts it as a replica, which copies them
-/// from its primary. A cluster node would lose its identity, which is also in that directory.
+/// from its primary.
 pub fn refills_new_data_dir(node: &AnyNode<'_>) -> bool {
-    node.platform().has_units() && node.deployment.has_replicas() && !node.deployment.in_cluster()
+    node.platform().has_units() && node.deployment.has_replicas()
 }
 
 /// The warning of [`Risk::Irreversible`] for an upgrade of a server of our own.
