@@ -79,7 +79,7 @@ impl Evictable {
     }
 
     /// How many bytes of these keys can be evicted.
-    fn share_of(self, keys: DataSize) -> u64 {
+    pub fn share_of(self, keys: DataSize) -> u64 {
         match self {
             Evictable::Nothing => 0,
             Evictable::KeysWithTtl => keys.bytes_with_ttl,

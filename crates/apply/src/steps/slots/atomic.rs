@@ -171,7 +171,8 @@ impl Migration {
             let memory = Memory::from_observed(&now);
             // The slots were larger than they seemed, or clients have filled the target meanwhile.
             let is_full = memory.room() == 0 || evictions(&now) > evictions(before);
-            if is_full && batch.bytes > 0 && !slot_move.may_evict(&now) {
+            let may_evict = slot_move.may_evict(&now) || batch.evictable_bytes > 0;
+            if is_full && batch.bytes > 0 && !may_evict {
                 return Err(slot_move.no_room());
             }
             let growth = memory.used.saturating_sub(Memory::from_observed(before).used);

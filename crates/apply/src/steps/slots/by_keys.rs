@@ -85,7 +85,8 @@ fn empty_slots(
                 break;
             }
             let sizes = key_sizes(key_move.source.client(), &lists.concat())?;
-            if sizes.iter().flatten().sum::<u64>() > slot_move.room(key_move.target.client())? {
+            let bytes: u64 = sizes.iter().flatten().sum();
+            if bytes.saturating_sub(batch.evictable_bytes) > slot_move.room(key_move.target.client())? {
                 return Err(slot_move.no_room());
             }
             let mut sizes = sizes.into_iter().map(|size| size.unwrap_or(ASSUMED_KEY_BYTES));

@@ -24,7 +24,7 @@ use std::collections::VecDeque;
 use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use cachewright_model::Slots;
-use cachewright_plan::Group;
+use cachewright_plan::{DataSize, Group};
 
 use self::atomic::move_atomically;
 use self::by_keys::move_by_keys;
@@ -46,9 +46,9 @@ pub(super) fn move_slots(
     console: &mut dyn Console,
 ) -> Result<(), StepError> {
     let source = group.member(from).ok_or_else(|| StepError::NotConnected(from.to_owned()))?;
-    let size_of = |slot: u16| group.size_of(source, &[slot].into_iter().collect()).bytes;
-    let pending: VecDeque<(u16, u64)> = slots.iter().map(|slot| (slot, size_of(slot))).collect();
-    let progress = Progress { done: 0, total: pending.iter().map(|(_, size)| size).sum() };
+    let size_of = |slot: u16| group.size_of(source, &[slot].into_iter().collect());
+    let pending: VecDeque<(u16, DataSize)> = slots.iter().map(|slot| (slot, size_of(slot))).collect();
+    let progress = Progress { done: 0, total: pending.iter().map(|(_, size)| size.bytes).sum() };
     let evictable = evictable_on(fleet, group, to);
     let mut slot_move = SlotMove { group, from, to, pending, evictable, wait: fleet.wait, progress, console };
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{Link, Observed};
 use cachewright_model::Slots;
-use cachewright_plan::{Evictable, Group, Memory};
+use cachewright_plan::{DataSize, Evictable, Group, Memory};
 
 use crate::Console;
 use crate::fleet::Fleet;
@@ -20,8 +20,8 @@ pub(super) struct SlotMove<'m> {
     pub(super) group: &'m Group,
     pub(super) from: &'m str,
     pub(super) to: &'m str,
-    /// The slots that have not moved yet, each with the estimated bytes of its keys.
-    pub(super) pending: VecDeque<(u16, u64)>,
+    /// The slots that have not moved yet, each with the estimated size of its keys.
+    pub(super) pending: VecDeque<(u16, DataSize)>,
     /// The keys that the target may drop to make room.
     pub(super) evictable: Evictable,
     /// How long the move may go without progress.
@@ -34,6 +34,8 @@ pub(super) struct SlotMove<'m> {
 pub(super) struct Batch {
     pub(super) slots: Slots,
     pub(super) bytes: u64,
+    /// The part of `bytes` that the target may evict once it has the keys. Like the plan, a move needs no room for it.
+    pub(super) evictable_bytes: u64,
 }
 
 impl SlotMove<'_> {
@@ -46,18 +48,19 @@ impl SlotMove<'_> {
     ) -> Result<Batch, StepError> {
         let room = self.room(target)?;
         let mut slots = Vec::new();
-        let mut bytes = 0;
+        let mut keys = DataSize::default();
         for &(slot, size) in self.pending.iter().take(max_slots) {
-            if !slots.is_empty() && bytes + size > max_bytes.min(room) {
+            if !slots.is_empty() && keys.bytes + size.bytes > max_bytes.min(room) {
                 break;
             }
             slots.push(slot);
-            bytes += size;
+            keys += size;
         }
-        if bytes > room {
+        let evictable_bytes = self.evictable.share_of(keys);
+        if keys.bytes - evictable_bytes > room {
             return Err(self.no_room());
         }
-        Ok(Batch { slots: slots.into_iter().collect(), bytes })
+        Ok(Batch { slots: slots.into_iter().collect(), bytes: keys.bytes, evictable_bytes })
     }
 
     /// The bytes of keys that the target may get now. Its clients also write, so each batch asks again.
