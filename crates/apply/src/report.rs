@@ -62,7 +62,12 @@ pub fn error(error: &Error, invocation: &Invocation<'_>, options: HumanOptions) 
                     details.extend(command_lines(step));
                 }
             }
-            ("this needs a manual step first".to_owned(), details, String::new())
+            let message = if steps.iter().any(Step::asks_for_two_runs) {
+                "this edit takes two runs"
+            } else {
+                "this needs a manual step first"
+            };
+            (message.to_owned(), details, String::new())
         }
         Error::NotAccepted(steps) => {
             let help = format!(

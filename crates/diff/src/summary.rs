@@ -18,6 +18,8 @@ pub(super) struct DiffSummary {
     pub errors: usize,
     /// Steps that a person must take before `apply` can go on.
     pub manual_steps: usize,
+    /// Deployments whose edit is refused because it takes two runs.
+    pub with_two_runs: usize,
     /// Servers and files that could not be read in full, and may change in other ways.
     pub partly_compared: usize,
     /// Nodes that only need commands.
@@ -68,8 +70,13 @@ impl DiffSummary {
     /// `model` is the new spec, and `steps` is empty unless two specs are compared.
     pub(super) fn new(diff: &Diff<'_>, steps: &[Step], model: &Model) -> Self {
         let mut summary = DiffSummary { moved_slots: diff.moved_slots, ..DiffSummary::default() };
-        summary.manual_steps =
-            steps.iter().filter(|step| matches!(step.operation, Operation::Manual(_))).count();
+        for step in steps {
+            if step.asks_for_two_runs() {
+                summary.with_two_runs += 1;
+            } else if matches!(step.operation, Operation::Manual(_)) {
+                summary.manual_steps += 1;
+            }
+        }
         for effect in effects(diff, steps, model) {
             let count = match effect {
                 Effect::Files => &mut summary.files_only,

@@ -44,7 +44,7 @@ impl<'g> Planner<'g> {
     /// The blockers come first, so that `apply` stops before it changes anything.
     pub(crate) fn into_steps(mut self) -> Vec<Step> {
         // The edit must be split, and each part will have other steps.
-        if self.blockers.iter().any(|step| matches!(step.operation, Operation::Manual(Blocker::TwoRuns(_)))) {
+        if self.blockers.iter().any(Step::asks_for_two_runs) {
             self.steps.clear();
         }
         self.blockers.into_iter().chain(self.steps).filter(|step| !step.nodes.is_empty()).collect()

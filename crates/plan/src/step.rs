@@ -443,6 +443,11 @@ impl Step {
         self.risks.iter().any(|warning| warning.risk == risk)
     }
 
+    /// Whether it refuses an edit that must be split. Unlike other manual steps, it asks for no work on the servers.
+    pub fn asks_for_two_runs(&self) -> bool {
+        matches!(self.operation, Operation::Manual(Blocker::TwoRuns(_)))
+    }
+
     /// Whether it restarts or stops a server, changes a primary or its links, or moves data.
     pub fn is_disruptive(&self) -> bool {
         use Operation::{

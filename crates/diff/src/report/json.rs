@@ -81,7 +81,7 @@ fn document<'a>(report: &'a DiffReport<'_>) -> DiffDocument<'a> {
             deployments: summary.changed_deployments,
             keyspaces: summary.changed_keyspaces,
             queues: summary.queues_to_drain,
-            manual: summary.manual_steps,
+            manual: summary.manual_steps + summary.with_two_runs,
             risk: summary.worst_risk.map(|risk| risk.to_string()),
         },
     }

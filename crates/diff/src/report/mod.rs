@@ -284,6 +284,7 @@ fn summary(summary: DiffSummary) -> String {
     let DiffSummary {
         errors,
         manual_steps,
+        with_two_runs,
         partly_compared,
         changed_at_runtime: live,
         changed_otherwise,
@@ -305,6 +306,7 @@ fn summary(summary: DiffSummary) -> String {
     let restart = if restarted > 1 && !has_downtime { "rolling restart" } else { "restart" };
     let parts = [
         (errors, format!("{} to fix first", pluralize(errors, "error"))),
+        (with_two_runs, format!("two runs needed for {}", pluralize(with_two_runs, "deployment"))),
         (manual_steps, format!("{} first", pluralize(manual_steps, "manual step"))),
         (queues_to_drain, format!("{} to drain first", pluralize(queues_to_drain, "queue"))),
         (replaced, format!("{} replaced, which loses data", pluralize(replaced, "deployment"))),
