@@ -80,6 +80,15 @@ impl fmt::Display for TwoRuns {
         if *second == RemovedServers {
             f.write_str(". Servers that are down can leave in the first run")?;
         }
+        // These two kinds of change also follow from other keys, which the advice above would not separate.
+        if *second == Tls {
+            f.write_str(". A standalone server must stay standalone in the first run")?;
+        }
+        if (*first, *second) == (DataDir, RemovedServers) {
+            f.write_str(
+                ". If the servers keep a `tls.port`, and `port` changes their directory, put off only the new `port`",
+            )?;
+        }
         if *first == PeerLogins {
             f.write_str(". If the hosts that leave must not see the new password, swap the two edits")?;
         }
