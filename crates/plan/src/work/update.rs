@@ -34,6 +34,7 @@ const NEW_CERTIFICATES: &str = "open connections stay open. New connections only
 
 /// A change to a running server.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Update {
     pub subject: Subject,
     /// The new value of a setting, or what the server loads from its certificate files.
