@@ -171,7 +171,7 @@ fn an_upgrade_starts_with_the_replicas_and_has_no_way_back() {
         &site.run(&["apply", "cache/h1", "--yes", "--accept=irreversible,downtime"]),
         "select its replicas too",
     );
-    assert_refused(&site.run(&["apply", "--yes"]), "the primary refuses writes while a replica restarts");
+    assert_refused(&site.run(&["apply", "--yes"]), "the primary refuses writes until enough replicas");
     site.apply("irreversible,downtime");
 
     // A downgrade is refused, whichever risks are accepted.
