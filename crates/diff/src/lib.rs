@@ -71,7 +71,7 @@ mod versions;
 
 use std::collections::BTreeSet;
 
-use cachewright_change::risks::refills_new_data_dir;
+use cachewright_change::risks::can_restart_without_files;
 use cachewright_change::{Change, ChangeClass, Subject, config, order};
 use cachewright_diagnostic::Tag;
 use cachewright_model::sizing::footprint::container_memory;
@@ -286,7 +286,7 @@ impl<'a, 'm> ServerPair<'a, 'm> {
             // `NotInSpec` is for running servers. In an edit, removing a setting is a change like any other.
             change.class = ChangeClass::Changed;
             // A new data directory loses nothing if each node copies its data from a primary.
-            if change.is_setting(DIR) && refills_new_data_dir(self.nodes[1]) {
+            if change.is_setting(DIR) && can_restart_without_files(self.nodes[1]) {
                 change.hazard = None;
                 change.note = None;
             }

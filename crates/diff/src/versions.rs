@@ -2,7 +2,7 @@
 
 use cachewright_change::compatibility::{Compatibility, DataFormat, can_share_cluster};
 use cachewright_change::risks::{
-    foreign_data, incompatible_data, mixed_cluster, no_way_back, setting_hazard,
+    can_restart_without_files, foreign_data, incompatible_data, mixed_cluster, no_way_back, setting_hazard,
 };
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 use cachewright_diagnostic::{Help, Literal, Suggestion, Syntax};
@@ -48,7 +48,10 @@ pub(super) fn version_change(
     }
     let compatibility = Compatibility::new(running, wanted);
     // Files in a foreign format do not matter if the data can move by replication.
-    if has_data_files && compatibility.format == Some(DataFormat::Foreign) && !can_migrate(new_node) {
+    if has_data_files
+        && compatibility.format == Some(DataFormat::Foreign)
+        && !can_restart_without_files(new_node)
+    {
         return Some(change.risky(foreign_data(&old_name, &new_name)));
     }
     if has_data_files && compatibility.format == Some(DataFormat::Unreadable) {
@@ -74,7 +77,7 @@ pub(super) fn version_change(
             conditions.join(", no ")
         ));
     }
-    if can_migrate(new_node) && old.engine != new.engine {
+    if can_restart_without_files(new_node) && old.engine != new.engine {
         notes.push(
             "`apply` first moves one replica to the new engine, and compares its keys with the primary's"
                 .to_owned(),
@@ -83,11 +86,6 @@ pub(super) fn version_change(
         notes.push("restart replicas first: a replica on the old version may be unable to replicate from a primary on the new one".to_owned());
     }
     Some(if notes.is_empty() { change } else { change.note(notes.join("; ")) })
-}
-
-/// Whether `apply` can move the node's deployment to another engine through replication, without loading old files.
-fn can_migrate(node: &AnyNode<'_>) -> bool {
-    node.deployment.has_replicas() && node.platform().has_units()
 }
 
 /// Whether append-only files are in a directory, where older versions do not look for them.

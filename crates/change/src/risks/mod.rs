@@ -399,9 +399,9 @@ pub fn removal_hazard(deployment: &Deployment) -> Hazard {
     Hazard::new([Risk::Removal], warning)
 }
 
-/// Whether a node keeps its keys when its data directory changes: `apply` restarts it as a replica, which copies them
-/// from its primary.
-pub fn refills_new_data_dir(node: &AnyNode<'_>) -> bool {
+/// Whether a node keeps its keys without its data files, as with a new data directory or engine: `apply` restarts it as a
+/// replica, which copies the keys from its primary.
+pub fn can_restart_without_files(node: &AnyNode<'_>) -> bool {
     node.platform().has_units() && node.deployment.has_replicas()
 }
 

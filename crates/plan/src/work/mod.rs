@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use cachewright_change::compatibility::{DataFormat, can_share_cluster};
 use cachewright_change::memcached::Items;
-use cachewright_change::risks::{no_way_back, refills_new_data_dir};
+use cachewright_change::risks::{can_restart_without_files, no_way_back};
 use cachewright_change::tls_move::{Direction, TlsMove};
 use cachewright_change::{Action, Change, ChangeClass, REPLICATION_LOGIN, Risk, Subject, apply_rank, users};
 use cachewright_model::{AnyNode, Model, NodeKind};
@@ -313,7 +313,7 @@ fn unprevented_risks(model: &Model, node: &AnyNode<'_>, change: &Change) -> Vec<
         return Vec::new();
     }
     // If the node restarts as the only copy, `restart.rs` names the loss.
-    if setting == DIR && refills_new_data_dir(node) {
+    if setting == DIR && can_restart_without_files(node) {
         return Vec::new();
     }
 
