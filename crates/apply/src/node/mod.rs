@@ -32,10 +32,11 @@ use cachewright_change::running::DriftContext;
 use cachewright_change::running::certificate::HostCertificates;
 use cachewright_change::{Action, Change, Subject};
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Model, Service};
+use cachewright_model::{AnyNode, Model, ReadConfig, Service};
 use cachewright_plan::{ObservedNode, OnHost};
 use cachewright_render::{Artifact, NodeLayout, scripts, start_stamp};
 use cachewright_servers::catalog::Release;
+use cachewright_servers::names::CLUSTER_CONFIG_FILE;
 
 use self::certificates::NodeCertificates;
 pub use self::inspect::parse_version;
@@ -140,6 +141,11 @@ impl<'m> DeclaredNode<'m> {
 
     pub(crate) fn secret_references(&self) -> BTreeSet<&SecretRef> {
         self.files.values().flat_map(|file| &file.secrets).map(|slot| &slot.reference).collect()
+    }
+
+    /// The spec's `cluster-config-file`: an absolute path, or one in the data directory.
+    pub(crate) fn cluster_file(&self) -> &str {
+        self.node.config().and_then(|config| config.text(CLUSTER_CONFIG_FILE)).unwrap_or("nodes.conf")
     }
 
     /// The path of one of our own files, such as the working file.

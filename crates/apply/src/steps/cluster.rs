@@ -42,8 +42,7 @@ pub(super) fn copy_cluster_file(
     let unknown = || StepError::UnknownDataFiles(name.clone());
     let running = fleet.observed(&group.name, name).and_then(ObservedNode::config).ok_or_else(unknown)?;
     let new_dir = node.layout.data_dir.as_ref().ok_or_else(unknown)?;
-    let new_file =
-        node.node.config().and_then(|config| config.text(CLUSTER_CONFIG_FILE)).unwrap_or("nodes.conf");
+    let new_file = node.cluster_file();
     // Such a path does not depend on the data directory.
     if new_file.starts_with('/') {
         return Ok(());

@@ -67,10 +67,7 @@ pub(super) fn keep_snapshot(
         _ if !group.is_cluster() => String::new(),
         Some(name) => name,
         // Redis 6 does not report it. If the spec has another name than the server, the copy fails.
-        None => {
-            let declared = node.node.config().and_then(|config| config.text(CLUSTER_CONFIG_FILE));
-            declared.unwrap_or("nodes.conf").to_owned()
-        }
+        None => node.cluster_file().to_owned(),
     };
     // If the data directory changes with the upgrade, the way back leads to the old one.
     let working_file = if node.layout.data_dir.as_ref() == Some(&data_dir) {
