@@ -16,23 +16,24 @@ use super::step::Blocker;
 use super::work::RestartReason;
 use super::{Planner, Unpredictable};
 
-/// The pairs that one replicated deployment or cluster cannot get in one run. docs/apply-reference.md has the same table.
-const TWO_RUNS: [TwoRuns; 10] = [
+/// The pairs that one replicated deployment or cluster cannot get in one run, each in the order that we suggest.
+/// docs/apply-reference.md has the same table.
+const TWO_RUNS: [(ChangeKind, ChangeKind); 10] = [
     // The switch changes all servers at once, and stops all sentinels. It needs the units and directories of the spec.
-    TwoRuns { first: RemovedSentinels, second: Tls },
-    TwoRuns { first: Engine, second: Tls },
-    TwoRuns { first: Takeover, second: Tls },
-    TwoRuns { first: DataDir, second: Tls },
+    (RemovedSentinels, Tls),
+    (Engine, Tls),
+    (Takeover, Tls),
+    (DataDir, Tls),
     // The order of the switch depends on the version.
-    TwoRuns { first: Version, second: Tls },
+    (Version, Tls),
     // Only a replica that restarts on the other engine has its keys compared with its primary's.
-    TwoRuns { first: NewServers, second: Engine },
+    (NewServers, Engine),
     // A server that leaves gets no changes, but must replicate to and from those that take over.
-    TwoRuns { first: PeerLogins, second: RemovedServers },
-    TwoRuns { first: Tls, second: RemovedServers },
-    TwoRuns { first: Engine, second: RemovedServers },
+    (PeerLogins, RemovedServers),
+    (Tls, RemovedServers),
+    (Engine, RemovedServers),
     // A server fills its new directory from its peers.
-    TwoRuns { first: DataDir, second: RemovedServers },
+    (DataDir, RemovedServers),
 ];
 
 /// The kinds of change that [`TWO_RUNS`] has rules for. The text continues "the spec …".
@@ -66,11 +67,26 @@ pub(crate) enum ChangeKind {
 pub struct TwoRuns {
     pub(crate) first: ChangeKind,
     pub(crate) second: ChangeKind,
+    caveat: Option<Caveat>,
+}
+
+/// An edit whose kinds of change may follow from other keys than [`ChangeKind::spec_keys`], so that the usual advice would
+/// not split it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+enum Caveat {
+    /// A standalone server with TLS gets TLS between servers with its first replica.
+    #[strum(to_string = "The server must stay standalone in the first run")]
+    FirstReplica,
+    /// The default data directory is named after `port`, also if only `tls.port` is open.
+    #[strum(
+        to_string = "If the servers keep a `tls.port`, and `port` changes their directory, put off only the new `port`"
+    )]
+    NewPort,
 }
 
 impl fmt::Display for TwoRuns {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let TwoRuns { first, second } = self;
+        let TwoRuns { first, second, caveat } = self;
         let keys = second.spec_keys();
         write!(
             f,
@@ -80,14 +96,8 @@ impl fmt::Display for TwoRuns {
         if *second == RemovedServers {
             f.write_str(". Servers that are down can leave in the first run")?;
         }
-        // These two kinds of change also follow from other keys, which the advice above would not separate.
-        if *second == Tls {
-            f.write_str(". A standalone server must stay standalone in the first run")?;
-        }
-        if (*first, *second) == (DataDir, RemovedServers) {
-            f.write_str(
-                ". If the servers keep a `tls.port`, and `port` changes their directory, put off only the new `port`",
-            )?;
+        if let Some(caveat) = caveat {
+            write!(f, ". {caveat}")?;
         }
         if *first == PeerLogins {
             f.write_str(". If the hosts that leave must not see the new password, swap the two edits")?;
@@ -164,12 +174,21 @@ impl Planner<'_> {
         if !self.group().has_roles() {
             return Ok(());
         }
-        let Some(pair) = TWO_RUNS.into_iter().find(|pair| self.makes(pair.first) && self.makes(pair.second))
-        else {
-            return Ok(());
-        };
-        let nodes = self.names(|member| pair.second.affects_server(self.group(), member));
-        Err(self.block_all(nodes, Blocker::TwoRuns(pair)))
+        let pair = TWO_RUNS.into_iter().find(|&(first, second)| self.makes(first) && self.makes(second));
+        let Some((first, second)) = pair else { return Ok(()) };
+        let nodes = self.names(|member| second.affects_server(self.group(), member));
+        let caveat = self.caveat(first, second);
+        Err(self.block_all(nodes, Blocker::TwoRuns(TwoRuns { first, second, caveat })))
+    }
+
+    fn caveat(&self, first: ChangeKind, second: ChangeKind) -> Option<Caveat> {
+        let group = self.group();
+        let old_servers = group.members.iter().filter(|member| !is_added(group, member)).count();
+        match (first, second) {
+            (_, Tls) if old_servers == 1 && self.makes(NewServers) => Some(Caveat::FirstReplica),
+            (DataDir, RemovedServers) if self.makes(Takeover) => Some(Caveat::NewPort),
+            _ => None,
+        }
     }
 
     fn makes(&self, kind: ChangeKind) -> bool {

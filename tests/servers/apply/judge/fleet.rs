@@ -52,12 +52,12 @@ impl Plan {
         self.0.iter().any(|step| step["operation"] == operation)
     }
 
-    /// If the edit takes two runs: the part of the spec that must wait for the second.
-    pub(super) fn keys_to_put_off(&self) -> Option<String> {
+    /// If the edit takes two runs: the advice, from the part of the spec that must wait for the second run.
+    pub(super) fn advice_for_two_runs(&self) -> Option<String> {
         let mut descriptions = self.0.iter().filter_map(|step| step["description"].as_str());
         let (_, rest) =
             descriptions.find_map(|text| text.split_once("First apply this spec with the previous "))?;
-        Some(rest.split_once(". ")?.0.to_owned())
+        Some(rest.to_owned())
     }
 
     /// A line for each step, with its conditions and risks.

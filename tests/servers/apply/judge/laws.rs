@@ -142,11 +142,12 @@ pub(super) fn judge(fleet: &mut Fleet, new: &Draft, warnings: &BTreeSet<String>,
         clients.check(fleet, [&old, new]);
         return expect_no_change(fleet, new);
     }
-    let put_off = plan.as_ref().and_then(Plan::keys_to_put_off);
+    let put_off = plan.as_ref().and_then(Plan::advice_for_two_runs);
     verdict.takes_two_runs = put_off.is_some();
     // A blocker that only the servers show comes before that refusal.
     let is_comparable = verdict.takes_two_runs || plan.as_ref().is_some_and(|plan| !plan.has("manual"));
-    if is_comparable && Plan::parse(&diff).is_some_and(|predicted| predicted.keys_to_put_off() != put_off) {
+    if is_comparable && Plan::parse(&diff).is_some_and(|predicted| predicted.advice_for_two_runs() != put_off)
+    {
         verdict.violations.push(Violation::UnpredictedRuns);
     }
     // `apply` accepts all risks of the plan, but only those about this run excuse harm.

@@ -9,15 +9,19 @@ use super::fleet::Fleet;
 /// The spec to apply next in order to get to `target`. That is `target` itself, unless `plan` asks to put off a part of
 /// the edit. `None` if `check` rejects the rest, as when it has a setting of the engine that was put off.
 pub(super) fn next_spec(fleet: &mut Fleet, target: &Draft) -> Option<Draft> {
-    let Some(keys) = fleet.plan(target).and_then(|plan| plan.keys_to_put_off()) else {
+    let Some(advice) = fleet.plan(target).and_then(|plan| plan.advice_for_two_runs()) else {
         return Some(target.clone());
     };
+    let (keys, caveats) = advice.split_once(". ").unwrap();
     let previous = fleet.draft.clone();
     let mut rest = target.clone();
-    match keys.as_str() {
+    if caveats.contains("must stay standalone") {
+        keep_standalone(&mut rest, &previous);
+    }
+    match keys {
         "`tls` settings" => keep_tls(&mut rest, &previous),
         "engine and version" => rest.set_server(previous.server),
-        "list of servers (their number, hosts and ports)" if moves_only_plain_port(target, &previous) => {
+        _ if caveats.contains("put off only the new `port`") && moves_only_plain_port(target, &previous) => {
             keep_port(&mut rest, &previous);
         }
         "list of servers (their number, hosts and ports)" => keep_servers(&mut rest, &previous),
@@ -49,15 +53,16 @@ fn keep_key(draft: &mut Draft, previous: &Draft, key: &str) {
     }
 }
 
-fn keep_tls(draft: &mut Draft, previous: &Draft) {
-    if previous.cache()["topology"] == "standalone" {
-        if draft.sentinels().is_some() {
-            draft.remove_sentinels();
-        }
-        for key in ["topology", "hosts", "initial-primary", "replicas", "replication"] {
-            copy_key(previous.cache(), draft.cache_mut(), key);
-        }
+fn keep_standalone(draft: &mut Draft, previous: &Draft) {
+    if draft.sentinels().is_some() {
+        draft.remove_sentinels();
     }
+    for key in ["topology", "hosts", "initial-primary", "replicas", "replication"] {
+        copy_key(previous.cache(), draft.cache_mut(), key);
+    }
+}
+
+fn keep_tls(draft: &mut Draft, previous: &Draft) {
     draft.certificates = previous.certificates;
     copy_key(previous.cache(), draft.cache_mut(), "tls");
     if let Some(sentinels) = draft.sentinels_mut() {
