@@ -80,6 +80,7 @@ pub(crate) struct Spec {
     pub(crate) modules: Vec<PathBuf>,
     /// Whether the user and the data directory are the defaults of its engine.
     pub(crate) has_package_defaults: bool,
+    pub(crate) data_dir: &'static str,
     /// More keys of the deployment.
     pub(crate) extra: String,
     /// The number at the end of the names of the secrets, as in `ADMIN_1`. Changing it rotates all passwords except
@@ -109,6 +110,7 @@ impl Spec {
             config: config.into_iter().map(|(name, value)| (name, value.to_owned())).collect(),
             modules: Vec::new(),
             has_package_defaults: false,
+            data_dir: "/var/lib/cache",
             extra: String::new(),
             secrets: 1,
         }
@@ -238,9 +240,13 @@ impl Spec {
     }
 
     fn data_dir_and_modules_keys(&self) -> String {
-        let data_dir = if self.has_package_defaults { "" } else { "data-dir = \"/var/lib/cache\"\n" };
+        let data_dir = if self.has_package_defaults {
+            String::new()
+        } else {
+            format!("data-dir = \"{}\"\n", self.data_dir)
+        };
         if self.modules.is_empty() {
-            return data_dir.to_owned();
+            return data_dir;
         }
         let tables: Vec<String> =
             self.modules.iter().map(|path| format!("{{ path = {:?} }}", path.display())).collect();

@@ -109,6 +109,15 @@ fn long_run_a_cluster_grows_and_shrinks_as_root() {
     // Six servers are left. The data directories of all eight are kept.
     assert_eq!(count_lines_on_all_hosts(&site, "pgrep -u redis || true"), 6);
     assert_eq!(count_lines_on_all_hosts(&site, "ls /var/lib/cache"), 8);
+
+    // The nodes take their IDs along to a new data directory.
+    let ids = |site: &Site| -> Vec<String> {
+        site.addresses("cache").keys().map(|node| site.query(node, "CLUSTER MYID")).collect()
+    };
+    let old_ids = ids(&site);
+    site.spec.data_dir = "/var/lib/other";
+    site.apply("");
+    assert_eq!(ids(&site), old_ids);
     writer.finish_after_fault();
 }
 

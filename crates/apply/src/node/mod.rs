@@ -148,6 +148,13 @@ impl<'m> DeclaredNode<'m> {
         self.node.config().and_then(|config| config.text(CLUSTER_CONFIG_FILE)).unwrap_or("nodes.conf")
     }
 
+    /// The absolute path of [`Self::cluster_file`].
+    pub(crate) fn cluster_file_path(&self) -> Option<String> {
+        let file = self.cluster_file();
+        let dir = self.layout.data_dir.as_ref()?;
+        Some(if file.starts_with('/') { file.to_owned() } else { format!("{dir}/{file}") })
+    }
+
     /// The path of one of our own files, such as the working file.
     pub(crate) fn data_file(&self, name: &str) -> Option<String> {
         self.layout.work_dir.as_ref().map(|dir| format!("{dir}/{name}"))

@@ -41,10 +41,9 @@ pub(super) fn copy_cluster_file(
     let name = &node.node.id().0;
     let unknown = || StepError::UnknownDataFiles(name.clone());
     let running = fleet.observed(&group.name, name).and_then(ObservedNode::config).ok_or_else(unknown)?;
-    let new_dir = node.layout.data_dir.as_ref().ok_or_else(unknown)?;
-    let new_file = node.cluster_file();
+    let path = node.cluster_file_path().ok_or_else(unknown)?;
     // Such a path does not depend on the data directory.
-    if new_file.starts_with('/') {
+    if node.cluster_file().starts_with('/') {
         return Ok(());
     }
 
@@ -55,7 +54,7 @@ pub(super) fn copy_cluster_file(
         // same format, but lacks the shard IDs and the epoch of the last vote.
         None => fleet.client(&group.name, name)?.query_strings(&["CLUSTER", "NODES"])?.concat().into_bytes(),
     };
-    let file = HostFile { path: format!("{new_dir}/{new_file}"), mode: 0o600, bytes };
+    let file = HostFile { path, mode: 0o600, bytes };
     Ok(host.write_private(node.service(), &[file])?)
 }
 

@@ -75,9 +75,11 @@ pub(super) fn keep_snapshot(
     } else {
         server.config_file().map(str::to_owned)
     };
+    let working_file = working_file.ok_or_else(unknown)?;
+    let new_nodes = node.cluster_file_path().ok_or_else(unknown)?;
     // The shell assignments at the top of `restore.sh`.
     let variables =
-        [("data", &data_dir), ("working", &working_file.ok_or_else(unknown)?), ("snapshot", &dir)]
+        [("data", &data_dir), ("working", &working_file), ("snapshot", &dir), ("new_nodes", &new_nodes)]
             .map(|(name, value)| shell::quote(value).map(|value| format!("{name}={value}\n")));
     let variables = variables.into_iter().collect::<Result<String, _>>().map_err(|_| unknown())?;
 
