@@ -348,7 +348,7 @@ pub enum Blocker {
     NoSuccessor,
     #[error(
         "this node cannot join, because it has keys, slots or peers of another cluster: give it another port and data \
-         directory in the spec"
+         directory in the spec. If it is a stopped node of this cluster, start its systemd unit instead"
     )]
     ForeignCluster,
     #[error(
