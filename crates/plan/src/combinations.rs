@@ -148,7 +148,7 @@ impl ChangeKind {
 }
 
 impl RestartReason {
-    fn kind(&self) -> Option<ChangeKind> {
+    pub(crate) fn kind(&self) -> Option<ChangeKind> {
         match self {
             RestartReason::Version { from, to } if from.engine != to.engine => Some(Engine),
             RestartReason::Version { .. } => Some(Version),

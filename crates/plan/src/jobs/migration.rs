@@ -4,7 +4,6 @@
 //! replica therefore starts *on trial*: nothing can promote it until its keys have been compared with its primary's. Then the
 //! rolling restart goes on as usual. `apply` returns the replicas to the old engine if one fails.
 
-use cachewright_live::Link;
 use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, RDB_VERSION_CHECK};
 
 use crate::group::{Group, Member, Status};
@@ -51,9 +50,8 @@ impl Planner<'_> {
         }
     }
 
-    /// Installs the files of a node right before it migrates, and no earlier, because its old unit cannot start with
-    /// them.
-    pub(crate) fn prepare_migration(&mut self, member: &Member) {
+    /// Refuses to migrate a replica that has writes which its primary lacks.
+    pub(crate) fn refuse_dropped_writes(&mut self, member: &Member) {
         let primary = self.group().primary_of(member);
         // The primary, on the new engine, dropped writes between its last check and its promotion. This replica still
         // has them, and would lose them too.
@@ -61,12 +59,6 @@ impl Planner<'_> {
             primary.filter(|primary| primary.is_migrating && primary.data.dropped_writes > 0)
         {
             self.block(&primary.name.clone(), Blocker::DroppedWrites(member.name.clone()));
-        }
-        if member.work.needs_install {
-            let health = self.group().health();
-            // With a broken link the group is never healthy, so do not wait for that.
-            let requires = if member.has_link(Link::Up) { health } else { &[] };
-            self.add([&member.name], Operation::Install).requires(requires);
         }
     }
 

@@ -1,6 +1,7 @@
 //! The steps that concern one node at a time: files, settings, starting and removing.
 
 use cachewright_change::Risk;
+use cachewright_live::Link;
 
 use super::crashes::StartVerdict;
 use crate::group::{Activity, Group, GroupKind, Member, Status};
@@ -11,10 +12,23 @@ use crate::{Condition, Goal, Planner, Unpredictable};
 
 const MORE_MAY_FOLLOW: &str = "the role and data of a stopped server are only known once it runs, so more steps may \
                                follow. `apply` stops before any step with a risk that you have not accepted";
+/// The step names an address, and after a takeover a server of the spec runs there.
+const ALREADY_STOPPED: &str =
+    "this only removes old units that are stopped, not a server that now runs at the same address";
 
-/// A node that migrates to the other engine only gets its files right before its restart.
-fn is_install_due(member: &Member) -> bool {
-    member.is_selected && member.work.needs_install && !member.work.migrates
+impl Group {
+    /// Whether a server only gets its files right before its restart, when it is a replica if it can be one.
+    ///
+    /// Its unit may restart at any time. With the files of the other engine, the unit would fail. With a new data
+    /// directory, a primary would come back empty, and its replicas would copy that.
+    pub(crate) fn installs_at_restart(&self, member: &Member) -> bool {
+        member.work.migrates
+            || (self.has_roles() && member.is_running() && member.work.redirects_unit_to_new_dir())
+    }
+
+    fn is_install_due(&self, member: &Member) -> bool {
+        member.is_selected && member.work.needs_install && !self.installs_at_restart(member)
+    }
 }
 
 pub(crate) fn is_start_due(member: &Member) -> bool {
@@ -78,16 +92,27 @@ impl Planner<'_> {
 
     pub(crate) fn install(&mut self) {
         let stopped_with_data = self.members(|member| {
-            is_install_due(member) && member.status == Status::Stopped && member.data.has_keys
+            self.group().is_install_due(member) && member.status == Status::Stopped && member.data.has_keys
         });
         let unchecked = stopped_with_data.iter().map(unchecked_install_risk);
-        let due = self.names(|member| is_install_due(member) && !self.installs_after_sync(member));
+        let due =
+            self.names(|member| self.group().is_install_due(member) && !self.installs_after_sync(member));
         self.add(due, Operation::Install).risks(unchecked);
     }
 
     /// Installs the files that [`Planner::install`] has left out.
     pub(crate) fn install_after_sync(&mut self) {
-        self.add(self.names(is_install_due), Operation::Install).requires(&[Condition::Synchronized]);
+        let due = self.names(|member| self.group().is_install_due(member));
+        self.add(due, Operation::Install).requires(&[Condition::Synchronized]);
+    }
+
+    /// Installs the files of a server that is about to restart; see [`Group::installs_at_restart`].
+    pub(crate) fn install_before_restart(&mut self, member: &Member) {
+        if member.work.needs_install && self.group().installs_at_restart(member) {
+            // With a broken link the group is never healthy, so do not wait for that.
+            let requires = if member.has_link(Link::Up) { self.group().health() } else { &[] };
+            self.add([&member.name], Operation::Install).requires(requires);
+        }
     }
 
     /// Whether a primary gets its new files only once its new replicas have the data.
@@ -224,7 +249,7 @@ impl Planner<'_> {
             }
         }
         if member.status == Status::Stopped {
-            self.add([member.name], Operation::Remove).risks(risks);
+            self.add([member.name], Operation::Remove).risks(risks).note = Some(ALREADY_STOPPED);
             return;
         }
         let reason = "clients that use this server's address can no longer connect";

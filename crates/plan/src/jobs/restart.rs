@@ -154,8 +154,9 @@ impl Planner<'_> {
     /// restart without a switchover.
     fn restart(&mut self, member: &Member) {
         if member.work.migrates {
-            self.prepare_migration(member);
+            self.refuse_dropped_writes(member);
         }
+        self.install_before_restart(member);
         let Member { name, data, .. } = member;
         let is_sentinel = self.group().kind == GroupKind::Sentinels;
         let is_memcached = self.group().kind == GroupKind::Memcached;

@@ -233,6 +233,12 @@ fn an_edit_that_takes_two_runs_is_refused_with_its_parts() {
 }
 
 #[test]
+fn a_primary_gets_the_files_for_a_new_data_dir_only_after_its_switchover() {
+    let steps = lines(&edit("replicas =", "data-dir = \"/srv/cache\"\nreplicas ="));
+    insta::assert_snapshot!(steps[..5].join(", "), @"install b, restart b, switch-over b !downtime, install a, restart a");
+}
+
+#[test]
 fn common_pairs_share_a_run() {
     let upgraded = SPEC.replace("7.2", "8.0").replace("1gb", "2gb").replace("\"APP\"", "\"APP_2\"");
     for new in

@@ -271,6 +271,12 @@ impl Work {
         self.restart_risks.iter().any(|warning| warning.risk == Risk::Irreversible)
     }
 
+    /// Whether the unit that it runs in gets another data directory. In a takeover, that unit keeps its files.
+    pub(crate) fn redirects_unit_to_new_dir(&self) -> bool {
+        let restarts_for = |kind| self.restart.iter().any(|reason| reason.kind() == Some(kind));
+        restarts_for(ChangeKind::DataDir) && !restarts_for(ChangeKind::Takeover)
+    }
+
     /// Whether it restarts on another engine or minor version, and so gets other commands.
     pub(crate) fn changes_minor_version(&self) -> bool {
         self.restart.iter().any(|reason| match reason {
