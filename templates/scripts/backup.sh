@@ -21,6 +21,7 @@ umask 077
 export LC_ALL=C
 case $0 in */*) here=$(cd "${0%/*}" && pwd) ;; *) here=$(pwd) ;; esac
 cd / || exit
+. "$here/tools.sh"
 . "$here/backup.vars"
 : "${name:?}" "${runner:?}"                    # the name of these backups in the repository; who makes this one
 : "${repository:?}" "${every_seconds:?}" "${keep_hours:?}"
@@ -141,7 +142,7 @@ open_repository() {
 
 # Sets the `last_…` variables from the tags of the newest backup, or to 0 if there is none.
 read_last_backup() {
-    list=$(run_restic 300 --no-lock snapshots --json --host "$name") || fail "cannot list the backups in $repository"
+    list=$(run_restic 300 --no-lock snapshots --json --host "$name") && [ -n "$list" ] || fail "cannot list the backups in $repository"
     read -r last_started last_keys last_smallest last_runner <<TAGS
 $(printf '%s' "$list" | grep -o '"tags":\[[^]]*' | awk -F '"' '
     { for (i = 4; i <= NF; i += 2) if (split($i, pair, "=") == 2) tag[pair[1]] = pair[2] }
@@ -217,7 +218,7 @@ choose_source() {
     for _ in $(seq "$sync_seconds"); do
         replicas=$(survey | awk -v history="$1" '$3 == "slave" && $4 == history')
         [ -n "$replicas" ] || return 1
-        printf '%s\n' "$replicas" | awk -v offset="$2" '$5 >= offset { found = $1 " " $2 } END { if (found) print found; exit !found }' &&
+        printf '%s\n' "$replicas" | awk -v offset="$2" '$5 >= offset { found = $1 " " $2 } END { if (!found) exit 3; print found }' &&
             return
         sleep 1
     done
@@ -272,7 +273,7 @@ load() {
         kill -0 "$server_pid" 2>/dev/null || fail "a server cannot load $1, or has run out of memory: $(grep ' # ' "$work/log" | tail -n 2)"
         sleep 0.1
     done
-    keys=$(ask_temporary_server INFO keyspace | awk -F '[=,]' '/^# Keyspace/ { ok = 1 } /^db/ { n += $2 } END { print n + 0; exit !ok }') ||
+    keys=$(ask_temporary_server INFO keyspace | awk -F '[=,]' '/^# Keyspace/ { ok = 1 } /^db/ { n += $2 } END { print n + 0; if (!ok) exit 3 }') ||
         fail "the temporary server has stopped after loading $1"
     [ "$(ask_temporary_server EXISTS cachewright:restore-in-progress)" = 0 ] ||
         fail 'a restore has not finished, so the servers have only a part of the keys: see cachewright explain restore#if-it-stops'
@@ -286,6 +287,7 @@ load() {
 fetch_and_test() {
     trap '[ -z "$server_pid" ] || kill -9 "$server_pid" 2>/dev/null' EXIT
     trap 'exit 1' HUP INT TERM
+    fail_closed awk cut grep seq tail tr
     mkdir "$work/set" || exit
     fetch_snapshots
     total=0 smallest=''
@@ -299,6 +301,7 @@ fetch_and_test() {
 
 # record TIME: sets the status key on each primary. In a cluster, only the owner of its slot accepts it.
 record() {
+    fail_closed awk grep tr
     servers=$(survey)
     primaries=$(printf '%s\n' "$servers" | awk '$3 == "master"')
     [ "$kind" != replicated ] || [ "$(printf '%s' "$primaries" | grep -c .)" = 1 ] || return 1
@@ -380,11 +383,12 @@ back_up() {
     # The server's user inherits these, and must not read what root types.
     exec </dev/null >/dev/null
     [ -z "$switches_user" ] || [ ! -t 2 ] || exec 2>/dev/stderr
-    started=$(date +%s)
     user_password=$(secret "$user_password_source" as_server "$server_secrets_file") || exit
-    work=$(as_server mktemp -d "$temp_dir/cachewright-backup.XXXXXX") || exit
+    work=$(as_server mktemp -d "$temp_dir/cachewright-backup.XXXXXX") && [ -n "$work" ] || exit
     trap 'finish $?' EXIT
     trap 'exit 1' HUP INT TERM
+    fail_closed awk cut date grep sed seq tail
+    started=$(date +%s)
     prepare_restic
     open_repository
     read_last_backup

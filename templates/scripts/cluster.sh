@@ -3,7 +3,7 @@
 # Whether the node is the primary of a shard, according to its cluster file.
 is_shard_primary() {
     cluster_file=$data/$(setting cluster-config-file nodes.conf "${last:-$next}")
-    [ -f "$cluster_file" ] && awk '$3 ~ /myself/ && $3 ~ /master/ && NF > 8 { leads = 1 } END { exit !leads }' "$cluster_file"
+    [ -f "$cluster_file" ] && awk '$3 ~ /myself/ && $3 ~ /master/ && NF > 8 { leads = 1 } END { if (!leads) exit 3 }' "$cluster_file"
 }
 
 # A node whose replica has taken over automatically becomes a replica when it is back.
@@ -42,7 +42,7 @@ NEWEST
         $4 != id { next }
         $3 ~ /myself/ { is_eligible = $3 !~ /nofailover/ }
         { replicas++; if ($3 ~ /fail(,|\?|$)/ || $8 !~ /^connected/) is_cut_off = 1 }
-        END { exit !is_eligible || is_cut_off || replicas != asked }
+        END { if (!is_eligible || is_cut_off || replicas != asked) exit 3 }
     ' || return
     for mode in FORCE TAKEOVER; do
         printf '%s: asking %s:%s to take over (%s): %s\n' "$0" "$host" "$port" "$mode" \
@@ -63,21 +63,22 @@ NEWEST
 # Shortly after a switchover and back, a replica of Redis wins with the votes and the epoch of its previous election
 # (clusterHandleSlaveFailover). This server would then take the slots back, and that one would copy its old data.
 outrank_this_server() {
-    has_stale_epoch "$@" || return 0
+    view=$(call "$@" CLUSTER NODES 2>&1 </dev/null) || return
+    has_stale_epoch "$view" || return 0
     printf '%s: raising the epoch of %s:%s: %s\n' "$0" "$host" "$port" "$(call "$@" CLUSTER BUMPEPOCH 2>&1 </dev/null)" >&2
-    ! has_stale_epoch "$@"
+    view=$(call "$@" CLUSTER NODES 2>&1 </dev/null) && ! has_stale_epoch "$view"
 }
 
-# Whether the node at `host` and `port` has a lower epoch than this server. False for a node that this server last saw
-# as down: that is an earlier primary, whose epoch must stay lower.
+# has_stale_epoch NODES: whether the node with this CLUSTER NODES has a lower epoch than this server. False for a node
+# that this server last saw as down: that is an earlier primary, whose epoch must stay lower.
 has_stale_epoch() {
-    call "$@" CLUSTER NODES 2>&1 </dev/null | awk '
+    printf '%s\n' "$1" | awk '
         FILENAME == ARGV[1] {
             if ($3 ~ /myself/) own = $7
             was_up[$1] = $3 ~ /slave/ || $3 !~ /fail(,|\?|$)/ && $8 == "connected"
             next
         }
         $3 ~ /myself/ && was_up[$1] && $7 + 0 < own + 0 { is_stale = 1 }
-        END { exit !is_stale }
+        END { if (!is_stale) exit 3 }
     ' "$cluster_file" -
 }

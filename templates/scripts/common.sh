@@ -39,6 +39,7 @@ for_each() {
 
 # load PART...: reads more scripts. A node only has those that it needs.
 load() {
+    tool_works grep || give_up 'grep is missing or does not work'
     for part; do need "$here/$part.sh" && . "$here/$part.sh"; done
 }
 
@@ -76,3 +77,5 @@ is_readable "$cachewright_dir/start.vars" || give_up "cannot read $cachewright_d
 : "${work:?}"                # the directory of the working files: `data`, or if that is shared, cachewright-PORT in it
 here=$cachewright_dir working=$work/$file newline='
 '
+[ -s "$here/tools.sh" ] || give_up 'tools.sh is missing: install all scripts beside this one'
+. "$here/tools.sh"

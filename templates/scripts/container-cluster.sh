@@ -6,7 +6,7 @@
 address=$(address_of "$(uname -n)")
 
 will_be_primary() {
-    [ -f "$cluster_file" ] && awk '$3 ~ /myself/ && NF > 8 { has_slots = 1 } END { exit !has_slots }' "$cluster_file"
+    [ -f "$cluster_file" ] && awk '$3 ~ /myself/ && NF > 8 { has_slots = 1 } END { if (!has_slots) exit 3 }' "$cluster_file"
 }
 
 # Another container may have an old address by now. A replica would copy the data of whichever server has that of its
@@ -46,14 +46,14 @@ own_line() {
 }
 
 is_blank() {
-    own_line "$1" | awk '$3 ~ /master/ && NF == 8 { found = 1 } END { exit !found }'
+    own_line "$1" | awk '$3 ~ /master/ && NF == 8 { found = 1 } END { if (!found) exit 3 }'
 }
 
 # Whether any node in CLUSTER NODES has one of this node's initial slots.
 has_my_slots() {
     printf '%s\n' "$1" | awk -v first="${slots% *}" -v last="${slots#* }" '{
         for (i = 9; i <= NF; i++) if ($i !~ /^\[/ && split($i "-" $i, ends, "-") && ends[1] <= last && ends[2] >= first) found = 1
-    } END { exit !found }'
+    } END { if (!found) exit 3 }'
 }
 
 # Introduces this node to each other one that it does not have at its current address. Sets `has_all`, `ids`, and
@@ -112,15 +112,21 @@ has_joined() {
     ! is_blank "$view" || { [ -n "$slots" ] && [ -n "$has_all" ] && [ -z "$is_unclaimed" ] && ! has "$view" 'fail\|noaddr'; }
 }
 
+# In a subshell, so that a failed tool only ends this attempt.
+join_cluster() (
+    fail_closed awk cut grep seq tr wc
+    meet_members
+    [ -z "$has_all" ] || forget_failed_nodes
+    ! is_blank "$view" || take_role
+    view=$(own CLUSTER NODES)
+    ! has_joined || : >"$here/joined"
+)
+
 maintain() {
     while :; do
         view=$(own CLUSTER NODES)
         if has "$view" myself && { [ ! -e "$here/joined" ] || has "$view" 'fail\|noaddr\|disconnected'; }; then
-            meet_members
-            [ -z "$has_all" ] || forget_failed_nodes
-            ! is_blank "$view" || take_role
-            view=$(own CLUSTER NODES)
-            ! has_joined || : >"$here/joined"
+            join_cluster
         fi
         if [ -e "$here/joined" ]; then sleep 5; else sleep 1; fi
     done

@@ -9,8 +9,8 @@ sed -i "s/$any/$own/g" "${0%/*}"/*.conf "${0%/*}"/*.vars
 
 learned='^\(replicaof\|sentinel monitor\|sentinel known-[a-z]*\) '
 for file in /data/*/*.conf; do
+    [ -f "$file" ] || continue
     # Only touch a file that needs it, because start.sh compares its modification time with that of the data files.
-    if grep -s "$learned.*$any" "$file" | grep -qvF "$own"; then
-        sed -i "/$learned/s/$any/$own/" "$file"
-    fi
+    outdated=$(sed -n "/$learned.*$any/{/\\.$CACHEWRIGHT_NAMESPACE\\.svc/!p;}" "$file")
+    [ -z "$outdated" ] || sed -i "/$learned/s/$any/$own/" "$file"
 done

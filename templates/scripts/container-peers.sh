@@ -43,8 +43,7 @@ refusing_peers() {
 
 # Sets `problem` if a replica could not sync. It must not run then: it would be promoted without the latest writes.
 check_login() {
-    ! will_be_primary || return 0
-    refusing=$(refusing_peers)
+    refusing=$(fail_closed awk grep sed tr && { will_be_primary || refusing_peers; }) || exit
     [ -n "$refusing" ] || return 0
     problem="the password of the user ${login:-default} does not work on $refusing, so this replica could not sync. If you have changed $login_secret, put the old value back, and rotate it in steps: see \`cachewright explain secrets#replication-and-sentinel-passwords\`"
     [ "$(date +%s)" -lt "$deadline" ] || give_up "$problem"
@@ -59,7 +58,7 @@ prepare() {
     while :; do
         if problem=$(start 2>&1); then
             [ -z "$problem" ] || say "$problem"
-            problem=$(find_obstacle)
+            problem=$(fail_closed awk grep tr && find_obstacle) || exit
             [ -n "$problem" ] || check_login
             [ -n "$problem" ] || break
         fi
@@ -83,7 +82,7 @@ are_replicas_in_sync() {
     own INFO replication | awk -F '[:,]' '
         /^slave[0-9]+:/ { for (i = 2; i <= NF; i++) if (sub(/^offset=/, "", $i)) offsets[$1] = /state=online/ ? $i + 0 : -1 }
         $1 == "master_repl_offset" { written = $2 + 0 }
-        END { for (replica in offsets) if (offsets[replica] < written) exit 1 }
+        END { for (replica in offsets) if (offsets[replica] < written) exit 3 }
     '
 }
 

@@ -66,7 +66,8 @@ PEERS
 is_promotable() {
     ! has "$info" '^role:master\|^master_link_status:up' || return 0
     [ -z "$peers_save" ] || has "$info" '^db[0-9]*:keys=' || return
-    [ $(($(date +%s) - orphaned)) -gt "$orphan_seconds" ] && [ -z "$(refusing_peers)" ]
+    [ $(($(date +%s) - orphaned)) -gt "$orphan_seconds" ] || return
+    refusing=$(fail_closed awk sed tr && refusing_peers) && [ -z "$refusing" ]
 }
 
 # After all servers have lost their volumes, the sentinels may name a replica of this server, and have no candidate.

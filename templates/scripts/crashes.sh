@@ -23,13 +23,14 @@ is_newer_than() {
 note_start() {
     can_fall_behind || { rm -f "$unsaved" && return; }
     # A full disk must not prevent the start. An empty file needs no space.
-    touch "$unsaved" && { sync "$unsaved" "$work" 2>/dev/null || sync; }
+    true >"$unsaved" && { sync "$unsaved" "$work" 2>/dev/null || sync; }
 }
 
 # note_stop STATUS: empty if the server has not run.
 note_stop() {
     [ -n "$1" ] && can_fall_behind || return 0
     rm -f "$accepted"
+    fail_closed awk date tr
     case $1 in
         # It also exits with 0 after SHUTDOWN NOSAVE. Freeing a lot of memory after the last snapshot takes a while.
         0) is_aof_on "$working" || { saves "$working" && is_newer_than 60 "$data/$(setting dbfilename dump.rdb "$working")"; } ;;
@@ -120,6 +121,6 @@ protect_others() {
         reply=$(printf '%s\n' "$answers" | sed -n 's/^refusing \([^ ]*\) \([^ ]*\) /\1:\2 answers: /p' | head -n 1)
         refuse_loss 'does not know whether its replicas have keys' "allow its replication user to send ROLE and INFO keyspace ($reply)"
     elif may_have_unseen_keys; then
-        refuse_loss "cannot ask $matching, which may have the keys" "${no_client:+install $client or set CACHE_CLI to its path, and }start them first"
+        refuse_loss "cannot ask $matching, which may have the keys" "${no_client:+set CACHE_CLI to a client that works, and }start them first"
     fi
 }

@@ -20,13 +20,12 @@ set_aside() {
 listens() {
     ending=''
     ! is_shared || ending=$(printf ':%04X$' "${work##*-}")
-    sockets=$(cat "/proc/$1/net/tcp" "/proc/$1/net/tcp6" "/proc/$1/net/unix" 2>/dev/null |
+    sockets=$(command cat "/proc/$1/net/tcp" "/proc/$1/net/tcp6" "/proc/$1/net/unix" 2>/dev/null |
         awk -v ending="$ending" '
             $4 == "0A" && (!ending || $2 ~ ending) { print "socket:[" $10 "]" }
             $4 == "00010000" && !ending { print "socket:[" $7 "]" }
         ')
-    # shellcheck disable=SC2010 # as below
-    [ -n "$sockets" ] && ls -l "/proc/$1/fd" 2>/dev/null | grep -qF "$sockets"
+    [ -n "$sockets" ] && command ls -l "/proc/$1/fd" 2>/dev/null | grep -qF "$sockets"
 }
 
 # Prints the process of the server that uses the data directory: its working directory is there, and it listens. A shell in
@@ -34,8 +33,8 @@ listens() {
 # nothing.
 running_server() {
     folder=$(cd -P "$data" && pwd -P)
-    # shellcheck disable=SC2012 # find has no portable way to print link targets
-    ls -l /proc/[0-9]*/cwd 2>/dev/null | while IFS= read -r entry; do
+    # find has no portable way to print link targets. ls always fails for some processes.
+    command ls -l /proc/[0-9]*/cwd 2>/dev/null | while IFS= read -r entry; do
         case $entry in
             *"/cwd -> $folder") ;;
             *) continue ;;

@@ -116,7 +116,7 @@ refuse_old_snapshot() {
 # put the next writes into database 0 (seen with 9.0.3 and 9.1.0). Without the snapshot, it copies all keys again.
 skip_snapshot_of_replica() {
     [ "$kind" = cluster ] && [ -e "$rdb" ] && [ "$(setting cluster-databases 1 "$next")" -gt 1 ] || return 0
-    grep -Eqs ' myself,(slave|replica)' "$cluster_state" || return 0
+    [ -f "$cluster_state" ] && grep -Eq ' myself,(slave|replica)' "$cluster_state" || return 0
     name=$(setting dbfilename dump.rdb "$next")
     renames=$renames$name$newline$name.old$newline
     [ -n "$only_check" ] ||
@@ -129,8 +129,7 @@ runs_without_aof() {
     process=$(running_server)
     [ -n "$process" ] || return 1
     path=$(cd -P "${aof%/*}" && pwd -P)/${aof##*/}
-    # shellcheck disable=SC2010 # find has no portable way to print link targets
-    ! ls -l "/proc/$process/fd" 2>/dev/null | grep -F -- "-> $path" | grep -qv '/temp-[^/]*$'
+    ! command ls -l "/proc/$process/fd" 2>/dev/null | grep -F -- "-> $path" | grep -qv '/temp-[^/]*$'
 }
 
 begin_aof() {
@@ -165,10 +164,11 @@ refuse_fewer_databases() {
     [ "$kind" != cluster ] || limit=cluster-databases default=1
     databases=$(setting $limit $default "$next")
     [ "$databases" -lt "$(setting $limit $default "${last:-$next}")" ] || return 0
+    # Only with `+` does find fail if awk does.
     used=$(find "$aof" -type f -name "$aof_prefix*" -exec awk -v count="$databases" '
         /^SELECT\r?$/ { at = NR + 2 }
         NR == at && $0 + 0 >= count { print $0 + 0; exit }
-    ' {} \;)
+    ' {} +)
     [ -z "$used" ] ||
         give_up "the AOF has keys in database ${used%%"$newline"*}, which '$limit $databases' removes, and they would end up in another database: delete or move them and send BGREWRITEAOF, or keep the databases"
 }

@@ -1,4 +1,4 @@
-# Forms a cluster from new servers. In a bootstrap.sh, this follows the description of the nodes.
+# Forms a cluster from new servers. In a bootstrap.sh, this follows the description of the nodes, and tools.sh.
 
 set -u
 
@@ -209,6 +209,7 @@ wait_for_all() {
     done
 }
 
+fail_closed awk date grep sed wc
 wait_for_answers
 all=$(awk -v count="$nodes" 'BEGIN { for (i = 1; i <= count; i++) print i }')
 ids='' outsiders='' unassigned='' unattached='' changed=''
@@ -229,7 +230,9 @@ STATE
 done
 for number in $all; do
     node "$number"
-    ! known "$number" | grep -qvF "${ids%"$newline"}" || refuse "$name ($host:$port) knows a node that is not in the spec"
+    known_ids=$(known "$number")
+    [ -n "$known_ids" ] || give_up 3 "$name ($host:$port) does not answer CLUSTER NODES"
+    ! say "$known_ids" | grep -qvF "${ids%"$newline"}" || refuse "$name ($host:$port) knows a node that is not in the spec"
 done
 if [ -z "$outsiders$unassigned$unattached" ]; then
     wait_for_all serves 'is not up'

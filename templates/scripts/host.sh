@@ -115,7 +115,7 @@ make_data_dir() {
     [ -w "$data" ] || ! is_shared || give_up "$(id -un) cannot write to $data: let this user or its group write there"
     # In a shared data directory, `work` is created with the first file.
     [ -d "$work" ] || return 0
-    [ -n "$(find "$work/." -prune -user "$(id -u)" 2>/dev/null)" ] ||
+    [ -n "$(command find "$work/." -prune -user "$(id -u)" 2>/dev/null)" ] ||
         give_up "the data directory $work does not belong to $(id -un): run this as the user of the server, or change the owner of the directory"
     [ -n "$only_check" ] || chmod 0700 "$work" 2>/dev/null || give_up "cannot set the mode of $work to 0700"
 }
@@ -182,7 +182,7 @@ record_certificates() {
 # record_certificate 'RECORD PATH'. The file may also hold the key. In a directory, OpenSSL only reads hashed names.
 record_certificate() {
     for source in "${1#* }" "${1#* }"/*.[0-9]; do
-        [ ! -f "$source" ] || awk '/^-----BEGIN CERTIFICATE/, /^-----END CERTIFICATE/' "$source"
+        [ ! -f "$source" ] || command awk '/^-----BEGIN CERTIFICATE/, /^-----END CERTIFICATE/' "$source"
     done >>"$work/${1%% *}"
 }
 

@@ -1,4 +1,5 @@
 # Asks the other nodes of the set or shard for their roles and their keys. To use another client, set CACHE_CLI.
+# With CACHE_CLI=none, nothing is asked, and all nodes count as stopped.
 
 : "${peers?}"      # a list of HOST PORT
 : "${peers_save?}" # whether any of them saves its data
@@ -6,14 +7,16 @@
 restart_seconds=3
 
 # Sets `client` to the client binary, preferably from the directory of the server binary. `no_client` is not empty if
-# there is none at all.
+# it does not run.
 find_client() {
     client=${CACHE_CLI-} no_client='' client_name=${file%.conf}-cli
     for path in "$program" "$server"; do
         [ -n "$client" ] || [ ! -x "${path%/*}/$client_name" ] || client=${path%/*}/$client_name
     done
     client=${client:-$client_name}
-    command -v "$client" >/dev/null || no_client=yes
+    with_timeout=''
+    ! command -v timeout >/dev/null || with_timeout='timeout 2'
+    [ "$client" != none ] && [ -n "$(${with_timeout:+timeout 30} "$client" --version 2>/dev/null)" ] || no_client=yes
 }
 
 # call OPTION... COMMAND...: runs the client, the only program that gets the password.
@@ -22,11 +25,11 @@ call() (
     exec $with_timeout "$client" -h "$host" -p "$port" "$@"
 )
 
-# ask HOST PORT OPTION...: prints the response of a node as one line: KIND HOST PORT. For a replica, it adds the host and
+# describe HOST PORT OPTION...: prints the response of a node as one line: KIND HOST PORT. For a replica, it adds the host and
 # port of its primary, its offset, and, if it has never been connected since it loaded its own files, `restored`.
 # The kinds are `leading` and `following` with keys, `idle` and `waiting` without; `stopped`, if no server runs there;
 # `silent`, if there is no response in time; `loading`, for a replica that reads its data; `refusing`, with its error.
-ask() {
+describe() {
     host=$1 port=$2
     shift 2
     # Given commands on standard input, the client of 6.2 would also send COMMAND, which is refused and logged.
@@ -49,8 +52,8 @@ ask() {
             $1 == "master_link_down_since_seconds" { never = $2 < 0 || $2 > 1000000000 }
             $1 == "repl_backlog_active" && $2 == 0 && never { restored = " restored" }
             END {
-                if (loading) print role == "master" ? "leading" : "loading", node
-                else if (complete && role == "master") print keys ? "leading" : "idle", node
+                if (loading) print (role == "master" ? "leading" : "loading"), node
+                else if (complete && role == "master") print (keys ? "leading" : "idle"), node
                 else if (complete && role) print (keys ? "following" : "waiting"), node primary, offset restored
                 else if (reply ~ /^Could not connect.*refused/) print "stopped", node
                 else if (!reply || reply ~ /^Could not connect/ && reply !~ /SSL|certificate/) print "silent", node
@@ -97,8 +100,6 @@ with_login() {
     password=$(setting masterauth '' "$next" | unescaped)
     [ "$password" != x ] || password=$(setting primaryauth '' "$next" | unescaped)
     password=${password%x}
-    with_timeout=''
-    ! command -v timeout >/dev/null || with_timeout='timeout 2'
     "$@"
 }
 
@@ -107,6 +108,8 @@ query_peers() {
     find_client
     nodes=$1
     if [ -n "$no_client" ]; then
+        [ "$client" = none ] ||
+            refuse_loss "cannot ask the other nodes, because \`${with_timeout:+$with_timeout }$client --version\` fails" 'install the client, or set CACHE_CLI to its path'
         answers=$(printf '%s\n' "$nodes" | sed 's/^/stopped /')
         return
     fi
@@ -120,11 +123,11 @@ query_peers() {
     fi
 }
 
-# query_in_parallel OPTION...: prints the responses of all `nodes`.
+# query_in_parallel OPTION...: prints a line for each of the `nodes`, whatever goes wrong.
 query_in_parallel() {
     {
         while read -r host port; do
-            [ -z "$host" ] || ask "$host" "$port" "$@" &
+            [ -z "$host" ] || { answer=$(describe "$host" "$port" "$@"); printf '%s\n' "${answer:-silent $host $port}"; } &
         done <<NODES
 $nodes
 NODES

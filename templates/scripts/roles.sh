@@ -111,7 +111,7 @@ follow() {
     [ "$role" != "replicaof $1" ] || return 0
     role="replicaof $1"
     make_staging_dir
-    { grep -v '^replicaof ' "$next" && printf '%s\n' "$role"; } 2>/dev/null >"$staging/role" || cannot_write
+    { command grep -v '^replicaof ' "$next" && printf '%s\n' "$role"; } 2>/dev/null >"$staging/role" || cannot_write
     mv "$staging/role" "$staging/$file"
 }
 

@@ -22,7 +22,7 @@ from_file() {
     check_file "$1" 'a secret should be'
     is_private "$1" group ||
         give_up "the secret file $1 is readable by all users, or writable by users other than its owner: chmod 0600 or 0640 it"
-    value=$(cat "$1" && printf x) || give_up "cannot read $1"
+    value=$(command cat "$1" && printf x) || give_up "cannot read $1"
     value=${value%x}
     value=${value%"$newline"}
     case $value in

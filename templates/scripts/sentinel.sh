@@ -8,7 +8,7 @@
 # about a primary before its `monitor` line. Nothing is kept about primaries that are no longer watched. One of our
 # servers is the same on its plain and its TLS port: `moves` has the port that the rendering uses.
 merge() {
-    awk -v moves="$(printf '%s' "$moves" | tr '\n' ' ')" '
+    command awk -v moves="$(printf '%s' "$moves" | tr '\n' ' ')" '
         BEGIN {
             count = split(moves, words, " ")
             for (at = 1; at < count; at += 3) moved[words[at] " " words[at + 1]] = words[at + 2]

@@ -29,8 +29,8 @@ cannot_write() {
 make_staging_dir() {
     [ -z "$staging" ] || return 0
     [ -n "$only_check" ] || with_part data-dir refuse_running
-    find "$data/." ! -name . -prune -name '.start.*' -mtime +0 -exec rm -rf {} + 2>/dev/null
-    staging=$(mktemp -d "$data/.start.XXXXXX" 2>/dev/null) || cannot_write
+    command find "$data/." ! -name . -prune -name '.start.*' -mtime +0 -exec rm -rf {} + 2>/dev/null
+    staging=$(mktemp -d "$data/.start.XXXXXX" 2>/dev/null) && [ -n "$staging" ] || cannot_write
 }
 
 # Whether a new file was written; there is none if nothing changed.
@@ -49,7 +49,7 @@ put() {
 # The text of the working file, without the parts that are kept from the old one, and without the line that keeps a server
 # from running on the rendered file.
 assemble() {
-    sed '/^include "\/dev\/null\//d' "$rendered" && with_part host migration_settings || return
+    command sed '/^include "\/dev\/null\//d' "$rendered" && with_part host migration_settings || return
     [ -z "$added" ] || printf '\n# Secrets, added by start.sh\n%s' "$added"
 }
 
@@ -92,12 +92,14 @@ prepare() {
     need "$rendered"
     [ -z "$users" ] || need "$here/users.acl"
     with_part host inspect_host
+    fail_closed awk cat find grep head ls od sed sort tr wc
     gather_secrets
     with_part host check_host
     [ -d "$data" ] || mkdir -p "$data" 2>/dev/null || cannot_write
     trap '[ -z "$staging" ] || rm -rf "$staging"' EXIT
     trap 'exit 1' HUP INT TERM
-    sum=$(assemble | sha256)
+    text=$(assemble && printf x) || give_up "cannot read $rendered"
+    sum=$(printf '%s' "${text%x}" | sha256)
     check_sum
     marker="# Working file, made by start.sh of the SHA-256 $sum"
     [ -z "$users" ] || make_users_file

@@ -548,10 +548,14 @@ impl Site {
 
     /// Runs the `start.sh` of a stopped node on this machine, as its unit would before a start.
     pub(crate) fn prepare_start(&self, node: &str) -> Run {
+        capture(&mut Command::new(self.start_script(node)))
+    }
+
+    /// The installed `start.sh` of a node on this machine.
+    pub(crate) fn start_script(&self, node: &str) -> PathBuf {
         // The unit is next to its `pid` file, without that extension.
         let unit = std::fs::read_to_string(self.unit_path("cache", node, "pid").with_extension("")).unwrap();
-        let script = unit.lines().find_map(|line| line.strip_prefix("ExecStartPre=")).unwrap();
-        capture(&mut Command::new(script))
+        unit.lines().find_map(|line| line.strip_prefix("ExecStartPre=")).unwrap().into()
     }
 
     /// The name of a node's systemd unit, such as `redis-cache-6379.service`.

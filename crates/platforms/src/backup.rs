@@ -49,7 +49,7 @@ pub(crate) fn add_script(renderer: &mut Renderer<'_>, node: &AnyNode<'_>, backup
     }
     // A node on a host already has it among its own scripts.
     if location.node.is_none() {
-        renderer.add_scripts(location, [scripts::BACKUP]);
+        renderer.add_scripts(location, [scripts::BACKUP, scripts::TOOLS]);
     }
 }
 

@@ -27,6 +27,8 @@ struct ClusterScript<'a> {
     arms: String,
     /// Whether any node has a host name, which must be resolved for `CLUSTER MEET`.
     names: bool,
+    /// The text of tools.sh.
+    tools: &'a str,
     /// The part that is the same for every cluster.
     body: &'a str,
 }
@@ -111,6 +113,7 @@ fn script(
         nodes: node_count,
         arms,
         names: has_host_names,
+        tools: scripts::TOOLS.text,
         body: scripts::FORM_CLUSTER.text,
     };
     renderer.render_template("bootstrap-cluster.sh.j2", data)

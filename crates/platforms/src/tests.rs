@@ -648,7 +648,7 @@ fn shellcheck_finds_nothing_in_the_scripts() {
         read("common container container-peers container-cluster"),
         read("common container container-sentinel"),
         read("container-namespace"),
-        read("backup"),
+        read("tools backup"),
     ];
     for program in programs {
         let mut child = Command::new(format!("{dir}/.tools/shellcheck/bin/shellcheck"))

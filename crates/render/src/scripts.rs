@@ -50,6 +50,7 @@ scripts! {
     SECRETS = "secrets";
     SENTINEL = "sentinel";
     START = "start";
+    pub TOOLS = "tools";
 }
 
 impl Script {
@@ -82,7 +83,7 @@ pub fn of_node(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     if node.kind() == NodeKind::Memcached {
         return Vec::new();
     }
-    let mut scripts = vec![COMMON, START];
+    let mut scripts = vec![COMMON, START, TOOLS];
     scripts.extend(start_parts(model, node));
     if node.platform().has_containers() {
         scripts.push(CONTAINER);

@@ -7,6 +7,7 @@
 #![allow(clippy::unwrap_used, clippy::missing_panics_doc, clippy::print_stdout, clippy::print_stderr)]
 #![allow(clippy::format_collect, clippy::return_self_not_must_use)]
 
+pub mod broken_tools;
 pub mod corpus;
 pub mod files;
 pub mod fleet;

@@ -32,6 +32,13 @@ pub fn tool_if_available(name: &str) -> Option<PathBuf> {
     path.exists().then_some(path)
 }
 
+/// The implementations of awk that scripts must support, as far as this machine has them. BusyBox must be called as `awk`.
+pub fn awks() -> Vec<PathBuf> {
+    let mut awks = vec![tool("gawk")];
+    awks.extend(["mawk", "busybox", "original-awk"].into_iter().filter_map(tool_if_available));
+    awks
+}
+
 /// Python with the packages of `tests/requirements.txt`.
 pub fn python() -> Command {
     let mut command = Command::new(tool_path("python/bin/python3"));

@@ -10,14 +10,15 @@
 use std::process::Command;
 use std::time::Duration;
 
+use cachewright_test_servers::broken_tools::assert_fails_closed;
 use cachewright_test_servers::servers::{Engine, Servers};
-use cachewright_test_servers::tools::run_successfully;
+use cachewright_test_servers::tools::{awks, run_successfully};
 use cachewright_test_servers::wait::{try_until, until};
 use redis::{Connection, InfoDict};
 
 use super::changes::newest;
 use super::refusals::assert_refused;
-use crate::support::cli::Run;
+use crate::support::cli::{Run, capture};
 use crate::support::hosts::TestHost;
 use crate::support::site::{Site, Spec, Topology, suggested_failover};
 
@@ -88,6 +89,31 @@ fn a_replica_replaces_a_crashed_primary_without_sentinel() {
         assert_refused(&site.run(&["apply", "--yes"]), "h1 drops its data, because it becomes a replica of");
         site.apply("data-loss");
         assert_eq!((site.info("h1", "role"), site.key_count()), ("slave".to_owned(), keys));
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_crashed_primary_is_refused_with_every_awk_and_with_broken_tools() {
+    let spec = Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Replicated) };
+    let (site, _) = site_with_unsaved_keys(with_snapshots(spec));
+    let (_, data_dir): (String, String) = site.query("h1", "CONFIG GET dir");
+    site.crash("h1");
+    let start = || Command::new(site.start_script("h1"));
+    for awk in awks() {
+        let bin = tempfile::TempDir::new().unwrap();
+        std::os::unix::fs::symlink(awk, bin.path().join("awk")).unwrap();
+        let run = capture(start().env("PATH", format!("{}:/usr/bin:/bin", bin.path().display())));
+        assert_refused(&run, "would delete their keys to copy it");
+    }
+    assert_fails_closed(&mut start(), 10);
+
+    // With a new disk, the server does not wait for silent nodes. A broken client must not make them seem silent.
+    for file in ["redis.conf", "dump.rdb", ".unsaved"] {
+        std::fs::remove_file(format!("{data_dir}/{file}")).unwrap();
+    }
+    for client in ["/nonexistent", "true", "false"] {
+        assert_refused(&capture(start().env("CACHE_CLI", client)), "cannot ask the other nodes");
     }
 }
 

@@ -117,6 +117,7 @@ impl Job {
             .replace("/etc/tls/ca.pem", site.path("site/tls/ca.pem").to_str().unwrap());
         let script = site.path("job/backup.sh");
         write(&script, file("backup.sh").as_bytes(), 0o755);
+        write(&site.path("job/tools.sh"), file("tools.sh").as_bytes(), 0o644);
         write(&site.path("job/backup.vars"), variables.as_bytes(), 0o644);
         Job { script, client: site.spec.server.client.clone().unwrap() }
     }

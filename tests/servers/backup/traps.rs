@@ -1,6 +1,7 @@
 //! A backup can be damaged, stale or incomplete without any program reporting an error. backup.sh must notice each
 //! case.
 
+use cachewright_test_servers::broken_tools::assert_fails_closed;
 use cachewright_test_servers::servers::{Engine, Servers};
 use cachewright_test_servers::wait::until;
 use tempfile::TempDir;
@@ -202,4 +203,19 @@ fn heavy_drift_and_analyze_see_stopped_backups_without_the_repository() {
     running.command(&["SET", "cachewright:restore-in-progress", "1700000000"]);
     expect(&["drift"], "a restore has not finished");
     expect(&["analyze"], "a restore has not finished");
+}
+
+#[test]
+#[ignore = "needs servers and restic: run scripts/test --faults"]
+fn heavy_an_emptied_server_is_not_backed_up_whichever_tool_is_broken() {
+    let repository = TempDir::new().unwrap();
+    let spec = Spec::new(Servers::get(Engine::Redis, "7.4"), Topology::Standalone);
+    let site = Site::local(with_backups(spec, repository.path()));
+    let job = Job::install(&site);
+    site.fill(1, 1000);
+    job.back_up();
+    site.query::<()>("h1", "FLUSHALL");
+    site.query::<()>("h1", "SET survivor 1");
+    assert_fails_closed(&mut job.command(&[]), 2);
+    assert_eq!(job.stored().len(), 1);
 }

@@ -54,7 +54,7 @@ impl DeclaredNode<'_> {
     /// spec names runs as root.
     pub(crate) fn preview_start(&self, host: &dyn Host, seed: Option<&str>) -> Result<(), HostError> {
         // Without a client, the script does not log in to other nodes. In a check, their answers only make notes.
-        let shell = ["CACHE_CLI=/nonexistent", "sh"];
+        let shell = ["CACHE_CLI=none", "sh"];
         // Given a program as an argument, the script runs that instead of the unit's binary.
         let program: &[&str] = if host.is_root(self.service())? { &["true"] } else { &[] };
         self.run_check(host, seed, self.secrets.placeholder_file(), &shell, program)

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use cachewright_change::Risk;
 use cachewright_model::{ReadConfig, ServerConfig};
 use cachewright_plan::{Group, Member, ObservedNode, Operation, Step};
+use cachewright_render::scripts;
 use cachewright_servers::names::{APPENDONLY, CLUSTER_CONFIG_FILE, DBFILENAME, DIR};
 use cachewright_servers::text::shell;
 use cachewright_servers::value::format_size_rounded;
@@ -108,7 +109,7 @@ pub(super) fn keep_snapshot(
         &cluster_file,
     ];
     host.run(node.service(), &args)?;
-    let bytes = format!("#!/bin/sh\n{variables}\n{RESTORE_SCRIPT}").into_bytes();
+    let bytes = format!("#!/bin/sh\n{variables}\n{}\n{RESTORE_SCRIPT}", scripts::TOOLS.text).into_bytes();
     let script = HostFile { path: format!("{dir}/{RESTORE_FILE}"), mode: 0o600, bytes };
     host.write_private(node.service(), &[script])?;
     node.has_snapshot.store(true, Ordering::Relaxed);

@@ -1,7 +1,7 @@
 # Replaces the data of a stopped server with the snapshot in this directory, which drops all later writes. The newer data
 # files are moved to a directory `newer.*` here. Run it as the user of the server. With --check, it only says whether it
 # would refuse, and the server may still run.
-# shellcheck shell=sh disable=SC2154 # snapshot.rs sets `data`, `working`, `snapshot` and `new_nodes` above this text
+# shellcheck shell=sh disable=SC2154 # snapshot.rs sets `data`, `working`, `snapshot` and `new_nodes` above this text, and adds tools.sh
 
 set -eu
 
@@ -19,6 +19,7 @@ slots() {
 }
 
 cd "$data"
+fail_closed awk cut grep sed sort
 rdb=$(setting dbfilename dump.rdb)
 aof=$(setting appendfilename appendonly.aof)
 aof_dir=$(setting appenddirname appendonlydir)

@@ -51,7 +51,11 @@ impl BackupJob {
                 backup.secrets().into_iter().map(|(_, secret)| secret),
             ),
             servers: deployment.nodes.iter().map(|node| node.id.0.clone()).collect(),
-            checksum: checksum([scripts::BACKUP.text.as_bytes(), &variables.bytes]),
+            checksum: checksum([
+                scripts::BACKUP.text.as_bytes(),
+                scripts::TOOLS.text.as_bytes(),
+                &variables.bytes,
+            ]),
         })
     }
 }

@@ -18,6 +18,7 @@ use cachewright_servers::catalog::Engine;
 use cachewright_servers::value::Value;
 use cachewright_test_fleets::passwords::Passwords;
 use cachewright_test_fleets::spec_files::SpecFiles;
+use cachewright_test_servers::broken_tools::assert_fails_closed;
 use cachewright_test_servers::files::write;
 use cachewright_test_servers::launch::Launch;
 use cachewright_test_servers::port::Port;
@@ -361,6 +362,23 @@ fn nothing_changes_without_permission() {
         fleet.assert_exit(&fleet.run_bootstrap_with("sh", None, &["--wait"]), WRONG_USAGE, "needs a value");
         assert_eq!(fleet.myself_lines(), before, "{server}");
     });
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_broken_tool_turns_no_refusal_into_success() {
+    let server = Servers::redis_and_valkey().last().expect("a server");
+    let fleet = cluster(server, None);
+    // The spec gives slot 7 to the first node.
+    fleet.nodes[1].command(&["CLUSTER", "ADDSLOTS", "7"]);
+    let before = fleet.myself_lines();
+    let mut command = Command::new("sh");
+    command
+        .arg(fleet.script())
+        .args(["--wait", "0"])
+        .env("CACHE_CLI", server.client.as_ref().expect("a client"));
+    assert_fails_closed(&mut command, 2);
+    assert_eq!(fleet.myself_lines(), before);
 }
 
 /// Replaces `redis-cli` with a wrapper that fails for one `INFO` section.

@@ -256,7 +256,7 @@ fn data_files_get_their_new_names() {
                     let expected = names.iter().map(|name| ((*name).to_owned(), "data".to_owned()));
                     assert_eq!(files(&script.data_dir), expected.collect(), "{shell:?} {new}");
                 }
-                Err(reason) => script.assert_fails(reason),
+                Err(reason) => script.assert_guards(reason),
             }
         }
     }
@@ -286,7 +286,7 @@ fn a_cluster_node_keeps_the_databases_that_its_aof_uses() {
         script.roll_out(&spec(4), "cache", "a-7000");
         assert!(script.run().status.success(), "{shell:?}");
         script.roll_out(&spec(3), "cache", "a-7000");
-        script.assert_fails("keys in database 3, which 'cluster-databases 3' removes");
+        script.assert_guards("keys in database 3, which 'cluster-databases 3' removes");
     }
 }
 

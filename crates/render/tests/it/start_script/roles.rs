@@ -119,7 +119,7 @@ fn existing_data_requires_an_explicit_role() {
         // The initial primary of the spec has become a replica. `CACHEWRIGHT_ROLE` cannot say of which server.
         let mut first = StartScript::new(shell, SPEC, "cache", "a");
         write(&first.data_dir.join("dump.rdb"), b"REDIS", 0o600);
-        first.assert_fails("the role of this server is not known");
+        first.assert_guards("the role of this server is not known");
         first.set_env("CACHEWRIGHT_ROLE", "replica");
         first.assert_fails("put the line 'replicaof HOST PORT' into a file");
         first.environment.clear();
@@ -261,7 +261,7 @@ fn files_of_a_running_server_are_not_changed() {
                 script.prepare();
                 let revision = format!("timeout = {}", 2 + index);
                 script.roll_out(&SPEC.replace("timeout = 1", &revision), "cache", "b");
-                script.assert_fails("stop it first");
+                script.assert_guards("stop it first");
                 drop(instance);
                 // The child of a dead server must not block the start.
                 let left_behind = Orphan::start(&script);

@@ -6,6 +6,8 @@ use std::process::{Command, Output};
 use std::sync::OnceLock;
 
 use cachewright_servers::text::conf::ConfDoc;
+use cachewright_test_servers::broken_tools::assert_fails_closed;
+use cachewright_test_servers::sampling::is_exhaustive;
 use cachewright_test_servers::tools::{run_successfully, tool_if_available};
 use tempfile::TempDir;
 
@@ -105,6 +107,16 @@ impl StartScript {
             self.shell
         );
         assert_eq!(dir_contents(&self.data_dir), before, "{:?}", self.shell);
+    }
+
+    /// Like [`Self::assert_fails`], for a guard of the data: it must also refuse if any of its tools is broken.
+    /// Only long runs try that with every shell.
+    #[track_caller]
+    pub(crate) fn assert_guards(&self, reason: &str) {
+        self.assert_fails(reason);
+        if is_exhaustive() || self.shell == shells()[0] {
+            assert_fails_closed(&mut self.command(&[]), 1);
+        }
     }
 
     /// Runs start.sh, which must refuse. Then runs the command in backticks in its message that contains `word`.

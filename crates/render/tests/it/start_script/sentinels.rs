@@ -8,7 +8,7 @@ use cachewright_test_servers::fleet::{replicated, sentinel_master_field};
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Engine, Server, Servers, in_parallel};
-use cachewright_test_servers::tools::{tool, tool_if_available};
+use cachewright_test_servers::tools::awks;
 use cachewright_test_servers::wait;
 use tempfile::TempDir;
 
@@ -220,13 +220,10 @@ fn files_are_merged_by_every_awk() {
     );
     let bin = TempDir::new().unwrap();
 
-    let mut awks = vec![tool("gawk")];
-    awks.extend(["mawk", "busybox"].into_iter().filter_map(tool_if_available));
-
     for shell in shells() {
-        for awk in &awks {
+        for awk in awks() {
             let _ = std::fs::remove_file(bin.path().join("awk"));
-            std::os::unix::fs::symlink(awk, bin.path().join("awk")).unwrap();
+            std::os::unix::fs::symlink(&awk, bin.path().join("awk")).unwrap();
             let mut script = StartScript::new(shell, &text, "sentinels-main", "here-26379");
             script.set_env("AUTH", "p");
             script.set_env("PATH", &format!("{}:{}", bin.path().display(), std::env::var("PATH").unwrap()));

@@ -80,7 +80,7 @@ fn nothing_in_a_shared_directory_harms_the_files_of_others() {
         // Its own AOF is older than its last start. That of the neighbor is in use.
         add_files(&script, &own);
         script.roll_out(&spec(true, "appenddirname = \"new\""), "cache", "b");
-        script.assert_fails("cannot be renamed in a shared directory");
+        script.assert_guards("cannot be renamed in a shared directory");
         let old = std::fs::File::open(script.data_dir.join(own[0])).unwrap();
         old.set_modified(std::time::UNIX_EPOCH).unwrap();
         add_files(&script, &NEIGHBORS);
