@@ -3,6 +3,7 @@
 //!
 //!     cargo bench --bench apply | grep RESULT
 //!     cargo bench --bench apply -- faults     # or `stall`, `stock` or `commands`
+//!     cargo bench --bench apply -- reboot     # only runs if named: it needs root, Docker and `scripts/fetch --hosts`
 //!
 //! It fails if clients stall for too long. The tests have no such limit, because a busy machine can miss it.
 
@@ -49,12 +50,15 @@ use cachewright_test_servers::servers::{Engine, Server, Servers};
 use cachewright_test_servers::tools::Background;
 use cachewright_test_servers::wait::until;
 use support::cli::capture;
+use support::hosts::TestHosts;
 use support::site::{Site, Spec, Topology};
 use support::stock::{StockClient, Target};
 
 const RESTARTS: usize = 2;
 /// While all servers with data run, clients must hardly notice `apply`, even if it or a sentinel fails.
 const MAX_STALL: Duration = Duration::from_secs(5);
+/// The same for a stock client, while the host of a primary reboots.
+const MAX_REBOOT_STALL: Duration = Duration::from_secs(3);
 /// The shards of the large cluster, with one replica each. Its 48 servers need the whole machine.
 const LARGE_CLUSTER_SHARDS: usize = 24;
 /// The limit for a rolling restart of the large cluster. Reading all of each server before each step takes five times as many.
@@ -73,11 +77,16 @@ fn main() {
     }
     if "stock".contains(&only) {
         for topology in [Topology::Sentinel, Topology::Replicated, Topology::Cluster] {
-            measure_stock_clients(topology, "apply", |site| {
+            let site = || Site::local(stock_spec(Servers::get(Engine::Redis, "8.8"), topology));
+            measure_stock_clients(&site(), "apply", |site| {
                 site.succeed(&["apply", "--restart", "--yes", "--accept=downtime"]);
             });
-            measure_stock_clients(topology, "by hand", replace_primary_by_hand);
+            measure_stock_clients(&site(), "by hand", replace_primary_by_hand);
         }
+    }
+    if only == "reboot" {
+        let stalls = [Topology::Sentinel, Topology::Cluster].map(measure_reboots);
+        assert!(stalls.iter().all(|stall| *stall <= MAX_REBOOT_STALL), "clients stalled for {stalls:.2?}");
     }
     if "faults".contains(&only) {
         for server in Servers::get_each(&[(Engine::Redis, "8.8"), (Engine::Valkey, "9.1")]) {
@@ -122,15 +131,37 @@ fn longest_stall(server: &'static Server, topology: Topology) -> Duration {
     writer.finish().longest_stall
 }
 
-/// Prints the longest time without a successful round that each library sees during `change`. The result of `change`
-/// is kept until the end.
-fn measure_stock_clients<T>(topology: Topology, way: &str, change: impl FnOnce(&Site) -> T) {
-    let mut spec = Spec { persists: true, ..Spec::new(Servers::get(Engine::Redis, "8.8"), topology) };
+fn stock_spec(server: &'static Server, topology: Topology) -> Spec {
+    let mut spec = Spec { persists: true, ..Spec::new(server, topology) };
     // The tests shorten this delay of five seconds.
     spec.set("repl-diskless-sync-delay", 5);
     spec.extra += "users.web = { library = 'client', rules = '~*', password.env = 'APP' }";
-    let site = Site::local(spec);
-    let target = Target { user: "web".to_owned(), ..Target::from_site(&site) };
+    spec
+}
+
+/// Reboots the host of a primary three times, and returns the longest stall of a stock client. Panics if a write is lost.
+fn measure_reboots(topology: Topology) -> Duration {
+    let site = Site::on_debian(stock_spec(TestHosts::packaged_server(), topology));
+    let hosts = site.hosts.as_ref().unwrap();
+    let writer = site.writer();
+    let mut longest = Duration::ZERO;
+    for _ in 0..3 {
+        let primary = site.primaries().remove(0);
+        let index = hosts.hosts.iter().position(|host| primary.starts_with(&host.name)).unwrap();
+        longest = longest.max(measure_stock_clients(&site, "reboot", |site| {
+            hosts.reboot(index..index + 1);
+            until("there is no drift", || site.run(&["drift"]).code == Some(0));
+        }));
+    }
+    writer.finish_after_fault();
+    longest
+}
+
+/// Prints the longest time without a successful round that each library sees during `change`, and returns the longest of
+/// those. The result of `change` is kept until the end.
+fn measure_stock_clients<T>(site: &Site, way: &str, change: impl FnOnce(&Site) -> T) -> Duration {
+    let topology = site.spec.topology;
+    let target = Target { user: "web".to_owned(), ..Target::from_site(site) };
     let is_done = Arc::new(AtomicBool::new(false));
     let watchers = ["redis_py.py", "redis_rb.rb", "predis.php"].map(|script| {
         let mut client = StockClient::start(script, &target);
@@ -138,12 +169,15 @@ fn measure_stock_clients<T>(topology: Topology, way: &str, change: impl FnOnce(&
         let is_done = Arc::clone(&is_done);
         (script, std::thread::spawn(move || watch(&mut client, &is_done)))
     });
-    let _kept = change(&site);
+    let _kept = change(site);
     is_done.store(true, Ordering::Relaxed);
+    let mut longest = Duration::ZERO;
     for (script, watcher) in watchers {
         let (stall, errors) = watcher.join().unwrap();
         println!("RESULT {topology:?}, {way}: {script} stalls {stall:.2?}, with {errors} errors");
+        longest = longest.max(stall);
     }
+    longest
 }
 
 /// Runs rounds until one succeeds after `is_done`. Returns the longest time between two successes, and the number of errors.

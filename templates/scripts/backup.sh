@@ -142,7 +142,8 @@ open_repository() {
 
 # Sets the `last_…` variables from the tags of the newest backup, or to 0 if there is none.
 read_last_backup() {
-    list=$(run_restic 300 --no-lock snapshots --json --host "$name") && [ -n "$list" ] || fail "cannot list the backups in $repository"
+    list=$(run_restic 300 --no-lock snapshots --json --host "$name") || list=''
+    [ -n "$list" ] || fail "cannot list the backups in $repository"
     read -r last_started last_keys last_smallest last_runner <<TAGS
 $(printf '%s' "$list" | grep -o '"tags":\[[^]]*' | awk -F '"' '
     { for (i = 4; i <= NF; i += 2) if (split($i, pair, "=") == 2) tag[pair[1]] = pair[2] }
@@ -384,7 +385,8 @@ back_up() {
     exec </dev/null >/dev/null
     [ -z "$switches_user" ] || [ ! -t 2 ] || exec 2>/dev/stderr
     user_password=$(secret "$user_password_source" as_server "$server_secrets_file") || exit
-    work=$(as_server mktemp -d "$temp_dir/cachewright-backup.XXXXXX") && [ -n "$work" ] || exit
+    work=$(as_server mktemp -d "$temp_dir/cachewright-backup.XXXXXX")
+    [ -n "$work" ] || exit
     trap 'finish $?' EXIT
     trap 'exit 1' HUP INT TERM
     fail_closed awk cut date grep sed seq tail

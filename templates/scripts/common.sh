@@ -28,6 +28,11 @@ need() {
     has_content "$1" || give_up "$1 is missing or empty: roll out the whole directory of the node again, with the scripts"
 }
 
+# has TEXT PATTERN
+has() {
+    printf '%s\n' "$1" | grep -q -e "$2"
+}
+
 # for_each LIST COMMAND: runs a command with each line of a list, in this shell.
 for_each() {
     rows=$1$newline

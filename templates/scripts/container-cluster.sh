@@ -131,18 +131,3 @@ maintain() {
         if [ -e "$here/joined" ]; then sleep 5; else sleep 1; fi
     done
 }
-
-# The servers pause writes and wait for the replica themselves.
-hand_over() {
-    # Other containers may get SIGTERM a moment later.
-    sleep 1
-    while is_primary && find_successor; do
-        # shellcheck disable=SC2086 # a host and a port
-        say "asking ${successor% *} to take over: $(ask $successor CLUSTER FAILOVER)"
-        # A replica gives up after five seconds.
-        for _ in $(seq 50); do
-            is_primary || return 0
-            sleep 0.1
-        done
-    done
-}

@@ -38,13 +38,9 @@ ask() (
     timeout "${reply_seconds:-5}" "$client" -h "$host" -p "$to_port" ${login:+--user} $login $tls_options "$@" </dev/null 2>&1 | tr -d '\r'
 )
 
+own_host=127.0.0.1
 own() {
-    ask 127.0.0.1 "$port" "$@"
-}
-
-# has TEXT PATTERN
-has() {
-    printf '%s\n' "$1" | grep -q -e "$2"
+    ask "$own_host" "$port" "$@"
 }
 
 not_ready() {

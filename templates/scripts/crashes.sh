@@ -31,6 +31,8 @@ note_stop() {
     [ -n "$1" ] && can_fall_behind || return 0
     rm -f "$accepted"
     fail_closed awk date tr
+    # After a failed handover, the next start waits for the failover. In the middle of one, it would take writes and lose them.
+    [ ! -e "$work/.needs-failover" ] || set -- failed
     case $1 in
         # It also exits with 0 after SHUTDOWN NOSAVE. Freeing a lot of memory after the last snapshot takes a while.
         0) is_aof_on "$working" || { saves "$working" && is_newer_than 60 "$data/$(setting dbfilename dump.rdb "$working")"; } ;;

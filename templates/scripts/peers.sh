@@ -16,13 +16,18 @@ find_client() {
     client=${client:-$client_name}
     with_timeout=''
     ! command -v timeout >/dev/null || with_timeout='timeout 2'
-    [ "$client" != none ] && [ -n "$(${with_timeout:+timeout 30} "$client" --version 2>/dev/null)" ] || no_client=yes
+    case $(${with_timeout:+timeout 30} "$client" --version 2>/dev/null) in *-cli*) ;; *) no_client=yes ;; esac
 }
 
-# call OPTION... COMMAND...: runs the client, the only program that gets the password.
+# call OPTION... COMMAND...: runs the client, the only program that gets the passwords.
 call() (
     [ -z "$password" ] || export REDISCLI_AUTH="$password"
-    exec $with_timeout "$client" -h "$host" -p "$port" "$@"
+    [ -n "$key_password" ] || exec $with_timeout "$client" -h "$host" -p "$port" "$@"
+    # The client has no option for this. Without a terminal, OpenSSL reads it from standard input.
+    output=$(printf '%s\n' "$key_password" 2>/dev/null | $with_timeout "$client" -h "$host" -p "$port" "$@" 2>&1)
+    status=$?
+    printf '%s\n' "${output#"Enter PEM pass phrase:"}" | sed '1{/^$/d;}'
+    exit "$status"
 )
 
 # describe HOST PORT OPTION...: prints the response of a node as one line: KIND HOST PORT. For a replica, it adds the host and
@@ -86,6 +91,7 @@ unescaped() {
 
 # with_login FUNCTION: runs it with the options of the client, so that it can `call` the other nodes.
 with_login() {
+    key_password=''
     if [ "$(setting tls-replication no "$next")" = yes ]; then
         set -- "$@" --tls
         for pair in cacert:tls-ca-cert-file cacertdir:tls-ca-cert-dir cert:tls-cert-file key:tls-key-file; do
@@ -93,6 +99,10 @@ with_login() {
             path=$(setting "tls-client-${pair#*:tls-}" "$(setting "${pair#*:}" '' "$next")" "$next")
             [ -z "$path" ] || set -- "$@" "--${pair%:*}" "$path"
         done
+        key_setting=tls-client-key-file
+        [ -n "$(setting $key_setting '' "$next")" ] || key_setting=tls-key-file
+        key_password=$(setting $key_setting-pass '' "$next" | unescaped)
+        key_password=${key_password%x}
     fi
     login=$(setting masteruser "$(setting primaryuser '' "$next")" "$next")
     [ -z "$login" ] || set -- "$@" --user "$login"

@@ -106,13 +106,26 @@ remove_predecessor() {
     [ "$old" = "$working" ] || rm -f "$old"
 }
 
+# replace_setting NAME VALUE: changes a line of the next working file.
+replace_setting() {
+    make_staging_dir
+    { command grep -v "^$1 " "$next" && printf '%s %s\n' "$1" "$2"; } 2>/dev/null >"$staging/edited" || cannot_write
+    mv "$staging/edited" "$staging/$file" || cannot_write
+    next=$staging/$file
+}
+
 # follow ADDRESS: makes the server a replica.
 follow() {
     [ "$role" != "replicaof $1" ] || return 0
     role="replicaof $1"
-    make_staging_dir
-    { command grep -v '^replicaof ' "$next" && printf '%s\n' "$role"; } 2>/dev/null >"$staging/role" || cannot_write
-    mv "$staging/role" "$staging/$file"
+    replace_setting replicaof "$1"
+}
+
+# stop.sh sets `replica-priority` to 0, and a change of roles saves that. The server could never be promoted again.
+restore_priority() {
+    has_content "$work/.priority" && ! is_new "$file" || return 0
+    IFS= read -r priority <"$work/.priority"
+    [ "$(setting replica-priority '' "$next")" != 0 ] || replace_setting replica-priority "$priority"
 }
 
 # Whether all replicas follow a running primary. They may have its address where the spec has its name.

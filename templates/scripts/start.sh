@@ -30,7 +30,8 @@ make_staging_dir() {
     [ -z "$staging" ] || return 0
     [ -n "$only_check" ] || with_part data-dir refuse_running
     command find "$data/." ! -name . -prune -name '.start.*' -mtime +0 -exec rm -rf {} + 2>/dev/null
-    staging=$(mktemp -d "$data/.start.XXXXXX" 2>/dev/null) && [ -n "$staging" ] || cannot_write
+    staging=$(mktemp -d "$data/.start.XXXXXX" 2>/dev/null)
+    [ -n "$staging" ] || cannot_write
 }
 
 # Whether a new file was written; there is none if nothing changed.
@@ -81,12 +82,12 @@ install() {
     [ -n "$users" ] || rm -f "$work/users.acl.stamp"
     with_part roles remove_predecessor
     with_part host record_certificates
-    rm -f "$work/.next-start" "$work/.accept-data-loss"
+    rm -f "$work/.next-start" "$work/.accept-data-loss" "$work/.needs-failover" "$work/.priority"
 }
 
 prepare() {
     # Variables from the environment would be passed on with their new values.
-    unset -v value stored added line quoted hashes text password sum
+    unset -v value stored added line quoted hashes text password key_password sum
     export LC_ALL=C
     rendered=$here/$file staging='' hasher=sha256sum secrets_file=''
     need "$rendered"
@@ -105,6 +106,7 @@ prepare() {
     [ -z "$users" ] || make_users_file
     if [ "$kind" = sentinel ]; then make_sentinel_file; else make_server_file; fi
     with_part data-files plan_data_files
+    with_part roles restore_priority
     with_part roles consider_peers
     with_part cluster consider_shard
     with_part host check_destinations

@@ -2,12 +2,15 @@
 //! They see the test servers at the same path as the tests.
 
 use std::io::Write as _;
+use std::ops::Range;
 use std::path::Path;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
+use std::sync::LazyLock;
 
 use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::logs;
+use cachewright_test_servers::servers::{Engine, Server, Version};
 use cachewright_test_servers::tools::{run_successfully, tool_path};
 use cachewright_test_servers::wait::until;
 use tempfile::TempDir;
@@ -66,6 +69,17 @@ impl TestHosts {
         Self::boot(count, "debian-host", ["--volume=/var/lib", "--volume=/var/log"])
     }
 
+    /// The Redis of [`Self::with_debian_packages`]. Its paths are those on the hosts.
+    pub(crate) fn packaged_server() -> &'static Server {
+        static SERVER: LazyLock<Server> = LazyLock::new(|| Server {
+            engine: Engine::Redis,
+            version: Version(7, 0, 15),
+            binary: "/usr/bin/redis-server".into(),
+            client: Some("/usr/bin/redis-cli".into()),
+        });
+        &SERVER
+    }
+
     /// `tool` is the directory below `.tools` that has their file system, and `var_mounts` are Docker's options for
     /// /var/lib and /var/log.
     fn boot(count: usize, tool: &str, var_mounts: [&str; 2]) -> Self {
@@ -103,9 +117,9 @@ impl TestHosts {
         std::fs::write(self.ssh_config(), config).unwrap();
     }
 
-    /// Shuts the first `count` hosts down at the same time, and boots them again.
-    pub(crate) fn reboot(&self, count: usize) {
-        let hosts = &self.hosts[..count];
+    /// Shuts the hosts with these indexes down at the same time, and boots them again.
+    pub(crate) fn reboot(&self, indexes: Range<usize>) {
+        let hosts = &self.hosts[indexes];
         let containers: Vec<&str> = hosts.iter().map(|host| host.container.as_str()).collect();
         docker(&[&["stop", "-t", "60"][..], &containers].concat());
         // Docker hands out the lowest free address, so they must come back in their order.

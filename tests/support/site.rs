@@ -299,6 +299,13 @@ impl Site {
         site
     }
 
+    /// Deploys the spec on three hosts that have Debian's packages, in place of the servers that those start.
+    pub(crate) fn on_debian(spec: Spec) -> Self {
+        let site = Site::new(spec, Some(TestHosts::with_debian_packages(3)));
+        site.apply("takeover,unchecked");
+        site
+    }
+
     /// Deploys nothing yet. Without hosts, commands work on this machine.
     pub(crate) fn new(spec: Spec, hosts: Option<TestHosts>) -> Self {
         let dir = LocalDir::new("site");

@@ -4,7 +4,9 @@
 
 use cachewright_diagnostic::{Owner, Spanned, closest_match};
 use cachewright_servers::catalog::Target;
-use cachewright_servers::names::{AUTH_FILE, ENABLE_SASL, PORT, TLS_PORT, UNIX_SOCKET, UNIXSOCKET};
+use cachewright_servers::names::{
+    AUTH_FILE, ENABLE_SASL, PORT, RENAME_COMMAND, TLS_PORT, UNIX_SOCKET, UNIXSOCKET,
+};
 
 use super::effective_config::EffectiveConfig;
 use super::service::Service;
@@ -169,6 +171,17 @@ impl<'m> AnyNode<'m> {
     /// Looks up a redis.conf directive or a memcached option.
     pub fn setting(&self, name: &str) -> Option<&'m Setting> {
         self.deployment.setting(self.node, name)
+    }
+
+    /// The first of these commands that `rename-command` renames or disables.
+    pub fn first_renamed<'c>(&self, commands: &[&'c str]) -> Option<&'c str> {
+        let lines = self.setting(RENAME_COMMAND)?.value.values();
+        let renamed: Vec<Vec<u8>> =
+            lines.iter().filter_map(|line| line.to_args().into_iter().next()).collect();
+        commands
+            .iter()
+            .copied()
+            .find(|command| renamed.iter().any(|name| name.eq_ignore_ascii_case(command.as_bytes())))
     }
 
     /// The port to connect to: the one for TLS, if it has one.

@@ -34,11 +34,7 @@ pub(crate) fn unsupported(span: Span, title: impl Into<String>, help: impl Into<
 /// Reports the first of `commands` that a node renames or disables. `users` says who needs them, in the plural.
 pub(crate) fn renamed_command(node: &AnyNode<'_>, commands: &[&str], users: &str) -> Option<Diagnostic> {
     let setting = node.setting(RENAME_COMMAND)?;
-    let renamed: Vec<Vec<u8>> =
-        setting.value.values().iter().filter_map(|line| line.to_args().into_iter().next()).collect();
-    let command = commands
-        .iter()
-        .find(|command| renamed.iter().any(|name| name.eq_ignore_ascii_case(command.as_bytes())))?;
+    let command = node.first_renamed(commands)?;
     let title = format!(
         "{users} need the command `{}`, but `rename-command` renames or disables it",
         command.to_uppercase()

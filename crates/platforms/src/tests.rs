@@ -644,8 +644,9 @@ fn shellcheck_finds_nothing_in_the_scripts() {
         read(
             "common secrets secret-files data-dir host data-files roles sentinel peers crashes cluster start",
         ),
-        read("common container container-peers container-watched"),
-        read("common container container-peers container-cluster"),
+        read("common container handover handover-watched container-peers container-watched"),
+        read("common container handover handover-cluster container-peers container-cluster"),
+        read("common handover handover-watched stop"),
         read("common container container-sentinel"),
         read("container-namespace"),
         read("tools backup"),

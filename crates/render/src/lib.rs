@@ -44,6 +44,7 @@ mod conflicts;
 mod data;
 mod endpoint;
 mod error;
+pub mod handover;
 mod incomplete;
 mod integrations;
 mod manifest;

@@ -2,13 +2,14 @@
 //!
 //! An output has each script once, in [`DIR`]. On a host or in a container, they are beside the files of the node.
 //!
-//! The *parts* of start.sh or container.sh are the scripts that it sources. A node's *peers* are the other servers
+//! The *parts* of start.sh, stop.sh or container.sh are the scripts that it sources. A node's *peers* are the other servers
 //! that it replicates with.
 
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig, Topology};
 
 use super::artifact::{Artifact, InstallPolicy, SCRIPT_MODE, WORLD_READABLE_MODE};
+use super::handover::unit_hands_over;
 use super::node_dirs::secrets;
 
 /// The directory of the scripts in the output.
@@ -43,6 +44,9 @@ scripts! {
     DATA_DIR = "data-dir";
     DATA_FILES = "data-files";
     pub FORM_CLUSTER = "form-cluster";
+    HANDOVER = "handover";
+    HANDOVER_CLUSTER = "handover-cluster";
+    HANDOVER_WATCHED = "handover-watched";
     HOST = "host";
     PEERS = "peers";
     ROLES = "roles";
@@ -50,6 +54,7 @@ scripts! {
     SECRETS = "secrets";
     SENTINEL = "sentinel";
     START = "start";
+    STOP = "stop";
     pub TOOLS = "tools";
 }
 
@@ -88,6 +93,10 @@ pub fn of_node(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     if node.platform().has_containers() {
         scripts.push(CONTAINER);
         scripts.extend(container_parts(model, node));
+    }
+    if unit_hands_over(node) {
+        scripts.push(STOP);
+        scripts.extend(handover_parts(node));
     }
     if node.platform().has_pods() && node.deployment.has_peers() {
         scripts.push(CONTAINER_NAMESPACE);
@@ -135,6 +144,7 @@ pub fn container_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     if node.deployment.is_sentinel() {
         parts.push(CONTAINER_SENTINEL);
     } else if node.deployment.has_peers() {
+        parts.extend(handover_parts(node));
         parts.push(CONTAINER_PEERS);
         match node.deployment.topology {
             Topology::Sentinel { .. } => parts.push(CONTAINER_WATCHED),
@@ -143,6 +153,15 @@ pub fn container_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
         }
     }
     parts
+}
+
+/// The scripts with the switchover before a stop, in order.
+pub(super) fn handover_parts(node: &AnyNode<'_>) -> Vec<Script> {
+    match node.deployment.topology {
+        Topology::Sentinel { .. } => vec![HANDOVER, HANDOVER_WATCHED],
+        Topology::Cluster { .. } => vec![HANDOVER, HANDOVER_CLUSTER],
+        Topology::Standalone | Topology::Replicated { .. } => vec![HANDOVER],
+    }
 }
 
 /// The scripts that read secrets: from the environment, and if needed from files.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Deployment, Node, ReadConfig, Shard, Topology, User};
+use cachewright_model::{AnyNode, Deployment, Model, Node, ReadConfig, Shard, Topology, User};
 use cachewright_servers::catalog::directive;
 use cachewright_servers::names::{ACLFILE, APPENDDIRNAME, DIR, REPLICA_ANNOUNCE_IP, REQUIREPASS, SAVE};
 use cachewright_servers::text::Unrepresentable;
@@ -18,16 +18,18 @@ use super::endpoint::{first_arg_text, non_replication_port, text_setting};
 use super::error::RenderErrorKind;
 use super::node_layout::{NodeLayout, logs_to_standard_stream, service_type};
 use super::renderer::{FileLocation, Renderer};
-use super::scripts;
 use super::server_conf::RewriteQuoting;
+use super::{handover, scripts};
 
 /// The names of shell variables, and their unquoted values.
 pub type Variables = Vec<(&'static str, String)>;
 
 /// Adds the start.vars and the scripts of a server. `slots` are the secrets that its configuration file needs.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment, node: &Node, slots: &[SecretSlot]) {
-    let kind_variables = server_variables(renderer, deployment, node);
-    add(renderer, &AnyNode::new(deployment, node), kind_variables, slots, &deployment.users);
+    let server = AnyNode::new(deployment, node);
+    let mut kind_variables = handover::variables(renderer.model, &server);
+    kind_variables.extend(server_variables(renderer, deployment, node));
+    add(renderer, &server, kind_variables, slots, &deployment.users);
 }
 
 /// Like [`emit`], for a sentinel.
@@ -170,8 +172,8 @@ fn initial_primary(deployment: &Deployment) -> Option<&Node> {
 }
 
 /// The `host port` that replicas connect to when this node is their primary.
-fn replication_address(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -> String {
-    format!("{} {}", renderer.model.host(node.host).address.value, deployment.replication_port(node))
+pub(super) fn replication_address(model: &Model, deployment: &Deployment, node: &Node) -> String {
+    format!("{} {}", model.host(node.host).address.value, deployment.replication_port(node))
 }
 
 /// The other nodes in the replication group or shard.
@@ -235,10 +237,10 @@ fn server_variables(renderer: &Renderer<'_>, deployment: &Deployment, node: &Nod
         (
             "follows",
             replicates_from
-                .map(|primary| replication_address(renderer, deployment, primary))
+                .map(|primary| replication_address(renderer.model, deployment, primary))
                 .unwrap_or_default(),
         ),
-        ("peers", list(peers.iter().map(|peer| replication_address(renderer, deployment, peer)))),
+        ("peers", list(peers.iter().map(|peer| replication_address(renderer.model, deployment, peer)))),
         ("peers_save", flag(any_peer_may_save)),
         // Lets a primary start although it has lost its data: nothing would promote a replica, and a cache is better
         // empty than down.

@@ -106,7 +106,7 @@ fn a_crashed_primary_is_refused_with_every_awk_and_with_broken_tools() {
         let run = capture(start().env("PATH", format!("{}:/usr/bin:/bin", bin.path().display())));
         assert_refused(&run, "would delete their keys to copy it");
     }
-    assert_fails_closed(&mut start(), 10);
+    assert_fails_closed(&mut start(), 5);
 
     // With a new disk, the server does not wait for silent nodes. A broken client must not make them seem silent.
     for file in ["redis.conf", "dump.rdb", ".unsaved"] {

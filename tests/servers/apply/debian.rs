@@ -41,7 +41,7 @@ impl Team {
 
     /// Reboots the three hosts in use at the same time.
     fn reboot(&self) {
-        self.all.reboot(3);
+        self.all.reboot(0..3);
     }
 
     /// Runs `cachewright` with the words of `line`.

@@ -141,6 +141,14 @@ fn hosts_are_checked_first_and_existing_servers_are_taken_over_as_root() {
 
     host(&site, 2).run(&format!("{client} SAVE"));
 
+    // A container cannot enforce SELinux, so this only shows the kernel's file for that.
+    host(&site, 1).run(
+        "mkdir -p /run/fs/cgroup /run/fs/selinux && printf 1 >/run/fs/selinux/enforce
+        mount --rbind /sys/fs/cgroup /run/fs/cgroup && mount --rbind /run/fs /sys/fs",
+    );
+    assert_refused(&site.run(&["plan"]), "h1: SELinux is enforcing");
+    host(&site, 1).run("printf 0 >/run/fs/selinux/enforce");
+
     // One run reports the problems of all hosts, and installs nothing.
     site.spec.set("logfile", "\"/var/log/cache/cache.log\"");
     let run = capture(site.command(&["apply", "--yes"]).env_remove("APP"));

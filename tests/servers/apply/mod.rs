@@ -10,6 +10,7 @@ mod day_two;
 pub(crate) mod dead_primary;
 mod debian;
 mod faults;
+mod handover;
 mod hellos;
 mod hosts;
 mod interruptions;

@@ -94,6 +94,11 @@ pub trait Host: Send + Sync {
         Ok(None)
     }
 
+    /// Whether SELinux confines the units.
+    fn enforces_selinux(&self) -> Result<bool, HostError> {
+        Ok(false)
+    }
+
     /// Whether servers run as the user of their service, and not as the operator.
     fn switches_user(&self) -> bool;
 

@@ -436,7 +436,7 @@ impl Host for SshHost {
     }
 
     fn stop(&self, unit: &str, deadline: Deadline) -> Result<(), HostError> {
-        self.call_before(Some(deadline), &["systemctl", "stop", "--", unit])
+        self.call_before(Some(deadline), &["stop", unit])
     }
 
     fn remove(&self, unit: &str, deadline: Deadline) -> Result<(), HostError> {
@@ -453,7 +453,8 @@ impl Host for SshHost {
         let user = quote(&service.user)?;
         let script = quote(script)?;
         let run = format!("sudo -u {user} sh {script}");
-        let remote = quote(&format!("{run} --check && sudo systemctl stop {unit} && {run}"))?;
+        let stop = format!("sudo touch /run/{unit}.no-handover && sudo systemctl stop {unit}");
+        let remote = quote(&format!("{run} --check && {stop} && {run}"))?;
         let config = match &self.config {
             Some(path) => format!(" -F {}", quote(path.to_str()?)?),
             None => String::new(),
@@ -490,6 +491,10 @@ impl Host for SshHost {
 
     fn stopped_unit_on_port(&self, port: u16) -> Result<Option<String>, HostError> {
         Ok(Some(self.text(&["stopped_unit_on_port", &port.to_string()])?).filter(|unit| !unit.is_empty()))
+    }
+
+    fn enforces_selinux(&self) -> Result<bool, HostError> {
+        Ok(self.text(&["selinux_mode"])? == "1")
     }
 
     fn switches_user(&self) -> bool {

@@ -94,6 +94,16 @@ add_guard() {
         '[Unit]' "ConditionPathExists=!/etc/systemd/system/$2" >"/etc/systemd/system/$1.d/$guard"
 }
 
+# skip_handover UNIT: its next stop changes no roles, because the plan has dealt with them. See ExecStop= in the unit.
+skip_handover() {
+    # Any other unit would not delete the file at its start.
+    ! grep -qs no-handover "/etc/systemd/system/$1" || : >"/run/$1.no-handover"
+}
+
+stop() {
+    skip_handover "$1" && systemctl stop -- "$1"
+}
+
 # retire UNIT SUCCESSOR
 retire() {
     local old
@@ -102,7 +112,7 @@ retire() {
         grep -qs '^X-Cachewright=' "/etc/systemd/system/$old" || add_guard "$old" "$2" || return
     done
     # This also makes systemd read the drop-ins.
-    systemctl disable -q --now -- "$1"
+    skip_handover "$1" && systemctl disable -q --now -- "$1"
 }
 
 unit() {
@@ -143,7 +153,7 @@ start() {
     [ -z "$2" ] || retire "$2" "$1" || return
     systemctl reset-failed -- "$1" 2>/dev/null
     systemctl is-enabled -q -- "$1" || systemctl enable -q -- "$1" || return
-    systemctl restart --no-block -- "$1"
+    skip_handover "$1" && systemctl restart --no-block -- "$1"
 }
 
 # remove_backup_units UNIT. The timer goes first, so that it starts no more backups.
@@ -158,7 +168,8 @@ remove() {
     local old
     remove_backup_units "$1" || return
     for old in $(predecessors "$1"); do rm -f "/etc/systemd/system/$old.d/$guard"; done
-    systemctl disable -q --no-reload --now -- "$1" && rm -f "/etc/systemd/system/$1" "/run/$1.started" && systemctl daemon-reload
+    skip_handover "$1" || return
+    systemctl disable -q --no-reload --now -- "$1" && rm -f "/etc/systemd/system/$1" "/run/$1".{started,no-handover} && systemctl daemon-reload
 }
 
 log() {
@@ -221,6 +232,10 @@ environment_files() {
         cat -- "$path" 2>/dev/null
         echo
     done
+}
+
+selinux_mode() {
+    [ ! -e /sys/fs/selinux/enforce ] || cat /sys/fs/selinux/enforce
 }
 
 resolve() {

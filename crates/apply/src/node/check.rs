@@ -15,9 +15,18 @@ const CHECK_PATHS: &str = r#"for path; do
     esac
 done"#;
 
+/// In Red Hat's policy (fedora-selinux/selinux-policy, branch c9s, October 2024), start.sh and a server with
+/// `NoNewPrivileges=` stay in the domain `init_t`, which cannot open their data files. memcached may enter its own domain.
+const SELINUX_PROBLEM: &str = "SELinux is enforcing, and Red Hat's policy does not let the units of cachewright open a \
+    server's data: set `platform = \"files\"`, and run those files with the package's own unit (see `cachewright explain \
+    files#selinux`)";
+
 impl DeclaredNode<'_> {
     /// What the host lacks: a user, the right binary, a directory, a file.
     pub(crate) fn check_host(&self, host: &dyn Host) -> Result<Vec<String>, HostError> {
+        if !self.node.deployment.is_memcached() && host.enforces_selinux()? {
+            return Ok(vec![SELINUX_PROBLEM.to_owned()]);
+        }
         let layout = &self.layout;
         let wanted = self.node.target().release();
         let dirs = layout.required_dirs().iter().map(String::as_str);

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ConnectOptions, Timeouts};
 use cachewright_plan::{Group, ObservedNode};
+use cachewright_render::handover::SAFE_DOWN_AFTER;
 use cachewright_servers::names::DOWN_AFTER_MILLISECONDS;
 
 use super::hello::SENTINEL_TIMEOUT;
@@ -17,8 +18,6 @@ use crate::fleet::parallel::in_parallel;
 
 /// How long the servers block each other (`CONFIG_REPL_SYNCIO_TIMEOUT` in server.h).
 pub(super) const MUTUAL_WAIT: Duration = Duration::from_secs(5);
-/// A `down-after-milliseconds` that outlasts the wait, and the reconnects around it.
-const SAFE_DOWN_AFTER: u64 = 8000;
 /// `SENTINEL_PING_PERIOD` in sentinel.c.
 const PING_PERIOD: Duration = Duration::from_secs(1);
 

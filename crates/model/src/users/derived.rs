@@ -46,6 +46,7 @@ pub(super) fn container_rules(in_cluster: bool, is_monitored: bool) -> Vec<AclRu
     if in_cluster {
         let subcommands = ["addslots", "forget", "info", "meet", "replicate"];
         rules.extend(subcommands.map(|sub| allow_command("cluster", Some(sub))));
+        rules.push(allow_command("client", Some("unpause")));
     } else if is_monitored {
         rules.push(AclRule::Channel(HELLO_CHANNEL.into()));
         rules.extend(["failover", "publish", REPLICAOF, "subscribe"].map(|name| allow_command(name, None)));

@@ -7,9 +7,7 @@ use cachewright_render::start_script::{Variables, assignments, list};
 use cachewright_render::{
     FileLocation, InstallPolicy, Renderer, WORLD_READABLE_MODE, client_binary, meet_address, scripts,
 };
-use cachewright_servers::names::{
-    CLUSTER_CONFIG_FILE, DIR, REPLICA_ANNOUNCE_IP, REPLICA_PRIORITY, REQUIREPASS,
-};
+use cachewright_servers::names::{CLUSTER_CONFIG_FILE, DIR, REPLICA_PRIORITY, REQUIREPASS};
 
 use crate::client::{source, tls_options, uses_tls};
 
@@ -77,23 +75,9 @@ fn server_variables(
         vec![("login", user.unwrap_or_default().to_owned()), ("login_secret", source(password))];
     match &deployment.topology {
         Topology::Standalone | Topology::Replicated { .. } => {}
-        Topology::Sentinel { monitor, .. } => {
-            // A failover needs both the quorum and a majority of all sentinels.
-            let majority = model.sentinels_of(deployment).map_or(0, |set| set.nodes.len()) / 2 + 1;
-            let votes = majority.max(usize::try_from(monitor.quorum.value).unwrap_or(0));
+        Topology::Sentinel { .. } => {
             let priority = config.number(REPLICA_PRIORITY).unwrap_or(DEFAULT_PRIORITY);
-            variables.extend([
-                (
-                    "announced",
-                    config
-                        .text(REPLICA_ANNOUNCE_IP)
-                        .unwrap_or(&model.host(node.host).address.value)
-                        .to_owned(),
-                ),
-                ("votes", votes.to_string()),
-                ("priority", priority.to_string()),
-                ("monitored", monitor.master_name.clone()),
-            ]);
+            variables.push(("priority", priority.to_string()));
         }
         Topology::Cluster { shards } => {
             let others = deployment.nodes.iter().filter(|other| other.id != node.id);

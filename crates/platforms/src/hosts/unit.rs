@@ -2,6 +2,7 @@
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::{AnyNode, EffectiveConfig, Model, ReadConfig, Service};
+use cachewright_render::handover::unit_hands_over;
 use cachewright_render::{
     FileLocation, InstallPolicy, NodeLayout, RenderErrorKind, Renderer, UnitDirs, WORLD_READABLE_MODE,
     number_setting, service_type, start_stamp,
@@ -44,6 +45,10 @@ struct ServerUnit<'a> {
     shares_data: bool,
     /// The command that prepares the working files.
     prepare: &'a str,
+    /// The path of stop.sh, if the server switches over before it stops.
+    hand_over: Option<String>,
+    /// The units of its sentinels on the same host.
+    sentinel_units: Vec<String>,
     /// `ExecStart=`.
     start: &'a str,
     dirs: UnitDirs,
@@ -103,6 +108,7 @@ fn render_unit(
     let bus_links = config.deployment.cluster_bus_connections();
     let clients = number_setting(config, MAXCLIENTS).unwrap_or_default();
     let saves = saves_on_shutdown(config) && !is_sentinel;
+    let script = |name| exec_word("install-dir", &format!("{}/{name}", layout.install_dir));
 
     let data = ServerUnit {
         file: &layout.unit,
@@ -116,7 +122,9 @@ fn render_unit(
         user: &service.user,
         group: service.group.as_deref(),
         shares_data: node.deployment.spec.shares_data_dir(),
-        prepare: &exec_word("install-dir", &format!("{}/start.sh", layout.install_dir))?,
+        prepare: &script("start.sh")?,
+        hand_over: if unit_hands_over(node) { Some(script("stop.sh")?) } else { None },
+        sentinel_units: sentinel_units(model, node),
         start: &format!("{} {conf_file}{sentinel_flag}", service.binary),
         dirs: layout
             .dirs
@@ -132,6 +140,12 @@ fn render_unit(
         has_replicas: node.deployment.has_replicas(),
     };
     renderer.render_template("server.service.j2", data)
+}
+
+fn sentinel_units(model: &Model, node: &AnyNode<'_>) -> Vec<String> {
+    let Some(set) = model.sentinels_of(node.deployment) else { return Vec::new() };
+    let on_same_host = set.nodes.iter().filter(|sentinel| sentinel.host == node.host());
+    on_same_host.map(|sentinel| NodeLayout::new(model, &AnyNode::new(set, sentinel)).unit).collect()
 }
 
 /// Quotes one word of a command for systemd. `setting` names it in the error.

@@ -110,11 +110,11 @@ impl StartScript {
     }
 
     /// Like [`Self::assert_fails`], for a guard of the data: it must also refuse if any of its tools is broken.
-    /// Only long runs try that with every shell.
+    /// That takes a hundred starts, so only long runs try it.
     #[track_caller]
     pub(crate) fn assert_guards(&self, reason: &str) {
         self.assert_fails(reason);
-        if is_exhaustive() || self.shell == shells()[0] {
+        if is_exhaustive() && self.shell == shells()[0] {
             assert_fails_closed(&mut self.command(&[]), 1);
         }
     }

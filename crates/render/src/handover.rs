@@ -1,0 +1,90 @@
+//! Whether the unit of a server switches over before it stops, and the variables of the scripts that do so.
+
+use cachewright_model::spec::SecretRef;
+use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{AnyNode, Model, Monitor, ReadConfig, Topology, User};
+use cachewright_servers::catalog::Version;
+use cachewright_servers::names::{
+    DOWN_AFTER_MILLISECONDS, REPLICA_ANNOUNCE_IP, REPLICA_READ_ONLY, REPLICAOF,
+};
+
+use super::endpoint::text_setting;
+use super::scripts;
+use super::start_script::{Variables, replication_address};
+
+/// With TLS, the two servers of a switchover can block each other for five seconds. This `down-after-milliseconds`
+/// outlasts that, and the reconnects around it.
+pub const SAFE_DOWN_AFTER: u64 = 8000;
+const FIRST_WITH_FAILOVER: Version = Version::new(6, 2, 0);
+/// What the scripts send behind Sentinel. Without one of them, a switchover would end halfway.
+const WATCHED_COMMANDS: [&str; 7] =
+    ["client", "config", "failover", "info", "publish", REPLICAOF, "subscribe"];
+
+/// Whether the node has a unit that runs stop.sh. It does not where clients would not follow a switchover, or where that
+/// could lose a write.
+pub fn unit_hands_over(node: &AnyNode<'_>) -> bool {
+    if node.platform().has_containers() || !node.deployment.has_replicas() {
+        return false;
+    }
+    match &node.deployment.topology {
+        Topology::Standalone | Topology::Replicated { .. } => false,
+        Topology::Cluster { .. } => node.first_renamed(&["cluster", "info"]).is_none(),
+        Topology::Sentinel { monitor, .. } => is_lossless_behind_sentinel(node, monitor),
+    }
+}
+
+fn is_lossless_behind_sentinel(node: &AnyNode<'_>, monitor: &Monitor) -> bool {
+    let takes_writes_as_replica =
+        node.config().is_some_and(|config| config.bool_equals(REPLICA_READ_ONLY, false));
+    // Unlike `apply`, the script cannot raise the timeout for a moment, because it has no login on the sentinels.
+    let down_after = monitor
+        .settings
+        .get(DOWN_AFTER_MILLISECONDS)
+        .and_then(|setting| setting.first_arg()?.parse::<u64>().ok());
+    let may_seem_down = node.deployment.tls.is_some_and(|tls| tls.replication)
+        && down_after.is_some_and(|timeout| timeout < SAFE_DOWN_AFTER);
+    node.target().versions.first >= FIRST_WITH_FAILOVER
+        && node.first_renamed(&WATCHED_COMMANDS).is_none()
+        && !takes_writes_as_replica
+        && !may_seem_down
+}
+
+/// The variables of stop.sh and handover-watched.sh, as far as the server has these scripts.
+pub(super) fn variables(model: &Model, node: &AnyNode<'_>) -> Variables {
+    let deployment = node.deployment;
+    let sentinels = model.sentinels_of(deployment);
+    let mut variables = Vec::new();
+    if let Topology::Sentinel { monitor, .. } = &deployment.topology {
+        // A failover needs both the quorum and a majority of all sentinels.
+        let majority = sentinels.map_or(0, |set| set.nodes.len()) / 2 + 1;
+        let votes = majority.max(usize::try_from(monitor.quorum.value).unwrap_or(0));
+        let announced =
+            text_setting(deployment, node.node, REPLICA_ANNOUNCE_IP).filter(|host| !host.is_empty());
+        variables.extend([
+            ("announced", announced.unwrap_or_else(|| model.host(node.host()).address.value.clone())),
+            ("votes", votes.to_string()),
+            ("monitored", monitor.master_name.clone()),
+        ]);
+    }
+    if unit_hands_over(node) {
+        // The host has these passwords anyway. The replicas' user gets no more permissions, because `drift` can read
+        // its password.
+        variables.extend([
+            ("stop_parts", scripts::names(&scripts::handover_parts(node))),
+            ("own_address", replication_address(model, deployment, node.node)),
+            ("admin_login", deployment.admin().and_then(login).unwrap_or_default()),
+        ]);
+        if let Some(auth) = sentinels.and_then(|set| set.auth.as_ref()) {
+            let name = auth.user.as_ref().map_or(DEFAULT_USER, |user| user.value.as_str());
+            let user = deployment.users.iter().find(|user| user.name.value == name);
+            variables.push(("sentinel_login", user.and_then(login).unwrap_or_default()));
+        }
+    }
+    variables
+}
+
+/// `USER SOURCE`. `None` if the user has no password, or only its hash.
+fn login(user: &User) -> Option<String> {
+    let (SecretRef::Env(source) | SecretRef::File(source)) = user.plain_password()?;
+    Some(format!("{} {source}", user.name.value))
+}
