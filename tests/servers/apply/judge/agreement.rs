@@ -94,7 +94,7 @@ fn edited(fleet: &mut Fleet, layers: &[&Value]) -> Option<Draft> {
 
 /// Returns a text for each edit on which the commands disagree. One edit in `one_in` is compared.
 fn disagreements(draft: Draft, one_in: usize) -> Vec<String> {
-    let mut fleet = Fleet::start(draft);
+    let mut fleet = Fleet::start(draft, None);
     let old = fleet.draft.clone();
     // `diff` assumes that the servers have keys.
     Clients::start(&fleet, &old, Fill::Light).unwrap().give_up();

@@ -256,6 +256,16 @@ impl Draft {
         (user, places.into_iter().find_map(|place| place["env"].as_str()))
     }
 
+    /// The name in each reference to a secret, which is written as `{"env":"NAME"}`.
+    pub(super) fn secret_names(&self) -> Vec<String> {
+        let text = self.root.to_string();
+        text.split("{\"env\":\"")
+            .skip(1)
+            .filter_map(|rest| rest.split('"').next())
+            .map(str::to_owned)
+            .collect()
+    }
+
     /// The lowest number of databases that any server has.
     pub(super) fn databases(&self) -> u64 {
         let (name, default) = if self.is_cluster() { ("cluster-databases", 1) } else { ("databases", 16) };

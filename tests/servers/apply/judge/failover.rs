@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use cachewright_test_servers::wait::{self, try_until};
 use redis::{FromRedisValue, InfoDict};
-use rustix::process::{Pid, Signal, kill_process};
 
 use super::fleet::{Fleet, LOG_IN};
 use crate::support::writer::Access;
@@ -95,24 +94,24 @@ pub(super) fn stuck_replica(fleet: &Fleet) -> Option<String> {
         .cloned()
 }
 
-/// The process IDs of the servers that answer and are primaries.
-fn primary_pids(fleet: &Fleet, access: &Access) -> Vec<i32> {
+/// The process ID of each server that answers and is a primary, by its address.
+fn primaries<'f>(fleet: &'f Fleet, access: &Access) -> BTreeMap<&'f String, i32> {
     fleet
         .servers
         .values()
-        .filter_map(|address| query::<InfoDict>(access, address, &["INFO"]))
-        .filter(|info| info.get::<String>("role").as_deref() == Some("master"))
-        .map(|info| info.get("process_id").unwrap())
+        .filter_map(|address| Some((address, query::<InfoDict>(access, address, &["INFO"])?)))
+        .filter(|(_, info)| info.get::<String>("role").as_deref() == Some("master"))
+        .map(|(address, info)| (address, info.get("process_id").unwrap()))
         .collect()
 }
 
 /// Kills a primary, and returns whether a replica takes its place.
 pub(super) fn happens(fleet: &Fleet) -> bool {
     let access = fleet.admin_access();
-    let before = primary_pids(fleet, &access);
+    let before = primaries(fleet, &access);
     // An edit may have taken the admin's permissions, so that no primary is found.
-    let Some(victim) = before.first() else { return true };
-    kill_process(Pid::from_raw(*victim).unwrap(), Signal::KILL).unwrap();
-    try_until(TIMEOUT, || primary_pids(fleet, &access).into_iter().find(|pid| !before.contains(pid)))
+    let Some((address, pid)) = before.first_key_value() else { return true };
+    fleet.kill(address, *pid);
+    try_until(TIMEOUT, || primaries(fleet, &access).into_keys().find(|address| !before.contains_key(address)))
         .is_some()
 }

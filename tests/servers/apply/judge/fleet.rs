@@ -1,4 +1,4 @@
-//! The servers of one walk on this machine, the commands that the judge runs on them, and how clients reach them.
+//! The servers of one walk, the commands that the judge runs on them, and how clients reach them.
 //!
 //! The judge is a randomized test of `apply`, and a *walk* is its series of edits to one fleet. A `Draft` is one
 //! version of the spec. Each command first writes the draft that it is given to `site.toml`.
@@ -7,10 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use super::certificates::Issuer;
 use super::draft::Draft;
+use super::remote::Remote;
 use super::servers;
 use crate::support::cli::{Run, capture};
 use crate::support::local_dir::LocalDir;
@@ -23,6 +25,8 @@ const SKIP_LOGIN: bool = false;
 /// Running servers, with the directory that has their spec, secrets and certificates.
 pub(super) struct Fleet {
     dir: LocalDir,
+    /// `None` for servers on this machine.
+    remote: Option<Remote>,
     /// `None` until a spec has TLS.
     issuer: Option<Issuer>,
     /// The spec that the servers match.
@@ -106,9 +110,12 @@ impl Plan {
 
 impl Fleet {
     /// Panics if the servers do not start.
-    pub(super) fn start(mut draft: Draft) -> Self {
+    pub(super) fn start(mut draft: Draft, remote: Option<Remote>) -> Self {
+        let deploy: &[&str] =
+            if remote.is_some() { &["apply", "--yes", "--accept=takeover,unchecked"] } else { &["up"] };
         let mut fleet = Fleet {
             dir: LocalDir::new("site"),
+            remote,
             issuer: None,
             draft: draft.clone(),
             servers: BTreeMap::new(),
@@ -116,7 +123,7 @@ impl Fleet {
             transcript: String::new(),
         };
         let is_up = fleet.check(&mut draft).is_some()
-            && fleet.run(&draft, &["up"]).code == Some(0)
+            && fleet.run(&draft, deploy).code == Some(0)
             && fleet.adopt(&draft);
         assert!(is_up, "{}{}", draft.text(), fleet.transcript);
         fleet
@@ -125,6 +132,9 @@ impl Fleet {
     /// Writes a draft to the file named `spec`. For a cluster, that file extends a second one, named `pins`.
     fn write(&self, draft: &Draft, spec: &str, pins: &str) {
         let mut draft = draft.clone();
+        if let Some(remote) = &self.remote {
+            remote.adapt(&mut draft);
+        }
         if !draft.pins.is_empty() {
             draft.root["extends"] = json!([pins]);
             std::fs::write(self.dir.path().join(pins), &draft.pins).unwrap();
@@ -146,7 +156,13 @@ impl Fleet {
             let dirs = servers().map(|server| server.binary.parent().unwrap());
             command.env("CACHEWRIGHT_SERVERS", std::env::join_paths(dirs).unwrap());
         }
-        let run = capture(command.args([args[0], "site.toml"]).args(&args[1..]));
+        command.args([args[0], "site.toml"]).args(&args[1..]);
+        let connects = ["apply", "drift", "failover", "plan"].contains(&args[0]);
+        let run = match &mut self.remote {
+            _ if !connects => capture(&mut command),
+            Some(remote) => remote.run(&mut command, args[0], draft, &self.dir.path().join("site")),
+            None => capture(command.arg("--local")),
+        };
         // Keep JSON out of the transcript. A later command shows the same as text.
         let out = if args.contains(&"--format=json") { "" } else { &run.out };
         self.transcript +=
@@ -180,12 +196,12 @@ impl Fleet {
     }
 
     pub(super) fn plan(&mut self, draft: &Draft) -> Option<Plan> {
-        Plan::parse(&self.run(draft, &["plan", "--local", "--format=json"]))
+        Plan::parse(&self.run(draft, &["plan", "--format=json"]))
     }
 
     /// Runs `apply` with these risks accepted. Returns whether it has succeeded.
     pub(super) fn apply(&mut self, draft: &Draft, risks: &BTreeSet<String>) -> bool {
-        let mut args = vec!["apply", "--local", "--yes", "--wait=40s"];
+        let mut args = vec!["apply", "--yes", "--wait=40s"];
         args.extend(risks.iter().flat_map(|risk| ["--accept", risk]));
         self.run(draft, &args).code == Some(0)
     }
@@ -193,10 +209,10 @@ impl Fleet {
     /// Makes `draft` the current spec, and takes the addresses of its nodes from `drift`. Returns whether `drift` is
     /// clean.
     pub(super) fn adopt(&mut self, draft: &Draft) -> bool {
-        let run = self.run(draft, &["drift", "--local", "--format=json", "--timeout=20s"]);
+        let run = self.run(draft, &["drift", "--format=json", "--timeout=20s"]);
         if run.code != Some(0) {
             // The text is easier to read, but the drift may be gone by then.
-            if self.run(draft, &["drift", "--local"]).code == Some(0) {
+            if self.run(draft, &["drift"]).code == Some(0) {
                 self.transcript += &format!("The first report was:\n{}", run.out);
             }
         }
@@ -293,7 +309,7 @@ impl Fleet {
 
     /// Whether the servers have all of this spec, and their only drift is that they are out of memory.
     pub(super) fn is_only_out_of_memory(&mut self, draft: &Draft) -> bool {
-        let run = self.run(draft, &["plan", "--local", "--format=json"]);
+        let run = self.run(draft, &["plan", "--format=json"]);
         let Ok(report) = serde_json::from_str::<Value>(&run.out) else { return false };
         let differences = report["differences"].as_array().unwrap();
         // A server at its limit accepts writes again as soon as a client's buffer is freed.
@@ -303,8 +319,19 @@ impl Fleet {
             && differences.iter().all(|difference| difference.to_string().contains("OOM"))
     }
 
+    /// Kills the server at `address`, which has this process ID.
+    pub(super) fn kill(&self, address: &str, pid: i32) {
+        match &self.remote {
+            Some(remote) => remote.kill(address, pid),
+            None => kill_process(Pid::from_raw(pid).unwrap(), Signal::KILL).unwrap(),
+        }
+    }
+
     pub(super) fn keep_logs(&self) {
-        self.dir.keep_logs();
+        match &self.remote {
+            Some(remote) => remote.all.keep_logs(),
+            None => self.dir.keep_logs(),
+        }
     }
 }
 

@@ -333,7 +333,7 @@ pub(super) fn judge_switchover(fleet: &mut Fleet) -> Verdict {
     } else {
         "cache".to_owned()
     };
-    let run = fleet.run(&draft, &["failover", &selector, "--local", "--yes"]);
+    let run = fleet.run(&draft, &["failover", &selector, "--yes"]);
     verdict.expect_no_harm(clients, fleet, &draft);
     if !fleet.adopt(&draft) {
         return verdict.end(Ending::Broken, Some(Violation::Drift));
@@ -370,7 +370,7 @@ pub(super) fn has_way_back(fleet: &mut Fleet, old: &Draft) -> bool {
     let has_way = fleet.plan(old).is_some_and(|plan| !plan.has("manual"));
     if !has_way {
         // For the transcript.
-        fleet.run(old, &["plan", "--local"]);
+        fleet.run(old, &["plan"]);
     }
     has_way
 }

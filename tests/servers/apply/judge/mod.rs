@@ -29,6 +29,7 @@ mod failover;
 mod fleet;
 mod laws;
 mod logins;
+mod remote;
 mod schema;
 mod script;
 mod settings;
@@ -82,6 +83,7 @@ fn walks(count: usize, edits: usize, finale: Finale) -> Vec<Walk> {
             shape: SHAPES[number % SHAPES.len()],
             edits: Edits::Random(edits),
             finale,
+            uses_ssh: false,
         })
         .collect()
 }
@@ -92,6 +94,7 @@ fn memcached_walk(edits: usize) -> Walk {
         shape: Shape::Memcached,
         edits: Edits::Random(edits),
         finale: Finale::Nothing,
+        uses_ssh: false,
     }
 }
 
@@ -99,7 +102,9 @@ fn memcached_walk(edits: usize) -> Walk {
 fn judge(walks: &[Walk]) {
     let seed = random::seed();
     let tally = Mutex::new(Tally::default());
-    run_numbered(walks.len(), WALKS_PER_PROCESSOR, |number| walks[number].run(seed, number, &tally));
+    // Five hosts with systemd and sshd keep a processor busy.
+    let per_processor = if walks.iter().any(|walk| walk.uses_ssh) { 1 } else { WALKS_PER_PROCESSOR };
+    run_numbered(walks.len(), per_processor, |number| walks[number].run(seed, number, &tally));
     let tally = tally.into_inner().unwrap();
     println!("{tally}");
     assert!(tally.failures.is_empty(), "see above");
@@ -163,4 +168,11 @@ fn heavy_long_run_of_random_edits() {
     let mut all = walks(50, 6, Finale::KillPrimary);
     all.extend(vec![memcached_walk(10); 3]);
     judge_from_another_address_if_root(&all);
+}
+
+#[test]
+#[ignore = "needs root, Docker and minutes: run scripts/test --faults --long"]
+fn long_run_over_ssh_as_root() {
+    let all = walks(10, 6, Finale::KillPrimary).into_iter();
+    judge(&all.map(|walk| Walk { server: remote::stand_in(), uses_ssh: true, ..walk }).collect::<Vec<_>>());
 }

@@ -41,6 +41,7 @@ pub(super) fn regressions() -> Vec<Walk> {
             shape: script.shape,
             edits: Edits::Given(script),
             finale: Finale::Nothing,
+            uses_ssh: false,
         });
     }
     walks

@@ -16,11 +16,16 @@ use cachewright_test_servers::target::target;
 use serde_json::{Value, json};
 
 use super::draft::{Draft, remove};
-use super::servers;
+use super::{remote, servers};
 
 /// How each server was built, by its name. This is cached, because finding it out takes a few starts of the server.
-static TARGETS: LazyLock<BTreeMap<String, Target>> =
-    LazyLock::new(|| servers().into_iter().map(|server| (server.to_string(), target(server))).collect());
+static TARGETS: LazyLock<BTreeMap<String, Target>> = LazyLock::new(|| {
+    servers()
+        .into_iter()
+        .chain([remote::stand_in()])
+        .map(|server| (server.to_string(), target(server)))
+        .collect()
+});
 
 /// The settings, or single values of them, that are never used, and why. `values` leaves out more, also with reasons.
 const EXCLUDED: [(&str, &str); 7] = [

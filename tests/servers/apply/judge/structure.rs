@@ -135,8 +135,7 @@ fn password(draft: &mut Draft, random: &mut Random) -> Option<()> {
 
     // Each secret is written as `{"env":"NAME"}`, so the JSON text shows all uses of one.
     let text = draft.root.to_string();
-    let names: Vec<&str> =
-        text.split("{\"env\":\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
+    let names = draft.secret_names();
     let old = names.get(random.below(names.len().max(1)))?;
     draft.root =
         serde_json::from_str(&text.replace(&secret(old).to_string(), &secret(&new).to_string())).unwrap();

@@ -17,6 +17,7 @@ use super::clients::Fill;
 use super::draft::{Draft, Login, Shape};
 use super::fleet::Fleet;
 use super::laws::{self, Ending, Verdict, Violation};
+use super::remote::Remote;
 use super::script::{self, Script};
 use super::tally::Tally;
 use super::two_runs::next_spec;
@@ -50,6 +51,8 @@ pub(super) struct Walk {
     pub(super) shape: Shape,
     pub(super) edits: Edits,
     pub(super) finale: Finale,
+    /// Whether it runs on test hosts, and not with `--local`.
+    pub(super) uses_ssh: bool,
 }
 
 /// The state of a running [`Walk`].
@@ -104,7 +107,7 @@ impl Walker<'_> {
             structure::tls(&mut draft, &mut self.random);
         }
         self.history = vec![format!("start with {login:?}{}", if draft.has_tls() { " and TLS" } else { "" })];
-        Fleet::start(draft)
+        Fleet::start(draft, walk.uses_ssh.then(Remote::start))
     }
 
     fn follow_script(&mut self, walk: &Walk, script: &Script) {
