@@ -1,9 +1,10 @@
 //! Servers from Debian's packages, set up by hand: they are imported and taken over, and survive a reboot and the loss of a
 //! host. Nothing edits the imported spec, except to name the new host.
 
+use std::process::Output;
 use std::sync::Arc;
 
-use cachewright_test_servers::files::write;
+use cachewright_test_servers::files::{repo_path, write};
 use cachewright_test_servers::wait::{TIMEOUT, try_until, until};
 use tempfile::TempDir;
 
@@ -51,7 +52,10 @@ impl Team {
         if line.starts_with("import") {
             command.env("REDISCLI_AUTH", PASSWORD);
         } else {
-            command.arg("--ssh-config").arg(self.all.ssh_config()).env("CACHEWRIGHT_SECRETS", "secrets.env");
+            command.env("CACHEWRIGHT_SECRETS", "secrets.env");
+        }
+        if line.starts_with("plan") || line.starts_with("apply") {
+            command.arg("--ssh-config").arg(self.all.ssh_config());
         }
         let run = capture(&mut command);
         println!("$ {line}\n{}", run.combined_output());
@@ -68,6 +72,22 @@ impl Team {
     fn edit_spec(&self, edit: impl Fn(String) -> String) {
         let path = self.dir.path().join("shop.toml");
         std::fs::write(&path, edit(std::fs::read_to_string(&path).unwrap())).unwrap();
+    }
+
+    /// Runs the script of docs/leaving.md for a node, whose plain file is in the directory `plain`.
+    fn leave(&self, host: &TestHost, our_unit: &str, plain_file: &str, package: &str) -> Output {
+        let page = std::fs::read_to_string(repo_path("docs/leaving.md")).unwrap();
+        let script = page.split("```").find_map(|block| block.strip_prefix("sh\n#!/bin/sh")).unwrap();
+        host.write("/root/leave.sh", script);
+        host.write(
+            "/root/plain",
+            &std::fs::read_to_string(self.dir.path().join("plain").join(plain_file)).unwrap(),
+        );
+        host.try_run(&format!("cd /root && sh leave.sh {our_unit} plain {package} </dev/null"))
+    }
+
+    fn wait_for_no_drift(&self) {
+        until("there is no drift", || self.run("drift shop.toml").code == Some(0));
     }
 
     fn addresses(&self, ports: &[u16]) -> Vec<String> {
@@ -168,6 +188,67 @@ fn set_up_sentinels(team: &Team) {
     }
 }
 
+fn import_files(team: &Team) {
+    let mut files = Vec::new();
+    for host in team.hosts() {
+        for name in ["redis.conf", "sentinel.conf"] {
+            let path = format!("{}/{name}", host.name);
+            let text = host.run(&format!("cat /etc/redis/{name}"));
+            write(&team.dir.path().join(&path), text.as_bytes(), 0o600);
+            files.push(path);
+        }
+    }
+    let import = format!("import {} --version=7.0 -o shop.toml --secrets=secrets.env", files.join(" "));
+    assert_eq!(team.run(&import).code, Some(0));
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn a_sentinel_set_goes_back_to_its_packages_as_root() {
+    const SERVER: &str = "redis-server /etc/redis/redis.conf";
+    const SENTINEL: &str = "redis-sentinel /etc/redis/sentinel.conf";
+    let team = Team::new();
+    set_up_sentinels(&team);
+    import_files(&team);
+    // The takeover also changes the roles, so the spec's are outdated.
+    team.apply("--accept=takeover");
+    let writer = writer(Route::sentinels(team.addresses(&[26379])));
+    team.edit_spec(|text| {
+        let sentinels = "[sentinels.main]\ndata-dir = '/var/lib/redis/sentinel-main-26379'";
+        format!("platform = 'files'\n{}", text.replace("[sentinels.main]", sentinels))
+    });
+
+    // A file without its secrets does not start, and our unit takes over again.
+    assert_eq!(team.run("render shop.toml -o plain").code, Some(0));
+    assert!(
+        !team.leave(&team.hosts()[0], "redis-cache-6379", "cache/h1/redis.conf", SERVER).status.success()
+    );
+    team.wait_for_no_drift();
+
+    assert_eq!(team.run("render shop.toml -o plain --with-secrets").code, Some(0));
+    for host in team.hosts() {
+        for (unit, file, package) in [
+            ("redis-cache-6379", format!("cache/{}/redis.conf", host.name), SERVER),
+            ("redis-sentinel-main-26379", format!("sentinels-main/{}/sentinel.conf", host.name), SENTINEL),
+        ] {
+            let output = team.leave(host, unit, &file, package);
+            assert!(output.status.success(), "{output:?}");
+        }
+        team.wait_for_no_drift();
+        assert_eq!(host.run(&format!("grep -rls {PASSWORD} /var/lib/redis /etc/cachewright || true")), "");
+    }
+    writer.finish();
+
+    // The files have the right roles, and the sentinels still fail over.
+    team.reboot();
+    team.wait_for_no_drift();
+    let mut hosts: Vec<&TestHost> = team.hosts().iter().collect();
+    let primary = wait_for_primary(&hosts);
+    primary.power_off();
+    hosts.retain(|host| host.name != primary.name);
+    wait_for_primary(&hosts);
+}
+
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults --long"]
 fn long_run_a_sentinel_set_is_taken_over_and_outlives_its_hosts_as_root() {
@@ -181,17 +262,7 @@ fn long_run_a_sentinel_set_is_taken_over_and_outlives_its_hosts_as_root() {
     std::fs::remove_file(team.dir.path().join("secrets.env")).unwrap();
 
     // Import the config files instead, and take the servers over while a client writes.
-    let mut files = Vec::new();
-    for host in team.hosts() {
-        for name in ["redis.conf", "sentinel.conf"] {
-            let path = format!("{}/{name}", host.name);
-            let text = host.run(&format!("cat /etc/redis/{name}"));
-            write(&team.dir.path().join(&path), text.as_bytes(), 0o600);
-            files.push(path);
-        }
-    }
-    let import = format!("import {} --version=7.0 -o shop.toml --secrets=secrets.env", files.join(" "));
-    assert_eq!(team.run(&import).code, Some(0));
+    import_files(&team);
     let writer = writer(Route::sentinels(team.addresses(&[26379])));
     team.apply("--accept=takeover");
     writer.finish_after_fault();

@@ -90,7 +90,8 @@ enabled_predecessors() {
 # add_guard UNIT SUCCESSOR. Unlike a mask, this works for units in /etc, and does not fail a playbook that starts them.
 add_guard() {
     mkdir -p "/etc/systemd/system/$1.d" && printf '%s\n' \
-        "# Written by cachewright: $2 has the port now. Delete this file to let this unit start again." \
+        "# Written by cachewright: $2 has the port now." \
+        '# The configuration of this unit has outdated roles. To use the unit again, see: cachewright explain leaving' \
         '[Unit]' "ConditionPathExists=!/etc/systemd/system/$2" >"/etc/systemd/system/$1.d/$guard"
 }
 
