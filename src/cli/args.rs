@@ -334,7 +334,7 @@ pub(super) struct TlsArgs {
     #[arg(long, value_name = "FILE", requires = "key")]
     pub(super) cert: Option<PathBuf>,
 
-    /// The key of the client certificate, in PEM
+    /// The key of the client certificate, in PEM. If it is encrypted, set `CACHEWRIGHT_KEY_PASSWORD`
     #[arg(long, value_name = "FILE", requires = "cert")]
     pub(super) key: Option<PathBuf>,
 

@@ -182,7 +182,7 @@ record_certificates() {
 # record_certificate 'RECORD PATH'. The file may also hold the key. In a directory, OpenSSL only reads hashed names.
 record_certificate() {
     for source in "${1#* }" "${1#* }"/*.[0-9]; do
-        [ ! -f "$source" ] || command awk '/^-----BEGIN CERTIFICATE/, /^-----END CERTIFICATE/' "$source"
+        [ ! -f "$source" ] || command awk '/^-----BEGIN (TRUSTED )?CERTIFICATE/, /^-----END (TRUSTED )?CERTIFICATE/' "$source"
     done >>"$work/${1%% *}"
 }
 

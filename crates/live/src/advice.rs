@@ -39,6 +39,14 @@ fn without_spec(error: &Error, origin: AddressOrigin) -> Option<&'static str> {
             AddressOrigin::Url | AddressOrigin::Peer,
             Error::UntrustedAuthority | Error::ClientCertificateRequired,
         ) => Some("pass the files that your applications use with `--cacert`, `--cert` and `--key`"),
+        (AddressOrigin::Url | AddressOrigin::Peer, Error::NameMismatch { names, .. })
+            if !names.is_empty() =>
+        {
+            Some(
+                "no password was sent. If this is the right server, pass a name from its certificate with `--sni NAME`. \
+             `--no-verify-name` accepts any name from your own authority",
+            )
+        }
         _ => None,
     }
 }
@@ -66,6 +74,13 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
         Error::CertificateExpired(_) => return renewal_advice(connection),
         Error::ClientCertificateRefused(_) => {
             "connect with another certificate: pass its files with `--cert` and `--key`"
+        }
+        Error::InvalidCertificate(_) | Error::TlsConfig(TlsConfigError::InvalidKey(_)) => {
+            "see `cachewright explain tls#which-certificates-work`"
+        }
+        Error::NameMismatch { names, .. } if names.is_empty() => {
+            "no password was sent. With `--no-verify-name`, anyone who has a certificate from that authority can pose as the \
+             server. It is safer to issue a certificate with the server's address in `subjectAltName`"
         }
         Error::Tls(_) | Error::TlsConfig(_) => {
             "check that the server uses TLS on this port. `--cacert`, `--cert` and `--key` set the files to connect with"

@@ -4,7 +4,7 @@ use cachewright_model::spec::Platform;
 use cachewright_servers::catalog::api::ApiError;
 use cachewright_servers::errors;
 
-use crate::{KnownSecrets, Masked, TlsConfigError};
+use crate::{CertificateProblem, KnownSecrets, Masked, TlsConfigError};
 
 /// A failure that affects the whole server, not just one request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -27,6 +27,8 @@ pub enum Error {
     ClientCertificateRefused(&'static str),
     #[error("its certificate expired on {0}")]
     CertificateExpired(time::Date),
+    #[error("TLS failed: its certificate {0}")]
+    InvalidCertificate(CertificateProblem),
     #[error("its certificate is not valid for {expected}{}", describe_names(.names))]
     NameMismatch { expected: String, names: Vec<String> },
     #[error("it requires a login, and cachewright has no password for it")]
@@ -73,7 +75,8 @@ pub enum ServiceError {
 
 fn describe_names(names: &[String]) -> String {
     if names.is_empty() {
-        ": it has no subject alternative names".to_owned()
+        ": it has no subject alternative names. To accept it from your own authority, pass `--no-verify-name`"
+            .to_owned()
     } else {
         format!(", but for {}", names.join(", "))
     }
@@ -112,6 +115,7 @@ impl Error {
             | Error::ClientCertificateRequired
             | Error::ClientCertificateRefused(_)
             | Error::CertificateExpired(_)
+            | Error::InvalidCertificate(_)
             | Error::NameMismatch { .. } => ErrorKind::Unreachable,
             Error::Timeout => ErrorKind::Timeout,
             Error::NoAuth | Error::WrongPass(_) => ErrorKind::WrongPassword,

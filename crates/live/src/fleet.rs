@@ -10,7 +10,7 @@ use cachewright_model::{
 };
 use cachewright_servers::names::{
     ENABLE_SSL, RENAME_COMMAND, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, TLS_CLIENT_CERT_FILE,
-    TLS_CLIENT_KEY_FILE,
+    TLS_CLIENT_KEY_FILE, TLS_CLIENT_KEY_FILE_PASS, TLS_KEY_FILE_PASS,
 };
 use cachewright_servers::secret::Secret;
 use cachewright_servers::value::Value;
@@ -306,9 +306,13 @@ impl TlsClients {
         let mut clients = BTreeMap::new();
         for node in nodes {
             let Some(spec) = declared_tls(node) else { continue };
-            clients
-                .entry(node.group_dir())
-                .or_insert_with(|| spec.client(access.tls.clone(), access.read_file));
+            clients.entry(node.group_dir()).or_insert_with(|| {
+                spec.client(
+                    access.tls.clone(),
+                    key_password(node, Usage::Client, access.secrets),
+                    access.read_file,
+                )
+            });
         }
         TlsClients(clients)
     }
@@ -355,12 +359,20 @@ fn declared_tls<'m>(node: &AnyNode<'m>) -> Option<ServerTls<'m>> {
     })
 }
 
+/// The password of the key that a node uses on this side of a connection. `None` if it has none, or the secret is missing.
+pub fn key_password(node: &AnyNode<'_>, usage: Usage, secrets: &dyn SecretSource) -> Option<Secret> {
+    let is_client_key = usage == Usage::Client && node.setting(TLS_CLIENT_KEY_FILE).is_some();
+    let name = if is_client_key { TLS_CLIENT_KEY_FILE_PASS } else { TLS_KEY_FILE_PASS };
+    secrets.get(node.setting(name)?.secret()?)
+}
+
 impl ServerTls<'_> {
     /// Builds a TLS client for this server. The `settings` from the command line take precedence. The server's own files
-    /// fill the gaps, if they can be read.
+    /// fill the gaps, if they can be read. `key_password` is that of the server's key.
     pub fn client(
         self,
         mut settings: TlsSettings,
+        key_password: Option<Secret>,
         read_file: &dyn Fn(&Path) -> Option<Vec<u8>>,
     ) -> Result<TlsClient, Error> {
         let read = |path: Option<&str>| read_file(Path::new(path?));
@@ -374,6 +386,10 @@ impl ServerTls<'_> {
             // A server that does not require a certificate may still refuse a wrong one.
             settings.certificate = read(self.certificate).filter(|pem| allows_client_use(pem));
             settings.key = read(self.key);
+            settings.key_password = key_password.or(settings.key_password);
+        } else if settings.key_password.is_none() {
+            // `--key` may be a copy of the server's key.
+            settings.key_password = key_password;
         }
         TlsClient::new(&settings).map_err(Error::TlsConfig)
     }

@@ -98,7 +98,9 @@ use cachewright_model::peers;
 use cachewright_servers::text::shell::printable_word;
 
 pub use self::backup_status::{BackupStatus, LastBackup, read_backup_status};
-pub use self::certificate::{Authorities, Certificate, CertificateProblem, EXPIRY_WARNING_DAYS, Usage};
+pub use self::certificate::{
+    Authorities, Certificate, CertificateProblem, EXPIRY_WARNING_DAYS, KeyError, Usage,
+};
 pub use self::connection::Timeouts;
 pub use self::discover::{
     DiscoverOptions, Discovery, FoundServer, FoundSet, PeerSearch, Seed, discover, missing_commands,
@@ -106,8 +108,8 @@ pub use self::discover::{
 };
 pub use self::error::{Error, ErrorKind, ServiceError};
 pub use self::fleet::{
-    FleetAccess, LoginOverride, NodeState, ServerTls, connect_options, declared_address, observe,
-    observe_node, renamed_commands, run_concurrently,
+    FleetAccess, LoginOverride, NodeState, ServerTls, connect_options, declared_address, key_password,
+    observe, observe_node, renamed_commands, run_concurrently,
 };
 pub use self::identity::Identity;
 pub use self::keys::{KeySample, KeyType, SampledKey, hot_keys, sample, scan_all, start_hot_key_tracking};

@@ -2,35 +2,28 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
+use cachewright_model::Secret;
+use pkcs8::der::{Any, Decode};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{Resumption, WebPkiServerVerifier};
+use rustls::client::{Resumption, verify_server_name};
 use rustls::crypto::{CryptoProvider, ring};
-use rustls::pki_types::pem::{self, PemObject};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::sign::SingleCertAndKey;
 use rustls::{
-    AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
+    AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, OtherError, SignatureScheme,
 };
 use time::OffsetDateTime;
 
-use super::certificate::unix_time;
-use super::{Certificate, Error};
-
-/// `openssl req -x509` makes such a certificate by default.
-const MARKED_AS_AUTHORITY: &str = "the server presents the certificate of an authority (`CA:TRUE`): issue a separate certificate for the server";
-
-const TRUSTED_CERTIFICATE_FORMAT: &str = "OpenSSL's `BEGIN TRUSTED CERTIFICATE` format is not supported. Convert each \
-     certificate to the plain format with `openssl x509 -in FILE -out NEW_FILE`";
-
-const UNSUPPORTED_KEY: &str = "the key is damaged, or its type is not supported. cachewright supports RSA, Ed25519 and \
-     ECDSA with P-256 or P-384, but not P-521";
-
-const UNSUPPORTED_SIGNATURE: &str = "the server's certificate chain uses a key type or signature algorithm that \
-     cachewright does not support, such as ECDSA with P-521";
+use super::certificate::{
+    Expiry, UNSUPPORTED_ALGORITHM, date_time, has_unsupported_rsa_size, normalize, read_certificates,
+};
+use super::{Authorities, Certificate, CertificateProblem, Error, KeyError, Usage};
 
 const HANDSHAKE_REFUSED: &str = "the server refused the handshake (HandshakeFailure). It may require a client \
-     certificate, or use a cipher or key type that cachewright does not support, such as ECDSA with P-521";
+     certificate, or use what cachewright does not support: a P-521, Ed448 or RSA-PSS key, or only ciphers with CBC or \
+     without ECDHE";
 
 /// Certificates and keys are PEM. `Debug` omits them.
 #[derive(Clone, Default)]
@@ -40,6 +33,7 @@ pub struct TlsSettings {
     /// The client certificate, followed by any intermediates.
     pub certificate: Option<Vec<u8>>,
     pub key: Option<Vec<u8>>,
+    pub key_password: Option<Secret>,
     /// The name for SNI and verification; `None` uses the host's address.
     pub server_name: Option<String>,
     /// Skips host name verification, but still requires a trusted CA.
@@ -67,18 +61,12 @@ pub enum TlsConfigError {
     NameCheckRequired,
     #[error("this machine has no certificate authorities: name one with --cacert")]
     NoAuthorities,
-    #[error("a certificate authority cannot be used: {0}")]
-    InvalidAuthority(String),
-    #[error("the certificate authorities cannot be used: {0}")]
-    UnusableAuthorities(String),
     #[error("{description}: the file has no certificate in PEM format")]
     NoCertificate { description: &'static str },
     #[error("{description}: could not read the file: {message}")]
     InvalidPem { description: &'static str, message: &'static str },
-    #[error("could not read the client's key: {0}")]
-    InvalidKey(&'static str),
-    #[error("the client's certificate and key do not match: {0}")]
-    KeyMismatch(String),
+    #[error("the client's key cannot be used: {0}")]
+    InvalidKey(#[from] KeyError),
     #[error("{0}")]
     ProtocolVersions(String),
 }
@@ -104,16 +92,11 @@ impl TlsClient {
         if settings.skip_name_check && settings.ca_certs.is_none() {
             return Err(TlsConfigError::NameCheckRequired);
         }
-        let authorities = if settings.insecure {
-            None
-        } else {
-            let roots = Arc::new(roots(settings.ca_certs.as_deref())?);
-            let verifier = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider)).build();
-            Some(verifier.map_err(|error| TlsConfigError::UnusableAuthorities(error.to_string()))?)
-        };
+        let authorities =
+            if settings.insecure { None } else { Some(Arc::new(authorities(settings.ca_certs.as_deref())?)) };
         let verifier = Verifier {
             provider: Arc::clone(&provider),
-            webpki: authorities,
+            authorities,
             skip_name_check: settings.skip_name_check,
             exceptions: TrustExceptions::default(),
         };
@@ -124,10 +107,15 @@ impl TlsClient {
             .with_custom_certificate_verifier(Arc::new(verifier.clone()));
         let mut config = match (&settings.certificate, &settings.key) {
             (Some(certificate), Some(key)) => {
-                let chain = certificates(certificate, "the client's certificate")?;
-                let key = PrivateKeyDer::from_pem_slice(key)
-                    .map_err(|error| TlsConfigError::InvalidKey(describe(&error)))?;
-                builder.with_client_auth_cert(chain, key).map_err(|error| client_key_error(&error))?
+                let description = "the client's certificate";
+                certificates(certificate, description)?;
+                let mut chain = Certificate::from_pem(certificate)
+                    .ok_or(TlsConfigError::NoCertificate { description })?;
+                if let Some(ca_file) = &settings.ca_certs {
+                    chain = chain.completed_from(&Authorities::from_pem(ca_file));
+                }
+                let pair = chain.with_key(key, settings.key_password.as_ref())?;
+                builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(pair)))
             }
             _ => builder.with_no_client_auth(),
         };
@@ -157,11 +145,7 @@ impl TlsClient {
 
     /// Whether we would connect to `host` if it had this certificate.
     pub fn verify(&self, certificate: &Certificate, host: &str, now: OffsetDateTime) -> Result<(), Error> {
-        let name = self.server_name(host)?;
-        let leaf = certificate.leaf();
-        let intermediates = certificate.intermediates();
-        let verified = self.verifier.verify_server_cert(leaf, intermediates, &name, &[], unix_time(now));
-        verified.map(drop).map_err(|cause| error(&cause))
+        self.verifier.verify(certificate, &self.server_name(host)?, now).map_err(|cause| error(&cause))
     }
 
     /// Verifies certificates against `host`, unless a name is already set.
@@ -183,61 +167,21 @@ impl TlsClient {
     }
 }
 
-fn roots(authorities: Option<&[u8]>) -> Result<RootCertStore, TlsConfigError> {
-    let mut roots = RootCertStore::empty();
-    match authorities {
-        Some(pem) => {
-            for certificate in certificates(pem, "the certificate authorities")? {
-                roots
-                    .add(certificate)
-                    .map_err(|error| TlsConfigError::InvalidAuthority(error.to_string()))?;
-            }
-        }
-        None => {
-            let system = rustls_native_certs::load_native_certs();
-            roots.add_parsable_certificates(system.certs);
-        }
-    }
-    if roots.is_empty() {
-        return Err(TlsConfigError::NoAuthorities);
-    }
-    Ok(roots)
+fn authorities(ca_file: Option<&[u8]>) -> Result<Authorities, TlsConfigError> {
+    let description = "the certificate authorities";
+    let (entries, if_empty) = match ca_file {
+        Some(pem) => (certificates(pem, description)?, TlsConfigError::NoCertificate { description }),
+        None => (rustls_native_certs::load_native_certs().certs, TlsConfigError::NoAuthorities),
+    };
+    let authorities = Authorities::new(entries);
+    if authorities.is_empty() { Err(if_empty) } else { Ok(authorities) }
 }
 
 fn certificates(
     pem: &[u8],
     description: &'static str,
 ) -> Result<Vec<CertificateDer<'static>>, TlsConfigError> {
-    let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    match read {
-        Ok(list) if list.is_empty() && String::from_utf8_lossy(pem).contains("BEGIN TRUSTED CERTIFICATE") => {
-            Err(TlsConfigError::InvalidPem { description, message: TRUSTED_CERTIFICATE_FORMAT })
-        }
-        Ok(list) if list.is_empty() => Err(TlsConfigError::NoCertificate { description }),
-        Ok(list) => Ok(list),
-        Err(error) => Err(TlsConfigError::InvalidPem { description, message: describe(&error) }),
-    }
-}
-
-fn client_key_error(error: &rustls::Error) -> TlsConfigError {
-    match error {
-        // This is how rustls reports a key that it cannot load.
-        rustls::Error::General(_) => TlsConfigError::InvalidKey(UNSUPPORTED_KEY),
-        other => TlsConfigError::KeyMismatch(other.to_string()),
-    }
-}
-
-/// The library's own messages quote the malformed line, which may hold a whole private key.
-fn describe(error: &pem::Error) -> &'static str {
-    match error {
-        pem::Error::MissingSectionEnd { .. } => "a PEM section has no `-----END` line",
-        pem::Error::IllegalSectionStart { .. } => {
-            "a `-----BEGIN` line is malformed: are its line breaks missing?"
-        }
-        pem::Error::Base64Decode(_) => "a PEM section is not valid Base64",
-        pem::Error::NoItemsFound => "it has no PEM section of the right kind",
-        _ => "it is not in PEM format",
-    }
+    read_certificates(pem).map_err(|message| TlsConfigError::InvalidPem { description, message })
 }
 
 /// Translates an error of rustls into ours.
@@ -248,16 +192,12 @@ pub(super) fn error(error: &rustls::Error) -> Error {
             let names = presented.iter().map(|name| strip_name_type(name).to_owned()).collect();
             Error::NameMismatch { expected: expected.to_str().into_owned(), names }
         }
-        // A bad signature usually means that the CA was recreated with the same name.
-        InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
-            Error::UntrustedAuthority
-        }
-        InvalidCertificate(CertificateError::ExpiredContext { not_after, .. }) => {
-            let end = OffsetDateTime::UNIX_EPOCH + Duration::from_secs(not_after.as_secs());
-            Error::CertificateExpired(end.date())
-        }
-        InvalidCertificate(CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. }) => {
-            Error::Tls("its certificate is not valid yet".to_owned())
+        InvalidCertificate(CertificateError::Other(other)) if let Some(problem) = other.0.downcast_ref() => {
+            match problem {
+                CertificateProblem::UnknownAuthority(_) => Error::UntrustedAuthority,
+                CertificateProblem::Expired(date) => Error::CertificateExpired(*date),
+                other => Error::InvalidCertificate(other.clone()),
+            }
         }
         rustls::Error::AlertReceived(AlertDescription::CertificateRequired) => {
             Error::ClientCertificateRequired
@@ -268,12 +208,14 @@ pub(super) fn error(error: &rustls::Error) -> Error {
         rustls::Error::AlertReceived(AlertDescription::HandshakeFailure) => {
             Error::Tls(HANDSHAKE_REFUSED.to_owned())
         }
-        InvalidCertificate(
-            CertificateError::UnsupportedSignatureAlgorithmContext { .. }
-            | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
-        ) => Error::Tls(UNSUPPORTED_SIGNATURE.to_owned()),
-        rustls::Error::General(reason) => Error::Tls(reason.clone()),
         other => Error::Tls(other.to_string()),
+    }
+}
+
+/// Carries a problem through rustls, to [`error`].
+impl From<CertificateProblem> for rustls::Error {
+    fn from(problem: CertificateProblem) -> Self {
+        CertificateError::Other(OtherError(Arc::new(problem))).into()
     }
 }
 
@@ -304,14 +246,47 @@ pub struct TrustExceptions {
     pub expired: bool,
 }
 
-/// The standard verifier, with support for `--insecure` and `--no-verify-name`.
+/// Verifies servers, with support for `--insecure` and `--no-verify-name`.
 #[derive(Debug, Clone)]
 struct Verifier {
     provider: Arc<CryptoProvider>,
     /// `None` with `--insecure`. Handshake signatures are verified even then.
-    webpki: Option<Arc<WebPkiServerVerifier>>,
+    authorities: Option<Arc<Authorities>>,
     skip_name_check: bool,
     exceptions: TrustExceptions,
+}
+
+impl Verifier {
+    fn verify(
+        &self,
+        certificate: &Certificate,
+        name: &ServerName<'_>,
+        now: OffsetDateTime,
+    ) -> Result<(), rustls::Error> {
+        // No handshake works without these two, even with `--insecure`. `plan` must know that before a server loads the file.
+        let leaf = normalize(certificate.leaf());
+        let parsed = ParsedCertificate::try_from(&leaf).map_err(|_| {
+            CertificateProblem::Unsupported("its encoding, or one of its critical extensions".to_owned())
+        })?;
+        if has_unsupported_rsa_size(&leaf) || !self.supports_key_type(&parsed) {
+            return Err(CertificateProblem::Unsupported(UNSUPPORTED_ALGORITHM.to_owned()).into());
+        }
+
+        let Some(authorities) = &self.authorities else { return Ok(()) };
+        if self.exceptions.known.as_ref().is_some_and(|known| known.is_same(certificate)) {
+            return Ok(());
+        }
+        let expiry = if self.exceptions.expired { Expiry::Allow } else { Expiry::Refuse };
+        authorities.verify_chain(certificate, Usage::Server, now, expiry)?;
+        if self.skip_name_check { Ok(()) } else { verify_server_name(&parsed, name) }
+    }
+
+    fn supports_key_type(&self, certificate: &ParsedCertificate<'_>) -> bool {
+        let Ok(fields) = Vec::<Any>::from_der(&certificate.subject_public_key_info()) else { return false };
+        let Some(key_type) = fields.first() else { return false };
+        let algorithms = self.provider.signature_verification_algorithms.all;
+        algorithms.iter().any(|algorithm| *algorithm.public_key_alg_id() == *key_type.value())
+    }
 }
 
 impl ServerCertVerifier for Verifier {
@@ -320,39 +295,14 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
-        ocsp: &[u8],
+        _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let Some(authorities) = &self.webpki else { return Ok(ServerCertVerified::assertion()) };
-        if self.exceptions.known.as_ref().is_some_and(|known| known.leaf() == certificate) {
-            return Ok(ServerCertVerified::assertion());
-        }
-        let leaf = || Certificate::from_chain(&[certificate.clone().into_owned()]);
-        match authorities.verify_server_cert(certificate, intermediates, name, ocsp, now) {
-            Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext {
-                not_after, ..
-            })) if self.exceptions.expired && not_after < now => {
-                // Check everything else as of its last valid moment.
-                self.verify_server_cert(certificate, intermediates, name, ocsp, not_after)
-            }
-            // rustls gives no date if the certificate ends before it begins.
-            Err(rustls::Error::InvalidCertificate(CertificateError::Expired))
-                if let Some(end) = leaf().and_then(|leaf| leaf.valid_until()) =>
-            {
-                Err(CertificateError::ExpiredContext { time: now, not_after: unix_time(end) }.into())
-            }
-            // rustls has no variant for an authority's certificate that is used by a server, so give a clearer message.
-            Err(rustls::Error::InvalidCertificate(CertificateError::Other(_)))
-                if leaf().is_some_and(|leaf| leaf.is_authority()) =>
-            {
-                Err(rustls::Error::General(MARKED_AS_AUTHORITY.to_owned()))
-            }
-            // rustls checks the name last, so all other checks have passed.
-            Err(rustls::Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) if self.skip_name_check => Ok(ServerCertVerified::assertion()),
-            other => other,
-        }
+        let chain: Vec<_> =
+            [certificate].into_iter().chain(intermediates).map(|der| der.clone().into_owned()).collect();
+        let certificate = Certificate::from_chain(&chain).ok_or(rustls::Error::NoCertificatesPresented)?;
+        self.verify(&certificate, name, date_time(now))?;
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -362,7 +312,7 @@ impl ServerCertVerifier for Verifier {
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         let algorithms = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls12_signature(message, certificate, signed, algorithms)
+        rustls::crypto::verify_tls12_signature(message, &normalize(certificate), signed, algorithms)
     }
 
     fn verify_tls13_signature(
@@ -372,7 +322,7 @@ impl ServerCertVerifier for Verifier {
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         let algorithms = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls13_signature(message, certificate, signed, algorithms)
+        rustls::crypto::verify_tls13_signature(message, &normalize(certificate), signed, algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -15,7 +15,11 @@ use super::via;
 
 /// The password in `REDISCLI_AUTH`, the variable that redis-cli uses. An empty value counts as unset.
 pub(in crate::cli) fn password_from_env() -> Option<Secret> {
-    let password = std::env::var_os("REDISCLI_AUTH").filter(|value| !value.is_empty())?;
+    secret_from_env("REDISCLI_AUTH")
+}
+
+fn secret_from_env(name: &str) -> Option<Secret> {
+    let password = std::env::var_os(name).filter(|value| !value.is_empty())?;
     Some(Secret(password.into_encoded_bytes()))
 }
 
@@ -96,6 +100,7 @@ pub(in crate::cli) fn read_tls_settings(args: &TlsArgs) -> anyhow::Result<TlsSet
         ca_certs: args.cacert.as_deref().map(read_pem_file).transpose()?,
         certificate: args.cert.as_deref().map(read_pem_file).transpose()?,
         key: args.key.as_deref().map(read_pem_file).transpose()?,
+        key_password: secret_from_env("CACHEWRIGHT_KEY_PASSWORD"),
         server_name: args.sni.clone(),
         skip_name_check: args.no_verify_name,
         insecure: args.insecure,

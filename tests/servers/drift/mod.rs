@@ -1,6 +1,7 @@
 //! Drift on real servers: a freshly started server has none, each change is reported as exactly that difference, and
 //! reverting the change removes it.
 
+mod certificates;
 mod cli;
 mod clusters;
 mod faulty_nodes;

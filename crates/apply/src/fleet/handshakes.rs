@@ -3,7 +3,7 @@
 use cachewright_change::running::certificate::{
     CertificateFault, HostCertificates, LinkSide, TlsFiles, check_handshake,
 };
-use cachewright_live::Usage;
+use cachewright_live::{Error, TlsConfigError, Usage};
 use cachewright_model::ReadConfig;
 use cachewright_model::peers::Link;
 use cachewright_servers::names::TLS_AUTH_CLIENTS;
@@ -15,7 +15,12 @@ use crate::node::DeclaredNode;
 /// Finds the first fault in the certificate files of each node. Needs [`Fleet::logins`].
 pub(crate) fn validate_certificates(fleet: &mut Fleet<'_>) {
     let now = OffsetDateTime::now_utc();
-    let mut faults = faults_of_links(fleet, now);
+    let mut faults = Vec::new();
+    for (index, node) in fleet.nodes.iter().enumerate() {
+        let fault = node.check_key(Usage::Server).or_else(|| node.check_key(Usage::Client));
+        faults.extend(fault.map(|fault| (index, fault)));
+    }
+    faults.extend(faults_of_links(fleet, now));
     for (index, node) in fleet.nodes.iter().enumerate() {
         faults.extend(check_own_connection(fleet, index, node, now).err().map(|fault| (index, fault)));
     }
@@ -55,6 +60,11 @@ fn check_own_connection(
     now: OffsetDateTime,
 ) -> Result<(), CertificateFault> {
     let files = &node.certificates.on_disk;
+    if let Err(error @ Error::TlsConfig(TlsConfigError::InvalidKey(_))) = &fleet.logins[index]
+        && !node.node.deployment.is_memcached()
+    {
+        return Err(CertificateFault::Untrusted(error.clone()));
+    }
     // The first way to connect is the one that the spec describes.
     let declared = fleet.logins[index].as_deref().ok().and_then(<[_]>::first);
     let Some(way) = declared else { return Ok(()) };

@@ -6,7 +6,7 @@
 //! Those copies are the *loaded* certificates, as opposed to the files *on disk*, which may have been renewed since.
 
 use cachewright_change::running::certificate::{CertificateFault, HostCertificates, TlsFiles};
-use cachewright_live::{Authorities, Certificate};
+use cachewright_live::{Authorities, Certificate, KeyError, Usage, key_password};
 use cachewright_model::ReadConfig;
 use cachewright_plan::UnitState;
 use cachewright_render::CertificateRole;
@@ -57,7 +57,7 @@ impl DeclaredNode<'_> {
         for (role, path) in &self.layout.certificate_paths {
             // Errors are ignored here, because `check_host` reports a file that is missing or unreadable.
             let text = host.run(self.service(), &["sh", "-c", PRINT_FILES, "sh", path]).unwrap_or_default();
-            fault = fault.or_else(|| self.check_file(*role, path, text.as_bytes()));
+            fault = fault.or_else(|| self.check_file(path, text.as_bytes()));
             texts[*role as usize].extend(text.bytes().chain([b'\n']));
         }
         // `may_be_foreign` means that our unit is not running. It loads its files when it starts, whatever it had before.
@@ -66,16 +66,21 @@ impl DeclaredNode<'_> {
         self.certificates = NodeCertificates { on_disk: parse(texts), loaded, fault };
     }
 
-    /// Checks that `text`, which was read from `path`, has a certificate, and that the node's private key matches it.
-    fn check_file(&self, role: CertificateRole, path: &str, text: &[u8]) -> Option<CertificateFault> {
-        let Some(certificate) = Certificate::from_pem(text) else {
-            // This is only a fault for a readable file. `read` fails for a directory, and for a file that is missing.
-            return self.read(path).map(|_| CertificateFault::NoCertificate(path.to_owned()));
-        };
-        let key_setting = match role {
-            CertificateRole::Authority => return None,
-            CertificateRole::Client => TLS_CLIENT_KEY_FILE,
-            CertificateRole::Server => TLS_KEY_FILE,
+    /// Checks that `text`, which was read from `path`, has a certificate.
+    fn check_file(&self, path: &str, text: &[u8]) -> Option<CertificateFault> {
+        if Certificate::from_pem(text).is_some() {
+            return None;
+        }
+        // This is only a fault for a readable file. `read` fails for a directory, and for a file that is missing.
+        self.read(path).map(|_| CertificateFault::NoCertificate(path.to_owned()))
+    }
+
+    /// Checks that the node's private key for this use matches its certificate. Needs the node's secrets.
+    pub(crate) fn check_key(&self, usage: Usage) -> Option<CertificateFault> {
+        let files = &self.certificates.on_disk;
+        let (certificate, key_setting) = match usage {
+            Usage::Client => (files.client_certificate.as_ref()?, TLS_CLIENT_KEY_FILE),
+            Usage::Server => (files.certificate.as_ref()?, TLS_KEY_FILE),
         };
         // Only memcached has no `config`.
         let key_path = match self.node.config() {
@@ -87,7 +92,14 @@ impl DeclaredNode<'_> {
         if self.node.config().is_some() && !String::from_utf8_lossy(&key).contains("PRIVATE KEY-----") {
             return Some(CertificateFault::NoKey(key_path.to_owned()));
         }
-        certificate.has_other_key(&key).then(|| CertificateFault::WrongKey(key_path.to_owned()))
+        match certificate.with_key(&key, key_password(&self.node, usage, &self.secrets).as_ref()) {
+            Err(KeyError::Mismatch) => Some(CertificateFault::WrongKey(key_path.to_owned())),
+            Err(KeyError::NoPassword | KeyError::WrongPassword) => {
+                Some(CertificateFault::LockedKey(key_path.to_owned()))
+            }
+            // The server can read more kinds of key than we can.
+            _ => None,
+        }
     }
 
     /// Where the copy of a loaded certificate is kept: in the work directory, or for memcached in the install

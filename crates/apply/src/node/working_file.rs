@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use cachewright_live::{FleetAccess, ServerTls, TlsClient};
-use cachewright_model::Listeners;
 use cachewright_model::peers::Address;
+use cachewright_model::{Listeners, Secret};
 use cachewright_servers::names::{
     PORT, REPLICAOF, SLAVEOF, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE,
-    TLS_CLUSTER, TLS_KEY_FILE, TLS_PORT, TLS_REPLICATION,
+    TLS_CLIENT_KEY_FILE_PASS, TLS_CLUSTER, TLS_KEY_FILE, TLS_KEY_FILE_PASS, TLS_PORT, TLS_REPLICATION,
 };
 use cachewright_servers::text::conf::ConfDoc;
 
@@ -68,7 +68,11 @@ impl Transport {
         let path = |name| value_in(working, name).filter(|path| !path.is_empty());
         let ca_cert_file = path(TLS_CA_CERT_FILE);
         let certificate = path(TLS_CLIENT_CERT_FILE).or_else(|| path(TLS_CERT_FILE));
-        let key = path(TLS_CLIENT_KEY_FILE).or_else(|| path(TLS_KEY_FILE));
+        let (key, password) = match path(TLS_CLIENT_KEY_FILE) {
+            Some(key) => (Some(key), value_in(working, TLS_CLIENT_KEY_FILE_PASS)),
+            None => (path(TLS_KEY_FILE), value_in(working, TLS_KEY_FILE_PASS)),
+        };
+        let password = password.map(|text| Secret(text.into_bytes()));
         let files = ServerTls {
             server_name: None,
             ca_cert_file: ca_cert_file.as_deref(),
@@ -76,7 +80,8 @@ impl Transport {
             key: key.as_deref(),
         };
         let read_file = |path: &Path| read(path.to_str()?).or_else(|| (access.read_file)(path));
-        let tls = listeners.tls_port.and_then(|_| files.client(access.tls.clone(), &read_file).ok());
+        let tls =
+            listeners.tls_port.and_then(|_| files.client(access.tls.clone(), password, &read_file).ok());
         Some(Transport { listeners, tls })
     }
 }

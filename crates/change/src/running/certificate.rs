@@ -56,6 +56,8 @@ pub enum CertificateFault {
     AuthorityRemovedTooEarly { owner: String, peer: String },
     /// Holds the path of the key.
     WrongKey(String),
+    /// Holds the path of a key whose password is missing or wrong.
+    LockedKey(String),
     /// Holds the path of the file.
     NoCertificate(String),
     /// Holds the path of the file.
@@ -99,6 +101,11 @@ impl fmt::Display for CertificateFault {
                      together"
                 )
             }
+            CertificateFault::LockedKey(path) => write!(
+                f,
+                "{path} is encrypted, and its password is missing or wrong: check `tls.key-file-password`, or \
+                 `tls-client-key-file-pass` for a client key"
+            ),
             CertificateFault::NoCertificate(path) => write!(f, "{path} has no certificate in PEM format"),
             CertificateFault::NoKey(path) => write!(f, "{path} has no private key in PEM format"),
             CertificateFault::Untrusted(error) => {

@@ -437,6 +437,7 @@ impl<'m> ObservedNode<'m> {
                     | Error::ClientCertificateRequired
                     | Error::ClientCertificateRefused(_)
                     | Error::CertificateExpired(_)
+                    | Error::InvalidCertificate(_)
                     | Error::NameMismatch { .. }
             )
         )
