@@ -39,7 +39,7 @@ pub(super) struct AnalyzeArgs {
     /// Analyze this server and its primary, replicas, sentinels or cluster, without a spec: `redis://HOST:PORT`,
     /// `memcached://HOST:PORT`, `rediss://` or `memcacheds://` for TLS, or the path of a socket. Can be repeated. Only
     /// the servers in `--url` get the password in `REDISCLI_AUTH`
-    #[arg(long, value_name = "URL", conflicts_with_all = ["spec", "via"])]
+    #[arg(long, value_name = "URL", conflicts_with_all = ["spec", "via", "ssh_config"])]
     url: Vec<ServerUrl>,
 
     /// How long to measure. With a few minutes, the report also predicts the hit rate with more memory

@@ -366,10 +366,14 @@ pub(super) struct ConnectionArgs {
     #[command(flatten)]
     pub(super) tls: TlsArgs,
 
-    /// Reach a node at another address, through a tunnel or NAT: `10.0.1.11:6379=127.0.0.1:16379`, or `@FILE` with a
-    /// line for each node. Can be repeated
-    #[arg(long, value_name = "ADDRESS=ADDRESS", value_parser = parse_via)]
+    /// With `ssh`, reach each node through its host, as `apply` does. Or reach a node at another address, through a tunnel
+    /// or NAT: `10.0.1.11:6379=127.0.0.1:16379`, or `@FILE` with a line for each node. Can be repeated
+    #[arg(long, value_name = "ROUTE", value_parser = parse_via)]
     pub(super) via: Vec<Via>,
+
+    /// Use this file instead of ~/.ssh/config. Implies `--via ssh`
+    #[arg(long, value_name = "FILE")]
+    pub(super) ssh_config: Option<PathBuf>,
 
     /// Confirm that no memcached was started with -N (--napi-ids). Before memcached 1.6.40, reading all settings
     /// crashes such a server, so without this option `drift` reads only a few settings
@@ -404,16 +408,19 @@ impl Default for ConnectionArgs {
 /// A `--via` argument, which overrides the address at which nodes are reached.
 #[derive(Debug, Clone)]
 pub(super) enum Via {
+    /// Through the host of each node that has no other override.
+    Ssh,
     /// For one node: its address in the spec, and the one to use.
     Pair(Box<(Address, Address)>),
     /// A file with one `ADDRESS=ADDRESS` line per node.
     File(PathBuf),
 }
 
-/// Parses `ADDRESS=ADDRESS` or `@FILE`.
+/// Parses `ssh`, `ADDRESS=ADDRESS` or `@FILE`.
 fn parse_via(text: &str) -> Result<Via, String> {
     match text.strip_prefix('@') {
         Some(path) => Ok(Via::File(PathBuf::from(path))),
+        None if text == "ssh" => Ok(Via::Ssh),
         None => parse_address_pair(text).map(|pair| Via::Pair(Box::new(pair))),
     }
 }

@@ -62,7 +62,7 @@ mod tests {
         let matches = HostArgs::augment_args(Command::default()).get_matches_from(line.split(' '));
         assert_eq!(
             GivenOptions::<HostArgs>::from_arg_matches(&matches).unwrap().words.join(" "),
-            "--ssh-config=config --without=a --without=b --insecure --via=a:1=b:2 --via=@tunnels"
+            "--without=a --without=b --insecure --via=a:1=b:2 --via=@tunnels --ssh-config=config"
         );
     }
 }

@@ -24,7 +24,7 @@ pub(super) struct GraphArgs {
 
     /// Draw this running server and its primary, replicas, sentinels or cluster, without a spec. Takes the same URLs as
     /// `analyze --url`. Can be repeated
-    #[arg(long, value_name = "URL", conflicts_with_all = ["spec", "via"])]
+    #[arg(long, value_name = "URL", conflicts_with_all = ["spec", "via", "ssh_config"])]
     url: Vec<ServerUrl>,
 
     /// What to print

@@ -72,6 +72,8 @@ pub(crate) struct Spec {
     /// Whether the servers write an append-only file and snapshots.
     pub(crate) persists: bool,
     pub(crate) tls: Option<TlsPorts>,
+    /// Whether the TLS key on the test hosts has a password.
+    pub(crate) encrypts_key: bool,
     /// Whether the spec has the names of the test hosts instead of their IP addresses.
     pub(crate) uses_host_names: bool,
     /// Settings, with their values in TOML.
@@ -106,6 +108,7 @@ impl Spec {
             replicas: 1,
             persists: false,
             tls: None,
+            encrypts_key: false,
             uses_host_names: false,
             config: config.into_iter().map(|(name, value)| (name, value.to_owned())).collect(),
             modules: Vec::new(),
@@ -138,9 +141,10 @@ impl Spec {
             TlsPorts::Both => second,
             TlsPorts::OnlySecond => second + ", plain-port = false",
         };
+        let password = if self.encrypts_key { ", key-file-password.env = \"KEY\"" } else { "" };
         format!(
             "tls = {{ cert-file = \"/etc/tls/cert.pem\", key-file = \"/etc/tls/key.pem\", \
-             ca-cert-file = \"/etc/tls/ca.pem\", server-name = \"127.0.0.1\"{keys} }}"
+             ca-cert-file = \"/etc/tls/ca.pem\", server-name = \"127.0.0.1\"{keys}{password} }}"
         )
     }
 
@@ -316,9 +320,14 @@ impl Site {
     pub(crate) fn renew_certificates(&mut self) {
         self.certificates.iter().for_each(Certificates::renew);
         let certificates = self.certificates.get_or_insert_with(Certificates::generate);
+        let key = if self.spec.encrypts_key {
+            certificates.encrypted_key(&password_on_hosts("KEY"))
+        } else {
+            certificates.key()
+        };
         for host in &self.hosts.as_ref().unwrap().hosts {
             for (name, path) in
-                [("cert", certificates.cert()), ("key", certificates.key()), ("ca", certificates.ca_cert())]
+                [("cert", certificates.cert()), ("key", key.clone()), ("ca", certificates.ca_cert())]
             {
                 host.write(&format!("/etc/tls/{name}.pem"), &std::fs::read_to_string(path).unwrap());
             }
@@ -334,7 +343,7 @@ impl Site {
         let mut command = self.dir.cachewright(self.spec.server);
         command.env("CACHEWRIGHT_MODULES", std::env::join_paths(&self.spec.modules).unwrap());
         let rotated = ["ADMIN", "REPLICA", "SENTINEL"].map(|name| format!("{name}_{}", self.spec.secrets));
-        for name in rotated.iter().map(String::as_str).chain(["APP", "BACKUP", "BACKUP_USER"]) {
+        for name in rotated.iter().map(String::as_str).chain(["APP", "KEY", "BACKUP", "BACKUP_USER"]) {
             command.env(name, password_on_hosts(name));
         }
         command.env("PATH", path_with_restic());
@@ -377,7 +386,7 @@ impl Site {
             (Some(hosts), "plan" | "apply" | "failover" | "restore") if !args.contains(&"--no-ssh") => {
                 command.arg("--ssh-config").arg(hosts.ssh_config());
             }
-            (Some(hosts), "drift") => self.add_drift_options(&mut command, hosts),
+            (Some(hosts), "drift" | "analyze") => self.add_drift_options(&mut command, hosts),
             _ => {}
         }
         command
@@ -398,9 +407,7 @@ impl Site {
         command.args(["--user", "admin"]);
         // This machine cannot resolve the names of the hosts.
         if self.spec.uses_host_names {
-            for (host, port) in self.ports() {
-                command.arg(format!("--via=h{host}:{port}={}:{port}", test_hosts.hosts[host - 1].address));
-            }
+            command.args(["--via=ssh", "--ssh-config"]).arg(test_hosts.ssh_config());
         }
         if let Some(files) = &self.certificates {
             command.args(["--cacert", &files.ca_cert(), "--cert", &files.cert(), "--key", &files.key()]);

@@ -63,6 +63,9 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
         Error::NoConnection(_) | Error::ConnectionLost(_) => {
             "check that the server is running and that this machine can reach its port. To connect through a tunnel, use `--via`"
         }
+        Error::Ssh(_) | Error::ForwardingRefused { .. } => {
+            "the server itself may be healthy: see `cachewright explain drift#through-a-bastion---via`"
+        }
         Error::Timeout => {
             "the server may hang or be running a long command, or the network may drop its replies. To wait longer, use `--timeout`"
         }

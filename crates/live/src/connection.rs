@@ -20,7 +20,7 @@ use super::certificate::Certificate;
 use super::command_log::CommandLog;
 use super::error::ErrorReply;
 use super::tls::{self, TlsClient};
-use super::{Address, ConnectOptions, Error, KnownSecrets, Tunnel};
+use super::{Address, ConnectOptions, Error, Forwarded, KnownSecrets, Tunnel};
 
 /// Far more than `CONFIG GET *`, thousands of users and a cluster of a thousand nodes need.
 const MAX_REPLY_BYTES: u64 = 32 << 20;
@@ -62,6 +62,8 @@ pub(super) struct Connection {
     pub(super) known_secrets: KnownSecrets,
     pub(super) certificate: Option<Certificate>,
     pub(super) log: CommandLog,
+    /// An ssh tunnel through which nothing has arrived yet.
+    unconfirmed: Option<Forwarded>,
 }
 
 impl Connection {
@@ -77,15 +79,18 @@ impl Connection {
     async fn open_unlogged(server: &ConnectOptions, timeouts: Timeouts) -> Result<Self, Error> {
         let mut deadline = Instant::now() + timeouts.connect;
         let mut retries = timeouts.retries;
+        let mut unconfirmed = None;
         let tcp = loop {
-            match open_stream(server, &mut deadline).await {
+            match open_stream(server, &mut deadline, &mut unconfirmed).await {
                 Ok(stream) => break stream,
                 Err(error) if is_transient(&error) && retries > 0 => {
                     retries -= 1;
                     sleep(RETRY_DELAY).await;
                 }
                 Err(error) => {
-                    return Err(Error::NoConnection(io_error_message(&error)));
+                    return Err(error
+                        .downcast()
+                        .unwrap_or_else(|error| Error::NoConnection(io_error_message(&error))));
                 }
             }
         };
@@ -93,7 +98,7 @@ impl Connection {
         let (stream, certificate): (Stream, _) = match &server.tls {
             None => (tcp, None),
             Some(client) => {
-                let handshake = handshake(client, &server.address, tcp);
+                let handshake = handshake(client, &server.address, tcp, unconfirmed.take());
                 let stream = timeout_at(deadline, handshake).await.unwrap_or(Err(Error::Timeout))?;
                 let certificate = stream.get_ref().1.peer_certificates().and_then(Certificate::from_chain);
                 (Box::new(stream), certificate)
@@ -117,6 +122,7 @@ impl Connection {
             known_secrets,
             certificate,
             log: CommandLog::new(server),
+            unconfirmed,
         })
     }
 
@@ -157,6 +163,7 @@ impl Connection {
             return Ok(());
         }
 
+        self.confirm_tunnel().await?;
         // If the peer does not speak RESP, the error quotes its first line. Peek at it before the parser consumes it.
         let first_bytes = self.reader.fill_buf().await?;
         let line = first_bytes.split(|byte| *byte == b'\n').next().unwrap_or_default();
@@ -177,6 +184,15 @@ impl Connection {
             replies.push(Ok(reply));
         }
         Ok(())
+    }
+
+    /// Waits for the first byte through a tunnel, so that a server that is down gives the same error as without one.
+    async fn confirm_tunnel(&mut self) -> Result<(), Error> {
+        let Some(tunnel) = self.unconfirmed.take() else { return Ok(()) };
+        match self.reader.fill_buf().await {
+            Ok([_, ..]) => Ok(()),
+            _ => (tunnel.failure)().map_or(Ok(()), Err),
+        }
     }
 
     fn read_error(&self, error: &RedisError, first_line: &str) -> Error {
@@ -212,6 +228,7 @@ impl Connection {
 
     /// Reads a line and strips its line ending.
     pub(super) async fn read_line(&mut self) -> Result<String, Error> {
+        self.confirm_tunnel().await?;
         let mut line = Vec::new();
         self.reader.read_until(b'\n', &mut line).await?;
         let line = line.strip_suffix(b"\n").ok_or_else(|| self.eof_error())?;
@@ -219,6 +236,7 @@ impl Connection {
     }
 
     pub(super) async fn read_bytes(&mut self, count: u64) -> Result<Vec<u8>, Error> {
+        self.confirm_tunnel().await?;
         let mut bytes = Vec::new();
         (&mut self.reader).take(count).read_to_end(&mut bytes).await?;
         if bytes.len() as u64 == count { Ok(bytes) } else { Err(self.eof_error()) }
@@ -248,10 +266,21 @@ impl Connection {
     }
 }
 
-/// Extends `deadline` by the time that `kubectl` takes to start, which has its own limit.
-async fn open_stream(server: &ConnectOptions, deadline: &mut Instant) -> io::Result<Stream> {
+/// Extends `deadline` by the time that `kubectl` or ssh takes to start, which has its own limit. Sets `forwarded` for ssh.
+async fn open_stream(
+    server: &ConnectOptions,
+    deadline: &mut Instant,
+    forwarded: &mut Option<Forwarded>,
+) -> io::Result<Stream> {
     let stream = match server.tunnel.clone() {
         Some(Tunnel::Socket(socket)) => return Ok(Box::new(UnixStream::connect(socket).await?)),
+        Some(Tunnel::Ssh(host)) => {
+            let start = Instant::now();
+            let address = server.address.clone();
+            let tunnel = spawn_blocking(move || host.forward(&address)).await?.map_err(io::Error::other)?;
+            *deadline += start.elapsed();
+            return Ok(Box::new(UnixStream::connect(&forwarded.insert(tunnel).socket).await?));
+        }
         Some(Tunnel::Pod(kubectl, pod)) => {
             let start = Instant::now();
             let port = server.address.port;
@@ -291,12 +320,14 @@ async fn handshake(
     client: &TlsClient,
     address: &Address,
     stream: Stream,
+    tunnel: Option<Forwarded>,
 ) -> Result<TlsStream<Stream>, Error> {
     let name = client.server_name(&address.host)?;
     let connector = TlsConnector::from(Arc::clone(&client.config));
     connector.connect(name, stream).await.map_err(|error| {
         let reason = io_error_message(&error);
         tls_error(&error)
+            .or_else(|| (tunnel?.failure)())
             .unwrap_or_else(|| Error::Tls(format!("{reason}: does the server use TLS on this port?")))
     })
 }

@@ -11,6 +11,11 @@ use crate::{CertificateProblem, KnownSecrets, Masked, TlsConfigError};
 pub enum Error {
     #[error("no connection: {0}")]
     NoConnection(String),
+    #[error("ssh to its host failed: {0}")]
+    Ssh(String),
+    /// `direct` is why a connection without the tunnel has failed too, if one was tried.
+    #[error("sshd on its host refuses port forwarding: check `AllowTcpForwarding` and `PermitOpen`{}", describe_direct(.direct.as_deref()))]
+    ForwardingRefused { direct: Option<String> },
     #[error("the server accepts connections, but does not answer in time")]
     Timeout,
     #[error("the connection was closed: {0}")]
@@ -19,7 +24,7 @@ pub enum Error {
     Tls(String),
     #[error("TLS failed: {0}")]
     TlsConfig(TlsConfigError),
-    #[error("TLS failed: its certificate authority is not trusted: name the right one with --cacert")]
+    #[error("TLS failed: its certificate authority is not trusted: name its root certificate with --cacert")]
     UntrustedAuthority,
     #[error("TLS failed: the server requires a client certificate: name one with --cert and --key")]
     ClientCertificateRequired,
@@ -73,6 +78,10 @@ pub enum ServiceError {
     AmbiguousSubscription,
 }
 
+fn describe_direct(reason: Option<&str>) -> String {
+    reason.map_or_else(String::new, |reason| format!(". A direct connection failed too: {reason}"))
+}
+
 fn describe_names(names: &[String]) -> String {
     if names.is_empty() {
         ": it has no subject alternative names. To accept it from your own authority, pass `--no-verify-name`"
@@ -106,6 +115,8 @@ impl Error {
     pub const fn kind(&self) -> ErrorKind {
         match self {
             Error::NoConnection(_)
+            | Error::Ssh(_)
+            | Error::ForwardingRefused { .. }
             | Error::ConnectionLost(_)
             | Error::NoEndpoint(_)
             | Error::Service(_)

@@ -28,7 +28,7 @@ use super::sentinel::{SentinelState, observe_sentinel};
 use super::server_state::{ServerState, observe_server};
 use super::shell::UserShell;
 use super::tls::{TlsClient, TlsSettings};
-use super::{Address, Error, Identity, KnownSecrets, Kubectl, Protocol, Tunnel};
+use super::{Address, Error, Forwarder, Identity, KnownSecrets, Kubectl, Protocol, Tunnel};
 
 /// The observed state of a node.
 #[derive(Debug, Clone)]
@@ -96,6 +96,8 @@ pub struct FleetAccess<'a> {
     pub address_overrides: BTreeMap<String, Address>,
     /// Reaches the pods that have no address override. Without it, their names must resolve here.
     pub kubectl: Option<Arc<Kubectl>>,
+    /// With `--via ssh`: the tunnels for nodes without an address override, by the address of their host.
+    pub ssh: BTreeMap<String, Arc<dyn Forwarder>>,
     /// The user guarantees that no memcached runs with `-N`; see `observe_memcached`.
     pub without_napi_ids: bool,
     /// Resolves the spec's secret references.
@@ -185,10 +187,16 @@ fn node_connect_options(
         )));
     }
 
-    let kubectl = if details.address_override.is_none() { access.kubectl_for(node) } else { None };
+    let tunnel = if details.address_override.is_some() {
+        None
+    } else if let Some(kubectl) = access.kubectl_for(node) {
+        Some(Tunnel::Pod(Arc::clone(kubectl), node.id().0.clone()))
+    } else {
+        access.ssh.get(&details.address.host).cloned().map(Tunnel::Ssh)
+    };
     Ok(ConnectOptions {
         address: details.connect_address(),
-        tunnel: kubectl.map(|kubectl| Tunnel::Pod(Arc::clone(kubectl), node.id().0.clone())),
+        tunnel,
         login: details.login.as_ref().and_then(|source| source.resolve_credentials(access)),
         // Verify the certificate against the server's address, not the tunnel's.
         tls: tls_clients.get(node)?.map(|client| client.with_default_name(&details.address.host)),

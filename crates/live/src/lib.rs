@@ -124,7 +124,7 @@ pub use self::observed::{
     Replication, Role, SetMember, SlabClass, Upstream, choose_primary, choose_seed, healthy_states,
 };
 pub use self::peer_access::{PeerAccess, is_listening, read_peer_access};
-pub use self::query::{ConnectOptions, Credentials, RequestError, Tunnel};
+pub use self::query::{ConnectOptions, Credentials, Forwarded, Forwarder, RequestError, Tunnel};
 pub use self::reading::{Reading, read};
 pub use self::refusals::{out_of_memory_advice, refused_writes, refused_writes_once_promoted};
 pub use self::request::{HELLO_CHANNEL, Request};

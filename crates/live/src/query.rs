@@ -1,6 +1,7 @@
 //! Sends the login and all requests to a server in one pipeline, so they take one round trip.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -31,6 +32,27 @@ pub enum Tunnel {
     Socket(PathBuf),
     /// The pod with this name.
     Pod(Arc<Kubectl>, String),
+    /// The host of the server, with `--via ssh`.
+    Ssh(Arc<dyn Forwarder>),
+}
+
+/// Opens tunnels through one host.
+pub trait Forwarder: Send + Sync {
+    /// Blocks while it connects to the host.
+    fn forward(&self, address: &Address) -> Result<Forwarded, Error>;
+}
+
+impl fmt::Debug for dyn Forwarder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Forwarder")
+    }
+}
+
+/// A tunnel for one connection.
+pub struct Forwarded {
+    pub socket: PathBuf,
+    /// ssh accepts a connection first, and closes it if it cannot reach the server. After that, this returns the reason.
+    pub failure: Box<dyn Fn() -> Option<Error> + Send + Sync>,
 }
 
 /// Everything needed to connect and log in to a server.

@@ -53,7 +53,7 @@ pub enum Problem {
     Stopped,
     #[error("is {0}")]
     Busy(Activity),
-    #[error("does not respond: {0}")]
+    #[error("cannot be read: {0}")]
     Unresponsive(String),
     #[error("is copying the data of its primary")]
     Syncing,

@@ -75,6 +75,8 @@ impl Certificates {
             path("key.pem"),
             path("request.pem")
         ));
+        // `encrypted_key` must not reuse the old key.
+        let _ = std::fs::remove_file(path("protected-key.pem"));
         let extensions = format!("subjectAltName={names}\nextendedKeyUsage={usage}\n");
         let validity = match valid_until {
             Some(end) => format!("-not_before 20200101000000Z -not_after {}", asn1_time(end)),

@@ -157,10 +157,6 @@ pub(super) struct HostArgs {
     #[arg(long, conflicts_with = "ssh_config")]
     no_ssh: bool,
 
-    /// Use this file instead of ~/.ssh/config
-    #[arg(long, value_name = "FILE")]
-    ssh_config: Option<PathBuf>,
-
     /// Skip these hosts because they are down, and work on the others. Separate them by commas
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
     without: Vec<String>,
@@ -382,7 +378,7 @@ fn with_fleet<'a>(
         _ => None,
     };
 
-    let ssh = Ssh { spec: &model.name, config: hosts.ssh_config.as_deref(), takes_lock };
+    let ssh = Ssh { spec: &model.name, config: hosts.access.ssh_config.as_deref(), takes_lock };
     let left_out = hosts.left_out(model)?;
     // `Fleet::open` calls this for each host that it needs.
     let connect = |name: &str, address: &str, may_prompt: bool, secrets: &KnownSecrets| match &spec.local {

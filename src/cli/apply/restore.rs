@@ -138,7 +138,8 @@ fn read_repositories(
             args.deployment
         )
     })?;
-    let ssh = Ssh { spec: &spec.model.name, config: args.hosts.ssh_config.as_deref(), takes_lock: false };
+    let ssh =
+        Ssh { spec: &spec.model.name, config: args.hosts.access.ssh_config.as_deref(), takes_lock: false };
     // `--local` rehearses the loss of the hosts, so it must work without them.
     let ssh = (!args.hosts.no_ssh && !args.hosts.local).then_some(&ssh);
     let repositories = Repositories::read(&spec.model, deployment, backup, &spec.secrets(output)?, ssh);

@@ -28,7 +28,10 @@ impl ConnectionArgs {
     pub(in crate::cli) fn file_paths_mut(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         let via =
             self.via.iter_mut().filter_map(|via| if let Via::File(path) = via { Some(path) } else { None });
-        [&mut self.tls.cacert, &mut self.tls.cert, &mut self.tls.key].into_iter().flatten().chain(via)
+        [&mut self.tls.cacert, &mut self.tls.cert, &mut self.tls.key, &mut self.ssh_config]
+            .into_iter()
+            .flatten()
+            .chain(via)
     }
 
     pub(in crate::cli) fn timeouts(&self) -> Timeouts {
@@ -54,6 +57,11 @@ pub(in crate::cli) fn access<'s>(
     if let Some(fleet) = &spec.local {
         fleet.trust(&mut tls);
     }
+    let ssh = via::ssh_tunnels(args, &spec.model);
+    anyhow::ensure!(
+        ssh.is_empty() || spec.local.is_none(),
+        "`--local` cannot be used with `--via ssh` or `--ssh-config`"
+    );
     Ok(FleetAccess {
         login,
         tls,
@@ -65,6 +73,7 @@ pub(in crate::cli) fn access<'s>(
             variables_in_secrets_file: secrets.variables_only_in_file(),
         },
         address_overrides: via::address_overrides(&args.via, &spec.model)?,
+        ssh,
         kubectl: spec.model.namespace.as_ref().and_then(|namespace| Kubectl::find(namespace)),
         // `up` never starts memcached with -N.
         without_napi_ids: args.without_napi_ids || spec.local.is_some(),

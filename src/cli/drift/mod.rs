@@ -46,7 +46,7 @@ pub(super) struct DriftArgs {
     /// Compare only this running server: with its node of the spec, with a configuration file, or without SPEC, with its
     /// peers. Write `redis://HOST:PORT`, `memcached://HOST:PORT`, `rediss://` or `memcacheds://` for TLS, or the path
     /// of a socket. Can be repeated. Only the servers in `--url` get the password in `REDISCLI_AUTH`
-    #[arg(long, value_name = "URL", conflicts_with_all = ["via", "local", "aws", "baseline", "write_baseline"])]
+    #[arg(long, value_name = "URL", conflicts_with_all = ["via", "ssh_config", "local", "aws", "baseline", "write_baseline"])]
     url: Vec<ServerUrl>,
 
     /// How to print the differences

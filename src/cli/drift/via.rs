@@ -1,15 +1,17 @@
-//! Parses `--via`: address overrides from arguments and files.
+//! Parses `--via`: address overrides from arguments and files, and tunnels through ssh.
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 
 use anyhow::anyhow;
+use cachewright_apply::host::ssh::SshTunnels;
 use cachewright_diagnostic::closest_match;
 use cachewright_files::read_cli_file;
-use cachewright_live::{Address, declared_address};
+use cachewright_live::{Address, Forwarder, declared_address};
 use cachewright_model::{AnyNode, Model};
 
-use super::super::args::{Via, parse_address_pair};
+use super::super::args::{ConnectionArgs, Via, parse_address_pair};
 
 /// One `DECLARED=ACTUAL` pair.
 struct AddressOverride {
@@ -30,6 +32,7 @@ pub(super) fn address_overrides(args: &[Via], model: &Model) -> anyhow::Result<B
                 let (declared, actual) = pair.as_ref().clone();
                 overrides.push(AddressOverride { location: "--via".to_owned(), declared, actual });
             }
+            Via::Ssh => {}
             Via::File(path) => overrides.extend(read_override_file(path)?),
         }
     }
@@ -49,6 +52,22 @@ pub(super) fn address_overrides(args: &[Via], model: &Model) -> anyhow::Result<B
         }
     }
     if errors.is_empty() { Ok(addresses) } else { Err(combine_errors(&errors)) }
+}
+
+/// The tunnels of `--via ssh`, by the address of their host. None of them connects before it is used.
+pub(super) fn ssh_tunnels(args: &ConnectionArgs, model: &Model) -> BTreeMap<String, Arc<dyn Forwarder>> {
+    let mut tunnels: BTreeMap<String, Arc<dyn Forwarder>> = BTreeMap::new();
+    let config = args.ssh_config.as_deref();
+    if config.is_none() && !args.via.iter().any(|via| matches!(via, Via::Ssh)) {
+        return tunnels;
+    }
+    for node in AnyNode::all(model).filter(|node| node.platform().has_hosts()) {
+        let host = model.host(node.host());
+        tunnels
+            .entry(host.address.value.clone())
+            .or_insert_with(|| Arc::new(SshTunnels::new(&host.name, &host.address, config)));
+    }
+    tunnels
 }
 
 /// Joins errors so that each is printed on a line of its own. The caller prints the first `error: `.

@@ -48,8 +48,10 @@ fn start_unmanaged_servers(site: &Site, server: &Server) {
 #[ignore = "needs root and Docker: run scripts/test --faults"]
 fn a_sentinel_set_is_deployed_changed_and_upgraded_as_root() {
     let spec = Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Sentinel);
-    let mut site =
-        Site::on_hosts(Spec { persists: true, tls: Some(TlsPorts::Same), uses_host_names: true, ..spec }, 3);
+    let mut site = Site::on_hosts(
+        Spec { persists: true, tls: Some(TlsPorts::Same), encrypts_key: true, uses_host_names: true, ..spec },
+        3,
+    );
     site.apply("");
     assert_eq!(
         host(&site, 2).run("systemctl is-enabled redis-cache-6379 redis-sentinel-main-26379"),
@@ -61,7 +63,10 @@ fn a_sentinel_set_is_deployed_changed_and_upgraded_as_root() {
     site.spec.set("maxmemory", "\"48mb\"");
     let live = capture(site.command(&["apply", "--yes"]).env_remove("ADMIN_1").env_remove("APP"));
     assert!(live.code == Some(0) && !live.out.contains("restart"), "{}", live.combined_output());
-    host(&site, 3).run("systemctl restart redis-cache-6379");
+    // The unit of the primary switches over first, although its key has a password.
+    host(&site, 1).run("systemctl restart redis-cache-6379");
+    let log = site.log("cache", "h1");
+    assert!(log.contains("stop.sh: handing over to h2: OK"), "{log}");
     assert_eq!(site.succeed(&["apply"]).lines().last(), Some("nothing to do"));
 
     // New certificates and passwords need no restart of the servers.
@@ -80,6 +85,31 @@ fn a_sentinel_set_is_deployed_changed_and_upgraded_as_root() {
     // sudo logs the commands that it runs, so no password may be in one.
     let logs = host(&site, 1).run("journalctl --no-pager");
     assert!(logs.contains("sudo") && !logs.contains("password-of-"), "{logs}");
+
+    failed_tunnels_name_their_cause(&site);
+}
+
+/// This machine cannot resolve the names of the hosts, so it only reaches the servers through ssh.
+fn failed_tunnels_name_their_cause(site: &Site) {
+    let output =
+        |args: &[&str]| site.run(args).combined_output().split_whitespace().collect::<Vec<_>>().join(" ");
+    host(site, 3)
+        .run("echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/no.conf && systemctl restart ssh");
+    let plan = output(&["plan"]);
+    assert!(plan.contains("h3 cannot be read: sshd on its host refuses port forwarding"), "{plan}");
+
+    // A job that only reads needs neither sudo nor a shell.
+    host(site, 1)
+        .run(r#"sed -i 's/^ssh/restrict,port-forwarding,command="cat" &/' /home/ops/.ssh/authorized_keys"#);
+    site.succeed(&["drift", "cache/h1"]);
+
+    host(site, 1).run("systemctl stop redis-sentinel-main-26379");
+    host(site, 2).run("rm /home/ops/.ssh/authorized_keys");
+    for printed in [output(&["drift"]), output(&["analyze", "--for=100ms"])] {
+        for cause in ["no connection: Connection refused", "Permission denied", "refuses port forwarding"] {
+            assert!(printed.contains(cause), "{cause}: {printed}");
+        }
+    }
 }
 
 #[test]
@@ -173,6 +203,16 @@ fn hosts_are_checked_first_and_existing_servers_are_taken_over_as_root() {
     site.apply("takeover,downtime,lockout,eviction,exposure,data-loss");
     assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], 1));
     assert_eq!(host(&site, 1).run("systemctl is-enabled old || true"), "disabled");
+
+    // Through ssh, a stopped server gives the same error as on a direct connection.
+    host(&site, 1).run("systemctl stop redis-cache-6379");
+    let config = site.hosts.as_ref().unwrap().ssh_config();
+    let drift = site.run(&["drift", "--ssh-config", config.to_str().unwrap()]);
+    assert!(
+        drift.log.contains("ssh h1: forward") && drift.out.contains("no connection: Connection refused"),
+        "{}",
+        drift.output_and_log()
+    );
 }
 
 #[test]

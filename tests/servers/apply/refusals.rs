@@ -80,7 +80,7 @@ fn an_unhealthy_set_is_left_alone_and_a_second_run_is_refused() {
     let args = ["apply", "--yes", "--accept=downtime"];
     let frozen = site.run(&[&args[..], &["--timeout=3s", "--wait=1s"]].concat());
     assert_eq!(frozen.code, Some(3));
-    assert!(frozen.err.contains("`cache` is not healthy: h3 does not respond"), "{}", frozen.err);
+    assert!(frozen.err.contains("`cache` is not healthy: h3 cannot be read"), "{}", frozen.err);
     assert_eq!(site.info("h2", "run_id"), process);
 
     let mut first = site.command(&args).stdout(Stdio::null()).spawn().unwrap();

@@ -66,6 +66,7 @@ pub(crate) fn drift(
     });
     let access = FleetAccess {
         kubectl: None,
+        ssh: BTreeMap::new(),
         login,
         tls: options.tls.clone(),
         tls_cli_args: Vec::new(),

@@ -3,6 +3,7 @@
 //! During a change, a server may have the old or the new password, user or port. Each password is only sent for the user
 //! that it belongs to, and only for users that may change the server. An application's password is never sent.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use cachewright_live::{
@@ -47,6 +48,8 @@ pub(crate) fn logins_for(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Result<V
         tls_cli_args: Vec::new(),
         shell: fleet.access.shell.clone(),
         address_overrides: address_overrides.clone(),
+        // A run that opens the hosts has its own tunnels.
+        ssh: if fleet.connector.is_some() { BTreeMap::new() } else { fleet.access.ssh.clone() },
         kubectl: fleet.access.kubectl.clone(),
         // memcached's files do not contain the password of its monitoring login, so that is not among the node's
         // secrets.

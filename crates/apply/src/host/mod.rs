@@ -112,6 +112,11 @@ pub trait Host: Send + Sync {
         Vec::new()
     }
 
+    /// Whether sshd has refused a tunnel. That only shows after the first attempt to use one.
+    fn refuses_tunnels(&self) -> bool {
+        false
+    }
+
     /// A Unix socket that leads through the host to an address. `None` to connect directly.
     fn tunnel(&self, _address: &Address) -> Result<Option<PathBuf>, HostError> {
         Ok(None)

@@ -4,6 +4,8 @@
 //! A request is the number of words and then the words, each followed by a NUL byte. The reply is one line: the output
 //! in base64, and the exit status. Tunnels and large outputs share the connection through ssh's control socket.
 
+mod tunnels;
+
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
@@ -24,6 +26,7 @@ use cachewright_render::sha256_hex;
 use cachewright_servers::text::shell;
 use tempfile::TempDir;
 
+pub use self::tunnels::SshTunnels;
 use super::{Deadline, Host, HostError, HostFile, ProvidedSecrets, RESTART_REQUESTED, Unit};
 
 /// The path of a socket must be short.
@@ -40,6 +43,8 @@ const HEARTBEAT: Duration = Duration::from_secs(10);
 const NEGATIVE: i32 = 3;
 /// The exit status of `before` once its time is up.
 const TOO_LATE: i32 = 75;
+/// What ssh logs for `AllowTcpForwarding no`, and for a port that `PermitOpen` lacks.
+const FORWARDING_REFUSED: &str = "administratively prohibited";
 /// The options in the output of `ssh -G` that show that a name has its own entry.
 const HOST_OPTIONS: [&str; 5] = ["user", "port", "identityfile", "proxyjump", "proxycommand"];
 
@@ -81,32 +86,13 @@ impl Ssh<'_> {
         may_prompt: bool,
         known_secrets: &KnownSecrets,
     ) -> Result<SshHost, HostError> {
-        // Servers report some addresses, and a `ProxyCommand` passes them to a shell.
-        if !address.chars().all(|c| c.is_ascii_alphanumeric() || ".:-_".contains(c)) {
-            return Err(HostError::Unreachable(
-                "the address is not a valid host name or IP address".to_owned(),
-            ));
-        }
-        let is_alias = name != address && self.is_configured(name);
-        let target = if is_alias { name } else { address };
+        let target = self.target(name, address)?;
         let start = Instant::now();
         let host = self.open(target, may_prompt, known_secrets);
         let error = host.as_ref().err().map(ToString::to_string);
         tracing::debug!(error, elapsed = ?start.elapsed(), "ssh {target}: connect");
         let host = host?;
-        // Check that the alias leads to the machine in the spec: staging and production may use the same names.
-        if is_alias
-            && address.parse::<IpAddr>().is_ok()
-            && !is_loopback(address)
-            && let Ok(own) = host.text(&["hostname", "-I"])
-            && !own.split_whitespace().any(|own| same_host(own, address))
-        {
-            return Err(HostError::Unreachable(format!(
-                "`ssh {name}` leads to a machine that does not have the address {address}. If that machine is \
-                 the right one, rename its \
-                 entry in your ssh configuration to `Host {address}`"
-            )));
-        }
+        check_alias(target, address, || host.text(&["hostname", "-I"]).ok())?;
         if !self.takes_lock {
             return Ok(host);
         }
@@ -114,6 +100,17 @@ impl Ssh<'_> {
             Ok(_) => Ok(host),
             Err(failure) => Err(HostError::Locked(failure.output.to_string())),
         }
+    }
+
+    /// What to pass to ssh for a host.
+    fn target<'h>(&self, name: &'h str, address: &'h str) -> Result<&'h str, HostError> {
+        // Servers report some addresses, and a `ProxyCommand` passes them to a shell.
+        if !address.chars().all(|c| c.is_ascii_alphanumeric() || ".:-_".contains(c)) {
+            return Err(HostError::Unreachable(
+                "the address is not a valid host name or IP address".to_owned(),
+            ));
+        }
+        Ok(if name != address && self.is_configured(name) { name } else { address })
     }
 
     fn config_args(&self) -> impl Iterator<Item = &std::ffi::OsStr> {
@@ -140,10 +137,11 @@ impl Ssh<'_> {
         lines.map(str::to_owned).collect()
     }
 
-    /// Starts ssh, sends the script, and starts the thread that sends heartbeats.
-    fn open(
+    /// Starts ssh, and does not wait for the login.
+    fn spawn(
         &self,
         target: &str,
+        remote_command: &str,
         may_prompt: bool,
         known_secrets: &KnownSecrets,
     ) -> Result<SshHost, HostError> {
@@ -174,7 +172,7 @@ impl Ssh<'_> {
             .args(["-T", "-a", "-x", "-M", "-S"])
             .arg(dir.path().join("control"))
             .args(options.into_iter().flat_map(|option| ["-o", option]))
-            .args(["--", target, REMOTE_COMMAND])
+            .args(["--", target, remote_command])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(File::create(dir.path().join("log")).map_err(cannot_run)?)
@@ -183,7 +181,7 @@ impl Ssh<'_> {
         let Some(stdin) = child.stdin.take() else { unreachable!("it is a pipe") };
         let Some(stdout) = child.stdout.take() else { unreachable!("it is a pipe") };
         let requests = Arc::new(Mutex::new(Some(stdin)));
-        let host = SshHost {
+        Ok(SshHost {
             spec: self.spec.to_owned(),
             target: target.to_owned(),
             config: self.config.map(Path::to_owned),
@@ -192,7 +190,17 @@ impl Ssh<'_> {
             replies: Mutex::new(BufReader::new(stdout)),
             dir,
             known_secrets: known_secrets.clone(),
-        };
+        })
+    }
+
+    /// Starts ssh, sends the script, and starts the thread that sends heartbeats.
+    fn open(
+        &self,
+        target: &str,
+        may_prompt: bool,
+        known_secrets: &KnownSecrets,
+    ) -> Result<SshHost, HostError> {
+        let host = self.spawn(target, REMOTE_COMMAND, may_prompt, known_secrets)?;
         // Names of specs need no quotes.
         host.send(format!("{SCRIPT}\nserve {}\0", self.spec).as_bytes())?;
         // A login script may print something first.
@@ -210,6 +218,27 @@ impl Ssh<'_> {
         });
         Ok(host)
     }
+}
+
+/// Checks that an alias leads to the machine in the spec: staging and production may use the same names.
+fn check_alias(
+    name: &str,
+    address: &str,
+    own_addresses: impl FnOnce() -> Option<String>,
+) -> Result<(), HostError> {
+    if name != address
+        && address.parse::<IpAddr>().is_ok()
+        && !is_loopback(address)
+        && let Some(own) = own_addresses()
+        && !own.split_whitespace().any(|own| same_host(own, address))
+    {
+        return Err(HostError::Unreachable(format!(
+            "`ssh {name}` leads to a machine that does not have the address {address}. If that machine is \
+                 the right one, rename its \
+                 entry in your ssh configuration to `Host {address}`"
+        )));
+    }
+    Ok(())
 }
 
 /// Who runs cachewright, and where.
@@ -251,6 +280,28 @@ impl SshHost {
     /// What ssh has written to its standard error so far.
     fn messages(&self) -> String {
         lossy(&fs::read(self.dir.path().join("log")).unwrap_or_default())
+    }
+
+    /// A Unix socket that leads through the host to an address.
+    fn forward(&self, address: &Address) -> Result<PathBuf, HostError> {
+        let socket = self.dir.path().join(&sha256_hex(address.to_string().as_bytes())[..TUNNEL_NAME_DIGITS]);
+        if !socket.exists() {
+            let mut ssh = Command::new("ssh");
+            ssh.args([
+                "-F",
+                "/dev/null",
+                "-O",
+                "forward",
+                "-L",
+                &format!("{}:{address}", socket.display()),
+                "-S",
+            ]);
+            let start = Instant::now();
+            let output = ssh.arg(self.dir.path().join("control")).arg("host").output();
+            tracing::debug!(elapsed = ?start.elapsed(), "ssh {}: forward {address}", self.target);
+            output.ok().filter(|output| output.status.success()).ok_or_else(|| self.disconnected())?;
+        }
+        Ok(socket)
     }
 
     fn disconnected(&self) -> HostError {
@@ -517,28 +568,11 @@ impl Host for SshHost {
     }
 
     fn tunnel(&self, address: &Address) -> Result<Option<PathBuf>, HostError> {
-        // With `AllowTcpForwarding no`, this shows after the first attempt.
-        if self.messages().contains("administratively prohibited") {
-            return Ok(None);
-        }
-        let socket = self.dir.path().join(&sha256_hex(address.to_string().as_bytes())[..TUNNEL_NAME_DIGITS]);
-        if !socket.exists() {
-            let mut ssh = Command::new("ssh");
-            ssh.args([
-                "-F",
-                "/dev/null",
-                "-O",
-                "forward",
-                "-L",
-                &format!("{}:{address}", socket.display()),
-                "-S",
-            ]);
-            let start = Instant::now();
-            let output = ssh.arg(self.dir.path().join("control")).arg("host").output();
-            tracing::debug!(elapsed = ?start.elapsed(), "ssh {}: forward {address}", self.target);
-            output.ok().filter(|output| output.status.success()).ok_or_else(|| self.disconnected())?;
-        }
-        Ok(Some(socket))
+        if self.refuses_tunnels() { Ok(None) } else { self.forward(address).map(Some) }
+    }
+
+    fn refuses_tunnels(&self) -> bool {
+        self.messages().contains(FORWARDING_REFUSED)
     }
 }
 

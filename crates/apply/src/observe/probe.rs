@@ -92,7 +92,16 @@ impl Probe<'_> {
                 Err(error) => return Ok((NodeState::Unknown(error), None)),
             }
         }
-        let error = first_error.unwrap_or(cachewright_live::Error::NoAuth);
+        let error = match first_error {
+            // The port may only be closed to this machine, so the server may well be healthy.
+            Some(cachewright_live::Error::NoConnection(reason))
+                if host.is_some_and(Host::refuses_tunnels) =>
+            {
+                cachewright_live::Error::ForwardingRefused { direct: Some(reason) }
+            }
+            Some(error) => error,
+            None => cachewright_live::Error::NoAuth,
+        };
         Ok(partial_reading.unwrap_or((NodeState::Unknown(error), None)))
     }
 

@@ -229,7 +229,7 @@ fn tls_errors_suggest_options() {
     let (code, out) = drift(remote_files, &[&client_cert_args[..], &["--cacert", &other_ca]].concat());
     assert_eq!(code, Some(3), "{out}");
     assert!(
-        out.contains("its certificate authority is not trusted: name the right one with --cacert"),
+        out.contains("its certificate authority is not trusted: name its root certificate with --cacert"),
         "{out}"
     );
     let (code, out) = drift(remote_files, &["--cacert", &ca]);
