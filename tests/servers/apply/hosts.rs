@@ -238,3 +238,13 @@ fn a_full_disk_and_a_second_run_do_no_harm_as_root() {
     assert!(first.wait().unwrap().success());
     writer.finish();
 }
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn an_upgrade_whose_user_cannot_keep_a_snapshot_is_refused_as_root() {
+    let spec = Spec::new(Servers::get(Engine::Redis, "7.0"), Topology::Standalone);
+    let mut site = Site::on_hosts(Spec { persists: true, has_package_defaults: true, ..spec }, 1);
+    site.apply("");
+    site.spec.server = newest(Engine::Valkey);
+    assert_refused(&site.run(&["plan"]), "the user valkey cannot write to /var/lib/redis/cache-6379");
+}
