@@ -86,8 +86,8 @@ impl Team {
         host.try_run(&format!("cd /root && sh leave.sh {our_unit} plain {package} </dev/null"))
     }
 
-    fn wait_for_no_drift(&self) {
-        until("there is no drift", || self.run("drift shop.toml").code == Some(0));
+    fn wait_for_no_drift(&self, host: &TestHost) {
+        until("there is no drift", || self.run(&format!("drift shop.toml @{}", host.name)).code == Some(0));
     }
 
     fn addresses(&self, ports: &[u16]) -> Vec<String> {
@@ -223,7 +223,7 @@ fn a_sentinel_set_goes_back_to_its_packages_as_root() {
     assert!(
         !team.leave(&team.hosts()[0], "redis-cache-6379", "cache/h1/redis.conf", SERVER).status.success()
     );
-    team.wait_for_no_drift();
+    wait_for_primary(&team.hosts().iter().collect::<Vec<_>>());
 
     assert_eq!(team.run("render shop.toml -o plain --with-secrets").code, Some(0));
     for host in team.hosts() {
@@ -234,14 +234,14 @@ fn a_sentinel_set_goes_back_to_its_packages_as_root() {
             let output = team.leave(host, unit, &file, package);
             assert!(output.status.success(), "{output:?}");
         }
-        team.wait_for_no_drift();
+        team.wait_for_no_drift(host);
         assert_eq!(host.run(&format!("grep -rls {PASSWORD} /var/lib/redis /etc/cachewright || true")), "");
     }
     writer.finish();
 
     // The files have the right roles, and the sentinels still fail over.
     team.reboot();
-    team.wait_for_no_drift();
+    team.hosts().iter().for_each(|host| team.wait_for_no_drift(host));
     let mut hosts: Vec<&TestHost> = team.hosts().iter().collect();
     let primary = wait_for_primary(&hosts);
     primary.power_off();
