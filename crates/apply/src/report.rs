@@ -369,7 +369,7 @@ fn role(group: &Group, member: &Member) -> String {
 
 fn status(member: &Member) -> String {
     let state = match (&member.status, &member.role) {
-        _ if member.is_absent => "left out by `--without`".to_owned(),
+        _ if member.is_absent && !member.is_running() => "left out by `--without`".to_owned(),
         (Status::Stopped, _) => "stopped".to_owned(),
         (Status::Busy(activity), _) => activity.to_string(),
         (Status::Unresponsive(error), _) => error.clone(),

@@ -70,7 +70,8 @@ pub struct Member {
     pub is_declared: bool,
     /// Whether the command applies to it.
     pub is_selected: bool,
-    /// Whether it does not answer, and `--without` names its host. Nothing waits for it, and nothing removes it.
+    /// Whether it does not answer, and `--without` names its host, or it is an unhealthy replica that a failover
+    /// skips. Nothing waits for it, and nothing removes it.
     pub is_absent: bool,
     /// Whether it has a unit that cachewright rendered.
     pub has_unit: bool,

@@ -460,3 +460,44 @@ fn a_primary_that_is_dead_for_good_can_be_replaced() {
         assert_eq!(group.primary().unwrap().name, "b");
     }
 }
+
+#[test]
+fn every_switchover_prefers_a_healthy_replica() {
+    let faults: [fn(&mut Member); 3] = [
+        |b| b.data.cannot_save = true,
+        |b| b.role = Role::Replica { primary: Some("a".to_owned()), link: Link::Syncing },
+        |b| b.role = Role::Replica { primary: Some("a".to_owned()), link: Link::Down },
+    ];
+    let sharded = with_replica(with_replica(two_shards(["a", "x"]), "b", "a"), "c", "a");
+    for fault in faults {
+        for mut group in [watched(replicated()), sharded.clone()] {
+            fault(group.members.iter_mut().find(|member| member.name == "b").unwrap());
+            group.members[0].host = "1".to_owned();
+            let vacate = plan(&[group.clone()], &Goal::Vacate { host: "1".to_owned() });
+            assert_eq!(lines(&vacate), ["switch-over c"]);
+
+            let mut restarting = group.clone();
+            restarting.members[0].work.restart.push(RestartReason::Startup);
+            assert_eq!(outline(&restarting)[0], "switch-over c");
+
+            group.members[0].is_declared = false;
+            if let GroupKind::Cluster(shards) = &mut group.kind {
+                shards[0].members.remove(0);
+            }
+            assert_eq!(outline(&group)[0], "switch-over c");
+        }
+    }
+}
+
+#[test]
+fn a_replica_that_cannot_save_only_replaces_a_dead_primary_if_it_has_more_data() {
+    let mut group = replicated();
+    group.members[0].status = Status::Stopped;
+    group.members[1].data.cannot_save = true;
+    group.members[2].data.offset = Some(10);
+    for (offset, expected) in [(10, "c"), (11, "b")] {
+        group.members[1].data.offset = Some(offset);
+        let goal = Goal::Promote { group: group.name.clone(), to: vec![expected.to_owned()] };
+        assert_eq!(group.promotion_goal(None), Some(goal));
+    }
+}

@@ -429,6 +429,11 @@ fn run_on_fleet(
     }
     output.eprint(cachewright_plan::report::unknown_servers(&fleet.groups, fleet.trusted));
     let goal = (job.goal)(fleet);
+    if let Ok(goal) = &goal {
+        for (group, reason) in fleet.skip_unhealthy_replicas(goal) {
+            output.eprint(format!("warning: not waiting for an unhealthy replica of `{group}`: {reason}\n"));
+        }
+    }
     // Only this goal installs files.
     if matches!(goal, Ok(Goal::Everything)) {
         print_install_warnings(fleet, spec, job.hosts, output);

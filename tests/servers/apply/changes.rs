@@ -255,3 +255,22 @@ fn heavy_reordering_the_hosts_of_a_cluster_moves_its_slots_and_functions() {
     }
     writer.finish();
 }
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn failover_skips_a_replica_that_cannot_save() {
+    let mut spec = Spec::new(newest(Engine::Redis), Topology::Replicated);
+    spec.set("save", "[\"3600 1\"]");
+    let site = Site::local(spec);
+    // A directory in the way fails the snapshot like a full disk, also for root.
+    let snapshot = site.info("h2", "config_file").replace("redis.conf", "dump.rdb");
+    std::fs::remove_file(&snapshot).unwrap();
+    std::fs::create_dir(&snapshot).unwrap();
+    let () = site.query("h2", "BGSAVE");
+    cachewright_test_servers::wait::until("the snapshot has failed", || {
+        site.info("h2", "rdb_last_bgsave_status") == "err"
+    });
+
+    site.succeed(&["failover", "cache", "--yes"]);
+    assert_eq!(site.primaries(), ["h3"]);
+}

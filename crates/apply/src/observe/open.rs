@@ -2,6 +2,7 @@
 
 use cachewright_live::{FleetAccess, NodeState, TrustedServers};
 use cachewright_model::{AnyNode, Checked, Model};
+use cachewright_plan::{Goal, Operation, Unmet};
 use cachewright_render::Artifact;
 
 use super::leftovers::inherit_from_old_units;
@@ -51,6 +52,39 @@ impl<'a> Fleet<'a> {
             }
         }
         self.observe(&Scope::Everything)
+    }
+
+    /// Keeps a requested switchover from waiting for unhealthy replicas that it does not promote. Returns those, each
+    /// with the name of its group. A switchover stops no server, so unlike a restart it needs no spare copy of the keys.
+    pub fn skip_unhealthy_replicas(&mut self, goal: &Goal) -> Vec<(String, Unmet)> {
+        let mut skipped = Vec::new();
+        if !matches!(goal, Goal::Failover { .. } | Goal::Vacate { .. }) {
+            return skipped;
+        }
+        let mut switchovers = cachewright_plan::plan(&self.groups, goal);
+        switchovers.retain(|step| matches!(step.operation, Operation::SwitchOver { .. }));
+        for group in &self.groups {
+            let own = switchovers.iter().filter(|step| step.group == group.name);
+            let targets: Vec<&String> = own.flat_map(|step| &step.nodes).collect();
+            if targets.is_empty() {
+                continue;
+            }
+            for member in group.declared().filter(|member| !targets.contains(&&member.name)) {
+                if let Some(problem) = member.replica_problem() {
+                    skipped.push((group.name.clone(), Unmet { node: member.name.clone(), problem }));
+                }
+            }
+        }
+        for server in &mut self.observed {
+            if skipped.iter().any(|(group, reason)| *group == server.group && reason.node == server.name)
+                && let Some(node) = self.nodes.iter_mut().find(|node| node.is_observed_as(server))
+            {
+                node.is_absent = true;
+                server.is_absent = true;
+            }
+        }
+        self.groups = cachewright_plan::groups(self.model, &self.observed);
+        skipped
     }
 
     /// Implements `--restart`: makes a restart due for every selected server that is running. The request is only

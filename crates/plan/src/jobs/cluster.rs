@@ -72,17 +72,6 @@ impl Group {
     fn is_spare(&self, member: &Member) -> bool {
         member.is_primary() && !member.has_slots() && self.replicas_of(&member.name).next().is_none()
     }
-
-    /// The replica of `primary` in `shard` that should take over. It is on the host with the fewest primaries, because a
-    /// host with most of them would take the majority along when it fails.
-    fn successor_in_shard(&self, primary: &str, shard: &DeclaredShard) -> Option<String> {
-        self.replicas_of(primary)
-            .filter(|replica| shard.members.contains(&replica.name))
-            .min_by_key(|replica| {
-                self.running().filter(|other| other.has_slots() && other.host == replica.host).count()
-            })
-            .map(|replica| replica.name.clone())
-    }
 }
 
 impl Planner<'_> {
@@ -222,7 +211,9 @@ impl Planner<'_> {
             Some(primary) if shard.members.contains(&primary) => Ok(primary),
             // The primary is leaving, or belongs to another shard. Its replica in this shard takes over with all keys.
             Some(primary) => {
-                let successor = self.group().successor_in_shard(&primary, shard).ok_or(Unpredictable)?;
+                let successor =
+                    self.group().successor_among(&primary, |replica| shard.members.contains(&replica.name));
+                let successor = successor.ok_or(Unpredictable)?.name.clone();
                 let primary = self.group().member(&primary).ok_or(Unpredictable)?.clone();
                 self.switch_over(&primary, &successor, Tenure::Permanent);
                 Ok(successor)

@@ -25,8 +25,8 @@ impl Group {
             .collect();
         // The best candidate comes first, and `false` sorts before `true`. So prefer a replica that has keys, has
         // skipped no writes, may be promoted (a priority other than 0), and has not just restarted from its own
-        // files, whose offset may belong to an older history. Then the highest offset wins, and then the lowest
-        // priority.
+        // files, whose offset may belong to an older history. Then the highest offset wins, then a replica that can
+        // save, and then the lowest priority.
         candidates.sort_by_key(|member| {
             (
                 !member.data.has_keys,
@@ -34,6 +34,7 @@ impl Group {
                 member.wanted_priority == 0,
                 member.data.is_restored,
                 Reverse(member.data.offset),
+                member.data.cannot_save,
                 member.wanted_priority,
             )
         });

@@ -91,7 +91,7 @@ impl Planner<'_> {
                 step.risks([Warning::new(Risk::DataLoss, reason)]);
             }
         }
-        self.add(self.names(|member| member.has_unsaved_role), Operation::SaveRole);
+        self.add(self.names(|member| member.has_unsaved_role && !member.is_absent), Operation::SaveRole);
         Ok(())
     }
 

@@ -5,10 +5,11 @@
 //! `migration.rs`.
 
 use cachewright_change::Risk;
+use cachewright_live::Link;
 
 use crate::group::{Group, GroupKind, Member};
 use crate::step::{Operation, Warning};
-use crate::{Condition, Goal, Planner};
+use crate::{Condition, Goal, Planner, Problem};
 
 /// Marks a temporary primary: its `replica-priority` is this number, plus the index of the member that gets the role
 /// back.
@@ -46,6 +47,18 @@ pub enum TargetError {
     NeverPromoted(String),
 }
 
+impl Member {
+    /// Why a replica would make a bad primary. Lag does not count: it comes and goes, and a switchover waits for it.
+    pub fn replica_problem(&self) -> Option<Problem> {
+        match self.role.link()? {
+            _ if self.data.cannot_save => Some(Problem::CannotSave),
+            Link::Syncing => Some(Problem::Syncing),
+            Link::Down => Some(Problem::LinkDown),
+            Link::Up | Link::Lagging => None,
+        }
+    }
+}
+
 impl Group {
     /// The priority that marks the temporary replacement of a primary.
     pub fn temporary_primary_priority(&self, primary: &str) -> u32 {
@@ -60,8 +73,8 @@ impl Group {
         self.successor_among(primary, |_| true)
     }
 
-    /// The best replica that passes `is_wanted`: one that is not on trial if possible, and then the lowest priority
-    /// above 0.
+    /// The best replica that passes `is_wanted`: if possible, one that is not on trial, has a priority above 0, and is
+    /// healthy. Among those, the lowest priority wins.
     pub(crate) fn successor_among<'g>(
         &'g self,
         primary: &'g str,
@@ -72,7 +85,16 @@ impl Group {
             .filter(|member| is_wanted(member))
             .filter(|member| member.is_declared && (self.watchers.is_empty() || member.wanted_priority > 0))
             .min_by_key(|member| {
-                (self.is_on_trial(member), member.wanted_priority == 0, member.wanted_priority)
+                // In a cluster, a host with most of the primaries would take the majority along when it fails.
+                let primaries_on_host =
+                    self.running().filter(|other| other.has_slots() && other.host == member.host).count();
+                (
+                    self.is_on_trial(member),
+                    member.wanted_priority == 0,
+                    member.replica_problem().is_some(),
+                    primaries_on_host,
+                    member.wanted_priority,
+                )
             })
     }
 
