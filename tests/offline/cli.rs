@@ -684,6 +684,21 @@ fn update_pins(spec: &Path, text: &str, moved: Option<&str>) -> String {
 }
 
 #[test]
+fn a_host_that_replaces_another_gets_its_primary_and_slots() {
+    let text = std::fs::read_to_string(repo_path("templates/init/cluster.toml")).unwrap();
+    let (temp, spec) = spec_dir(&text);
+    let pins = temp.path().join("pins.toml");
+    assert_eq!(write_pins(&spec, &pins).code, Some(0));
+    let old =
+        std::fs::read_to_string(&pins).unwrap().replacen("\"primary\"", "\"primary\", slots = \"0-99\"", 1);
+    std::fs::write(&pins, &old).unwrap();
+    assert_eq!(
+        update_pins(&spec, &text.replace("cache-a1", "cache-a9"), None),
+        old.replace("cache-a1", "cache-a9")
+    );
+}
+
+#[test]
 fn place_moves_as_few_slots_as_possible() {
     let (temp, path) = spec_dir(&cluster_spec(THREE_HOSTS, 3));
     let pins = temp.path().join("pins.toml");

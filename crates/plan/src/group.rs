@@ -66,6 +66,8 @@ pub struct Member {
     pub name: String,
     /// The address of its host. Empty if it is unknown.
     pub host: String,
+    /// The zone of its host in the spec.
+    pub zone: Option<String>,
     /// Whether it is in the spec.
     pub is_declared: bool,
     /// Whether the command applies to it.

@@ -274,3 +274,26 @@ fn failover_skips_a_replica_that_cannot_save() {
     site.succeed(&["failover", "cache", "--yes"]);
     assert_eq!(site.primaries(), ["h3"]);
 }
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_the_replacement_of_a_dead_cluster_host_gets_a_primary() {
+    let mut spec = Spec::new(newest(Engine::Redis), Topology::Cluster);
+    spec.set("cluster-node-timeout", 3000);
+    let mut site = Site::local(spec);
+    site.pin();
+    site.writer().finish();
+    site.wait_for_replicas();
+    let keys = site.key_count();
+    site.crash("h3-7000");
+    site.crash("h3-7001");
+    cachewright_test_servers::wait::until("a replica has taken over", || {
+        ["h1-7001", "h2-7001"].iter().any(|node| site.info(node, "role") == "master")
+    });
+
+    site.spec.hosts = vec![1, 2, 4];
+    site.pin();
+    site.apply("");
+    assert_eq!(site.primaries(), ["h1-7000", "h2-7000", "h4-7000"]);
+    assert_eq!(site.key_count(), keys);
+}

@@ -24,7 +24,7 @@ pub(crate) struct Pin {
     pub shard: u16,
     /// The initial role.
     pub role: PinRole,
-    /// The slots, on a primary.
+    /// The slots of its shard.
     pub slots: Option<Spanned<Slots>>,
     pub(super) host_index: usize,
 }
@@ -41,7 +41,7 @@ pub(super) fn valid_pins(
     for (name, spec) in request.pins.iter() {
         match validate_pin(request, host_table, name, &spec.value, &mut claims) {
             Ok(Some(mut pin)) => {
-                pin.slots = match pinned_slots(&spec.value, &pin, &pins) {
+                pin.slots = match pinned_slots(request, &spec.value, &pin, &pins) {
                     Ok(slots) => slots,
                     Err(problem) => {
                         problems.push(*problem);
@@ -55,6 +55,16 @@ pub(super) fn valid_pins(
         }
     }
     pins
+}
+
+/// Whether a replica's pin may have the slots of its shard: no pin is the primary, and no other one has slots.
+fn may_hold_slots(request: &PlacementRequest<'_>, replica: &Pin) -> bool {
+    !request.pins.iter().any(|(name, other)| {
+        let PinSpec { shard, role, slots, .. } = &other.value;
+        name.value != replica.name.value
+            && shard.as_ref().is_some_and(|shard| shard.value == i64::from(replica.shard))
+            && (slots.is_some() || role.as_ref().is_some_and(|role| role.value == PinRole::Primary))
+    })
 }
 
 /// Ports and roles taken by earlier pins.
@@ -135,12 +145,13 @@ fn validate_pin(
 
 /// Parses the slots of a pin, and checks that no earlier pin has any of them.
 fn pinned_slots(
+    request: &PlacementRequest<'_>,
     spec: &PinSpec,
     pin: &Pin,
     earlier: &[Pin],
 ) -> Result<Option<Spanned<Slots>>, Box<PlacementProblem>> {
     let Some(text) = &spec.slots else { return Ok(None) };
-    if pin.role == PinRole::Replica {
+    if pin.role == PinRole::Replica && !may_hold_slots(request, pin) {
         return Err(Box::new(PlacementProblem::SlotsOnReplica { pin: pin.name.clone(), slots: text.span }));
     }
     let slots: Slots = text.value.parse().map_err(|error: super::InvalidSlots| {

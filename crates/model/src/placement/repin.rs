@@ -29,17 +29,50 @@ pub fn repin(spec: &mut DeploymentSpec) {
         slots.fill(None);
     }
 
+    let mut expected = Vec::new();
     for (shard, slots) in slots.iter().enumerate() {
+        let primary = choose_primary(spec, shard, &mut expected);
         let mut pins: Vec<&mut Spanned<PinSpec>> =
             spec.pins.iter_mut().filter(|pin| shard_index(&pin.value) == Some(shard)).collect();
-        // A replica becomes primary if its primary's host is gone.
-        let primary = pins.iter().position(|pin| is_primary(&pin.value)).unwrap_or(0);
-        if let Some(pin) = pins.get_mut(primary) {
+        // A replica holds the slots for a primary that has yet to be placed.
+        if let Some(pin) = pins.get_mut(primary.unwrap_or(0)) {
             let span = pin.span;
-            pin.value.role = Some(Spanned::new(PinRole::Primary, span));
+            if primary.is_some() {
+                pin.value.role = Some(Spanned::new(PinRole::Primary, span));
+            }
             pin.value.slots = slots.as_ref().map(|slots| Spanned::new(slots.to_string(), span));
         }
     }
+}
+
+/// The position of a shard's primary among the pins of that shard. `None` if a new node is to be the primary.
+///
+/// If the primary's host is gone, the role goes to the host with the fewest primaries. A new node wins a tie with a
+/// replica, because its placement also considers zones. `expected` collects the likely hosts of such new primaries.
+fn choose_primary(spec: &DeploymentSpec, shard: usize, expected: &mut Vec<String>) -> Option<usize> {
+    let all: Vec<&PinSpec> = spec.pins.iter().map(|(_, pin)| &pin.value).collect();
+    let own: Vec<&PinSpec> = all.iter().copied().filter(|pin| shard_index(pin) == Some(shard)).collect();
+    if let Some(primary) = own.iter().position(|pin| is_primary(pin)) {
+        return Some(primary);
+    }
+    let mut candidates = Vec::new();
+    for entry in spec.hosts.as_ref()?.iter() {
+        let entry = HostEntry::parse(entry);
+        let is_here = |pin: &PinSpec| pin.host.as_ref().is_some_and(|host| host.value == entry.name());
+        let primaries = all.iter().filter(|pin| is_here(pin) && is_primary(pin)).count();
+        let coming = expected.iter().filter(|host| **host == entry.name()).count();
+        candidates.push((
+            primaries + coming,
+            own.iter().position(|pin| is_here(pin)),
+            String::from(entry.name()),
+        ));
+    }
+    // `None` sorts first.
+    let (_, replica, host) = candidates.into_iter().min()?;
+    if replica.is_none() {
+        expected.push(host);
+    }
+    replica
 }
 
 /// Whether a pin may be for this entry of `hosts`. An invalid key of the pin fits any entry, and is reported later.

@@ -160,6 +160,9 @@ impl<'a, 'm> Servers<'a, 'm> {
         let mut member = Member {
             name: server.name.clone(),
             host: server.host.clone(),
+            zone: server
+                .node
+                .and_then(|node| Some(model.host(node.host()).spec.zone.as_ref()?.value.clone())),
             is_selected: server.is_selected,
             is_absent: server.is_absent,
             refuses_us: server.refuses_us(),

@@ -22,6 +22,9 @@ struct TargetShard {
     shard: DeclaredShard,
 }
 
+/// The host or the zone of a node.
+type FailureDomain = fn(&Member) -> &String;
+
 struct SlotMove {
     from: String,
     to: String,
@@ -71,6 +74,28 @@ impl Group {
     /// Whether a node is a primary without slots and replicas, as every node is when it joins.
     fn is_spare(&self, member: &Member) -> bool {
         member.is_primary() && !member.has_slots() && self.replicas_of(&member.name).next().is_none()
+    }
+
+    /// The index of a shard whose primary is in a domain with too many of them, and whose initial primary can take over.
+    fn shard_to_spread(&self, targets: &[TargetShard], domain: FailureDomain) -> Option<usize> {
+        let mut current = Vec::new();
+        let mut initial = Vec::new();
+        for TargetShard { primary, shard } in targets {
+            current.push(self.member(primary)?);
+            initial.push(self.member(shard.members.first()?)?);
+        }
+        let count_near = |node: &Member, primaries: &[&Member]| {
+            primaries.iter().filter(|primary| domain(primary) == domain(node)).count()
+        };
+        let limit = initial.iter().map(|node| count_near(node, &initial)).max()?;
+        let movable = (0..targets.len()).filter(|&index| {
+            let from = current[index];
+            let to = initial[index];
+            // A cluster holds no election for a primary without slots.
+            let can_take_over = from.has_slots() && to.is_running() && to.primary() == Some(&from.name);
+            can_take_over && domain(from) != domain(to) && count_near(from, &current) > limit
+        });
+        movable.min_by_key(|&index| count_near(initial[index], &current))
     }
 }
 
@@ -193,12 +218,36 @@ impl Planner<'_> {
         self.keep_unpinned_slots(&mut targets);
         // Replicas first, so that a new shard has them before it gets keys.
         self.attach_replicas(&targets);
+        self.spread_primaries(&mut targets);
         while let Some(SlotMove { from, to, slots }) = self.next_move(&targets) {
             self.move_slots(&from, &to, &slots);
         }
         // Again, for the former primaries that have now given away all their slots.
         self.attach_replicas(&targets);
         Ok(())
+    }
+
+    /// Gives shards their initial primary back, until no host or zone has more primaries than any has in the spec.
+    ///
+    /// Roles are otherwise left to the cluster, so this only happens in a run that removes nodes or moves slots. It comes
+    /// before those steps, so that a run after an interruption still finds it due.
+    fn spread_primaries(&mut self, targets: &mut [TargetShard]) {
+        let mut nodes = self.group().members.iter().filter(|member| member.cluster.is_some());
+        let removes_nodes = nodes.any(|member| !member.is_declared && !member.is_untrusted());
+        if !removes_nodes && self.next_move(targets).is_none() {
+            return;
+        }
+        let domains: [FailureDomain; 2] =
+            [|member| &member.host, |member| member.zone.as_ref().unwrap_or(&member.host)];
+        // Each pass gives one more shard its initial primary, so this ends.
+        while let Some(index) =
+            domains.iter().find_map(|domain| self.group().shard_to_spread(targets, *domain))
+        {
+            let TargetShard { primary, shard } = &mut targets[index];
+            let Some(current) = self.group().member(primary).cloned() else { return };
+            primary.clone_from(&shard.members[0]);
+            self.switch_over(&current, primary, Tenure::Permanent);
+        }
     }
 
     /// Makes one of the shard's own nodes its primary, unless `current` is one already. Returns that node's name.
