@@ -243,6 +243,9 @@ pub struct Watcher {
     pub status: Status,
     /// Whether it has never run.
     pub is_new: bool,
+    /// The quorum that it has for the deployment, and that of the spec.
+    pub quorum: usize,
+    pub wanted_quorum: usize,
     /// `None` if it does not run, or does not monitor the deployment.
     pub view: Option<SentinelView>,
 }

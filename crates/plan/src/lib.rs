@@ -25,6 +25,7 @@
 //! | what counts as a possible loss of writes | `losses.rs` |
 //! | what is left when there are no more steps | `remaining.rs` |
 //! | the notes on what clients see | `clients.rs` |
+//! | the note that one host can take a deployment down | `host_loss.rs` |
 //! | the text and the JSON of a plan | `report.rs` |
 //! | what a step does | `steps/` in `cachewright-apply` |
 
@@ -35,6 +36,7 @@ mod data_files;
 mod from_servers;
 mod from_specs;
 mod group;
+mod host_loss;
 mod jobs;
 mod lines;
 mod losses;
@@ -61,7 +63,7 @@ pub use self::losses::{Loss, LossDetector};
 use self::planner::{Planner, Unpredictable};
 pub use self::remaining::Remaining;
 pub use self::resync::{ResyncCause, ResyncWatch};
-pub use self::step::{Operation, RestoreStep, Step, Transfer, Warning};
+pub use self::step::{Operation, Remark, RestoreStep, Step, Transfer, Warning};
 pub use self::work::{RestartReason, Update};
 pub use crate::from_servers::{ObservedNode, OnHost, UnitState, for_drift, groups};
 pub use crate::from_specs::{DiffSide, for_diff, moved_slots};
@@ -86,7 +88,9 @@ pub enum Goal {
 pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
     let mut planner = Planner::new(groups, goal);
     planner.plan_goal();
+    let outcomes = planner.outcomes();
     let mut steps = planner.into_steps();
+    host_loss::add_remarks(groups, &outcomes, &mut steps);
     // These depend on a group's plan as a whole. None of them adds or moves a step.
     for group in groups {
         let mut own: Vec<&mut Step> = steps.iter_mut().filter(|step| step.group == group.name).collect();

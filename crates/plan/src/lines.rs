@@ -85,7 +85,11 @@ fn is_same_kind(a: &Step, b: &Step) -> bool {
         | (Operation::AssignSlots(_), Operation::AssignSlots(_)) => true,
         (a, b) => a == b,
     };
-    is_same_operation && a.group == b.group && a.risks == b.risks && a.note == b.note
+    is_same_operation
+        && a.group == b.group
+        && a.risks == b.risks
+        && a.note == b.note
+        && a.remarks == b.remarks
 }
 
 #[cfg(test)]

@@ -41,6 +41,12 @@ impl<'g> Planner<'g> {
         }
     }
 
+    /// The groups after all steps, without those whose plan has ended early.
+    pub(crate) fn outcomes(&self) -> Vec<Group> {
+        let complete = self.groups.iter().zip(&self.ended_in).filter(|(_, ended_in)| ended_in.is_none());
+        complete.map(|(group, _)| group.clone()).collect()
+    }
+
     /// The blockers come first, so that `apply` stops before it changes anything.
     pub(crate) fn into_steps(mut self) -> Vec<Step> {
         // The edit must be split, and each part will have other steps.

@@ -257,6 +257,9 @@ pub fn human(title: &str, steps: &[Step], options: HumanOptions) -> String {
         }
         let earlier = &steps[..indexes.start];
         write_risks(&mut page, &indent, &steps[indexes], earlier);
+        for remark in &first.remarks {
+            page.paragraph(&format!("{indent}note: "), &remark.to_string(), Style::new());
+        }
         if let Some(note) = first.note
             && earlier.iter().all(|step| step.note != Some(note))
         {
@@ -328,6 +331,14 @@ pub struct StepJson<'a> {
     note: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     transfer: Option<TransferJson>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    remarks: Vec<RemarkJson>,
+}
+
+#[derive(Serialize)]
+struct RemarkJson {
+    kind: &'static str,
+    text: String,
 }
 
 #[derive(Serialize)]
@@ -467,6 +478,11 @@ fn step_json(step: &Step) -> StepJson<'_> {
         until: step.until.iter().map(Into::into).collect(),
         risks: step.risks.iter().map(|warning| RiskJson::new(Some(warning.risk), &warning.reason)).collect(),
         note: step.note,
+        remarks: step
+            .remarks
+            .iter()
+            .map(|remark| RemarkJson { kind: remark.into(), text: remark.to_string() })
+            .collect(),
         transfer: step
             .transfer
             .map(|transfer| TransferJson { kind: transfer.into(), bytes: transfer.bytes() }),

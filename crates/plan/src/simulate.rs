@@ -44,6 +44,11 @@ fn update_sentinel(groups: &mut [Group], index: usize, name: &str, operation: &O
             }
             Operation::StopSentinels if is_monitored => group.set_watcher_status(name, Status::Stopped),
             Operation::Start if is_monitored => group.set_watcher_status(name, Status::Running),
+            Operation::Restart(_) if is_monitored => {
+                for watcher in group.watchers.iter_mut().filter(|watcher| watcher.name == name) {
+                    watcher.quorum = watcher.wanted_quorum;
+                }
+            }
             Operation::Remove if is_monitored && !was_stopped => {
                 for view in group.views_mut() {
                     view.has_stale = true;

@@ -30,12 +30,21 @@ pub struct Step {
     pub risks: Vec<Warning>,
     /// An effect that needs no `--accept`, but may surprise.
     pub note: Option<&'static str>,
+    pub remarks: Vec<Remark>,
     /// The data that it copies from one server to another.
     pub transfer: Option<Transfer>,
     /// Whether running `failover` first would avoid this step's blocker or risk.
     pub is_avoided_by_failover: bool,
     /// Whether it starts servers that are new, and so have no data of their own.
     pub is_first_start: bool,
+}
+
+/// Like [`Step::note`], but about certain nodes or secrets, and for the plan of a group as a whole.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Remark {
+    #[error("after this run, `{group}` no longer fails over by itself if the host of {primary} fails")]
+    SinglePointOfFailure { group: String, primary: String },
 }
 
 /// The sizes are estimates, in bytes of memory on the source. They are 0 in a plan that has not read the servers.
@@ -414,6 +423,7 @@ impl Step {
             until: Vec::new(),
             risks: Vec::new(),
             note: None,
+            remarks: Vec::new(),
             transfer: None,
             is_avoided_by_failover: false,
             is_first_start: false,

@@ -14,7 +14,7 @@ use cachewright_live::{
     Role,
 };
 use cachewright_model::peers::Endpoint;
-use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT};
+use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT, Topology};
 use cachewright_render::NodeLayout;
 use cachewright_servers::names::{
     CLUSTER_DATABASES, DIR, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY,
@@ -121,13 +121,23 @@ fn build_group(model: &Model, all: &[ObservedNode<'_>], name: &str) -> Group {
         if !declared.iter().all(|sentinel| sentinel.is_absent) {
             declared.retain(|sentinel| !sentinel.is_absent);
         }
-        group.watchers =
-            declared.iter().map(|sentinel| servers.watcher(sentinel, master_name, &sentinels)).collect();
+        let quorum = declared_quorum(model, name).unwrap_or(0);
+        group.watchers = declared
+            .iter()
+            .map(|sentinel| servers.watcher(sentinel, master_name, quorum, &sentinels))
+            .collect();
         unknown.extend(servers.unknown_to_sentinels(&sentinels, master_name));
     }
     group.unknown = with_untrusted_members(unknown, &group);
 
     group
+}
+
+fn declared_quorum(model: &Model, deployment: &str) -> Option<usize> {
+    match &model.servers().find(|other| other.name.value == deployment)?.topology {
+        Topology::Sentinel { monitor, .. } => usize::try_from(monitor.quorum.value).ok(),
+        _ => None,
+    }
 }
 
 /// The servers of one group.
@@ -358,6 +368,7 @@ impl<'a, 'm> Servers<'a, 'm> {
         &self,
         sentinel: &ObservedNode<'_>,
         master_name: &str,
+        wanted_quorum: usize,
         sentinels: &Servers<'_, '_>,
     ) -> Watcher {
         // An idle sentinel, such as the one that Debian's package starts, only watches its own host. Its view is
@@ -369,6 +380,8 @@ impl<'a, 'm> Servers<'a, 'm> {
             is_selected: sentinel.is_selected,
             status: sentinel.status(),
             is_new: sentinel.on_host.as_ref().is_some_and(|host| host.is_new),
+            quorum: monitored.and_then(|monitored| monitored.quorum).unwrap_or(wanted_quorum),
+            wanted_quorum,
             view: monitored.map(|monitored| self.sentinel_view(sentinel, monitored, sentinels)),
         }
     }

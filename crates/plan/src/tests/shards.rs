@@ -137,3 +137,31 @@ fn a_cluster_is_only_healthy_if_its_nodes_agree() {
         assert_eq!(group.check(group.health(), &[]).unwrap_err().problem, problem);
     }
 }
+
+/// `a`, `b` and `c` on a host each, with their replicas `x`, `y` and `z` on the next one.
+fn on_three_hosts() -> Group {
+    let ranges = [("a", 0..100), ("b", 100..200), ("c", 200..SLOT_COUNT)];
+    let mut group = cluster(&ranges.map(|(name, range)| (name, slots(range.clone()), slots(range))));
+    for (name, of) in [("x", "a"), ("y", "b"), ("z", "c")] {
+        group = with_replica(group, name, of);
+    }
+    for (member, host) in group.members.iter_mut().zip(["1", "2", "3", "2", "3", "1"]) {
+        member.host = host.to_owned();
+    }
+    group
+}
+
+#[test]
+fn gathered_primaries_are_announced_and_only_spread_if_nodes_leave() {
+    let mut groups = [on_three_hosts()];
+    let vacate = plan(&groups, &Goal::Vacate { host: "1".to_owned() });
+    assert!(matches!(vacate[0].remarks[..], [Remark::SinglePointOfFailure { .. }]));
+    crate::simulate::simulate(&mut groups, &vacate[0]);
+    let [group] = groups;
+    assert_eq!(steps(&group), []);
+
+    let mut group = with_replica(group, "old", "b");
+    shards(&mut group)[1].members.pop();
+    group.members[6].is_declared = false;
+    assert_eq!(outline(&group), ["switch-over a", "remove old !removal", "forget old"]);
+}

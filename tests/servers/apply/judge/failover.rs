@@ -23,7 +23,7 @@ pub(super) const WARNINGS: [&str; 7] = [
 /// An edit may have removed the short timeouts of the first spec, and an election may have to be repeated.
 const TIMEOUT: Duration = Duration::from_mins(3);
 
-fn query<T: FromRedisValue>(access: &Access, address: &str, words: &[&str]) -> Option<T> {
+pub(super) fn query<T: FromRedisValue>(access: &Access, address: &str, words: &[&str]) -> Option<T> {
     redis::Cmd::new().arg(words).query(&mut access.connect(address, LOG_IN).ok()?).ok()
 }
 

@@ -12,10 +12,10 @@ use serde_json::Value;
 
 use super::clients::{Clients, Experience, Fill, Harm};
 use super::draft::Draft;
-use super::failover;
 use super::fleet::{Fleet, Plan};
 use super::logins::{Outcomes, risks_in};
 use super::two_runs::next_spec;
+use super::{failover, host_loss};
 use crate::support::cli::Run;
 use crate::support::spec_risks::SpecRisks;
 use crate::support::writer::Symptom;
@@ -46,6 +46,7 @@ pub(super) enum Violation {
     UndeclaredRisk(String),
     StuckReplica(String),
     NoFailover,
+    SinglePointOfFailure(String),
     NoWayBack,
     UnpredictedRestart,
     UnpredictedRuns,
@@ -66,6 +67,9 @@ impl fmt::Display for Violation {
                 write!(f, "the replica {address} does not apply its primary's writes")
             }
             Self::NoFailover => write!(f, "a dead primary is no longer replaced, and nothing said so"),
+            Self::SinglePointOfFailure(host) => {
+                write!(f, "the fleet no longer survives the loss of {host}, and the plan did not say so")
+            }
             Self::NoWayBack => write!(f, "the previous spec cannot be applied again"),
             Self::UnpredictedRestart => write!(f, "the plan has a restart, but `diff` has none"),
             Self::UnpredictedRuns => {
@@ -130,6 +134,7 @@ pub(super) fn judge(fleet: &mut Fleet, new: &Draft, warnings: &BTreeSet<String>,
 
     // Record the state before the edit.
     let could_fail_over = failover::is_possible(fleet);
+    let survived_host_loss = host_loss::is_survived(fleet);
     let was_open = fleet.is_open();
     let logins_before = Outcomes::new(fleet, [&old, new]);
     let Some(mut clients) = Clients::start(fleet, new, fill) else {
@@ -209,6 +214,9 @@ pub(super) fn judge(fleet: &mut Fleet, new: &Draft, warnings: &BTreeSet<String>,
 
     if verdict.ending == Ending::Applied {
         verdict.violations.extend(failover::stuck_replica(fleet).map(Violation::StuckReplica));
+        if survived_host_loss {
+            verdict.violations.extend(host_loss::check(fleet));
+        }
     }
     // A set that could fail over before must be able to do so again soon.
     if verdict.ending == Ending::Applied
@@ -333,10 +341,14 @@ pub(super) fn judge_switchover(fleet: &mut Fleet) -> Verdict {
     } else {
         "cache".to_owned()
     };
+    let survived_host_loss = host_loss::is_survived(fleet);
     let run = fleet.run(&draft, &["failover", &selector, "--yes"]);
     verdict.expect_no_harm(clients, fleet, &draft);
     if !fleet.adopt(&draft) {
         return verdict.end(Ending::Broken, Some(Violation::Drift));
+    }
+    if survived_host_loss {
+        verdict.violations.extend(host_loss::check(fleet));
     }
     verdict.end(if run.code == Some(0) { Ending::Applied } else { Ending::Refused }, None)
 }

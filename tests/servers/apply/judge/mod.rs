@@ -11,6 +11,7 @@
 //!   for the edited keys.
 //! - Each replica has applied the writes of its primary.
 //! - A set that could fail over still can, unless `check` warns of that or the edit asks for it.
+//! - A fleet that survived the loss of any one host still does, unless the plan said so (`host_loss`).
 //! - The previous spec can be applied again, unless the plan said `irreversible`.
 //! - If an edit takes two runs, `diff` says so too, and the advised edits lead there (`two_runs`).
 //! - An empty `diff` means no drift, and `diff` predicts a restart if the plan has one.
@@ -27,6 +28,7 @@ mod clients;
 mod draft;
 mod failover;
 mod fleet;
+mod host_loss;
 mod laws;
 mod logins;
 mod remote;

@@ -14,9 +14,10 @@ use super::servers;
 type Edit = fn(&mut Draft, &mut Random) -> Option<()>;
 
 /// Each edit with its weight: how often it is drawn, relative to the others.
-const EDITS: [(Edit, usize); 12] = [
+const EDITS: [(Edit, usize); 13] = [
     (shards, 10),
     (hosts, 4),
+    (replace_host, 6),
     (replicas, 2),
     (port, 1),
     (topology, 1),
@@ -59,6 +60,23 @@ fn hosts(draft: &mut Draft, random: &mut Random) -> Option<()> {
     edit_list(&mut all, random)?;
     cache["initial-primary"] = all.remove(0);
     cache["replicas"] = json!(all);
+    Some(())
+}
+
+/// Replaces a host with an unused one, for the servers and their sentinels together.
+fn replace_host(draft: &mut Draft, random: &mut Random) -> Option<()> {
+    let tables = json!([draft.cache(), draft.sentinels()]).to_string();
+    let quoted = HOSTS.iter().map(|host| json!(host).to_string());
+    let (used, unused): (Vec<_>, Vec<_>) = quoted.partition(|host| tables.contains(host));
+    if used.is_empty() || unused.is_empty() {
+        return None;
+    }
+    let replaced = tables.replace(random.pick(&used).as_str(), random.pick(&unused).as_str());
+    let [cache, sentinels]: [Value; 2] = serde_json::from_str(&replaced).unwrap();
+    *draft.cache_mut() = cache;
+    if let Some(table) = draft.sentinels_mut() {
+        *table = sentinels;
+    }
     Some(())
 }
 
