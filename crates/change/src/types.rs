@@ -287,7 +287,7 @@ pub enum Risk {
     Irreversible,
     /// A server that is not in the spec is stopped, or leaves its cluster
     Removal,
-    /// Another unit is stopped and disabled, and its server replaced
+    /// A server of another unit or another spec is taken over
     Takeover,
     /// The effect is unknown, such as for a learned setting, or for new files on a stopped server
     Unchecked,

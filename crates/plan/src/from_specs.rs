@@ -168,6 +168,9 @@ impl<'m> Edit<'m> {
             listeners: old.config().and_then(|config| Listeners::from_config(&config)),
             ..OnHost::default()
         };
+        if self.old.name != self.new.name && old.platform().has_units() {
+            on_host.other_spec = Some(self.old.name.clone());
+        }
         if old_unit == NodeLayout::new(self.new, &node).unit {
             on_host.unit = UnitState::Active;
             on_host.has_old_stamp = start_stamp(self.old, old) != start_stamp(self.new, &node);

@@ -77,6 +77,8 @@ pub struct Member {
     pub is_absent: bool,
     /// Whether it has a unit that cachewright rendered.
     pub has_unit: bool,
+    /// The name of another spec that has installed its unit, or a unit with its port or its files.
+    pub other_spec: Option<String>,
     /// Whether it has never run, and has no data.
     pub is_new: bool,
     /// Whether its data directory has old files from before the server was removed, or was moved to another directory.

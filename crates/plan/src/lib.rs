@@ -59,6 +59,7 @@ pub use self::data_files::DataFiles;
 pub use self::group::{Activity, Group, GroupKind, Member, Status};
 pub use self::jobs::backups::BackupTimer;
 pub use self::jobs::slot_moves::{DataSize, Evictable, Memory, UnmeasuredSlots, unmeasured_slots};
+pub use self::jobs::takeover::add_risk_of_other_specs;
 pub use self::losses::{Loss, LossDetector};
 use self::planner::{Planner, Unpredictable};
 pub use self::remaining::Remaining;
@@ -97,6 +98,9 @@ pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
         pool::add_risk(group, &mut own);
         clients::add_notes(group, goal, &mut own);
         jobs::nodes::check_health_first(group, &mut own);
+        if let Some(first) = own.first_mut() {
+            add_risk_of_other_specs(groups, first);
+        }
     }
     steps
 }

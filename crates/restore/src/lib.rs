@@ -137,7 +137,10 @@ impl<'a> Restore<'a> {
         for warning in plan::warnings(self) {
             console.warn(&warning);
         }
-        let steps = plan::steps(self);
+        let mut steps = plan::steps(self);
+        if let Some(first) = steps.first_mut() {
+            cachewright_plan::add_risk_of_other_specs(&fleet.groups, first);
+        }
         let mut risks = steps.iter().flat_map(|step| &step.risks);
         if risks.any(|warning| !self.options.accepted.contains(&warning.risk)) {
             return Err(Error::NotAccepted(steps).into());

@@ -20,6 +20,7 @@ mod migration;
 mod modules;
 mod old_data;
 mod order;
+mod ownership;
 mod refusals;
 mod slots;
 pub(crate) mod switchovers;

@@ -9,13 +9,14 @@ use cachewright_plan::takes_place_of;
 use crate::host::Host;
 use crate::node::working_file::Transport;
 
-/// A unit that an earlier version of the spec has installed.
+/// A unit that an earlier version of the spec has installed, or one of another spec whose port a node takes over.
 #[derive(Clone)]
 pub(crate) struct Leftover {
     pub(crate) host: Arc<dyn Host>,
     pub(crate) address: String,
     pub(crate) unit: String,
     pub(crate) text: String,
+    pub(crate) spec: String,
     pub(crate) group: String,
     pub(crate) node: String,
     pub(crate) ports: Vec<u16>,

@@ -15,7 +15,7 @@ use cachewright_servers::names::{
 use cachewright_servers::text::conf::ConfDoc;
 
 use super::DeclaredNode;
-use super::secrets::SECRETS_FILE;
+use super::secrets::{SECRETS_FILE, install_dir_of};
 use super::working_file::{WORKING_FILES, is_working_file};
 use crate::host::{Host, HostError};
 
@@ -123,6 +123,13 @@ impl DeclaredNode<'_> {
             // The other server has its own data directory inside ours.
             Some(_) => false,
         }
+    }
+
+    /// Whether installing or starting this node would replace a unit on its host, or any file of that unit.
+    pub(crate) fn shares_files_with(&self, unit: &str, unit_text: &str) -> bool {
+        unit == self.layout.unit
+            || install_dir_of(unit_text).as_ref() == Some(&self.layout.install_dir)
+            || self.would_overwrite(unit_text)
     }
 
     /// The node's data directory, if the directory's Unix group can enter it now. `start.sh` will remove that

@@ -149,6 +149,7 @@ impl DeclaredNode<'_> {
             is_migrating,
             open_files_limit: unit.open_files_limit,
             binary: self.binary.clone().and_then(Result::ok),
+            other_spec: self.other_spec.clone(),
             has_old_secrets,
             backup_timer: self.inspect_backup_timer(host)?,
             ..OnHost::default()

@@ -78,6 +78,8 @@ pub(crate) struct DeclaredNode<'m> {
     pub(crate) certificates: NodeCertificates,
     /// Whether its unit was not running when the run began, so that a server on its port is not ours.
     pub(crate) may_be_foreign: bool,
+    /// See [`Member::other_spec`](cachewright_plan::Member::other_spec).
+    pub(crate) other_spec: Option<String>,
     /// How to connect to the old unit of ours that ran on its port when the run began.
     pub(crate) inherited_transport: Option<Transport>,
     /// Whether the new files have already passed the check for a restart that was then postponed. The check is not
@@ -113,6 +115,7 @@ impl<'m> DeclaredNode<'m> {
             program_file: String::new(),
             certificates: NodeCertificates::default(),
             may_be_foreign: false,
+            other_spec: None,
             inherited_transport: None,
             is_restart_postponed: AtomicBool::new(false),
             stamp: start_stamp(model, &node),

@@ -133,6 +133,10 @@ pub(super) fn working_file_of(unit_text: &str) -> Option<String> {
     command_line(unit_text, "ExecStart").into_iter().find(|word| is_working_file(word))
 }
 
+pub(super) fn install_dir_of(unit_text: &str) -> Option<String> {
+    Some(command_line(unit_text, "ExecStartPre").pop()?.strip_suffix("/start.sh")?.to_owned())
+}
+
 /// Only a unit's own user can read its data directory, and that of another engine has another name.
 fn service_of_old_unit(unit_text: &str, heir: &DeclaredNode<'_>) -> Service {
     let mut service = heir.service().clone();
@@ -162,8 +166,7 @@ pub(crate) fn logins_of_old_unit(
     unit_text: &str,
     heir: &DeclaredNode<'_>,
 ) -> Result<Vec<Credentials>, HostError> {
-    let start_script = command_line(unit_text, "ExecStartPre").pop().unwrap_or_default();
-    let Some(install_dir) = start_script.strip_suffix("/start.sh") else { return Ok(Vec::new()) };
+    let Some(install_dir) = &install_dir_of(unit_text) else { return Ok(Vec::new()) };
     let working_file = working_file_of(unit_text);
     let service = service_of_old_unit(unit_text, heir);
     let installation =

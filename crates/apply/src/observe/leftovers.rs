@@ -4,7 +4,7 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use cachewright_model::AnyNode;
-use cachewright_plan::UnitState;
+use cachewright_plan::{UnitState, takes_place_of};
 use cachewright_render::NodeLayout;
 
 use crate::Error;
@@ -39,7 +39,8 @@ pub(super) fn inherit_from_old_units(fleet: &mut Fleet<'_>) -> Result<(), Error>
     Ok(())
 }
 
-/// Fills [`Fleet::old_units`] for the hosts that have not been searched yet.
+/// Fills [`Fleet::old_units`] for the hosts that have not been searched yet, and notes which nodes another spec had
+/// there. That holds for the rest of the run.
 pub(super) fn find_leftovers(fleet: &mut Fleet<'_>) -> Result<(), Error> {
     for (address, host) in fleet.hosts.iter().filter_map(|(address, host)| Some((address, host.as_ref()?))) {
         let Entry::Vacant(entry) = fleet.old_units.entry(address.clone()) else { continue };
@@ -52,8 +53,20 @@ pub(super) fn find_leftovers(fleet: &mut Fleet<'_>) -> Result<(), Error> {
         let mut leftovers = Vec::new();
         for (unit, text) in units {
             let Some(UnitLabel { spec, group, node, ports }) = UnitLabel::parse(&text) else { continue };
-            if spec == fleet.model.name && !declared.contains(&unit) {
+            let mut is_ours = spec == fleet.model.name;
+            if !is_ours {
+                for heir in fleet.nodes.iter_mut().filter(|heir| is_here(&heir.node)) {
+                    let has_port = takes_place_of(fleet.model, &heir.node, address, &ports);
+                    if has_port || heir.shares_files_with(&unit, &text) {
+                        heir.other_spec = Some(spec.clone());
+                    }
+                    // The takeover must remove such a unit even if it is stopped, or both would start at boot.
+                    is_ours |= has_port;
+                }
+            }
+            if is_ours && !declared.contains(&unit) {
                 leftovers.push(Leftover {
+                    spec,
                     host: Arc::clone(host),
                     address: address.clone(),
                     unit,

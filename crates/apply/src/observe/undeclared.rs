@@ -139,7 +139,7 @@ fn observe_leftover(
     is_due: &dyn Fn(&String) -> bool,
 ) -> Result<(), HostError> {
     let is_taken_over = AnyNode::all(fleet.model).any(|node| leftover.has_port_of(fleet.model, &node));
-    let Leftover { host, address, unit, text, group, node, ports, logins, transport } = leftover;
+    let Leftover { host, address, unit, text, spec, group, node, ports, logins, transport } = leftover;
     let state = host.unit(&unit)?.state;
     if state != UnitState::Stopped {
         // It answers on the port of a declared node, so it has already been read as that node.
@@ -160,6 +160,11 @@ fn observe_leftover(
         &fleet.observed,
     );
     server.is_selected = is_selected;
+    if spec != fleet.model.name
+        && let Some(on_host) = &mut server.on_host
+    {
+        on_host.other_spec = Some(spec);
+    }
     let resolved = fleet.addresses.get(&address).cloned().unwrap_or_else(|| host.resolve(&address));
     server.endpoint.addresses.extend(resolved);
     let key = (server.group.clone(), server.name.clone());

@@ -181,6 +181,7 @@ impl<'a, 'm> Servers<'a, 'm> {
             is_verified: server.is_verified,
             has_former_sentinels: server.has_former_sentinels,
             has_unit: host.is_some(),
+            other_spec: host.and_then(|host| host.other_spec.clone()),
             backup_timer: host.map(|host| host.backup_timer.clone()).unwrap_or_default(),
             is_new: status == Status::Stopped && host.is_some_and(|host| host.is_new),
             // Only versions with `FAILOVER` report a failover state. A server that did not answer is assumed to have

@@ -139,6 +139,8 @@ pub struct OnHost {
     pub has_old_secrets: bool,
     /// The unit of the process that has its port, if that is not its own.
     pub foreign_unit: Option<String>,
+    /// See [`Member::other_spec`](super::Member::other_spec).
+    pub other_spec: Option<String>,
     /// While it is stopped: another stopped unit that would take its port at the next boot.
     pub stopped_rival: Option<String>,
     /// The units that it has replaced, and that are enabled again.

@@ -1,10 +1,12 @@
 //! Handles what systemd units that cachewright did not render have left on a host: their claim to a node's port, and
-//! their data.
+//! their data. Also names the servers that belong to another spec.
+
+use std::collections::BTreeMap;
 
 use cachewright_change::Risk;
 
-use crate::group::{GroupKind, Member, Status};
-use crate::step::{Blocker, Operation, OtherServers, Warning};
+use crate::group::{Group, GroupKind, Member, Status};
+use crate::step::{Blocker, Operation, OtherServers, Step, Warning};
 use crate::{Planner, Unpredictable};
 
 /// Another systemd unit that wants the port of a node, and whose server has no role that the node must take over. Each
@@ -28,6 +30,30 @@ impl Rival {
             | Rival::Stopped(unit)
             | Rival::IdleSentinel(unit)
             | Rival::OnLoopback(unit) => unit,
+        }
+    }
+}
+
+/// Makes the steps of a group need `--accept takeover` if another spec has some of its servers, or of its sentinels.
+/// `first` is the first of those steps. Servers that it does not name count too, because they share their keys and roles.
+pub fn add_risk_of_other_specs(groups: &[Group], first: &mut Step) {
+    let Some(own) = groups.iter().find(|group| group.name == first.group) else { return };
+    let sentinels = groups.iter().filter(|set| own.sentinel_group.as_ref() == Some(&set.name));
+    for group in [own].into_iter().chain(sentinels) {
+        let mut by_spec: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for member in &group.members {
+            if let Some(spec) = &member.other_spec {
+                by_spec.entry(spec).or_default().push(&member.name);
+            }
+        }
+        for (spec, nodes) in by_spec {
+            let reason = format!(
+                "the spec `{spec}` owns the port or the files of `{}` on {}. Unless this spec replaces `{spec}`, \
+                 correct the addresses of its hosts",
+                group.name,
+                nodes.join(", ")
+            );
+            first.risks([Warning::new(Risk::Takeover, reason)]);
         }
     }
 }
