@@ -2,7 +2,7 @@
 #
 #   export CACHE_PASSWORD=...
 #   cachewright render -o out
-#   ansible-playbook -i 10.0.1.11,10.0.2.11 playbook.yml
+#   ansible-playbook -i 10.0.1.21,10.0.2.21 playbook.yml
 #   cachewright drift
 #
 # This restarts a server whose file changes. For servers with replicas, read `cachewright explain files` first.

@@ -56,7 +56,7 @@ pub(super) fn run(args: &InitArgs, output: &mut Output) -> Exit {
         Starter::Memcached => include_str!("../../templates/init/memcached.toml"),
         Starter::Team => return write_team(args.out.as_deref().unwrap_or(Path::new(".")), output),
     };
-    let text = template.replacen("\"starter\"", &format!("\"{}\"", project_name()), 1);
+    let text = template.replacen("\"shop\"", &format!("\"{}\"", project_name()), 1);
     let path = args.out.as_deref().unwrap_or(Path::new(DEFAULT_SPEC));
     if is_stdin(path) {
         output.print_verbatim(text);

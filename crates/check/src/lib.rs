@@ -11,6 +11,7 @@ mod example;
 mod fragments;
 mod inventory;
 pub mod report;
+mod shared_server;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -92,8 +93,10 @@ pub fn check_inputs(reader: &ConfinedReader, paths: &[PathBuf], options: &CheckO
         }
         stacks.push((inputs.name().to_owned(), checked));
     }
+    let mut specs = split_layers(specs, reader);
+    shared_server::check(&mut specs.compiled, options.today);
     CheckRun {
-        specs: split_layers(specs, reader),
+        specs,
         stacks,
         named_stacks,
         unread: found

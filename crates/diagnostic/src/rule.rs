@@ -169,6 +169,8 @@ pub enum Tag {
     Derived,
     /// This spec has no use for a key or a definition. Another one that shares its layer may need it.
     Surplus,
+    /// The findings compare several specs, so one spec alone does not show whether it needs to allow the rule.
+    SeveralSpecs,
     /// The same server would work on another platform.
     Platform,
     /// The problem interrupts clients, now or when a primary fails. So the findings fail `analyze`, and `diff` in CI, although

@@ -12,7 +12,7 @@ fn the_playbook_installs_plain_files_for_debians_unit_as_root() {
     let host = &hosts.hosts[0];
     let address = &host.address;
     let example = |name| std::fs::read_to_string(repo_path("examples/ansible").join(name)).unwrap();
-    let spec = example("cachewright.toml").replace(r#"10.0.1.11", "10.0.2.11"#, address);
+    let spec = example("cachewright.toml").replace(r#"10.0.1.21", "10.0.2.21"#, address);
     assert!(spec.contains(&format!("hosts = [\"{address}\"]")), "{spec}");
     let team = Team::empty();
     team.write("cachewright.toml", &spec);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Rule, RuleGroup, Span, declare_rule};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Rule, RuleGroup, Span, Tag, declare_rule};
 use cachewright_model::Model;
 use cachewright_model::spec::{Date, LintLevel};
 
@@ -28,7 +28,8 @@ pub(crate) fn check_unused_allows(model: &Model, today: Date, silenced: &BTreeSe
             let in_other_file = name.span.source != model.span.source;
             // An entry for this rule or its group could only silence itself.
             let silences_itself = [RULE.name, RULE.group.name()].contains(&name.value.as_str());
-            let exempt = silences_itself || needs_running_servers(name);
+            let needs_other_specs = Rule::from_name(name).is_some_and(|rule| rule.has_tag(Tag::SeveralSpecs));
+            let exempt = silences_itself || needs_other_specs || needs_running_servers(name);
             if !allows || lint.is_expired(today) || in_other_file || exempt || silenced.contains(&name.span) {
                 continue;
             }
