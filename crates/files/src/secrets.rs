@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use cachewright_model::spec::{SecretRef, is_env_var};
-use cachewright_model::{Secret, SecretSource};
+use cachewright_model::{Secret, SecretOrigin, SecretSource};
 
 use super::{FileError, WriteError, read_cli_file, read_unconfined, write_atomic};
 
@@ -40,6 +40,8 @@ pub enum SecretsWarning {
 pub struct LocalSecrets {
     /// The variables of the secrets file.
     variables: BTreeMap<String, Secret>,
+    /// The path of that file.
+    path: PathBuf,
     /// A directory with a file for each variable. If it is set, the environment is ignored.
     dir: Option<PathBuf>,
     warnings: Vec<SecretsWarning>,
@@ -83,7 +85,7 @@ impl LocalSecrets {
         if let Some((name, _)) = variables.iter().find(|(_, value)| value.0.ends_with(b"\r")) {
             return Err(FileError::CarriageReturn { variable: name.clone() });
         }
-        Ok(LocalSecrets { variables, dir: None, warnings: find_warnings(&bytes) })
+        Ok(LocalSecrets { variables, path: path.to_owned(), dir: None, warnings: find_warnings(&bytes) })
     }
 }
 
@@ -134,6 +136,14 @@ fn from_environment(name: &str) -> Option<Secret> {
 }
 
 impl SecretSource for LocalSecrets {
+    fn origin(&self, name: &str) -> SecretOrigin {
+        match &self.dir {
+            Some(dir) => SecretOrigin::File(dir.join(name)),
+            None if from_environment(name).is_some() => SecretOrigin::Environment,
+            None => SecretOrigin::File(self.path.clone()),
+        }
+    }
+
     fn get(&self, reference: &SecretRef) -> Option<Secret> {
         match (reference, &self.dir) {
             (SecretRef::Env(name), Some(dir)) => read_unconfined(&dir.join(name)).ok().map(Secret),

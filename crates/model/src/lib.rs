@@ -147,7 +147,7 @@ pub use self::origin::{Derivation, Origin};
 pub use self::placement::slots::SLOT_COUNT;
 pub use self::platform::{Advice, Capabilities};
 pub use self::read_config::ReadConfig;
-pub use self::secret::{NoSecrets, Secret, SecretSource};
+pub use self::secret::{NoSecrets, Secret, SecretOrigin, SecretSource};
 pub use self::server_config::{
     ConfigEntry, ConfigValue, Differences, Module, ModuleDifference, NOT_REPORTED, PropertyDifference,
     ServerConfig, SettingDifference, SettingKey, UnknownValue, ValueOrigin, compare, hidden_directives,

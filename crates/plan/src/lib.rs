@@ -47,6 +47,7 @@ mod pool;
 mod remaining;
 pub mod report;
 mod resync;
+mod secrets;
 mod simulate;
 mod stages;
 mod step;
@@ -64,6 +65,7 @@ pub use self::losses::{Loss, LossDetector};
 use self::planner::{Planner, Unpredictable};
 pub use self::remaining::Remaining;
 pub use self::resync::{ResyncCause, ResyncWatch};
+pub use self::secrets::SecretChange;
 pub use self::step::{Operation, Remark, RestoreStep, Step, Transfer, Warning};
 pub use self::work::{RestartReason, Update};
 pub use crate::from_servers::{ObservedNode, OnHost, UnitState, for_drift, groups};
@@ -96,6 +98,7 @@ pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
     for group in groups {
         let mut own: Vec<&mut Step> = steps.iter_mut().filter(|step| step.group == group.name).collect();
         pool::add_risk(group, &mut own);
+        secrets::name_changes(group, &mut own);
         clients::add_notes(group, goal, &mut own);
         jobs::nodes::check_health_first(group, &mut own);
         if let Some(first) = own.first_mut() {

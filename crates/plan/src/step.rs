@@ -5,7 +5,7 @@ use cachewright_change::running::certificate::CertificateFault;
 use cachewright_change::tls_move::Direction;
 use cachewright_change::{Risk, Subject};
 use cachewright_live::Address;
-use cachewright_model::Slots;
+use cachewright_model::{SecretOrigin, Slots};
 use cachewright_servers::catalog::Release;
 
 use super::DataFiles;
@@ -45,6 +45,8 @@ pub struct Step {
 pub enum Remark {
     #[error("after this run, `{group}` no longer fails over by itself if the host of {primary} fails")]
     SinglePointOfFailure { group: String, primary: String },
+    #[error("the secret {name} changes to the value from {origin}")]
+    ChangedSecret { name: String, origin: SecretOrigin },
 }
 
 /// The sizes are estimates, in bytes of memory on the source. They are 0 in a plan that has not read the servers.

@@ -22,6 +22,7 @@ mod old_data;
 mod order;
 mod ownership;
 mod refusals;
+mod secrets;
 mod slots;
 pub(crate) mod switchovers;
 mod tls;

@@ -7,6 +7,7 @@ use cachewright_model::{AnyNode, Model};
 use cachewright_plan::takes_place_of;
 
 use crate::host::Host;
+use crate::node::secret_history::SecretHistory;
 use crate::node::working_file::Transport;
 
 /// A unit that an earlier version of the spec has installed, or one of another spec whose port a node takes over.
@@ -22,6 +23,7 @@ pub(crate) struct Leftover {
     pub(crate) ports: Vec<u16>,
     /// The logins of its admins. The spec may have other passwords by now.
     pub(crate) logins: Vec<Credentials>,
+    pub(crate) history: SecretHistory,
     /// `None` if it was stopped when we found it, or no node replaces it.
     pub(crate) transport: Option<Transport>,
 }

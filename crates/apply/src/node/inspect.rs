@@ -150,6 +150,7 @@ impl DeclaredNode<'_> {
             open_files_limit: unit.open_files_limit,
             binary: self.binary.clone().and_then(Result::ok),
             other_spec: self.other_spec.clone(),
+            changed_secrets: self.secrets.pending_changes(secrets_file.as_deref()),
             has_old_secrets,
             backup_timer: self.inspect_backup_timer(host)?,
             ..OnHost::default()

@@ -1,5 +1,6 @@
 //! Installs the files of a node, and leaves instructions for its next start.
 
+use super::secret_history::RETIRED_FILE;
 use super::secrets::SECRETS_FILE;
 use super::{DeclaredNode, PRIVATE_MODE};
 use crate::host::{Host, HostError, HostFile};
@@ -29,6 +30,11 @@ impl DeclaredNode<'_> {
         let files = self.installed_files(host);
         let secrets_file = self.data_file(SECRETS_FILE).and_then(|path| self.read(&path));
         if let Some(bytes) = self.secrets.updated_file(secrets_file.as_deref()) {
+            // This comes first, because the next write erases the old values.
+            let retired = self.secrets.retired_file();
+            if !retired.is_empty() {
+                self.write_data_file(host, RETIRED_FILE, retired.into())?;
+            }
             self.write_data_file(host, SECRETS_FILE, bytes)?;
         }
         let found =

@@ -19,6 +19,7 @@ mod install;
 pub(crate) mod migration_note;
 mod old_engine;
 pub(crate) mod previous_files;
+pub(crate) mod secret_history;
 pub(crate) mod secrets;
 mod warnings;
 pub(crate) mod working_file;

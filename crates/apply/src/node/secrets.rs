@@ -20,7 +20,8 @@ use cachewright_files::parse_secrets;
 use cachewright_live::{Credentials, FleetAccess};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{Backup, REPOSITORY_USER, Secret, SecretSource, Service};
+use cachewright_model::{Backup, REPOSITORY_USER, Secret, SecretOrigin, SecretSource, Service};
+use cachewright_plan::SecretChange;
 use cachewright_render::BackupUnits;
 use cachewright_render::start_script::passwords_in_start_vars;
 use cachewright_servers::names::REQUIREPASS;
@@ -30,6 +31,7 @@ use cachewright_servers::text::env_file::EnvFile;
 use super::DeclaredNode;
 use super::acl::listed_rules;
 use super::previous_files::PREVIOUS_DIR;
+use super::secret_history::{RETIRED_FILE, SecretHistory};
 use super::working_file::{Transport, is_working_file};
 use crate::host::{Host, HostError, ProvidedSecrets, command_line};
 
@@ -38,7 +40,7 @@ pub(super) const SECRETS_FILE: &str = "secrets.env";
 const SHA256_DIGITS: usize = 64;
 
 /// Values by their reference: the name of a variable, or the path of a file.
-type Secrets = BTreeMap<SecretRef, Secret>;
+pub(super) type Secrets = BTreeMap<SecretRef, Secret>;
 
 #[derive(Default)]
 pub(crate) struct NodeSecrets {
@@ -50,6 +52,10 @@ pub(crate) struct NodeSecrets {
     is_file_provided: bool,
     /// What an earlier run has written to the secrets file.
     installed: Secrets,
+    /// Also has what its earlier directories and its peers know. Never has the secrets of the repository.
+    pub(crate) history: SecretHistory,
+    /// How `wanted` differed from the installed values when the run began. [`find_changes`] sets them.
+    changes: Vec<SecretChange>,
     /// The references of the secrets of its backup repository.
     of_repository: Vec<SecretRef>,
     /// Those among them that the host also provides to the server.
@@ -116,10 +122,12 @@ impl Installation<'_> {
         Some(Secret(bytes))
     }
 
-    /// The secrets file beside a working file.
-    fn read_secrets_file(&self, working_file: &str) -> Secrets {
-        let dir = working_file.rsplit_once('/').map(|(dir, _)| dir);
-        parse(&dir.and_then(|dir| self.read(&format!("{dir}/{SECRETS_FILE}"))).unwrap_or_default())
+    /// The secrets file beside a working file, and the values that it has had.
+    fn read_history(&self, working_file: &str) -> SecretHistory {
+        let Some((dir, _)) = working_file.rsplit_once('/') else { return SecretHistory::default() };
+        let [current, retired] =
+            [SECRETS_FILE, RETIRED_FILE].map(|name| self.read(&format!("{dir}/{name}")).unwrap_or_default());
+        SecretHistory::new(parse(&current), &retired)
     }
 
     fn read_requirepass(&self, working_file: &str) -> Option<Secret> {
@@ -159,23 +167,22 @@ pub(crate) fn transport_of_old_unit(
     Transport::new(&ConfDoc::parse(read(&working_file_of(unit_text)?)?), access, read)
 }
 
-/// The logins of the admins of a unit that has left the spec, from its own files. `heir` is a node that replaces it.
-pub(crate) fn logins_of_old_unit(
+/// The secrets and admin logins of a unit that has left the spec, from its own files. `heir` is a node that replaces it.
+pub(crate) fn secrets_of_old_unit(
     host: &dyn Host,
     unit: &str,
     unit_text: &str,
     heir: &DeclaredNode<'_>,
-) -> Result<Vec<Credentials>, HostError> {
-    let Some(install_dir) = &install_dir_of(unit_text) else { return Ok(Vec::new()) };
+) -> Result<NodeSecrets, HostError> {
+    let Some(install_dir) = &install_dir_of(unit_text) else { return Ok(NodeSecrets::default()) };
     let working_file = working_file_of(unit_text);
     let service = service_of_old_unit(unit_text, heir);
     let installation =
         Installation { host, unit, service: &service, install_dir, working_file: working_file.as_deref() };
     match NodeSecrets::read_installed(&installation, heir) {
-        Ok(secrets) => Ok(secrets.previous_logins),
         // Its credential may be gone already. The server then only counts as unread if it refuses all other logins.
-        Err(HostError::Failed(_)) => Ok(Vec::new()),
-        Err(error) => Err(error),
+        Err(HostError::Failed(_)) => Ok(NodeSecrets::default()),
+        result => result,
     }
 }
 
@@ -214,6 +221,7 @@ impl NodeSecrets {
         for reference in &self.of_repository {
             self.provided.remove(reference);
             self.installed.remove(reference);
+            self.history.current.remove(reference);
             if let Some(value) = provided.get(reference).cloned().or_else(|| job.read_secret(reference)) {
                 self.provided.insert(reference.clone(), value);
             }
@@ -228,10 +236,12 @@ impl NodeSecrets {
     fn read_installed(installation: &Installation<'_>, node: &DeclaredNode<'_>) -> Result<Self, HostError> {
         let Installation { host, unit, service, install_dir, working_file } = *installation;
         let from_unit = host.provided_secrets(unit)?;
+        let history = working_file.map(|path| installation.read_history(path)).unwrap_or_default();
         let mut secrets = NodeSecrets {
             provided: parse_provided(&from_unit),
             is_file_provided: from_unit.secrets_file.is_some(),
-            installed: working_file.map(|path| installation.read_secrets_file(path)).unwrap_or_default(),
+            installed: history.current.clone(),
+            history,
             ..NodeSecrets::default()
         };
 
@@ -249,7 +259,9 @@ impl NodeSecrets {
             let mut in_other_dir = Secrets::new();
             if let Some(path) = working_file_of(&unit_text).filter(|path| Some(path.as_str()) != working_file)
             {
-                in_other_dir = installation.read_secrets_file(&path);
+                let history = installation.read_history(&path);
+                secrets.history.merge(&history);
+                in_other_dir = history.current;
                 working_files.push(path);
             }
             for (user, reference) in admin_passwords(&vars, &users, admin) {
@@ -275,6 +287,21 @@ impl NodeSecrets {
         );
         all.retain(|reference, _| !self.of_repository.contains(reference));
         Some(to_file(&all)).filter(|after| *after != before)
+    }
+
+    pub(super) fn retired_file(&self) -> String {
+        self.history.retired_file(&self.of_server())
+    }
+
+    /// The changes that the `current` secrets file does not have yet.
+    pub(super) fn pending_changes(&self, current: Option<&[u8]>) -> Vec<SecretChange> {
+        let current = parse(current.unwrap_or_default());
+        let mut changes = self.changes.clone();
+        changes.retain(|change| {
+            let reference = SecretRef::Env(change.name.clone());
+            current.get(&reference) != self.wanted.get(&reference)
+        });
+        changes
     }
 
     /// The secrets file of the backup job.
@@ -407,6 +434,30 @@ pub(crate) fn resolve(nodes: &mut [DeclaredNode<'_>], local: &dyn SecretSource) 
         }
     }
     problems
+}
+
+/// Compares the wanted secrets of all nodes with the installed ones. A new node is compared with its group.
+pub(crate) fn find_changes(nodes: &mut [DeclaredNode<'_>], local: &dyn SecretSource) {
+    let mut by_group: BTreeMap<String, SecretHistory> = BTreeMap::new();
+    for node in nodes.iter() {
+        by_group.entry(node.node.group_dir()).or_default().merge(&node.secrets.history);
+    }
+    for DeclaredNode { node, secrets, .. } in nodes {
+        secrets.history.merge(by_group.entry(node.group_dir()).or_default());
+        for (reference, value) in &secrets.wanted {
+            let SecretRef::Env(name) = reference else { continue };
+            let old = secrets.installed.get(reference).or(secrets.history.current.get(reference));
+            if secrets.provided.contains_key(reference) || old.is_none_or(|old| old == value) {
+                continue;
+            }
+            let is_local = local.get(reference).as_ref() == Some(value);
+            secrets.changes.push(SecretChange {
+                name: name.clone(),
+                origin: if is_local { local.origin(name) } else { SecretOrigin::Installed },
+                is_retired: secrets.history.is_retired(name, value),
+            });
+        }
+    }
 }
 
 /// Whether `value` comes from another host: neither this machine nor any node on the host of `node` has it.

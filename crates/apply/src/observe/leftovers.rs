@@ -12,7 +12,8 @@ use crate::fleet::Fleet;
 use crate::fleet::leftover::Leftover;
 use crate::host::{Host, UnitLabel};
 use crate::node::DeclaredNode;
-use crate::node::secrets::{logins_of_old_unit, transport_of_old_unit};
+use crate::node::secret_history::SecretHistory;
+use crate::node::secrets::{secrets_of_old_unit, transport_of_old_unit};
 
 /// The name of the member that runs in the unit which a node had before its port changed.
 pub(crate) fn member_on_old_port<'f>(fleet: &'f Fleet<'_>, node: &DeclaredNode<'_>) -> Option<&'f str> {
@@ -26,9 +27,15 @@ pub(crate) fn member_on_old_port<'f>(fleet: &'f Fleet<'_>, node: &DeclaredNode<'
 }
 
 /// Gives each node the ways into an old unit on its port. That unit answers there until the node has taken over.
+/// A node also inherits the history of the secrets of each unit that it replaces.
 pub(super) fn inherit_from_old_units(fleet: &mut Fleet<'_>) -> Result<(), Error> {
     find_leftovers(fleet)?;
     for node in &mut fleet.nodes {
+        for old in fleet.old_units.values().flatten() {
+            if old.is_replaced_by(fleet.model, &node.node) {
+                node.secrets.history.merge(&old.history);
+            }
+        }
         for old in fleet.old_units.values().flatten().filter(|old| old.has_port_of(fleet.model, &node.node)) {
             node.secrets.previous_logins.extend(old.logins.iter().cloned());
             if old.transport.is_some() {
@@ -75,6 +82,7 @@ pub(super) fn find_leftovers(fleet: &mut Fleet<'_>) -> Result<(), Error> {
                     node,
                     ports,
                     logins: Vec::new(),
+                    history: SecretHistory::default(),
                     transport: None,
                 });
             }
@@ -83,8 +91,10 @@ pub(super) fn find_leftovers(fleet: &mut Fleet<'_>) -> Result<(), Error> {
         for leftover in &mut leftovers {
             let heir = fleet.nodes.iter().find(|node| leftover.is_replaced_by(fleet.model, &node.node));
             let Some(heir) = heir else { continue };
-            leftover.logins = logins_of_old_unit(&**host, &leftover.unit, &leftover.text, heir)
+            let secrets = secrets_of_old_unit(&**host, &leftover.unit, &leftover.text, heir)
                 .map_err(|error| Error::unreachable(address, &error))?;
+            leftover.logins = secrets.previous_logins;
+            leftover.history = secrets.history;
             for login in &leftover.logins {
                 fleet.known_secrets.add(&login.password);
             }

@@ -14,6 +14,7 @@ use crate::fleet::handshakes::validate_certificates;
 use crate::fleet::hosts::{open_hosts, read_hosts, resolve_names, resolve_secrets};
 use crate::fleet::logins::logins_for;
 use crate::host::Connector;
+use crate::node::secrets::find_changes;
 
 impl<'a> Fleet<'a> {
     /// Connects to the hosts and locks them, then reads the state of all servers.
@@ -31,6 +32,7 @@ impl<'a> Fleet<'a> {
         read_hosts(&mut fleet)?;
         resolve_secrets(&mut fleet);
         inherit_from_old_units(&mut fleet)?;
+        find_changes(&mut fleet.nodes, access.secrets);
         fleet.logins = fleet.nodes.iter().map(|node| logins_for(&fleet, node)).collect();
         validate_certificates(&mut fleet);
         fleet.observe(&Scope::Everything)?;

@@ -139,7 +139,7 @@ fn observe_leftover(
     is_due: &dyn Fn(&String) -> bool,
 ) -> Result<(), HostError> {
     let is_taken_over = AnyNode::all(fleet.model).any(|node| leftover.has_port_of(fleet.model, &node));
-    let Leftover { host, address, unit, text, spec, group, node, ports, logins, transport } = leftover;
+    let Leftover { host, address, unit, text, spec, group, node, ports, logins, transport, .. } = leftover;
     let state = host.unit(&unit)?.state;
     if state != UnitState::Stopped {
         // It answers on the port of a declared node, so it has already been read as that node.

@@ -33,7 +33,7 @@ use super::combinations::ChangeKind;
 use super::group::{Activity, Data, Saved, Status};
 use super::step::{Blocker, Warning};
 use super::work::{Circumstances, RestartReason, Work, changes_peer_login};
-use super::{BackupTimer, DataFiles};
+use super::{BackupTimer, DataFiles, SecretChange};
 use crate::jobs::slot_moves::{Memory, has_keys_with_ttl};
 use crate::jobs::takeover::Rival;
 
@@ -93,6 +93,7 @@ pub struct OnHost {
     pub unit: UnitState,
     /// Whether its files, unit or secrets differ from the spec.
     pub needs_install: bool,
+    pub changed_secrets: Vec<SecretChange>,
     /// Whether its data directory has neither a working file nor data.
     pub is_new: bool,
     /// Whether `start.sh` has made a working file in its data directory, which neither its unit nor any process uses.
@@ -659,6 +660,7 @@ impl<'m> ObservedNode<'m> {
         work.blockers.extend(self.blockers(node, status));
         // Add the risks that only the host shows.
         if let Some(host) = &self.on_host {
+            work.secrets.clone_from(&host.changed_secrets);
             work.rivals = self.rivals(host, status);
             if node.deployment.is_sentinel() && !work.restart.is_empty() {
                 // We lack the working file of someone else's unit, but a reply without a certificate shows a plain port.

@@ -24,6 +24,7 @@ use self::access::{is_default_login, is_internal_user, removed_replication_user}
 pub(crate) use self::leaving::changes_peer_login;
 use self::tls::is_used_between_nodes;
 pub use self::update::Update;
+use crate::SecretChange;
 use crate::combinations::ChangeKind;
 use crate::jobs::migration::MIGRATION_SETTINGS;
 use crate::jobs::takeover::Rival;
@@ -33,6 +34,7 @@ use crate::step::{Blocker, Warning};
 #[derive(Debug, Clone, Default)]
 pub struct Work {
     pub needs_install: bool,
+    pub secrets: Vec<SecretChange>,
     pub updates: Vec<Update>,
     /// Why it must restart. Empty if it need not.
     pub restart: Vec<RestartReason>,
