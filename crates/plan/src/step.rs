@@ -106,7 +106,7 @@ pub enum Operation {
     },
     /// Replaces the data files that the old engine wrote, and drops the settings of the migration.
     EndMigration,
-    /// Stops a server and removes its unit and rendered files, but not its data.
+    /// Stops a server and removes its unit and its secrets, but not its data.
     Remove,
     /// Makes the node the primary in place of `from`. A temporary primary gives the role back after `from` has
     /// restarted.

@@ -149,6 +149,8 @@ fn long_run_a_cluster_grows_and_shrinks_as_root() {
     site.apply("");
     assert_eq!(ids(&site), old_ids);
     writer.finish_after_fault();
+    // Each of the six remaining nodes has its secrets file and its working file.
+    assert_eq!(count_lines_on_all_hosts(&site, "grep -rl password-of- /var/lib /etc || true"), 12);
 }
 
 #[test]

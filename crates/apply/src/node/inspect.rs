@@ -16,7 +16,7 @@ use super::working_file::{has_argument, is_working_file, listeners_in, primary_i
 use crate::host::{Host, HostError, RESTART_REQUESTED};
 
 /// The start of the `marker` in templates/scripts/start.sh. `CONFIG REWRITE` keeps that comment.
-const WORKING_FILE_MARKER: &[u8] = b"# Working file, made by start.sh";
+pub(super) const WORKING_FILE_MARKER: &[u8] = b"# Working file, made by start.sh";
 
 /// Prints the file behind the links to a program. For a script it prints nothing, because the process runs another file.
 const RESOLVE_PROGRAM: &str = r#"[ "$(head -c 2 "$1")" = '#!' ] || readlink -f "$1""#;

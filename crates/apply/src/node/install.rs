@@ -39,6 +39,10 @@ impl DeclaredNode<'_> {
         }
         let found =
             host.read(self.service(), &files.iter().map(|file| file.path.as_str()).collect::<Vec<_>>())?;
+        // The unit is the last of the files.
+        if let Some(Some(unit)) = found.last() {
+            self.note_move(host, unit)?;
+        }
         let changed = files.iter().zip(&found).filter(|(file, found)| found.as_ref() != Some(&file.bytes));
         let changed = changed.map(|(file, _)| file.clone()).chain([self.warnings_file()]);
         host.install(self.service(), &changed.collect::<Vec<_>>())?;

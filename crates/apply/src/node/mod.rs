@@ -21,6 +21,7 @@ mod old_engine;
 pub(crate) mod previous_files;
 pub(crate) mod secret_history;
 pub(crate) mod secrets;
+pub(crate) mod uninstall;
 mod warnings;
 pub(crate) mod working_file;
 

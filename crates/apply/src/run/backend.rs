@@ -62,7 +62,7 @@ pub(crate) trait Backend {
     fn prepare(&mut self, step: &Step, console: &mut dyn Console) -> Result<(), Error>;
     fn carry_out(&mut self, step: &Step, console: &mut dyn Console) -> Result<(), StepError>;
     /// Does the bookkeeping after a step has succeeded.
-    fn clean_up(&mut self, step: &Step) -> Result<(), Error>;
+    fn clean_up(&mut self, step: &Step, console: &mut dyn Console) -> Result<(), Error>;
     /// Restores the previous files after the node `name` has failed to start.
     fn undo_start(&mut self, step: &Step, name: &str) -> Rollback;
 }
@@ -130,8 +130,8 @@ impl Backend for Fleet<'_> {
         result
     }
 
-    fn clean_up(&mut self, step: &Step) -> Result<(), Error> {
-        after_step(self, step)
+    fn clean_up(&mut self, step: &Step, console: &mut dyn Console) -> Result<(), Error> {
+        after_step(self, step, console)
     }
 
     fn undo_start(&mut self, step: &Step, name: &str) -> Rollback {

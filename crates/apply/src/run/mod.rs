@@ -284,7 +284,7 @@ impl<'r, B: Backend> Run<'r, B> {
         self.detector.expect(step);
         self.read(involved)?;
         self.await_result(step)?;
-        self.fleet.clean_up(step)?;
+        self.fleet.clean_up(step, self.console)?;
         self.console.finished(step, self.clock.now() - start);
         self.timer = None;
         Ok(())

@@ -10,11 +10,11 @@ use cachewright_change::Risk;
 use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_plan::{Group, Operation, Step, UnitState, report};
 
-use crate::Error;
 use crate::fleet::Fleet;
 use crate::fleet::parallel::in_parallel;
 use crate::host::Host;
 use crate::steps::previous_files::{current_previous_files, needs_previous_files};
+use crate::{Console, Error};
 
 /// Saves pending restart requests and writes the journal. Before a restart, also discards previous files that a
 /// rollback must not use.
@@ -35,16 +35,29 @@ pub(super) fn before_step(fleet: &mut Fleet<'_>, step: &Step) -> Result<(), Erro
     }
 }
 
-/// Discards the previous files that a successful step has made unnecessary.
-pub(super) fn after_step(fleet: &mut Fleet<'_>, step: &Step) -> Result<(), Error> {
+/// Discards the previous files and the secrets that a successful step has made unnecessary.
+pub(super) fn after_step(fleet: &mut Fleet<'_>, step: &Step, console: &mut dyn Console) -> Result<(), Error> {
     match &step.operation {
-        Operation::Start | Operation::Restart(_) => drop_previous_files(fleet, step),
+        Operation::Start | Operation::Restart(_) => {
+            drop_previous_files(fleet, step)?;
+            finish_moves(fleet, step, console)
+        }
         Operation::Configure(updates) if updates.iter().any(|update| update.affects_access) => {
             drop_proved_files(fleet, step)
         }
         Operation::SwitchTls(_) => drop_proved_files(fleet, step),
         _ => Ok(()),
     }
+}
+
+fn finish_moves(fleet: &Fleet<'_>, step: &Step, console: &mut dyn Console) -> Result<(), Error> {
+    for name in &step.nodes {
+        let Ok((node, host)) = fleet.on_host(&step.group, name) else { continue };
+        for kept in node.finish_move(host).map_err(|error| fleet.host_error(node, &error))? {
+            console.warn(&format!("{name}: {kept}"));
+        }
+    }
+    Ok(())
 }
 
 /// After a step has proved that its change of logins or TLS locks no one out, discards the previous files of its

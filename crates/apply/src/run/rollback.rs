@@ -12,6 +12,7 @@ use crate::HostProblem;
 use crate::fleet::Fleet;
 use crate::host::{Host, HostError};
 use crate::node::DeclaredNode;
+use crate::node::uninstall::uninstall;
 use crate::steps::old_units::replaced_unit;
 use crate::steps::previous_files::{
     IfDown, current_previous_files, process, process_on_old_port, restore_if_untried,
@@ -83,7 +84,8 @@ fn remove_new_unit(
         None => false,
     };
     if is_locked || has_replaced_files {
-        host.remove(&node.layout.unit, host.deadline(fleet.failure_timeout(group))?)?;
+        // The node is still in the spec, so its host may keep secrets that cannot be deleted.
+        uninstall(host, &node.layout.unit, host.deadline(fleet.failure_timeout(group))?)?;
     }
     if has_replaced_files {
         node.copy_files(host, &node.previous_dir(), &node.layout.install_dir)?;

@@ -240,7 +240,7 @@ impl Backend for Script<'_> {
         Ok(())
     }
 
-    fn clean_up(&mut self, _: &Step) -> Result<(), Error> {
+    fn clean_up(&mut self, _: &Step, _: &mut dyn Console) -> Result<(), Error> {
         Ok(())
     }
 

@@ -123,7 +123,7 @@ fn execute_on(
         Operation::Restart(reasons) => {
             on_host().and_then(|(node, host)| restart(fleet, group, node, host, reasons, console))
         }
-        Operation::Remove => remove(fleet, group, name),
+        Operation::Remove => remove(fleet, group, name, console),
         Operation::SwitchOver { from, is_temporary } => {
             switch_over(fleet, group, from, name, *is_temporary).map(|notice| notice.report(group, console))
         }
