@@ -258,6 +258,8 @@ impl Group {
     fn move_slots(&mut self, from: &str, to: &str, slots: &Slots) {
         let Some(source) = self.member(from) else { return };
         let keys = self.size_of(source, slots);
+        let is_drained = source.own_slots().difference(slots).count() == 0;
+        let source_backlog = source.data.memory.future_backlog;
         self.assign_slots(to, slots);
         self.update(from, |Member { data, .. }| {
             data.dataset_size = data.dataset_size.saturating_sub(keys.bytes);
@@ -267,6 +269,11 @@ impl Group {
             data.dataset_size += keys.bytes;
             data.has_keys_with_ttl |= keys.bytes_with_ttl > 0;
             data.memory.used += keys.bytes;
+            // A primary that loses its last slot becomes a replica of the target, which may not have had one before.
+            if is_drained {
+                data.memory.used += data.memory.future_backlog.or(source_backlog).unwrap_or(0);
+                data.memory.future_backlog = Some(0);
+            }
         });
     }
 }

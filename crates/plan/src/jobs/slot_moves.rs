@@ -28,17 +28,21 @@ pub struct Memory {
     pub used: u64,
     /// `maxmemory`. 0 means no limit.
     pub limit: u64,
+    /// The backlog that its first replica would add to `used`: 0 if it has one. `None` if it has not started yet.
+    pub future_backlog: Option<u64>,
 }
 
 impl Memory {
     pub fn from_observed(observed: &Observed) -> Self {
         let bytes = |name| observed.counters.integer(name).unwrap_or(0);
         let mut used = bytes("used_memory").saturating_sub(bytes("mem_not_counted_for_evict"));
+        let mut future_backlog = bytes("repl_backlog_size");
         // Since 7.0, the backlog only grows as it fills, and the keys of a move fill it.
         if bytes("repl_backlog_active") == 1 {
             used += bytes("repl_backlog_size").saturating_sub(bytes("mem_replication_backlog"));
+            future_backlog = 0;
         }
-        Memory { used, limit: bytes(MAXMEMORY) }
+        Memory { used, limit: bytes(MAXMEMORY), future_backlog: Some(future_backlog) }
     }
 
     /// How many bytes of keys it can still take. A tenth stays free, because the size of a key is an estimate.
@@ -173,7 +177,7 @@ impl Member {
         if self.data.run_id.is_none() {
             used += source.data.memory.used.saturating_sub(source.data.dataset_size) + BUFFER_BYTES;
         }
-        Memory { used, limit: self.wanted_memory_limit }.room()
+        Memory { used, limit: self.wanted_memory_limit, ..self.data.memory }.room()
     }
 
     fn is_migrating_slot(&self, slot: u16) -> bool {

@@ -60,7 +60,7 @@ fn one_heavy_slot_is_a_risk_or_blocks_the_plan() {
     group.members[1].data.run_id = Some("started".to_owned());
     assert_eq!(first_operation(&group), Operation::Manual(Blocker::NoRoom { size: 90 * MB, room: 54 * MB }));
     // The same edit raises the limit.
-    group.members[1].data.memory = Memory { used: MB, limit: 60 * MB };
+    group.members[1].data.memory = Memory { used: MB, limit: 60 * MB, ..Memory::default() };
     group.members[1].wanted_memory_limit = 200 * MB;
     assert_eq!(outline(&group), ["move-slots b"]);
 }
@@ -75,7 +75,7 @@ fn a_lower_limit_is_refused_at_once_if_the_target_cannot_evict_enough_for_it() {
     target.evictable = Evictable::KeysWithTtl;
     target.data.run_id = Some("started".to_owned());
     target.data.dataset_size = 100 * MB;
-    target.data.memory = Memory { used: 100 * MB, limit: 200 * MB };
+    target.data.memory = Memory { used: 100 * MB, limit: 200 * MB, ..Memory::default() };
     let unmeasured = unmeasured_slots(std::slice::from_ref(&group), &steps(&group));
     assert_eq!(unmeasured.iter().map(|slots| &slots.owner).collect::<Vec<_>>(), ["b"]);
 
