@@ -243,10 +243,15 @@ fn a_full_disk_and_a_second_run_do_no_harm_as_root() {
 
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults"]
-fn an_upgrade_whose_user_cannot_keep_a_snapshot_is_refused_as_root() {
-    let spec = Spec::new(Servers::get(Engine::Redis, "7.0"), Topology::Standalone);
-    let mut site = Site::on_hosts(Spec { persists: true, has_package_defaults: true, ..spec }, 1);
+fn edits_that_the_host_would_fail_are_refused_first_as_root() {
+    let spec = Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Standalone);
+    let spec = Spec { persists: true, has_package_defaults: true, tls: Some(TlsPorts::OnlySecond), ..spec };
+    let mut site = Site::on_hosts(spec.clone(), 1);
+    host(&site, 1)
+        .run(&format!("systemd-run --unit other {} --bind 127.0.0.1", spec.server.binary.display()));
     site.apply("");
-    site.spec.server = newest(Engine::Valkey);
+    site.spec.tls = None;
+    assert_refused(&site.run(&["plan"]), "needs port 6379, but other.service listens there");
+    site.spec = Spec { server: newest(Engine::Valkey), ..spec };
     assert_refused(&site.run(&["plan"]), "the user valkey cannot write to /var/lib/redis/cache-6379");
 }

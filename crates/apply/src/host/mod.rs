@@ -6,6 +6,7 @@
 pub mod process;
 pub mod ssh;
 
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -84,8 +85,8 @@ pub trait Host: Send + Sync {
         Ok(false)
     }
 
-    /// The unit whose main process listens on this port of 127.0.0.1.
-    fn unit_on_loopback(&self, _port: u16) -> Result<Option<String>, HostError> {
+    /// The unit whose main process listens on exactly this address and port.
+    fn unit_on_port(&self, _address: Ipv4Addr, _port: u16) -> Result<Option<String>, HostError> {
         Ok(None)
     }
 

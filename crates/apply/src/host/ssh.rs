@@ -9,7 +9,7 @@ mod tunnels;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -234,8 +234,7 @@ fn check_alias(
     {
         return Err(HostError::Unreachable(format!(
             "`ssh {name}` leads to a machine that does not have the address {address}. If that machine is \
-                 the right one, rename its \
-                 entry in your ssh configuration to `Host {address}`"
+             the right one, rename its entry in your ssh configuration to `Host {address}`"
         )));
     }
     Ok(())
@@ -536,8 +535,10 @@ impl Host for SshHost {
         Ok(ids.split_whitespace().any(|id| id == "0"))
     }
 
-    fn unit_on_loopback(&self, port: u16) -> Result<Option<String>, HostError> {
-        Ok(Some(self.text(&["unit_on_loopback", &port.to_string()])?).filter(|unit| !unit.is_empty()))
+    fn unit_on_port(&self, address: Ipv4Addr, port: u16) -> Result<Option<String>, HostError> {
+        // The kernel shows the address in the byte order of the machine.
+        let pattern = format!("{:08X}|{:08X}", address.to_bits(), address.to_bits().swap_bytes());
+        Ok(Some(self.text(&["unit_on_port", &pattern, &port.to_string()])?).filter(|unit| !unit.is_empty()))
     }
 
     fn stopped_unit_on_port(&self, port: u16) -> Result<Option<String>, HostError> {

@@ -188,10 +188,10 @@ unit_of() {
     [ -z "$unit" ] || [ "$(systemctl show -p MainPID --value -- "$unit")" != "$1" ] || echo "$unit"
 }
 
-# unit_on_loopback PORT. /proc/net/tcp has the address in the byte order of the machine, and 0A for a listening socket.
-unit_on_loopback() {
+# unit_on_port ADDRESS PORT: ADDRESS is a pattern for /proc/net/tcp, which has 0A for a listening socket.
+unit_on_port() {
     local inode path
-    inode=$(awk -v port="$(printf %04X "$1")" '$4 == "0A" && $2 ~ "^(0100007F|7F000001):" port { print $10; exit }' /proc/net/tcp)
+    inode=$(awk -v socket="^($1):$(printf %04X "$2")" '$4 == "0A" && $2 ~ socket { print $10; exit }' /proc/net/tcp)
     [ -n "$inode" ] || return 0
     path=$(find /proc/[0-9]*/fd -lname "socket:\[$inode\]" -printf '%h\n' -quit 2>/dev/null)
     [ -z "$path" ] || unit_of "${path//[!0-9]/}"

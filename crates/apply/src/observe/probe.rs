@@ -1,5 +1,7 @@
 //! Reads one server, with the first combination of port, TLS and login that works.
 
+use std::net::Ipv4Addr;
+
 use ::redis::Value;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{
@@ -236,7 +238,7 @@ impl Probe<'_> {
                 Some(pid) => host.unit_of(&pid.to_string())?,
                 // A server that only listens on loopback does not answer us, but would keep ours from starting.
                 None if Endpoint::from_node(self.model, &node.node).accepts_on_loopback("127.0.0.1") => {
-                    host.unit_on_loopback(node.node.first_port())?
+                    host.unit_on_port(Ipv4Addr::LOCALHOST, node.node.first_port())?
                 }
                 None => None,
             };

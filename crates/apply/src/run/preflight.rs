@@ -1,12 +1,13 @@
 //! Checks that the hosts have what the plan needs, before anything changes.
 
 use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 
 use cachewright_change::Subject;
-use cachewright_model::peers::PeerCredentials;
+use cachewright_model::peers::{Endpoint, PeerCredentials};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{SecretSource, ServerConfig};
-use cachewright_plan::{Operation, Step};
+use cachewright_plan::{Operation, Step, UnitState};
 use cachewright_servers::names::{ACLFILE, APPENDONLY, DIR};
 
 use crate::fleet::Fleet;
@@ -70,6 +71,10 @@ fn check_node(
         found.push(format!("cannot tell whether {group}/{name} has data: {error}"));
     }
     found.extend(missing_admin(fleet, node));
+    // For a stopped node, the plan takes such a unit over.
+    if on_host.is_some_and(|on_host| on_host.unit == UnitState::Active) {
+        found.extend(check_new_ports(fleet, node, host)?);
+    }
     let has_step = |operation: Operation| {
         steps
             .iter()
@@ -112,6 +117,40 @@ fn check_node(
         }
     }
     Ok(found)
+}
+
+/// Finds other units on the ports that a running node is to open. The package's own server may still have the plain port
+/// of a node that has only used TLS so far.
+fn check_new_ports(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    host: &dyn Host,
+) -> Result<Vec<String>, HostError> {
+    let observed = fleet.observed(&node.node.group_dir(), &node.node.id().0);
+    let Some(open) = observed.and_then(|server| server.on_host.as_ref()?.listeners) else {
+        return Ok(Vec::new());
+    };
+    let mut addresses = vec![Ipv4Addr::UNSPECIFIED];
+    if Endpoint::from_node(fleet.model, &node.node).accepts_on_loopback("127.0.0.1") {
+        addresses.push(Ipv4Addr::LOCALHOST);
+    }
+    let mut problems = Vec::new();
+    for port in
+        node.node.ports().into_iter().filter(|port| ![open.plain_port, open.tls_port].contains(&Some(*port)))
+    {
+        for address in &addresses {
+            if let Some(unit) = host.unit_on_port(*address, port)?
+                && host.rendered_units()?.iter().all(|(ours, _)| *ours != unit)
+            {
+                problems.push(format!(
+                    "{} needs port {port}, but {unit} listens there: choose another port, or stop and disable that \
+                     unit if nothing uses it",
+                    node.node.name()
+                ));
+            }
+        }
+    }
+    Ok(problems)
 }
 
 /// The problem if the node's deployment declares users, but neither the spec nor `--user` names an admin.
