@@ -56,6 +56,7 @@ pub(crate) enum TlsPorts {
 
 /// The spec of a [`Site`]. Hosts are numbers from 1, and are named `h1`, `h2` and so on.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(crate) struct Spec {
     pub(crate) server: &'static Server,
     pub(crate) topology: Topology,

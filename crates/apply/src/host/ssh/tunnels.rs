@@ -15,7 +15,7 @@ const REMOTE_COMMAND: &str =
     r#"sh -c 'own=$(hostname -I 2>/dev/null) && echo "cachewright-addresses $own"; exec cat'"#;
 const ADDRESSES: &str = "cachewright-addresses ";
 /// How long a host counts as unreachable. Otherwise each query of each of its nodes would wait for ssh to time out.
-const RETRY_AFTER: Duration = Duration::from_secs(60);
+const RETRY_AFTER: Duration = Duration::from_mins(1);
 /// Only one ssh logs in at a time: it may prompt, and a bastion drops logins beyond its `MaxStartups`.
 static LOGIN: Mutex<()> = Mutex::new(());
 
