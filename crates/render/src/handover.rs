@@ -16,6 +16,8 @@ use super::start_script::{Variables, replication_address};
 /// outlasts that, and the reconnects around it.
 pub const SAFE_DOWN_AFTER: u64 = 8000;
 const FIRST_WITH_FAILOVER: Version = Version::new(6, 2, 0);
+/// The block needs a replica that reconnects. From this version on, `replicationSetMaster` keeps its link (replication.c).
+const FIRST_WITHOUT_BLOCK: Version = Version::new(7, 0, 0);
 /// What the scripts send behind Sentinel. Without one of them, a switchover would end halfway.
 const WATCHED_COMMANDS: [&str; 7] =
     ["client", "config", "failover", "info", "publish", REPLICAOF, "subscribe"];
@@ -41,7 +43,8 @@ fn is_lossless_behind_sentinel(node: &AnyNode<'_>, monitor: &Monitor) -> bool {
         .settings
         .get(DOWN_AFTER_MILLISECONDS)
         .and_then(|setting| setting.first_arg()?.parse::<u64>().ok());
-    let may_seem_down = node.deployment.tls.is_some_and(|tls| tls.replication)
+    let may_seem_down = node.target().versions.first < FIRST_WITHOUT_BLOCK
+        && node.deployment.tls.is_some_and(|tls| tls.replication)
         && down_after.is_some_and(|timeout| timeout < SAFE_DOWN_AFTER);
     node.target().versions.first >= FIRST_WITH_FAILOVER
         && node.first_renamed(&WATCHED_COMMANDS).is_none()

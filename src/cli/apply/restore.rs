@@ -164,7 +164,9 @@ fn list(repositories: &Repositories, deployment: &Deployment, output: &mut Outpu
             "warning: the newest backup of `{name}` is {} old, so one is overdue\n",
             age.rounded()
         )),
-        None => output.eprint(format!("warning: `{name}` has no backup yet\n")),
+        None => output.eprint(format!(
+            "warning: `{name}` has no backup yet. Right after `apply`, the first one may still be running\n"
+        )),
     }
     Exit::Findings
 }

@@ -383,3 +383,20 @@ fn a_cluster_in_shared_directories_is_taken_over_and_outlives_its_hosts_as_root(
     after.sort();
     assert_eq!(after, keys);
 }
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn a_server_on_another_port_does_not_share_its_snapshot_with_the_package_as_root() {
+    let team = Team { all: TestHosts::with_debian_packages(1), dir: TempDir::new().unwrap() };
+    let host = &team.all.hosts[0];
+    let spec = format!(
+        "name = 'shop'\nhosts.h1.address = '{}'\n[redis.cache]\nversion = '7.0'\nhosts = ['h1']\nport = 6380\n\
+         data-dir = '/var/lib/redis'\ndata-dir-shared = true\nconfig.requirepass.env = 'PASSWORD'",
+        host.address
+    );
+    write(&team.dir.path().join("shop.toml"), spec.as_bytes(), 0o644);
+    write(&team.dir.path().join("secrets.env"), format!("PASSWORD={PASSWORD}").as_bytes(), 0o600);
+    assert_refused(&team.run("apply shop.toml --yes"), "redis-server.service has the same snapshot file");
+    team.apply("--accept=takeover,unchecked");
+    assert_eq!(host.run("systemctl is-enabled redis-server redis-sentinel"), "disabled\nenabled");
+}

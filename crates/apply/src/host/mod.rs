@@ -95,6 +95,11 @@ pub trait Host: Send + Sync {
         Ok(None)
     }
 
+    /// The other enabled units whose configuration file has this `dir` and `dbfilename`.
+    fn units_with_snapshot(&self, _dir: &str, _name: &str) -> Result<Vec<String>, HostError> {
+        Ok(Vec::new())
+    }
+
     /// Whether SELinux confines the units.
     fn enforces_selinux(&self) -> Result<bool, HostError> {
         Ok(false)

@@ -542,7 +542,11 @@ impl Host for SshHost {
     }
 
     fn stopped_unit_on_port(&self, port: u16) -> Result<Option<String>, HostError> {
-        Ok(Some(self.text(&["stopped_unit_on_port", &port.to_string()])?).filter(|unit| !unit.is_empty()))
+        Ok(self.text(&["stopped_units_on_port", &port.to_string()])?.lines().next().map(str::to_owned))
+    }
+
+    fn units_with_snapshot(&self, dir: &str, name: &str) -> Result<Vec<String>, HostError> {
+        Ok(self.text(&["units_with_snapshot", dir, name])?.lines().map(str::to_owned).collect())
     }
 
     fn enforces_selinux(&self) -> Result<bool, HostError> {

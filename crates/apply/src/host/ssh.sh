@@ -197,18 +197,35 @@ unit_on_port() {
     [ -z "$path" ] || unit_of "${path//[!0-9]/}"
 }
 
-# stopped_unit_on_port PORT: prints a unit of Redis or Valkey that is enabled and would take the port at the next boot.
-stopped_unit_on_port() {
-    local link unit file default
+# Prints each enabled unit of Redis or Valkey that is not ours, and its configuration file.
+other_units() {
+    local link file
     for link in /etc/systemd/system/*.wants/{redis,valkey}*.service; do
-        unit=${link##*/}
-        [ -e "$link" ] && ! grep -qs '^X-Cachewright=' "$link" && ! systemctl is-active -q -- "$unit" || continue
-        file=$(systemctl show -p ExecStart --value -- "$unit" | grep -o '/[^ ;]*\.conf' | head -n 1)
+        [ -e "$link" ] && ! grep -qs '^X-Cachewright=' "$link" || continue
+        file=$(systemctl show -p ExecStart --value -- "${link##*/}" | grep -o '/[^ ;]*\.conf' | head -n 1)
+        [ ! -f "$file" ] || echo "${link##*/} $file"
+    done
+}
+
+# setting NAME DEFAULT FILE
+setting() {
+    awk -v name="$1" -v value="$2" 'tolower($1) == name { value = $2; gsub(/["\r]/, "", value) } END { print value }' "$3"
+}
+
+# stopped_units_on_port PORT: prints the units that would take the port at the next boot.
+stopped_units_on_port() {
+    other_units | while read -r unit file; do
         [[ $unit = *sentinel* ]] && default=26379 || default=6379
-        if [ "$(awk -v port=$default 'tolower($1) == "port" { port = $2 } END { print port + 0 }' "${file:-/}" 2>/dev/null)" = "$1" ] && [ -f "$file" ]; then
-            echo "$unit"
-            return
-        fi
+        port=$(setting port $default "$file") || exit
+        [ "$port" != "$1" ] || systemctl is-active -q -- "$unit" || echo "$unit"
+    done
+}
+
+# units_with_snapshot DIRECTORY NAME
+units_with_snapshot() {
+    other_units | while read -r unit file; do
+        dir=$(setting dir / "$file") && name=$(setting dbfilename dump.rdb "$file") || exit
+        if [[ $unit != *sentinel* && $dir -ef $1 && $name = "$2" ]]; then echo "$unit"; fi
     done
 }
 

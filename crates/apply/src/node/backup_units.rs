@@ -20,6 +20,8 @@ id "$5" >/dev/null 2>&1 ||
     echo "backups need a system user of their own: create it with \`sudo useradd --system --user-group --shell /usr/sbin/nologin $5\`"
 [ -z "$4" ] || [ -e "$4" ] || id "$5" >/dev/null 2>&1 ||
     echo "backups need the directory $4: mount it, or create it after the user, with \`sudo install -d -m 700 -o $5 -g $5 $4\`"
+[ ! -e "$4" ] || id "$5" >/dev/null 2>&1 ||
+    echo "the new user $5 must be able to write to $4: if the directory is only for these backups, run \`sudo chown $5: $4\`"
 can_change() {
     dir=$1
     while [ -n "$dir" ]; do
@@ -36,7 +38,7 @@ can_change() {
 const CHECK_DIRECTORY: &str = r#"if [ ! -e "$1" ]; then
     echo "backups need the directory $1: mount it, or create it with \`sudo install -d -m 700 -o $(id -un) -g $(id -gn) $1\`"
 elif [ ! -w "$1/." ]; then
-    echo "$(id -un) cannot write backups to $1: make that user its owner, or choose a new directory in it"
+    echo "$(id -un) cannot write backups to $1: if the directory is only for these backups, run \`sudo chown $(id -un): $1\`. On a shared file system, that user needs the same ID on all hosts"
 fi"#;
 
 impl DeclaredNode<'_> {

@@ -47,7 +47,7 @@ impl DeclaredNode<'_> {
             Some(Ok(found))
                 if found.engine != wanted.engine || !wanted.versions.contains(found.versions.first) =>
             {
-                problems.push(format!("{} is {found}, but the spec has {wanted}: install that version, or set `service.program`", self.service().binary));
+                problems.push(format!("{} is {found}, but the spec has {wanted}: correct `version`, install that version, or set `service.program`", self.service().binary));
             }
             _ => {}
         }

@@ -10,10 +10,10 @@ use cachewright_live::{
 };
 use cachewright_model::peers::Endpoint;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Model, SecretSource, is_loopback};
+use cachewright_model::{AnyNode, Model, ReadConfig, SecretSource, is_loopback};
 use cachewright_plan::{ObservedNode, OnHost, UnitState};
 use cachewright_servers::catalog::Engine;
-use cachewright_servers::names::{ENABLE_SSL, NAPI_IDS, REQUIREPASS};
+use cachewright_servers::names::{DBFILENAME, DIR, ENABLE_SSL, NAPI_IDS, REQUIREPASS};
 
 use crate::fleet::fence::has_same_process_and_role;
 use crate::fleet::{Fleet, KeptConnection};
@@ -243,6 +243,13 @@ impl Probe<'_> {
                 None => None,
             };
             on_host.stopped_rival = host.stopped_unit_on_port(node.node.first_port())?;
+            if pid.is_none()
+                && node.node.deployment.is_server()
+                && let Some(config) = node.node.config()
+                && let Some((dir, name)) = config.text(DIR).zip(config.text(DBFILENAME))
+            {
+                on_host.units_with_snapshot = host.units_with_snapshot(dir, name)?;
+            }
             // The process may be our own, if the unit has started since the inspection.
             let has_process = pid.is_some() || on_host.foreign_unit.is_some();
             if has_process && host.unit(&node.layout.unit)?.state != UnitState::Stopped {

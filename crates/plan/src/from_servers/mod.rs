@@ -144,6 +144,8 @@ pub struct OnHost {
     pub other_spec: Option<String>,
     /// While it is stopped: another stopped unit that would take its port at the next boot.
     pub stopped_rival: Option<String>,
+    /// While it is stopped: the other units that load and save its snapshot file.
+    pub units_with_snapshot: Vec<String>,
     /// The units that it has replaced, and that are enabled again.
     pub enabled_predecessors: Vec<String>,
     /// A unit that is no longer in the spec, and has the same data directory on another port.
@@ -358,7 +360,7 @@ impl<'m> ObservedNode<'m> {
             })
     }
 
-    /// The other units that want the port of this node, and that only need to be disabled.
+    /// The other units that want the port or the snapshot of this node, and that only need to be disabled.
     fn rivals(&self, host: &OnHost, status: &Status) -> Vec<Rival> {
         // A predecessor that has the port right now is handled below, or by a takeover.
         let enabled =
@@ -376,6 +378,11 @@ impl<'m> ObservedNode<'m> {
             } else {
                 Rival::OnLoopback(unit)
             });
+        }
+        for unit in &host.units_with_snapshot {
+            if *status == Status::Stopped && rivals.iter().all(|rival| rival.unit() != unit) {
+                rivals.push(Rival::SameSnapshot(unit.clone()));
+            }
         }
         rivals
     }

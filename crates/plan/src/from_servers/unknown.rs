@@ -78,7 +78,8 @@ impl<'m> Servers<'_, 'm> {
         master_name: &str,
     ) -> Vec<Address> {
         let mut found = Vec::new();
-        for sentinel in &sentinels.nodes {
+        // The sentinel of a package monitors `mymaster` on loopback, which is not the deployment of that name.
+        for sentinel in sentinels.nodes.iter().filter(|sentinel| !sentinel.is_idle_sentinel()) {
             let Some(monitored) =
                 sentinel.state.observed().and_then(|observed| observed.monitor(master_name))
             else {

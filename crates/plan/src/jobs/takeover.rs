@@ -9,8 +9,8 @@ use crate::group::{Group, GroupKind, Member, Status};
 use crate::step::{Blocker, Operation, OtherServers, Step, Warning};
 use crate::{Planner, Unpredictable};
 
-/// Another systemd unit that wants the port of a node, and whose server has no role that the node must take over. Each
-/// variant holds the unit's name.
+/// Another systemd unit that wants the port or the snapshot of a node, and whose server has no role that the node must
+/// take over. Each variant holds the unit's name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Rival {
     /// The node has replaced this unit, but the unit was enabled again.
@@ -21,6 +21,8 @@ pub enum Rival {
     IdleSentinel(String),
     /// A server that listens on loopback, but not at the node's address, as an OS package starts it.
     OnLoopback(String),
+    /// A server on another port with the same snapshot file, as a package has beside a node that only uses TLS.
+    SameSnapshot(String),
 }
 
 impl Rival {
@@ -29,7 +31,8 @@ impl Rival {
             Rival::Enabled(unit)
             | Rival::Stopped(unit)
             | Rival::IdleSentinel(unit)
-            | Rival::OnLoopback(unit) => unit,
+            | Rival::OnLoopback(unit)
+            | Rival::SameSnapshot(unit) => unit,
         }
     }
 }
@@ -69,6 +72,13 @@ impl Planner<'_> {
                 // An `Enabled` unit was taken over earlier, so disabling it again is no new risk.
                 if !matches!(rival, Rival::Enabled(_)) {
                     step.risks([Warning::new(Risk::Takeover, format!("{unit} is stopped and disabled"))]);
+                }
+                if matches!(rival, Rival::SameSnapshot(_)) {
+                    let reason = format!(
+                        "{unit} has the same snapshot file, so it would serve and overwrite the keys of this server. \
+                         If it is more than the default server that the OS package started, change `data-dir` instead"
+                    );
+                    step.risks([Warning::new(Risk::Unchecked, reason)]);
                 }
                 if matches!(rival, Rival::OnLoopback(_)) {
                     let reason = format!(
