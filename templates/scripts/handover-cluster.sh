@@ -16,6 +16,7 @@ elect_successor() {
             is_primary || return 0
             sleep 0.1
         done
+        failures="$failures ${successor% *}:${successor#* }"
     done
 }
 

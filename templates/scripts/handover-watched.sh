@@ -57,6 +57,8 @@ announce() {
         case $host in '' | "$1") continue ;; esac
         followed=$(field "$(ask "$host" "$peer_port" INFO replication)" master_host)
         [ -n "$followed" ] || continue
+        # If the new primary has died since, the sentinels choose the next one.
+        has "$(ask "$1" "$2" INFO replication)" '^role:master' || followed=$1
         # Skip a peer that already replicates from the new primary: it may be taking the primary role back right now.
         [ "$followed" = "$1" ] || say "pointing $host to the new primary: $(ask "$host" "$peer_port" REPLICAOF "$1" "$2")"
         say "saving the role of $host: $(ask "$host" "$peer_port" CONFIG REWRITE)"
@@ -90,13 +92,14 @@ hand_over() {
             say 'cannot switch over before stopping: a switchover needs two sentinels that see this server as the primary'
             return
         fi
-        # A sentinel ignores its own messages, and would count an unknown sender as one more sentinel.
-        [ "$(printf '%s\n' "$last_hellos" | cut -d , -f 3 | sort -u | wc -l)" -ge 2 ] || { say 'waiting for two sentinels before the switchover' && continue; }
+        # A sentinel ignores its own messages, and would count an unknown sender as one more sentinel. With fewer
+        # than `votes`, the others could be failing over behind a partition.
+        [ "$(printf '%s\n' "$last_hellos" | cut -d , -f 3 | sort -u | wc -l)" -ge "$votes" ] || { say "waiting for $votes sentinels before the switchover" && continue; }
         # Again, because other servers may have begun to stop a moment later.
         find_successor || return
         # shellcheck disable=SC2086 # a host and a port
         set -- $successor
-        switch_roles "$own_host" "$port" "$1" "$2" || continue
+        switch_roles "$own_host" "$port" "$1" "$2" || { failures="$failures $1:$2" && continue; }
         announce "$1" "$2"
         # The sentinels have the message from the successor. Clients that are faster than they are get another chance when
         # this server exits.

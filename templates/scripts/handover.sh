@@ -6,6 +6,8 @@
 handover_seconds=30
 # How long a replica keeps running. If all nodes stop at once, it must outlast the last writes of its primary.
 linger_seconds=5
+# HOST:PORT of the replica in each attempt that has failed.
+failures=''
 
 # The parts for Sentinel and clusters replace this step.
 hand_over() { :; }
@@ -56,12 +58,16 @@ pause_writes() {
     return 1
 }
 
-# Prints PRIORITY HOST PORT of each peer that is in sync. One that is stopping has the priority 0.
+# Prints PRIORITY HOST PORT of each peer that is in sync. One that is stopping has the priority 0. So has one that cannot
+# save, because it would refuse all writes.
 synced_peers() {
     printf '%s\n' "$peers" | while read -r host peer_port; do
         [ -n "$host" ] || continue
         state=$(reply_seconds=2 && ask "$host" "$peer_port" INFO replication)
-        ! has "$state" '^master_link_status:up' || printf '%s %s %s\n' "$(field "$state" slave_priority)" "$host" "$peer_port"
+        has "$state" '^master_link_status:up' || continue
+        disk=$(reply_seconds=2 && ask "$host" "$peer_port" INFO persistence)
+        ! has "$disk" '^rdb_last_bgsave_status:err' && ! has "$disk" '^aof_last_write_status:err' || state=slave_priority:0
+        printf '%s %s %s\n' "$(field "$state" slave_priority)" "$host" "$peer_port"
     done
 }
 
@@ -70,20 +76,28 @@ synced_peers() {
 find_successor() {
     while has_time; do
         synced=$(synced_peers)
-        successor=$(printf '%s\n' "$synced" | awk '$1 > 0 && (!best || $1 < best) { best = $1; chosen = $2 " " $3 } END { print chosen }')
+        successor=$(printf '%s\n' "$synced" | awk -v failures="$failures" '
+            BEGIN { for (i = split(failures, list, " "); i > 0; i--) failed[list[i]]++ }
+            # A failed attempt outweighs any priority.
+            { rank = $1 + failed[$2 ":" $3] * 1e10 }
+            $1 > 0 && (!best || rank < best) { best = rank; chosen = $2 " " $3 }
+            END { print chosen }
+        ')
         [ -z "$successor" ] || return 0
         connected=$(field "$(own INFO replication)" connected_slaves)
-        [ "${connected:-0}" -gt "$(printf '%s' "$synced" | grep -c .)" ] || break
+        if [ "${connected:-0}" -le "$(printf '%s' "$synced" | grep -c .)" ]; then
+            say 'cannot switch over before stopping: every replica is out of sync, cannot save, is stopping too, or has replica-priority 0'
+            return 1
+        fi
         sleep 0.5
     done
-    say 'cannot switch over before stopping: every replica is out of sync, is stopping too, or has replica-priority 0'
+    say "cannot switch over before stopping: no replica has taken over within $handover_seconds seconds"
     return 1
 }
 
 # Neither Sentinel nor a stopping primary chooses this server from now on.
 refuse_promotion() {
-    reply=$(own CONFIG SET replica-priority 0)
-    [ "$reply" = OK ]
+    own CONFIG SET replica-priority 0 >/dev/null
 }
 
 step_down() {

@@ -58,9 +58,12 @@ find_client
 with_login remember_options
 reply=$(reply_seconds=2 && own INFO replication)
 has "$reply" '^role:' || give_up "cannot switch over before stopping: ${reply:-the server does not respond}"
-# See restore_priority in roles.sh.
-has_content "$work/.priority" || { setting replica-priority 100 "$working" >"$work/.priority" && sync "$work/.priority"; } ||
-    give_up "cannot switch over before stopping: cannot write to $work"
 # In a cluster, the permissions of the replicas are enough for the switchover itself.
-refuse_promotion || [ "$kind" = cluster ] || give_up "cannot switch over before stopping: $reply"
+reply=$(own CONFIG GET replica-priority)
+has "$reply" '^replica-priority$' || [ "$kind" = cluster ] || give_up "cannot switch over before stopping: $reply"
+# See restore_priority in roles.sh. A full disk must not prevent the switchover.
+has_content "$work/.priority" || setting replica-priority 100 "$working" >"$work/.priority"
+if has_content "$work/.priority" && sync "$work/.priority"; then
+    refuse_promotion
+fi
 step_down

@@ -156,8 +156,8 @@ pub(super) fn guessed_version(
         named.push(format!("and {} more", guessed.len() - MAX_NAMED_SERVERS));
     }
     Some(Note::warning(format!(
-        "`version` is a guess, because the input shows no server version for {}: correct it in the spec, or import \
-         again with `--version`",
+        "`version` is a guess, because the input shows no server version for {}: correct it in the spec, or \
+         delete the spec and import with `--version`",
         named.join(", ")
     )))
 }

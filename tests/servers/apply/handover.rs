@@ -10,14 +10,20 @@ use crate::support::cli::capture;
 use crate::support::hosts::TestHosts;
 use crate::support::site::{Site, Spec, TlsPorts, Topology};
 
+/// Runs the `stop.sh` of a primary, which must make it a replica.
+#[track_caller]
+fn hand_over(site: &Site, primary: &str) {
+    let run = capture(Command::new(site.start_script(primary).with_file_name("stop.sh")).arg("--hand-over"));
+    assert_eq!((run.code, site.info(primary, "role").as_str()), (Some(0), "slave"), "{}", run.err);
+}
+
 /// Does what the unit does in a stop, while a client writes.
 fn stop_a_primary(mut spec: Spec) {
     spec.set("replica-priority", 42);
     let site = Site::local(spec);
     let writer = site.writer();
     let primary = site.primaries().remove(0);
-    let run = capture(Command::new(site.start_script(&primary).with_file_name("stop.sh")).arg("--hand-over"));
-    assert_eq!((run.code, site.info(&primary, "role").as_str()), (Some(0), "slave"), "{}", run.err);
+    hand_over(&site, &primary);
     site.stop_with(&primary, "TERM");
     writer.wait_for_round();
 
@@ -42,6 +48,25 @@ fn a_primary_hands_over_in_a_cluster() {
     let mut spec = Spec::new(Servers::get(Engine::Redis, "6.2"), Topology::Cluster);
     spec.set("cluster-node-timeout", 5000);
     stop_a_primary(spec);
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_primary_passes_over_replicas_that_cannot_save_or_catch_up() {
+    let site =
+        Site::local(Spec { hosts: vec![1, 2, 3, 4], ..Spec::new(newest(Engine::Redis), Topology::Sentinel) });
+    // A directory in the way fails a write like a full disk, also for root.
+    for (node, file) in [("h1", ".priority"), ("h2", "dump.rdb")] {
+        let path = site.info(node, "config_file").replace("redis.conf", file);
+        let _ = std::fs::remove_file(&path);
+        std::fs::create_dir(&path).unwrap();
+    }
+    site.query::<()>("h2", "BGSAVE");
+    until("the snapshot has failed", || site.info("h2", "rdb_last_bgsave_status") == "err");
+    site.query::<()>("h3", "CLIENT PAUSE 600000 WRITE");
+    site.query::<()>("h1", "SET key 1");
+    hand_over(&site, "h1");
+    assert_eq!(site.primaries(), ["h4"]);
 }
 
 /// Reboots one host after the other, and then all at once. In a cluster, one host then has two primaries when it stops.
