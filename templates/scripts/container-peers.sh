@@ -33,6 +33,8 @@ check_login() {
 # are waiting for.
 prepare() {
     start --check true >/dev/null || exit
+    # Otherwise no other node would seem to object.
+    has "$(timeout 30 "$client" --version)" -cli || give_up "\`timeout 30 $client --version\` fails, so the other nodes cannot be asked"
     said='' deadline=$(($(date +%s) + login_seconds))
     while :; do
         if problem=$(start 2>&1); then

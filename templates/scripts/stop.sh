@@ -23,7 +23,12 @@ say() {
 }
 
 # ask HOST PORT COMMAND...: prints the response of a node of this deployment.
-ask() (
+ask() {
+    send "$@" </dev/null 2>&1 | tr -d '\r'
+}
+
+# Only for a subshell, because it overwrites `port` and `password`.
+send() {
     host=$1 port=$2 with_timeout="timeout ${reply_seconds:-5}" account=$admin_login
     shift 2
     case $1 in PUBLISH | SUBSCRIBE) account=${sentinel_login:-$account} ;; esac
@@ -31,8 +36,8 @@ ask() (
     [ -z "$account" ] || secret "${account#* }"
     # The last `--user` counts.
     [ -z "$value" ] || { password=$value && set -- --user "${account%% *}" "$@"; }
-    eval "call $client_options" '"$@"' </dev/null 2>&1 | tr -d '\r'
-)
+    eval "call $client_options" '"$@"'
+}
 
 own() {
     ask "$own_host" "$port" "$@"

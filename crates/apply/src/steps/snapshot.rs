@@ -109,11 +109,15 @@ pub(super) fn keep_snapshot(
         &cluster_file,
     ];
     host.run(node.service(), &args)?;
-    let bytes = format!("#!/bin/sh\n{variables}\n{}\n{RESTORE_SCRIPT}", scripts::TOOLS.text).into_bytes();
+    let bytes = restore_script(&variables).into_bytes();
     let script = HostFile { path: format!("{dir}/{RESTORE_FILE}"), mode: 0o600, bytes };
     host.write_private(node.service(), &[script])?;
     node.has_snapshot.store(true, Ordering::Relaxed);
     Ok(())
+}
+
+fn restore_script(variables: &str) -> String {
+    format!("#!/bin/sh\n{variables}\n{}\n{RESTORE_SCRIPT}", scripts::TOOLS.text)
 }
 
 /// The problem if the node's user cannot work in the directory that its server has now, as when the user changes too.
@@ -212,4 +216,29 @@ fn free_space(node: &DeclaredNode<'_>, host: &dyn Host, dir: &str) -> Result<(u6
         Some((kilobytes.parse::<u64>().ok()? * 1024, mount_point.to_owned()))
     });
     parsed.ok_or_else(|| HostError::Failed(format!("`df` does not show the free space of {dir}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use cachewright_test_servers::broken_tools::assert_fails_closed;
+    use cachewright_test_servers::files::write;
+
+    #[test]
+    fn moved_slots_prevent_a_restore_whichever_tool_is_broken() {
+        let dir = tempfile::TempDir::new().unwrap();
+        let write_nodes = |path: &str, slots: &str| {
+            let line = format!("id 127.0.0.1:1@2 myself,master - 0 0 1 connected {slots}\n");
+            write(&dir.path().join(path), line.as_bytes(), 0o600);
+        };
+        let script = super::restore_script("data=. working=/dev/null snapshot=kept new_nodes=nodes.conf");
+        let mut command = Command::new("sh");
+        command.args(["-c", &script, "restore.sh", "--check"]).current_dir(&dir);
+        write_nodes("kept/nodes.conf", "0-99");
+        write_nodes("nodes.conf", "0-99");
+        assert!(command.status().unwrap().success());
+        write_nodes("nodes.conf", "0-50");
+        assert_fails_closed(&mut command, 5);
+    }
 }
