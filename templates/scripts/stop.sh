@@ -51,7 +51,7 @@ remember_options() {
 # Two elections at once would split the votes, and the loser cannot try again for a minute. The lock is on the directory
 # that the nodes of this deployment share.
 in_turn() {
-    { flock -w "$handover_seconds" 9; "$@"; } 9<"$here/.."
+    { flock -w "${handover_seconds:?}" 9; "$@"; } 9<"$here/.."
 }
 
 # Variables from the environment would be passed on with their new values.

@@ -646,7 +646,7 @@ fn shellcheck_finds_nothing_in_the_scripts() {
         ),
         read("common container handover handover-watched container-peers container-watched"),
         read("common container handover handover-cluster container-peers container-cluster"),
-        read("common handover handover-cluster stop"),
+        read("common stop"),
         read("common container container-sentinel"),
         read("container-namespace"),
         read("tools backup"),

@@ -11,7 +11,7 @@ use x509_parser::prelude::{
 use super::{CertificateProblem, Usage, parse};
 
 pub(super) const OTHER_CONSTRAINTS: &str = "name constraints other than for DNS names and IP addresses";
-/// The OIDs of a type of key and of its signature algorithms start alike: 1.2.840.113549 for RSA.
+/// The OIDs of a type of key and of its signature algorithms share a prefix: 1.2.840.113549 for RSA.
 const KEY_FAMILY_BYTES: usize = 5;
 /// The extensions that must not be malformed, even if they are not critical.
 const RESTRICTIONS: [Oid<'static>; 9] = [
