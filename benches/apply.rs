@@ -59,6 +59,8 @@ const RESTARTS: usize = 2;
 const MAX_STALL: Duration = Duration::from_secs(5);
 /// The same for a stock client, while the host of a primary reboots.
 const MAX_REBOOT_STALL: Duration = Duration::from_secs(3);
+/// Long enough for the other nodes to declare the host down.
+const REBOOT_TIME: Duration = Duration::from_secs(20);
 /// The shards of the large cluster, with one replica each. Its 48 servers need the whole machine.
 const LARGE_CLUSTER_SHARDS: usize = 24;
 /// The limit for a rolling restart of the large cluster. Reading all of each server before each step takes five times as many.
@@ -149,7 +151,7 @@ fn measure_reboots(topology: Topology) -> Duration {
         let primary = site.primaries().remove(0);
         let index = hosts.hosts.iter().position(|host| primary.starts_with(&host.name)).unwrap();
         longest = longest.max(measure_stock_clients(&site, "reboot", |site| {
-            hosts.reboot(index..index + 1);
+            hosts.reboot_slowly(index..index + 1, REBOOT_TIME);
             until("there is no drift", || site.run(&["drift"]).code == Some(0));
         }));
     }

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::logs;
@@ -119,9 +120,15 @@ impl TestHosts {
 
     /// Shuts the hosts with these indexes down at the same time, and boots them again.
     pub(crate) fn reboot(&self, indexes: Range<usize>) {
+        self.reboot_slowly(indexes, Duration::ZERO);
+    }
+
+    /// Like [`Self::reboot`], and keeps the hosts off the network for a while, as real machines are.
+    pub(crate) fn reboot_slowly(&self, indexes: Range<usize>, downtime: Duration) {
         let hosts = &self.hosts[indexes];
         let containers: Vec<&str> = hosts.iter().map(|host| host.container.as_str()).collect();
         docker(&[&["stop", "-t", "60"][..], &containers].concat());
+        std::thread::sleep(downtime);
         // Docker hands out the lowest free address, so they must come back in their order.
         for host in hosts {
             docker(&["start", &host.container]);
