@@ -212,7 +212,7 @@ pub(super) fn error(error: &rustls::Error) -> Error {
     }
 }
 
-/// Carries a problem through rustls, to [`error`].
+/// Carries a problem through rustls, to the function `error`.
 impl From<CertificateProblem> for rustls::Error {
     fn from(problem: CertificateProblem) -> Self {
         CertificateError::Other(OtherError(Arc::new(problem))).into()

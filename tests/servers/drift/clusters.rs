@@ -68,6 +68,14 @@ fn begin_migration(from: &RunningServer, to: &RunningServer, slot: u16) {
     from.command(&["CLUSTER", "SETSLOT", &slot, "MIGRATING", &cluster_node_id(to)]);
 }
 
+/// Begins to migrate a slot from its current owner to another primary, and returns both.
+fn open_slot(instances: &[RunningServer], slot: u16) -> (&RunningServer, &RunningServer) {
+    let primaries = instances.iter().filter(|node| has_role(node, "master"));
+    let (owners, others): (Vec<_>, Vec<_>) = primaries.partition(|node| owns_slot(node, slot));
+    begin_migration(owners[0], others[0], slot);
+    (owners[0], others[0])
+}
+
 /// Assigns a slot to its new owner, which is informed first.
 fn finish_migration(from: &RunningServer, to: &RunningServer, primaries: &[&RunningServer], slot: u16) {
     let slot = slot.to_string();
@@ -169,12 +177,8 @@ fn moved_slots_are_drift_but_failovers_are_not() {
         assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}, after a failover");
 
         // A slot is reported as drift both during its migration and after it.
-        let primaries: Vec<&RunningServer> =
-            instances.iter().filter(|node| has_role(node, "master")).collect();
         let slot = 100_u16;
-        let from = primaries.iter().find(|node| owns_slot(node, slot)).unwrap();
-        let to = primaries.iter().find(|node| cluster_node_id(node) != cluster_node_id(from)).unwrap();
-        begin_migration(from, to, slot);
+        open_slot(&instances, slot);
         let during_migration = differences(&fleet, &DriftOptions::default());
         assert_eq!(during_migration.len(), 2, "{server}: {during_migration:?}");
         assert!(
@@ -182,7 +186,10 @@ fn moved_slots_are_drift_but_failovers_are_not() {
             "{during_migration:?}"
         );
         apply_as_suggested(&fleet, server);
-        begin_migration(from, to, slot);
+        // That run may have spread the primaries again.
+        let (from, to) = open_slot(&instances, slot);
+        let primaries: Vec<&RunningServer> =
+            instances.iter().filter(|node| has_role(node, "master")).collect();
         finish_migration(from, to, &primaries, slot);
         wait::until("all know of the move", || {
             instances.iter().all(|node| slot_owner(node, slot) == Some(cluster_node_id(to)))

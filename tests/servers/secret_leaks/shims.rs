@@ -9,7 +9,7 @@ use cachewright_test_servers::files::write;
 use crate::support::canary::find_leak;
 
 /// The programs of /usr/bin that get a shim, if they exist.
-const PROGRAMS: [&str; 30] = [
+const PROGRAMS: [&str; 31] = [
     "awk",
     "cat",
     "chmod",
@@ -27,6 +27,7 @@ const PROGRAMS: [&str; 30] = [
     "mkdir",
     "mktemp",
     "mv",
+    "od",
     "readlink",
     "rm",
     "sed",
