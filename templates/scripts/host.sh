@@ -77,7 +77,7 @@ check_host() {
 
 # Checks what a start by the unit needs besides the working files. Run as the user of the server.
 check_unit() {
-    [ -x "$server" ] || give_up "$server is missing: install it, set 'service.program' in the spec, or pass the path of the server binary after --check"
+    [ -x "$server" ] || give_up "$server is missing: install it, set 'service.binary' in the spec, or pass the path of the server binary after --check"
     found=$("$server" --version 2>&1 | sed -n 's/.* v=\([0-9.]*\).*/\1/p')
     [ -n "$found" ] || give_up "$server --version prints no version"
     oldest=$(printf '%s\n' "$found" "$version" | sort -t . -k 1,1n -k 2,2n -k 3,3n | head -n 1)

@@ -171,15 +171,12 @@ fn more_access_and_other_code_are_at_the_top() {
             "echo 'users.ops = { password.env = \"OPS\", rules = \"~a:* +get\" }' >>prod.toml",
             &["**check first**", "user ops"],
         ),
-        (
-            "echo 'service = { user = \"root\", program = \"/opt/a\" }' >>prod.toml",
-            &["system user", "program"],
-        ),
+        ("echo 'service = { user = \"root\", binary = \"/opt/a\" }' >>prod.toml", &["system user", "binary"]),
         ("echo 'modules = [{ path = \"/opt/a.so\" }]' >>prod.toml", &["module a: different code"]),
         ("sed -i 's#redis:7.2.4#example/redis:7.2.5#' compose.yaml", &["image: different code"]),
         (
             "sed -i 's#redis-server \\(.*\\)#sh -c \"/a; redis-server \\1 --hz 20\"#' compose.yaml",
-            &["program: different code"],
+            &["binary: different code"],
         ),
         (
             "sed -i 's/mem_limit: 1g/mem_limit: 64m\\n    privileged: true/' compose.yaml",

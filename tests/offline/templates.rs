@@ -49,7 +49,7 @@ config = { memory-limit = 1024, slab_chunk_max = 524288 }
 peers-locked-out = "allow"
 few-sentinels = "allow"
 clients-locked-out = "allow"
-exposed-version = { level = "allow", reason = "tests an option of an old memcached" }
+vulnerable-version = { level = "allow", reason = "tests an option of an old memcached" }
 "#;
 
 const CANARY: &str = "c4n4ry-b1rd";
@@ -212,7 +212,7 @@ fn artifacts_are_where_they_are_declared() {
     );
 
     // One file for the whole spec.
-    let all = "{% for deployment in deployments + sentinels %}{{ deployment.folder }} {% endfor %}";
+    let all = "{% for deployment in deployments + sentinels %}{{ deployment.output_dir }} {% endfor %}";
     let top = spec_dir(&with_artifact("architecture", "monitoring/a"), &[("templates/a.j2", all)]);
     assert_eq!(rendered(top.path(), "monitoring/a"), "carts fragments sessions sentinels-main ");
 

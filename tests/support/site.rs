@@ -193,7 +193,7 @@ impl Spec {
     fn version_and_service_keys(&self) -> String {
         let user = if self.has_package_defaults { self.server.engine.name() } else { "redis" };
         format!(
-            "version = \"{}\"\nservice = {{ user = \"{user}\", program = {:?} }}",
+            "version = \"{}\"\nservice = {{ user = \"{user}\", binary = {:?} }}",
             self.server.version,
             self.server.binary.display(),
         )

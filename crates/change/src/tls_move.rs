@@ -202,7 +202,7 @@ impl TlsMove {
             }
             _ => None,
         };
-        let exposure = if is_on { None } else { Some(Harm::PlainLinks) };
+        let exposure = if is_on { None } else { Some(Harm::PlaintextLinks) };
         exposure.into_iter().chain(lockout).map(Harm::hazard).reduce(Hazard::and)
     }
 

@@ -162,8 +162,7 @@ pub enum ChangeClass {
     Changed,
     /// The spec does not set it, and it is not the server's default.
     NotInSpec,
-    /// An expected change, such as a failover or a limit of the machine. It is drift only with `--deny moved`.
-    #[strum(serialize = "moved")]
+    /// An expected change, such as a failover or a limit of the machine. It is drift only with `--deny expected`.
     Expected,
     /// It could not be read or compared.
     Unreadable,

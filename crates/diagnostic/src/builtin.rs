@@ -8,8 +8,8 @@
 use super::declare_rule;
 
 declare_rule! {
-    ALIAS_CONTRADICTION,
-    "alias-contradiction", group: Settings, level: Error, enabled: Always, needs: Spec
+    CONFLICTING_ALIASES,
+    "conflicting-aliases", group: Settings, level: Error, enabled: Always, needs: Spec
 }
 declare_rule! {
     ARTIFACT_CLASH,
@@ -25,8 +25,8 @@ declare_rule! {
     "cyclic-extends", group: Language, level: Error, enabled: Always, needs: Spec
 }
 declare_rule! {
-    DERIVED_BY_HAND,
-    "derived-by-hand", group: Settings, level: Error, enabled: Always, needs: Spec, tag: WrongTable & Derived
+    DERIVED_SETTING_CONFLICT,
+    "derived-setting-conflict", group: Settings, level: Error, enabled: Always, needs: Spec, tag: WrongTable & Derived
 }
 declare_rule! {
     DOES_NOT_SURVIVE,

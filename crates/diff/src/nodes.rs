@@ -160,7 +160,7 @@ pub(super) fn service_changes(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) ->
         // The directory of the scripts only counts if the spec sets it.
         let old_scripts = old_node.deployment.spec.install_dir.is_some().then_some(&old.install_dir);
         let new_scripts = new_node.deployment.spec.install_dir.is_some().then_some(&new.install_dir);
-        changes.extend(restart_for("program", Some(&old.binary), Some(&new.binary), Harm::OtherCode));
+        changes.extend(restart_for("binary", Some(&old.binary), Some(&new.binary), Harm::OtherCode));
         changes.extend(restart_for("scripts", old_scripts, new_scripts, Harm::OtherCode));
         changes.extend(restart_for("system user", Some(&old.user), Some(&new.user), Harm::OtherSystemUser));
         changes.extend(restart_for(

@@ -94,7 +94,7 @@ impl<'m> MemcachedServer<'m> {
     }
 
     /// Whether it listens on all addresses, which it also does without `listen`.
-    pub(super) fn listens_everywhere(&self) -> bool {
+    pub(super) fn listens_on_all_interfaces(&self) -> bool {
         self.listens_on_tcp() && self.addresses().any(is_wildcard)
     }
 

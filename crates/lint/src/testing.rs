@@ -33,7 +33,7 @@ pub(crate) fn check_memcached(version: &str, config: &str) -> Vec<&'static str> 
         "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n\
          [memcached.m]\nversion = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
     ));
-    names.retain(|name| *name != "exposed-version");
+    names.retain(|name| *name != "vulnerable-version");
     names
 }
 

@@ -99,7 +99,7 @@ pub enum ErrorKind {
     Timeout,
     WrongPassword,
     /// Busy, loading, or out of connections.
-    Occupied,
+    Busy,
     Forbidden,
     UnknownServer,
     Unsupported,
@@ -131,7 +131,7 @@ impl Error {
             Error::Timeout => ErrorKind::Timeout,
             Error::NoAuth | Error::WrongPass(_) => ErrorKind::WrongPassword,
             Error::Loading(_) | Error::Busy(_) | Error::ConnectionRejected(_) | Error::ProtectedMode(_) => {
-                ErrorKind::Occupied
+                ErrorKind::Busy
             }
             Error::NoPerm(_) => ErrorKind::Forbidden,
             Error::UnknownServer(_) => ErrorKind::UnknownServer,

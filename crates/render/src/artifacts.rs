@@ -31,7 +31,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, is_selected: impl Fn(&str) -> bo
             // `clients` renders the artifacts for users.
             ArtifactScope::Architecture | ArtifactScope::User => {}
             ArtifactScope::Node | ArtifactScope::Deployment => {
-                let selected = fleet.groups().filter(|group| is_selected(&group.folder));
+                let selected = fleet.groups().filter(|group| is_selected(&group.output_dir));
                 for group in selected.filter(|group| artifact.applies_to(group.kind, &group.name)) {
                     if artifact.scope == ArtifactScope::Node {
                         emit_for_nodes(renderer, artifact, group);
@@ -71,7 +71,7 @@ fn emit_for_deployment(renderer: &mut Renderer<'_>, artifact: &CustomArtifact, g
         spec: &renderer.model.name,
         deployment: group.record.clone(),
     };
-    let location = FileLocation { dir: &group.folder, node: None, file: &artifact.path };
+    let location = FileLocation { dir: &group.output_dir, node: None, file: &artifact.path };
     add(renderer, artifact, location, &Value::from(Serde(data)));
 }
 
@@ -83,7 +83,7 @@ fn emit_for_nodes(renderer: &mut Renderer<'_>, artifact: &CustomArtifact, group:
             node: node.clone(),
             deployment: group.record.clone(),
         };
-        let location = FileLocation { dir: &group.folder, node: Some(id), file: &artifact.path };
+        let location = FileLocation { dir: &group.output_dir, node: Some(id), file: &artifact.path };
         add(renderer, artifact, location, &Value::from(Serde(data)));
     }
 }

@@ -84,7 +84,7 @@ fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
             model.monitored_deployments(set).find(|(watched, ..)| watched.name == deployment.name)?;
         // A failover needs the quorum, and also a majority of all sentinels to elect a leader.
         let needed = usize::try_from(monitor.quorum.value).unwrap_or(0).max(set.nodes.len() / 2 + 1);
-        Some(json!({ "folder": set.dir_name(), "master_name": monitor.master_name, "needed": needed }))
+        Some(json!({ "output_dir": set.dir_name(), "master_name": monitor.master_name, "needed": needed }))
     });
     let backup = deployment
         .backup
@@ -108,7 +108,7 @@ fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
 
 /// The content of `.mcp.json`: the MCP server of cachewright, and a Redis one for each deployment that has `spec.user`.
 fn mcp_config(model: &Model, spec: &McpSpec) -> Value {
-    let dir = spec.folder.as_ref().map_or(".", |dir| &dir.value);
+    let dir = spec.dir.as_ref().map_or(".", |dir| &dir.value);
     let mut servers = json!({ "cachewright": { "command": "cachewright", "args": ["mcp", "--", dir] } });
     for deployment in model.servers() {
         let user = spec.user.as_ref().and_then(|name| deployment.user(name));

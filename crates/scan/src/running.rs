@@ -119,7 +119,7 @@ pub fn add_servers_for_import<'d>(
 /// server that asks for a password, or has a wrong certificate, must stay out.
 fn is_outage(error: &Error) -> bool {
     matches!(error, Error::NoConnection(_) | Error::ConnectionLost(_) | Error::Timeout)
-        || error.kind() == ErrorKind::Occupied
+        || error.kind() == ErrorKind::Busy
 }
 
 /// The running servers, and for each member the index of its server. A member is named after its address.

@@ -368,7 +368,7 @@ impl Rewriter<'_> {
         let gid = rustix::process::getgid().as_raw();
         group.set(
             "service",
-            table([("user", text(uid)), ("group", text(gid)), ("program", text(program.display()))], span),
+            table([("user", text(uid)), ("group", text(gid)), ("binary", text(program.display()))], span),
             span,
         );
         group.set("install-dir", self.path(&format!("files/{}", node.group_dir())), span);

@@ -57,8 +57,8 @@ pub(super) struct DriftArgs {
     #[arg(long)]
     all: bool,
 
-    /// With `moved`, also count expected changes as drift, such as a new primary after a failover
-    #[arg(long, value_name = "WHAT", value_parser = ["moved"])]
+    /// With `expected`, also count expected changes as drift, such as a new primary after a failover
+    #[arg(long, value_name = "WHAT", value_parser = ["expected"])]
     deny: Option<String>,
 
     /// Do not count the known drift that is listed in this file. Each entry has a reason and an expiry date
@@ -186,7 +186,7 @@ fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<E
     let drift = detect(model, &selected, &access, drift_options, || progress.step());
     progress.finish();
 
-    // `moved` is the only value of `--deny`.
+    // `expected` is the only value of `--deny`.
     let deny_expected = args.deny.is_some();
     let report = DriftReport {
         model,

@@ -318,7 +318,7 @@ fn a_fault_is_found_in_every_input_and_beside_any_other() {
         ("redis-server", "unlimited-memory", "--maxmemory 0"),
         ("redis-server", "min-replicas-off", "--min-replicas-to-write 1 --min-replicas-max-lag 0"),
         ("memcached", "memory-overcommitted", "-m 8192"),
-        ("memcached", "no-free-connection", "-c 10"),
+        ("memcached", "low-conn-limit", "-c 10"),
     ] {
         let unrelated = if program == "memcached" { "-o modern -R 0" } else { &mistakes };
         let (without_value, _) = args.rsplit_once(' ').unwrap();

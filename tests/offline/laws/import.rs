@@ -99,7 +99,7 @@ fn violations(stack: &Stack) -> Option<Vec<String>> {
     // A spec states how many peers there are, so it is never partly checked for that.
     let lost = in_files.difference(&in_spec).filter(|rule| !rule.has_tag(Tag::Unchecked));
     // A spec runs the official image instead of Bitnami's.
-    let lost = lost.filter(|rule| !["frozen-image", "withdrawn-image"].contains(&rule.name));
+    let lost = lost.filter(|rule| !["unmaintained-image", "withdrawn-image"].contains(&rule.name));
     for rule in lost.filter(|rule| rule.is_lint() && rule.applies(model.knowledge.known)) {
         violations.push(format!("only the files have {}", rule.name));
     }

@@ -22,7 +22,7 @@ use super::{Exception, assert_partial_law};
 use crate::support::examples::spec_with_warning;
 
 const EXCEPTIONS: &[Exception] = &[
-    Exception { input: "rules/crashing-statistics", why: "no file of memcached on a host has its version" },
+    Exception { input: "rules/stats-settings-crash", why: "no file of memcached on a host has its version" },
     Exception { input: "rules/tiny-slab-chunks", why: "no file of memcached on a host has its version" },
     Exception { input: "rules/data-not-saved", why: "the purpose is only in the spec" },
     Exception { input: "rules/too-many-workers", why: "the finding is about the CPUs of the host" },
@@ -35,10 +35,13 @@ const EXCEPTIONS: &[Exception] = &[
     Exception { input: "rules/replica-buffer-too-small", why: "the write rate is only in the spec" },
     Exception {
         input: "rules/uncovered-keyspace",
-        why: "without keyspaces, the same mistake is `undone-rule`",
+        why: "without keyspaces, the same mistake is `overridden-acl-rule`",
     },
     Exception { input: "rules/ignored-requirepass", why: "the ACL file is not rendered, so it is unknown" },
-    Exception { input: "rules/unseen-include", why: "the included file is not rendered, so it is unknown" },
+    Exception {
+        input: "rules/unchecked-include",
+        why: "the included file is not rendered, so it is unknown",
+    },
 ];
 
 /// The facts that both a spec and its rendered files show. Hosts, intent and keyspaces are only in the spec.

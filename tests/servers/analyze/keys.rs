@@ -48,7 +48,7 @@ fn heavy_a_big_list_undeclared_keys_and_missing_ttls_are_reported() {
             // The keys match the spec.
             run_script(&node, 60_000, "'SET', 'session:' .. i, string.rep('x', 100), 'EX', 3600");
             let healthy = analyze(&[&spec]).1;
-            assert!(findings(&healthy).all(|finding| finding["rule"] == "exposed-version"), "{healthy:#}");
+            assert!(findings(&healthy).all(|finding| finding["rule"] == "vulnerable-version"), "{healthy:#}");
             let row = pattern(&healthy, "session:*");
             let measured_to_declared =
                 row["bytes"].as_f64().unwrap() / row["declaredBytes"][0].as_f64().unwrap();
@@ -163,7 +163,7 @@ fn imported_keyspaces_describe_the_keys() {
 #[ignore = "needs servers: run scripts/test"]
 fn without_a_spec_the_rules_of_check_apply() {
     let node = Servers::get(Engine::Redis, "7.0").launch().line("lua-time-limit 0").start();
-    assert_fires(&node, "endless-scripts", "\"category\":\"configuration\"");
+    assert_fires(&node, "unkillable-scripts", "\"category\":\"configuration\"");
 }
 
 #[test]

@@ -32,7 +32,7 @@ fn lints_set_the_level_and_the_exit_code() {
             let (_dir, spec) = spec_for(&instance, lints);
             let (code, result) = analyze(&[&spec]);
             let actual: Vec<String> = findings(&result)
-                .filter(|finding| finding["rule"] != "exposed-version")
+                .filter(|finding| finding["rule"] != "vulnerable-version")
                 .map(|finding| ["rule", "priority"].map(|field| finding[field].as_str().unwrap()).join("="))
                 .collect();
             assert_eq!((code, actual.join(" ").as_str()), (exit, expected), "{lints}");

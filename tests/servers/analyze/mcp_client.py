@@ -1,4 +1,4 @@
-"""Talks to `cachewright mcp` with the official Python SDK. Runs in a folder with a shop.toml whose server is up."""
+"""Talks to `cachewright mcp` with the official Python SDK. Runs in a directory with a shop.toml whose server is up."""
 
 import asyncio
 import subprocess

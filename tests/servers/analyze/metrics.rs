@@ -162,7 +162,7 @@ fn every_format_shows_problems_and_unchecked_nodes() {
     // The server refuses writes, because it has no replica. Nothing listens for `gone`, which causes exit code 3.
     let (dir, spec) = spec_for(
         &node,
-        "lints.exposed-version = 'allow'\n[memcached.gone]\nversion = \"1.6\"\nhosts = [\"a\"]\nport = 1\n",
+        "lints.vulnerable-version = 'allow'\n[memcached.gone]\nversion = \"1.6\"\nhosts = [\"a\"]\nport = 1\n",
     );
 
     let texts = ["human", "github", "junit", "json", "prometheus"].map(|format| {

@@ -269,7 +269,7 @@ fn evicted_jobs_resyncs_and_attacks_are_reported() {
         std::fs::create_dir_all(&cron).unwrap();
         let lines = ["maxmemory 8mb", "maxmemory-policy allkeys-lru", "dbfilename root"];
         let node = launch.line(format!("dir {}", cron.display())).lines(lines).start();
-        assert_eq!(assert_fires(&node, "attacked-server", "var/spool/cron/root"), 1);
+        assert_eq!(assert_fires(&node, "compromised-server", "var/spool/cron/root"), 1);
 
         // The jobs need more than `maxmemory`, so some are evicted.
         run_repeatedly(&node, 2000, "SETRANGE job:# 5000 x");
@@ -339,7 +339,7 @@ fn sentinels_that_share_an_id_are_reported() {
         );
         change_topology(&spec, "sentinel");
 
-        assert_fires_with(&[&spec, "sentinels-main"], "sentinels-apart", "only 1 of the 2");
+        assert_fires_with(&[&spec, "sentinels-main"], "incomplete-sentinel-set", "only 1 of the 2");
     });
 }
 

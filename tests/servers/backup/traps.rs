@@ -158,7 +158,7 @@ fn heavy_drift_and_analyze_see_stopped_backups_without_the_repository() {
     let repository = TempDir::new().unwrap();
     let spec = format!(
         "format = 1\nname = 'shop'\nhosts.here.address = '127.0.0.1'\n[redis.jobs]\nversion = '7.4'\ntopology = 'standalone'\n\
-         hosts = ['here']\nport = {}\nservice.program = {:?}\nobserver = {{ user = 'ci', password.env = 'CI', analyze = true }}\n\
+         hosts = ['here']\nport = {}\nservice.binary = {:?}\nobserver = {{ user = 'ci', password.env = 'CI', analyze = true }}\n\
          backup = {{ to = {:?}, password.env = 'BACKUP', every = '1h' }}\n",
         running.port(),
         server.binary.display(),

@@ -126,10 +126,10 @@ fn errors_are_distinguished() {
 
     // Each reply, and the name of the error kind that it must cause.
     for (reply, expected) in [
-        ("-LOADING Redis is loading the dataset in memory\r\n", "occupied"),
-        ("-BUSY Redis is busy running a script.\r\n", "occupied"),
-        ("-ERR max number of clients reached\r\n", "occupied"),
-        ("-DENIED Redis is running in protected mode\r\n", "occupied"),
+        ("-LOADING Redis is loading the dataset in memory\r\n", "busy"),
+        ("-BUSY Redis is busy running a script.\r\n", "busy"),
+        ("-ERR max number of clients reached\r\n", "busy"),
+        ("-DENIED Redis is running in protected mode\r\n", "busy"),
         ("-NOAUTH Authentication required.\r\n", "wrong-password"),
         ("-NOPERM this user has no permissions to run the 'info' command\r\n", "forbidden"),
         ("$5\r\nhello\r\n", "unknown-server"),
@@ -174,7 +174,7 @@ fn errors_of_real_servers() {
             let Err(error) = open.try_command(&["PING"]) else { return false };
             error.to_string().contains("BUSY") || error.to_string().contains("busy")
         });
-        assert_eq!(observe_error(open.port()).kind().name(), "occupied", "{server}");
+        assert_eq!(observe_error(open.port()).kind().name(), "busy", "{server}");
         open.command(&["SCRIPT", "KILL"]);
         assert!(endless.join().unwrap().is_err());
 

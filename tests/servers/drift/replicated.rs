@@ -1,6 +1,6 @@
 //! A primary and its replicas: `drift` checks the current roles, which may differ from the spec's initial ones.
 //!
-//! A role that has changed in a failover is reported as `moved`, which does not count as drift. A wrong role is
+//! A role that has changed in a failover is reported as `expected`, which does not count as drift. A wrong role is
 //! reported as `changed`. In every test, `nodes[0]`, `nodes[1]` and `nodes[2]` are `a`, `b` and `c`.
 
 use cachewright_change::{Action, ChangeClass};
@@ -28,7 +28,7 @@ fn spec(server: &Server, port: u16) -> String {
     )
 }
 
-/// All differences except `moved` ones, one per line. Unlike `is_drift()`, this includes what was unreadable or skipped.
+/// All differences except `expected` ones, one per line. Unlike `is_drift()`, this includes what was unreadable or skipped.
 fn counted_drift(fleet: &LocalFleet) -> Vec<String> {
     let mut lines = Vec::new();
     for (node, outcome) in drift(fleet, &DriftOptions::default()) {
@@ -74,8 +74,8 @@ fn failovers_are_not_drift_but_lost_replicas_are() {
         assert_eq!(counted_drift(&fleet), [""; 0], "{server}, moved");
         let moved = differences(&fleet, &DriftOptions::default());
         assert_eq!(moved.len(), 2, "{server}: {moved:?}");
-        assert!(moved[0].contains("set/a: moved role: primary -> replica of 127.0.0.3"), "{moved:?}");
-        assert!(moved[1].contains("set/b: moved role: replica of 127.0.0.2"), "{moved:?}");
+        assert!(moved[0].contains("set/a: expected role: primary -> replica of 127.0.0.3"), "{moved:?}");
+        assert!(moved[1].contains("set/b: expected role: replica of 127.0.0.2"), "{moved:?}");
 
         // Two primaries: a -> b, and c on its own.
         nodes[2].command(&["REPLICAOF", "NO", "ONE"]);

@@ -1,6 +1,6 @@
 //! Drift of a sentinel set that monitors a primary and its replicas.
 //!
-//! In the lines of `differences`, `watch NAME` is what a sentinel knows about the primary NAME, and `moved` marks an
+//! In the lines of `differences`, `watch NAME` is what a sentinel knows about the primary NAME, and `expected` marks an
 //! expected change that does not count as drift.
 //!
 //! In these tests, the password `{ env = "NAME" }` has the value `secret-of-env:NAME`.
@@ -263,11 +263,11 @@ fn assert_failover_is_not_drift(fixture: &Fixture) {
     wait::until("the sentinel begins a failover", || {
         fixture.sentinels[0].try_command(&["SENTINEL", "FAILOVER", MASTER_NAME]).is_ok()
     });
-    let address = format!(" moved watch {MASTER_NAME} address: ");
-    let role = " moved role: ";
+    let address = format!(" expected watch {MASTER_NAME} address: ");
+    let role = " expected role: ";
     // Two servers have exchanged their roles, and all three sentinels have the new address.
     fixture.wait_for_differences(&[role, role, &address, &address, &address]);
     let reported = fixture.differences();
-    assert!(reported.iter().all(|line| line.contains(": moved ")), "{server}: {reported:?}");
+    assert!(reported.iter().all(|line| line.contains(": expected ")), "{server}: {reported:?}");
     println!("{server}: after a failover, the move is shown and nothing counts");
 }

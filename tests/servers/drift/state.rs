@@ -123,7 +123,7 @@ fn the_first_sync_of_a_replica_is_not_an_error() {
         let role: Vec<&String> = reported.iter().filter(|line| line.contains(" role: ")).collect();
         assert!(
             role.len() == 1
-                && role[0].starts_with("set/b: moved role")
+                && role[0].starts_with("set/b: expected role")
                 && role[0].contains("sync in progress"),
             "{server}: {reported:?}"
         );

@@ -37,7 +37,7 @@ fn certificates_are_checked() {
         let soon = differences(&fleet, &DriftOptions::default());
         assert_eq!(soon.len(), 1, "{server}: {soon:?}");
         assert!(
-            soon[0].contains("one/a: moved certificate") && soon[0].contains("the certificate expires"),
+            soon[0].contains("one/a: expected certificate") && soon[0].contains("the certificate expires"),
             "{soon:?}"
         );
         let now = time::OffsetDateTime::now_utc();

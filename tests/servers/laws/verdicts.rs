@@ -28,14 +28,14 @@ fn facts_of_running_servers() -> Facts {
 
 /// The examples that never get to run, and why.
 const NOT_STARTED: &[(&[&str], &str)] = &[
-    (&["no-free-connection"], "the server exits at once"),
+    (&["low-conn-limit"], "the server exits at once"),
     (
         &[
             "impossible-writes",
             "maxmemory-too-small",
-            "peers-lack-rights",
+            "peers-lack-permissions",
             "peers-locked-out",
-            "too-few-clients",
+            "low-maxclients",
         ],
         "`up` waits for a set that works; `analyze::judge` and `analyze::one_url` have such faults",
     ),
@@ -46,13 +46,13 @@ const NOT_FOUND: &[(&[&str], &str)] = &[
     (
         &[
             "clients-locked-out",
-            "memcached-everywhere",
+            "memcached-on-all-interfaces",
             "no-keepalive",
             "open-server",
             "open-udp",
             "open-user",
-            "plain-links",
-            "plain-text-in-public",
+            "plaintext-links",
+            "public-plaintext",
             "unlocked-commands",
             "unreachable-bind",
         ],
@@ -76,16 +76,19 @@ const NOT_FOUND: &[(&[&str], &str)] = &[
     (&["unverified-on-platform"], "it is about a managed service"),
     (&["nothing-expires"], "`up` adds an admin, who may set a TTL"),
     (
-        &["crashing-statistics", "fixed-hash-table", "storage-without-path"],
+        &["stats-settings-crash", "fixed-hash-table", "storage-without-path"],
         "memcached does not show the option",
     ),
     (&["majority-in-one-place", "too-many-workers"], "only the spec has the hosts"),
     (&["replica-buffer-too-small", "short-backlog"], "only the spec has the write rate"),
     (
-        &["pools-exceed-maxclients", "readable-password", "unfit-for-library", "unsupported-by-library"],
+        &["pools-exceed-maxclients", "readable-password", "unsafe-for-library", "unsupported-by-library"],
         "only the spec says who logs in as a user",
     ),
-    (&["renamed-for-peers"], "no server shows its `rename-command`, and `check` has judged those of a spec"),
+    (
+        &["required-command-renamed"],
+        "no server shows its `rename-command`, and `check` has judged those of a spec",
+    ),
 ];
 
 /// Why the rule is in this list of exceptions. `None` if it is not.

@@ -224,7 +224,7 @@ impl OnHost {
 fn each_feature_works_on_a_host_as_root() {
     let features = [&WITHOUT_SASL[..], &[Feature::Sasl]].concat();
     let site = OnHost::prepare();
-    let program = format!("service.program = {:?}", server().binary.display());
+    let program = format!("service.binary = {:?}", server().binary.display());
     let spec = spec(&site.hosts.hosts[0].address, &features, &program);
     succeed(&site.run(&spec, &["apply", "--yes"]));
 

@@ -184,7 +184,7 @@ impl<'a> MeasuredShard<'_, 'a> {
         }
         Err(match views.first().map(|view| Address::from(view.monitored.primary.address())) {
             Some(other) => {
-                let help = "the sentinels disagree about the primary: if both servers belong to one replica set, both take writes; see `cachewright explain sentinels-apart`";
+                let help = "the sentinels disagree about the primary: if both servers belong to one replica set, both take writes; see `cachewright explain incomplete-sentinel-set`";
                 Self::unavailable(sentinel, format!("{name} monitors {other} instead"), help)
             }
             None => {
@@ -231,7 +231,7 @@ impl<'a> MeasuredShard<'_, 'a> {
             return Err(Self::unavailable(peer, format!("{name} cannot reach {peer_name}"), help));
         }
         let help = if is_sentinel {
-            "see `cachewright explain sentinels-apart`"
+            "see `cachewright explain incomplete-sentinel-set`"
         } else {
             "a sentinel asks the primary for its replicas every 10 seconds, and needs `resolve-hostnames` for those that announce a name"
         };

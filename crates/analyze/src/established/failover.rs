@@ -163,7 +163,7 @@ fn ignored_sentinel<'a>(set: &MeasuredSet<'a>) -> Option<Obstacle> {
         "no other sentinel knows {}, so they would not learn of a failover that it leads",
         ignored.sentinel.full_name()
     );
-    Some(set.obstacle(ignored.sentinel, reason, "see `cachewright explain sentinels-apart`"))
+    Some(set.obstacle(ignored.sentinel, reason, "see `cachewright explain incomplete-sentinel-set`"))
 }
 
 /// Whether a sentinel gets hello messages from an address at which no sentinel has answered us.

@@ -283,7 +283,7 @@ fn has_permissions(
     // These commands control a server, so they must not go to a user that is open, or that applications share.
     let help = if affected.iter().any(|(_, account)| account.is_open() || is_client(account)) {
         Help::from(
-            "give replicas and sentinels a user of their own; see `cachewright explain peers-lack-rights`",
+            "give replicas and sentinels a user of their own; see `cachewright explain peers-lack-permissions`",
         )
     } else {
         let arguments = [&["ACL", "SETUSER", user], rules.as_slice()].concat();
@@ -328,7 +328,7 @@ fn has_commands(set: &MeasuredSet<'_>, server: &MeasuredNode<'_>, task: PeerTask
         ),
         _ => (
             format!("{reason}, which sentinels need unless they are configured with the new name"),
-            "a running sentinel does not report renamed commands: look for `sentinel rename-command` in the sentinels' config files. If it is there, pass `--allow renamed-for-peers`",
+            "a running sentinel does not report renamed commands: look for `sentinel rename-command` in the sentinels' config files. If it is there, pass `--allow required-command-renamed`",
         ),
     };
     let obstacle = Obstacle::new(set.index_of(server), ObstacleKind::RenamedCommand, reason, help);

@@ -1,7 +1,6 @@
 //! The rules for running servers, one in each file. A rule's `mod` line here registers it, and its page is
 //! `docs/rules/NAME.md`.
 
-mod attacked_server;
 mod backup_stopped;
 mod big_keys;
 mod busy_script;
@@ -12,11 +11,13 @@ mod clients_refused;
 mod cluster_down;
 mod commands_failing;
 mod commands_refused;
+mod compromised_server;
 mod connection_churn;
 mod data_evicted;
 mod evicted_unread;
 mod fragmented_memory;
 mod hot_keys;
+mod incomplete_sentinel_set;
 mod keys_without_ttl;
 mod keyspace_mismatch;
 mod no_memory_limit;
@@ -24,15 +25,14 @@ mod no_primary;
 mod open_slot;
 mod outgrown_encoding;
 mod peer_down;
-mod primaries_gathered;
+mod primaries_concentrated;
 mod primary_down;
 mod replica_lagging;
 mod replication_broken;
 mod resync_loop;
 mod save_failed;
-mod sentinels_apart;
 mod several_primaries;
-mod slots_disputed;
+mod slot_conflict;
 mod slow_commands;
 mod stale_address;
 mod still_loading;

@@ -43,11 +43,11 @@ impl DeclaredNode<'_> {
             Err(error) => return Err(error),
         };
         match &self.binary {
-            Some(Err(error)) => problems.push(format!("{error}: install {wanted}, or set `service.program`")),
+            Some(Err(error)) => problems.push(format!("{error}: install {wanted}, or set `service.binary`")),
             Some(Ok(found))
                 if found.engine != wanted.engine || !wanted.versions.contains(found.versions.first) =>
             {
-                problems.push(format!("{} is {found}, but the spec has {wanted}: correct `version`, install that version, or set `service.program`", self.service().binary));
+                problems.push(format!("{} is {found}, but the spec has {wanted}: correct `version`, install that version, or set `service.binary`", self.service().binary));
             }
             _ => {}
         }

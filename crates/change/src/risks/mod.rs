@@ -66,7 +66,7 @@ pub enum Harm {
     OtherPrimary,
     // A move to TLS, or back.
     ClosedPlainPort,
-    PlainLinks,
+    PlaintextLinks,
     SentinelsNameTlsPort,
     SentinelsNamePlainPort,
     ClusterNamesTlsPort,
@@ -130,7 +130,7 @@ impl Harm {
             | Self::OtherNamespace
             | Self::OtherFacts
             | Self::OtherTemplate => Some(Risk::Unchecked),
-            Self::NoPassword | Self::WiderReach | Self::PlainLinks => Some(Risk::Exposure),
+            Self::NoPassword | Self::WiderReach | Self::PlaintextLinks => Some(Risk::Exposure),
             Self::LessMemory => Some(Risk::Downtime),
             Self::Unmonitored
             | Self::ClosedPlainPort
@@ -260,7 +260,7 @@ impl Harm {
             Self::ClosedPlainPort => {
                 "clients without TLS are disconnected, and can no longer connect; see who is connected"
             }
-            Self::PlainLinks => "the servers then send each other passwords and data in plain text",
+            Self::PlaintextLinks => "the servers then send each other passwords and data in plain text",
             Self::SentinelsNameTlsPort => {
                 "the sentinels then give clients only the primary's TLS port, even clients that query them without \
                  TLS. Clients that use the sentinels must use TLS from then on"

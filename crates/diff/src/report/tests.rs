@@ -142,7 +142,7 @@ fn no_edit_is_understated() {
         ),
         (
             "replicas = [\"b\"]",
-            "replicas = [\"b\"]\nservice.program = \"/opt/redis-server\"",
+            "replicas = [\"b\"]\nservice.binary = \"/opt/redis-server\"",
             "sessions: restart b",
         ),
         ("address = \"10.0.", "address = \"10.1.", "`apply` cannot find and stop this server"),

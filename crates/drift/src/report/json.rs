@@ -37,10 +37,10 @@ pub(super) fn render(report: &DriftReport<'_>) -> String {
         }),
         summary: DriftSummaryJson {
             nodes: totals.nodes,
-            unobserved: totals.unchecked_nodes,
+            unchecked: totals.unchecked_nodes,
             drifted: totals.drifted_nodes,
             drift: totals.differences,
-            moved: totals.expected_changes,
+            expected: totals.expected_changes,
             unreadable: totals.unreadable_items,
             skipped: totals.skipped_items,
             accepted: totals.accepted_differences,
@@ -165,10 +165,10 @@ struct BaselineWarningJson<'a> {
 #[derive(Serialize)]
 struct DriftSummaryJson {
     nodes: usize,
-    unobserved: usize,
+    unchecked: usize,
     drifted: usize,
     drift: usize,
-    moved: usize,
+    expected: usize,
     unreadable: usize,
     skipped: usize,
     accepted: usize,

@@ -1,7 +1,7 @@
 //! Drift as metrics in the Prometheus text format, for the textfile collector of the node exporter.
 //!
 //! Every node has every series, even if the value is 0, so that an alert ends when the drift does. Only for nodes that
-//! could not be checked, the number of differences is missing and `cachewright_drift_node_observed` is 0.
+//! could not be checked, the number of differences is missing and `cachewright_drift_node_checked` is 0.
 
 use std::fmt::Write as _;
 
@@ -13,7 +13,7 @@ use super::DriftReport;
 
 const DIFFERENCES: &str = "cachewright_drift_differences";
 const ACCEPTED: &str = "cachewright_drift_accepted_differences";
-const OBSERVED: &str = "cachewright_drift_node_observed";
+const CHECKED: &str = "cachewright_drift_node_checked";
 const LAST_RUN: &str = "cachewright_drift_last_run_timestamp_seconds";
 
 pub(super) fn render(report: &DriftReport<'_>) -> String {
@@ -37,10 +37,10 @@ pub(super) fn render(report: &DriftReport<'_>) -> String {
     for (index, node) in observed() {
         let _ = writeln!(out, "{ACCEPTED}{{{}}} {}", node_labels(&spec, report, index), node.accepted.len());
     }
-    gauge_header(&mut out, OBSERVED, "Whether the server could be checked: 1 if it could, else 0.");
+    gauge_header(&mut out, CHECKED, "Whether the server could be checked: 1 if it could, else 0.");
     for (index, node) in report.nodes.iter().enumerate() {
         let observed = u8::from(node.outcome.is_ok());
-        let _ = writeln!(out, "{OBSERVED}{{{}}} {observed}", node_labels(&spec, report, index));
+        let _ = writeln!(out, "{CHECKED}{{{}}} {observed}", node_labels(&spec, report, index));
     }
     gauge_header(&mut out, LAST_RUN, "When the servers were asked, in seconds of the Unix epoch.");
     let _ = writeln!(out, "{LAST_RUN}{{spec=\"{spec}\"}} {}", report.queried_at);

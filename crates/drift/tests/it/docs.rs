@@ -123,7 +123,7 @@ fn the_page_lists_every_class_and_kind() {
         ErrorKind::Unreachable,
         ErrorKind::Timeout,
         ErrorKind::WrongPassword,
-        ErrorKind::Occupied,
+        ErrorKind::Busy,
         ErrorKind::Forbidden,
         ErrorKind::UnknownServer,
         ErrorKind::Unsupported,

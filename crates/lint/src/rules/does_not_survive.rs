@@ -53,7 +53,7 @@ fn simulate_failures(
     let no_failover = match &deployment.topology {
         Topology::Standalone => Some("standalone servers have no replicas"),
         Topology::Replicated { .. } => Some("without Sentinel, failover is manual"),
-        // `too-few-masters` reports this.
+        // `too-few-shards` reports this.
         Topology::Cluster { shards } if shards.len() < MIN_PRIMARIES => return None,
         Topology::Sentinel { .. } | Topology::Cluster { .. } => None,
     };

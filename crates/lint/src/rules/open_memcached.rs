@@ -17,7 +17,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let name = &server.deployment.name;
         // Other rules report servers that are open to more than one network.
         let is_on_one_network =
-            server.reachability(model) == Some(Reachability::Network) && !server.listens_everywhere();
+            server.reachability(model) == Some(Reachability::Network) && !server.listens_on_all_interfaces();
         if !is_on_one_network || reported.contains(&name.span) {
             continue;
         }

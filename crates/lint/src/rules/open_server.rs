@@ -38,7 +38,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             diagnostics.extend(check_published(deployment, auth_help(deployment)));
         }
     }
-    // Other rules report a memcached on a host: `open-memcached` and `plain-text-in-public`.
+    // Other rules report a memcached on a host: `open-memcached` and `public-plaintext`.
     for server in MemcachedServer::all(model).filter(|server| server.requires_authentication() == Some(false))
     {
         diagnostics.extend(check_published(server.deployment, "set `auth-file`"));

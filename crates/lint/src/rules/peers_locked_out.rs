@@ -3,7 +3,7 @@
 //!
 //! A [`Link`] is a connection that one server or sentinel (its `client`) opens to another (its `server`). For each
 //! link, the rule checks the server's protected mode, and then the password. The permissions of the user are left to
-//! `peers-lack-rights`.
+//! `peers-lack-permissions`.
 
 use std::collections::BTreeSet;
 
@@ -224,7 +224,7 @@ fn password_directive(link: &Link<'_>) -> String {
     }
 }
 
-/// The spans of a user's passwords. `None` if it needs none, or does not exist, which `peers-lack-rights` reports.
+/// The spans of a user's passwords. `None` if it needs none, or does not exist, which `peers-lack-permissions` reports.
 fn accepted_passwords(server: LinkEnd<'_>, name: &str) -> Option<Vec<Span>> {
     let deployment = server.config.deployment;
     match deployment.user(name) {
@@ -328,7 +328,11 @@ mod tests {
         assert_eq!(watched(auth, &users, ""), NONE);
         assert_eq!(watched("", USERS, ""), [LOCKED, LOCKED].concat(), "one for each cause");
         let explicit = ", auth-user = \"app\", auth-pass = { env = \"P\" }";
-        assert_eq!(watched("", &users, explicit), ["peers-lack-rights"], "it can log in, but lacks rights");
+        assert_eq!(
+            watched("", &users, explicit),
+            ["peers-lack-permissions"],
+            "it can log in, but lacks rights"
+        );
         let password = "replication = { password = { env = \"R\" } }\n";
         assert_eq!(watched("", password, ""), LOCKED);
         assert_eq!(watched("auth = { password = { env = \"R\" } }\n", password, ""), NONE);

@@ -19,7 +19,7 @@ const LOG_IN_DATA_DIR_SINCE: Version = Version::new(7, 0, 0);
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     // With plain files, the user chooses where a server starts.
     for servers in model.servers_and_sentinels().filter(|servers| !servers.platform().has_plain_files()) {
-        // `unseen-include` does not report relative paths, because this rule does.
+        // `unchecked-include` does not report relative paths, because this rule does.
         let mut names = vec![INCLUDE, LOADMODULE];
         if servers.target.versions.first < LOG_IN_DATA_DIR_SINCE {
             names.push(LOGFILE);
@@ -96,7 +96,7 @@ mod tests {
         };
         assert_eq!(check_with("include = \"base.conf\""), ["relative-path"]);
         assert_eq!(check_with("include = [\"/etc/redis/base.conf\", \"more.conf\"]"), ["relative-path"]);
-        assert_eq!(check_with("include = \"/etc/redis/base.conf\""), ["unseen-include"]);
+        assert_eq!(check_with("include = \"/etc/redis/base.conf\""), ["unchecked-include"]);
     }
     #[test]
     fn redis_6_opens_its_log_before_it_enters_the_data_directory() {

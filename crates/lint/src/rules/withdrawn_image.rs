@@ -3,7 +3,7 @@
 use cachewright_diagnostic::Diagnostics;
 use cachewright_model::Model;
 
-use super::frozen_image::{diagnostic, retired_images};
+use super::unmaintained_image::{diagnostic, retired_images};
 use crate::rule;
 
 rule!("withdrawn-image", group: Operations, level: Warning, enabled: ByDefault, needs: Spec | Runtime);

@@ -229,7 +229,7 @@ pub(super) fn merge_config(
 fn alias_conflict(entry: &ConfigEntry, other: &ConfigEntry, context: ConfigContext<'_>) -> Diagnostic {
     let title = format!("`{}` and `{}` are the same directive", other.name.value, entry.name.value);
     let canonical = resolve::canonical_name(&entry.name, context).unwrap_or(&entry.name);
-    let diagnostic = Diagnostic::new(builtin::ALIAS_CONTRADICTION, entry.name.span, title)
+    let diagnostic = Diagnostic::new(builtin::CONFLICTING_ALIASES, entry.name.span, title)
         .related(other.name.span, "also set here")
         .help(format!("keep one of them, preferably `{canonical}`"))
         .note("in a file, the last line would win, but a table has no order")

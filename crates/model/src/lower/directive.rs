@@ -71,9 +71,13 @@ fn check_usable(
 
 /// `replicaof` and the like change while servers run, so a file must not set them.
 fn managed_by_server(name: &Spanned<String>) -> Diagnostic {
-    Diagnostic::new(builtin::DERIVED_BY_HAND, name.span, format!("`{}` cannot be set by hand", name.value))
-        .help("set the initial roles with `initial-primary` and `replicas`")
-        .note("servers change it at every failover; a fixed value would demote a promoted primary")
+    Diagnostic::new(
+        builtin::DERIVED_SETTING_CONFLICT,
+        name.span,
+        format!("`{}` cannot be set by hand", name.value),
+    )
+    .help("set the initial roles with `initial-primary` and `replicas`")
+    .note("servers change it at every failover; a fixed value would demote a promoted primary")
 }
 
 /// Checks that every version of the target supports a setting derived from a key of the spec. The error names the

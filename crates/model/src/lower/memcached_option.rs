@@ -220,7 +220,7 @@ fn report_negations(merged: &MergedConfig, context: ConfigContext<'_>, diagnosti
             continue;
         };
         let title = format!("`{}` and `{negated}` contradict each other", option.name);
-        let mut diagnostic = Diagnostic::new(builtin::ALIAS_CONTRADICTION, span, title)
+        let mut diagnostic = Diagnostic::new(builtin::CONFLICTING_ALIASES, span, title)
             .help("keep one of them")
             .note("on a command line, the last one would win, but a table has no order");
         if let Some(other) = other.origin.span() {

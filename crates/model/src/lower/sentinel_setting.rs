@@ -110,7 +110,7 @@ fn check_settable(directive: &SentinelDirective, name: &Spanned<String>) -> Opti
         return None;
     };
     let title = format!("`{}` cannot be set by hand", name.value);
-    Some(Diagnostic::new(builtin::DERIVED_BY_HAND, name.span, title).help(help).note(note))
+    Some(Diagnostic::new(builtin::DERIVED_SETTING_CONFLICT, name.span, title).help(help).note(note))
 }
 
 /// The arguments of each line as Sentinel parses them, and the span of a value that it would misinterpret. Returns

@@ -22,7 +22,7 @@ pub(super) fn service(
         if let Some(group) = &spec.group {
             service.group = Some(group.value.0.clone());
         }
-        if let Some(binary) = &spec.program {
+        if let Some(binary) = &spec.binary {
             service.binary.clone_from(&binary.value.0);
         }
     }
@@ -62,7 +62,7 @@ mod tests {
             (custom.install_dir.as_str(), custom.binary.as_str()),
             ("/opt/c", "/usr/bin/redis-server")
         );
-        let both = service("service = { user = \"cache\", group = \"ops\", program = \"/opt/redis\" }");
+        let both = service("service = { user = \"cache\", group = \"ops\", binary = \"/opt/redis\" }");
         assert_eq!((both.group.as_deref(), both.binary.as_str()), (Some("ops"), "/opt/redis"));
     }
 
@@ -71,7 +71,7 @@ mod tests {
         for more in [
             "service = { user = \"a b\" }",
             "service = { group = \"-x\" }",
-            "service = { program = \"redis-server\" }",
+            "service = { binary = \"redis-server\" }",
             "install-dir = \"/etc/../srv\"",
         ] {
             assert_eq!(rule_names(&spec(more)), ["invalid-field"], "{more}");

@@ -378,7 +378,7 @@ fn explicit_rules_conflict(derived: &User, rules: Span) -> Diagnostic {
     };
     let name = &derived.name.value;
     Diagnostic::new(
-        builtin::DERIVED_BY_HAND,
+        builtin::DERIVED_SETTING_CONFLICT,
         rules,
         format!("`{name}` cannot have `rules`: {actor} in as this user, so its ACL rules are generated"),
     )

@@ -199,7 +199,10 @@ fn permissions_are_derived() {
     assert_eq!(found, []);
     assert!(users[1].ends_with("+role +info|keyspace +info|replication (2 passwords)"), "{users:?}");
     let (_, found) = lower("redis", "7.2", &format!("{login}\nusers.sync.rules = \"+@all\""));
-    assert_eq!((found[0].0, found[0].1.as_str(), found.len()), (builtin::DERIVED_BY_HAND, "\"+@all\"", 1));
+    assert_eq!(
+        (found[0].0, found[0].1.as_str(), found.len()),
+        (builtin::DERIVED_SETTING_CONFLICT, "\"+@all\"", 1)
+    );
     // Replicas and sentinels log in as the same user: its rules must keep the channel that sentinels need.
     let (users, _) = lower("redis", "7.2", &format!("{login} # sentinel too"));
     let rules =

@@ -70,8 +70,8 @@ fn sandbox_allows_paths_needed_at_startup() {
     for (extra, home, tmp) in [
         ("install-dir = \"/home/deploy/cw\"\n", "read-only", "yes"),
         ("install-dir = \"/var/tmp/cw\"\n", "yes", "no"),
-        ("service = { program = \"/home/deploy/redis-server\" }\n", "read-only", "yes"),
-        ("service = { program = \"/tmp/redis-server\" }\n", "yes", "no"),
+        ("service = { binary = \"/home/deploy/redis-server\" }\n", "read-only", "yes"),
+        ("service = { binary = \"/tmp/redis-server\" }\n", "yes", "no"),
         ("config.requirepass = { file = \"/root/password\" }\n", "read-only", "yes"),
         (
             "users.app = { rules = [\"on\"], passwords = [{ file = \"/root/password\" }] }\n",
@@ -83,7 +83,7 @@ fn sandbox_allows_paths_needed_at_startup() {
         assert_eq!(unit_lines(extra, &keys), expected, "{extra}");
     }
     let memcached =
-        "[memcached.m]\nversion = \"1.6\"\nhosts = [\"a\"]\nservice = { program = \"/home/x/memcached\" }\n";
+        "[memcached.m]\nversion = \"1.6\"\nhosts = [\"a\"]\nservice = { binary = \"/home/x/memcached\" }\n";
     let unit = rendered_text(memcached, "m/a/memcached-m-11211.service");
     assert_eq!(lines_for(&unit, &keys), ["ProtectHome=read-only", "PrivateTmp=yes"]);
 }
@@ -150,7 +150,7 @@ fn low_ports_and_modules_relax_the_sandbox() {
 #[test]
 fn unit_uses_declared_user_binary_and_install_dir() {
     let keys = ["User", "Group", "ExecStartPre", "ExecStart"];
-    let extra = "install-dir = \"/opt/caches/\"\nservice = { user = \"svc\", program = \"/opt/redis/redis-server\" }\n";
+    let extra = "install-dir = \"/opt/caches/\"\nservice = { user = \"svc\", binary = \"/opt/redis/redis-server\" }\n";
     assert_eq!(
         unit_lines(extra, &keys),
         [

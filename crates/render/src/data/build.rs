@@ -26,7 +26,7 @@ pub(crate) struct GroupData {
     pub(crate) kind: ArtifactEngine,
     pub(crate) name: String,
     /// Its directory in the output.
-    pub(crate) folder: String,
+    pub(crate) output_dir: String,
     /// What templates see as `deployment`, with all its nodes.
     pub(crate) record: SharedValue<DeploymentData>,
     pub(crate) nodes: Vec<(NodeId, SharedValue<NodeData>)>,
@@ -73,7 +73,7 @@ fn group_data(model: &Model, deployment: &Deployment) -> GroupData {
     let kind = artifact_engine(deployment);
     let mut record = DeploymentData {
         name: deployment.name.value.clone(),
-        folder: deployment.dir_name(),
+        output_dir: deployment.dir_name(),
         kind: kind.name(),
         engine: deployment.target.engine.name(),
         version: deployment.target.versions.to_string(),
@@ -108,7 +108,7 @@ fn group_data(model: &Model, deployment: &Deployment) -> GroupData {
     GroupData {
         kind,
         name: record.name.clone(),
-        folder: record.folder.clone(),
+        output_dir: record.output_dir.clone(),
         record: SharedValue::new(&record),
         nodes,
     }
@@ -129,7 +129,7 @@ fn node_data(model: &Model, deployment: &Deployment, record: &DeploymentData, in
     let mut data = NodeData {
         name: node.id.0.clone(),
         deployment: record.name.clone(),
-        folder: record.folder.clone(),
+        output_dir: record.output_dir.clone(),
         kind: record.kind,
         engine: record.engine,
         version: record.version.clone(),

@@ -53,8 +53,8 @@ record! {
         pub(crate) name: String,
         /// The name of its deployment or set of sentinels.
         pub(crate) deployment: String,
-        /// The directory of its deployment in the output; its own files are in `FOLDER/NAME`.
-        pub(crate) folder: String,
+        /// The directory of its deployment in the output; its own files are in `OUTPUT_DIR/NAME`.
+        pub(crate) output_dir: String,
         /// `redis`, `valkey`, `memcached` or `sentinel`.
         pub(crate) kind: &'static str,
         /// `redis`, `valkey` or `memcached`. For Sentinel, the engine that it ships with.
@@ -93,7 +93,7 @@ record! {
         /// Its name.
         pub(crate) name: String,
         /// Its directory in the output: its name, and `sentinels-NAME` for sentinels.
-        pub(crate) folder: String,
+        pub(crate) output_dir: String,
         /// `redis`, `valkey`, `memcached` or `sentinel`.
         pub(crate) kind: &'static str,
         /// `redis`, `valkey` or `memcached`. For Sentinel, the engine that it ships with.

@@ -142,7 +142,7 @@ fn standalone(server: &Server, root: &Path, port: u16, bin_dir: &Path, extra: &s
     let program = bin_dir.join("program");
     format!(
         "{}[{engine}.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"h\"]\nport = {port}\n{build}\n\
-         data-dir = \"{root}/data one\"\ninstall-dir = \"{root}/out/s\"\nservice.program = \"{}\"\n{extra}\n",
+         data-dir = \"{root}/data one\"\ninstall-dir = \"{root}/out/s\"\nservice.binary = \"{}\"\n{extra}\n",
         spec_header(),
         program.display()
     )
@@ -244,7 +244,7 @@ fn sentinels_start_like_their_units() {
             let program = bin_dir.path().join("program");
             format!(
                 "{}[sentinels.main]\nengine = \"{engine}\"\nversion = \"{version}\"\nhosts = [\"h\"]\nport = {port}\n{build}\n\
-                 data-dir = \"{root}/data\"\ninstall-dir = \"{root}/out/sentinels-main\"\nservice.program = \"{}\"\n\
+                 data-dir = \"{root}/data\"\ninstall-dir = \"{root}/out/sentinels-main\"\nservice.binary = \"{}\"\n\
                  [{engine}.s]\nversion = \"{version}\"\ntopology = \"sentinel\"\ninitial-primary = \"h\"\nport = {}\n\
                  {build}\nsentinel = {{ set = \"main\", quorum = 1 }}\nsurvives = \"nothing\"\n",
                 spec_header(),
@@ -274,7 +274,7 @@ fn memcached_starts_like_its_unit() {
         let bin_dir = TempDir::new().unwrap();
         let installed = Installed::new(|_, port| {
             format!(
-                "{}[memcached.m]\nversion = \"1.6\"\nhosts = [\"h\"]\nport = {port}\nservice.program = \"{}\"\n\
+                "{}[memcached.m]\nversion = \"1.6\"\nhosts = [\"h\"]\nport = {port}\nservice.binary = \"{}\"\n\
                  config = {{ conn-limit = 3000, D = \"$\", threads = 2 }}\n",
                 spec_header(),
                 bin_dir.path().join("program").display()

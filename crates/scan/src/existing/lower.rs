@@ -200,15 +200,15 @@ mod tests {
     #[test]
     fn acl_rules_take_effect_in_their_order() {
         let user = |acl: &str| rules("redis.conf", &format!("bind 127.0.0.1\nuser app {acl} ~* +get\n"));
-        assert!(!user("reset on >one").contains(&"powerless-user"));
-        assert!(user("on reset >one").contains(&"powerless-user"));
-        assert!(!user("on >one >two <one").contains(&"powerless-user"));
-        assert!(user("on >one <one").contains(&"powerless-user"));
+        assert!(!user("reset on >one").contains(&"unusable-user"));
+        assert!(user("on reset >one").contains(&"unusable-user"));
+        assert!(!user("on >one >two <one").contains(&"unusable-user"));
+        assert!(user("on >one <one").contains(&"unusable-user"));
     }
 
     #[test]
     fn a_primary_can_have_a_name_that_a_spec_does_not_allow() {
         let text = "sentinel monitor app:1 10.0.0.1 6379 2\nsentinel down-after-milliseconds app:1 50\n";
-        assert!(rules("sentinel.conf", text).contains(&"hasty-failover"));
+        assert!(rules("sentinel.conf", text).contains(&"short-down-after"));
     }
 }

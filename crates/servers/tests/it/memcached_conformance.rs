@@ -249,11 +249,12 @@ fn exceeds_resource_limits(command_line: &CommandLine) -> bool {
     command_line.iter().any(|(name, value)| {
         let number = value.as_deref().and_then(leading_number);
         // With such a low limit, the server cannot open its own files.
-        let too_few_files = *name == "conn-limit" && number.is_some_and(|number| number > 0 && number < 64);
+        let low_open_files_limit =
+            *name == "conn-limit" && number.is_some_and(|number| number > 0 && number < 64);
         // Read as a huge number: the result depends on the available memory.
         let huge =
             *name == "slab_automove_window" && value.as_deref().is_some_and(|text| text.starts_with('-'));
-        too_few_files
+        low_open_files_limit
             || huge
             || RESOURCE_LIMITS
                 .iter()

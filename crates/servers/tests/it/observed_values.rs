@@ -24,8 +24,8 @@ const SERVERS: [&str; 9] = [
 
 /// Cases that are skipped because their recorded result depended on the machine, each with the reason.
 const HOST_DEPENDENT: [(&str, &str); 7] = [
-    ("dir .", "the current folder"),
-    ("dir ..", "the current folder"),
+    ("dir .", "the current directory"),
+    ("dir ..", "the current directory"),
     ("dir /tmp/", "CONFIG GET prints getcwd(), without the last slash"),
     ("maxclients 5000000", "lowered to the limit of open files"),
     ("cluster-enabled yes\ndatabases 16", "the measuring port was above 55535 on three servers"),

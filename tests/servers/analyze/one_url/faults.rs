@@ -223,7 +223,7 @@ pub(super) const FAULTS: &[Fault] = &[
     Fault {
         name: "sentinels share an ID",
         make: |site| site.restart_with(3..6, |_, text| with_sentinel_id(&text, 7)),
-        named: &[("sentinels-apart", "the same `sentinel myid`")],
+        named: &[("incomplete-sentinel-set", "the same `sentinel myid`")],
         effects: &["no-quorum"],
         repair: Repair::ByHand(|site| site.restart_with(3..6, |index, text| with_sentinel_id(&text, index))),
         ..ON_SENTINEL
@@ -251,7 +251,7 @@ pub(super) const FAULTS: &[Fault] = &[
     Fault {
         name: "CONFIG is renamed on the replicas",
         make: |site| site.restart_with(1..3, |_, text| text + "\nrename-command CONFIG HIDDENCONFIG\n"),
-        named: &[("renamed-for-peers", "`CONFIG`")],
+        named: &[("required-command-renamed", "`CONFIG`")],
         repair: Repair::ByHand(|site| site.restart_with(1..3, |_, text| text.replace("rename-command", "#"))),
         ..ON_SENTINEL
     },
@@ -323,7 +323,7 @@ pub(super) const FAULTS: &[Fault] = &[
     Fault {
         name: "nodes disagree on the owner of a slot",
         make: |site| site.run([0], "CLUSTER SETSLOT 200 NODE @1"),
-        named: &[("slots-disputed", "slots 200")],
+        named: &[("slot-conflict", "slots 200")],
         repair: Repair::ByHand(|site| site.run(0..3, "CLUSTER SETSLOT 200 NODE @0")),
         ..ON_CLUSTER
     },

@@ -119,9 +119,9 @@ fn wait_for(
 /// What `redis-cli --cluster check` and `SENTINEL CKQUORUM` print, and the rules that report the same.
 const MESSAGES_OF_STOCK_TOOLS: [(&str, &[&str]); 6] = [
     ("Could not connect", &["peer-down", "stale-address", "not-checked"]),
-    ("slots are covered by nodes", &["cluster-down", "slots-disputed"]),
+    ("slots are covered by nodes", &["cluster-down", "slot-conflict"]),
     ("slots are open", &["open-slot"]),
-    ("Nodes don't agree", &["slots-disputed"]),
+    ("Nodes don't agree", &["slot-conflict"]),
     ("NOQUORUM", &["no-quorum"]),
     ("0 slaves.", &["no-replica", "cluster-down"]),
 ];

@@ -16,9 +16,9 @@ pub(super) const WARNINGS: [&str; 7] = [
     "few-sentinels",
     "no-promotable-replica",
     "no-replica",
-    "peers-lack-rights",
+    "peers-lack-permissions",
     "shard-without-replica",
-    "too-few-masters",
+    "too-few-shards",
 ];
 /// An edit may have removed the short timeouts of the first spec, and an election may have to be repeated.
 const TIMEOUT: Duration = Duration::from_mins(3);

@@ -47,7 +47,7 @@ impl Remote {
         let server = if draft.server == stand_in() { TestHosts::packaged_server() } else { draft.server };
         let adapt_table = |table: &mut Value| {
             table["version"] = json!(server.version.to_string());
-            table["service"]["program"] = json!(server.binary);
+            table["service"]["binary"] = json!(server.binary);
             if let Some(tls) = table.get_mut("tls") {
                 tls["server-name"] = json!("localhost");
             }

@@ -22,10 +22,10 @@ fn metrics_are_valid_and_zero_without_drift() {
     assert_eq!((differences(0, "not-in-spec"), differences(1, "not-in-spec")), (1.0, 0.0));
     // The values are floats, so they are compared with a margin.
     for index in [0, 1] {
-        for class in ["changed", "moved", "unreadable"] {
+        for class in ["changed", "expected", "unreadable"] {
             assert!(differences(index, class).abs() < 0.5);
         }
-        assert!((metric("cachewright_drift_node_observed", index, "") - 1.0).abs() < 0.5);
+        assert!((metric("cachewright_drift_node_checked", index, "") - 1.0).abs() < 0.5);
     }
     assert!(series["cachewright_drift_last_run_timestamp_seconds{spec=\"drift\"}"] > 1_700_000_000.0);
 
@@ -37,7 +37,7 @@ fn metrics_are_valid_and_zero_without_drift() {
     let stopped_series: Vec<(&String, &f64)> =
         series.iter().filter(|(name, _)| name.contains(&node)).collect();
     assert_eq!(stopped_series.len(), 1, "{stopped_series:?}");
-    assert!(stopped_series[0].0.starts_with("cachewright_drift_node_observed") && *stopped_series[0].1 < 0.5);
+    assert!(stopped_series[0].0.starts_with("cachewright_drift_node_checked") && *stopped_series[0].1 < 0.5);
 }
 
 /// Reads Prometheus's text format as strictly as its own parser, for the parts that are used here. Returns the value of
@@ -111,6 +111,6 @@ fn annotations_are_at_the_lines_of_the_spec() {
             && first.contains("maxmemory: wanted 1gb, live 2gb"),
         "{first}"
     );
-    let lines = run.out.lines().filter(|line| !line.contains("title=exposed-version"));
+    let lines = run.out.lines().filter(|line| !line.contains("title=vulnerable-version"));
     assert_eq!(lines.count(), 2, "{}", run.out);
 }

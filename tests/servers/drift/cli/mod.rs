@@ -47,7 +47,7 @@ impl Fixture {
         let dir = TempDir::with_prefix("cachewright-drift-").unwrap();
         let root = dir.path().canonicalize().unwrap();
         let spec = format!(
-            "format = 1\nname = \"drift\"\nlints.exposed-version = \"allow\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+            "format = 1\nname = \"drift\"\nlints.vulnerable-version = \"allow\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [redis.one]\ntopology = \"standalone\"\nhosts = [\"a\", \"a\"]\nport = {}\ndata-dir = \"{}/data\"\n{}\
              [redis.one.config]\nmaxmemory = \"1gb\"\nmaxclients = 500\n{extra}",
             first.number(),
@@ -117,7 +117,7 @@ fn exit_codes_distinguish_clean_drift_and_unchecked() {
     let spec = std::fs::read_to_string(fixture.spec_path()).unwrap();
     std::fs::write(
         fixture.spec_path(),
-        spec.replace("exposed-version = \"allow\"", "exposed-version = \"warn\""),
+        spec.replace("vulnerable-version = \"allow\"", "vulnerable-version = \"warn\""),
     )
     .unwrap();
     let run = fixture.drift(&[]);

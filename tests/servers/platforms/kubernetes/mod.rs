@@ -214,7 +214,7 @@ fn spread_primaries(release: &Release) {
         // The advice is a `failover` command. Without one, the work is done.
         let command = format!("cachewright failover {SPEC_FILE} ");
         let Some((_, arguments)) = report.lines().find_map(|line| line.split_once(&command)) else {
-            assert!(report.contains(" 6 nodes") && !report.contains("primaries-gathered"), "{report}");
+            assert!(report.contains(" 6 nodes") && !report.contains("primaries-concentrated"), "{report}");
             assert!(!report.contains("could not"), "{report}");
             return;
         };

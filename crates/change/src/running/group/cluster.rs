@@ -61,9 +61,8 @@ pub(crate) fn compare(
         }
     }
     let observed: BTreeSet<&NodeId> = members.iter().map(|member| &member.server.node.id).collect();
-    let unobserved = deployment.nodes.iter().filter(|node| !observed.contains(&node.id)).collect();
-    let cluster =
-        ClusterComparison { deployment, shards, set, members, unchecked_nodes: unobserved, reports };
+    let unchecked_nodes = deployment.nodes.iter().filter(|node| !observed.contains(&node.id)).collect();
+    let cluster = ClusterComparison { deployment, shards, set, members, unchecked_nodes, reports };
     cluster.compare(&mut out);
     out
 }

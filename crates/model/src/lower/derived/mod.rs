@@ -414,7 +414,7 @@ pub(super) fn check_explicit_tls(
     let ((name, span), others) = written.split_first()?;
     let title =
         format!("`{name}` is set under `config`, but `{}` needs a `tls` table to use TLS", context.owner);
-    let mut diagnostic = Diagnostic::new(builtin::DERIVED_BY_HAND, *span, title)
+    let mut diagnostic = Diagnostic::new(builtin::DERIVED_SETTING_CONFLICT, *span, title)
         .help("declare `tls = { cert-file = …, key-file = …, ca-cert-file = … }` in the deployment, in place of these settings; `port = …` in it opens a TLS port beside the plain one")
         .note("the ports that sentinels and replicas connect to are derived from the `tls` table, so they would connect without TLS")
         .owned_by(context.owner);
@@ -445,10 +445,14 @@ fn conflict(written: &Setting, derived: &Setting, context: ConfigContext<'_>) ->
     let title =
         format!("`{}` is set by hand, but cachewright derives it from {derivation} as {value}", written.name);
     Some(
-        Diagnostic::new(builtin::DERIVED_BY_HAND, written.origin.span().unwrap_or(source_span), title)
-            .related(source_span, "derived from this")
-            .help(format!("change {derivation} instead, or force your value with `{{ override = … }}`"))
-            .owned_by(context.owner),
+        Diagnostic::new(
+            builtin::DERIVED_SETTING_CONFLICT,
+            written.origin.span().unwrap_or(source_span),
+            title,
+        )
+        .related(source_span, "derived from this")
+        .help(format!("change {derivation} instead, or force your value with `{{ override = … }}`"))
+        .owned_by(context.owner),
     )
 }
 

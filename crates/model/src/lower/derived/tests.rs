@@ -39,12 +39,12 @@ fn explicit_tls_is_reported_once_in_replicated_topologies() {
     {
         assert_eq!(
             rule_names(&spec("7.2", REPLICATED, &format!("{files}config.{line}"))),
-            ["derived-by-hand"],
+            ["derived-setting-conflict"],
             "{line}"
         );
         assert_eq!(
             rule_names(&spec("7.2", REPLICATED, &format!("config.{line}"))),
-            ["derived-by-hand"],
+            ["derived-setting-conflict"],
             "{line}"
         );
     }
@@ -59,7 +59,7 @@ fn explicit_tls_is_reported_once_in_replicated_topologies() {
         NONE
     );
     let node = format!("{files}nodes.a.config.tls-port = 6390");
-    assert_eq!(rule_names(&spec("7.2", REPLICATED, &node)), ["derived-by-hand"]);
+    assert_eq!(rule_names(&spec("7.2", REPLICATED, &node)), ["derived-setting-conflict"]);
 }
 
 const TLS_TABLE: &str = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\" }";
@@ -113,5 +113,5 @@ fn missing_tls_settings_or_build_support_are_reported() {
         ["wrong-type"]
     );
     let build_without_tls = "build = { tls = false }\nconfig.tls-replication = true";
-    assert!(!rule_names(&spec("7.2", REPLICATED, build_without_tls)).contains(&"derived-by-hand"));
+    assert!(!rule_names(&spec("7.2", REPLICATED, build_without_tls)).contains(&"derived-setting-conflict"));
 }

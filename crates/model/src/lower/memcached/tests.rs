@@ -64,8 +64,8 @@ fn each_mistake_is_reported_once() {
     assert_eq!(check("threads = true"), ["invalid-value"]);
     assert_eq!(check("protocol = \"acsii\""), ["invalid-value"]);
     assert_eq!(check("modern = true"), ["ignored-directive"]);
-    assert_eq!(check("port = 5"), ["derived-by-hand"; 1]);
-    assert_eq!(check("no_slab_automove = true\nslab_automove = 2"), ["alias-contradiction"]);
+    assert_eq!(check("port = 5"), ["derived-setting-conflict"; 1]);
+    assert_eq!(check("no_slab_automove = true\nslab_automove = 2"), ["conflicting-aliases"]);
     assert_eq!(check("proxy_config = \"x\""), ["unavailable-directive"]);
     assert_eq!(rule_names(&spec("1.6", "meta_response_old = true")), ["unavailable-directive"]);
     assert_eq!(rule_names(&spec("1.6", "napi-ids = 2")), ["unavailable-directive"]);

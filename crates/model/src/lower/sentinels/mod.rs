@@ -419,10 +419,16 @@ fn lower_monitor_settings(
                 set.name.value
             );
             lowering.diagnostics.push(
-                Diagnostic::new(builtin::DERIVED_BY_HAND, written.origin.span().unwrap_or(auth.span), title)
-                    .related(auth.span, "derived from this")
-                    .help("change `auth` instead, or force your value for this deployment with `{ override = … }`")
-                    .owned_by(context.owner),
+                Diagnostic::new(
+                    builtin::DERIVED_SETTING_CONFLICT,
+                    written.origin.span().unwrap_or(auth.span),
+                    title,
+                )
+                .related(auth.span, "derived from this")
+                .help(
+                    "change `auth` instead, or force your value for this deployment with `{ override = … }`",
+                )
+                .owned_by(context.owner),
             );
         }
     }

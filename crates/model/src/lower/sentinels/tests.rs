@@ -86,7 +86,7 @@ fn each_mistake_is_reported_once() {
     assert_eq!(monitor_errors("loglevel = \"verbose\""), ["misplaced-key"]);
     assert_eq!(monitor_errors("auth-pass = \"x\""), ["literal-secret"]);
     assert_eq!(monitor_errors("auth-user = \"my app\""), ["unrepresentable"]);
-    assert_eq!(monitor_errors("monitor = \"x\""), ["derived-by-hand"]);
+    assert_eq!(monitor_errors("monitor = \"x\""), ["derived-setting-conflict"]);
     assert_eq!(monitor_errors("rename-command = [\"CONFIG a\", \"config b\"]"), ["contradictory-settings"]);
     assert_eq!(
         rule_names(&spec("6.2", "", "master-reboot-down-after-period = 5")),
@@ -96,9 +96,9 @@ fn each_mistake_is_reported_once() {
         |text: &str| rule_names(&spec("7.0", &format!("[sentinels.main.config]\n{text}"), ""));
     assert_eq!(sentinel_set_errors("resolve-hostname = true"), ["unknown-directive"]);
     assert_eq!(sentinel_set_errors("parallel-syncs = 2"), ["misplaced-key"]);
-    assert_eq!(sentinel_set_errors("port = 26380"), ["derived-by-hand"]);
+    assert_eq!(sentinel_set_errors("port = 26380"), ["derived-setting-conflict"]);
     assert_eq!(sentinel_set_errors("announce-hostnames = \"on\""), ["invalid-value"]);
-    assert_eq!(sentinel_set_errors("current-epoch = 3"), ["derived-by-hand"]);
+    assert_eq!(sentinel_set_errors("current-epoch = 3"), ["derived-setting-conflict"]);
 }
 
 #[test]
@@ -108,7 +108,10 @@ fn host_names_need_resolve_hostnames() {
     let set = with_hostname("7.0", "").model.unwrap().deployments.pop().unwrap();
     assert_eq!(lines(set.global_directives.list()), ["announce-hostnames yes", "resolve-hostnames yes"]);
     let explicit = with_hostname("7.0", "[sentinels.main.config]\nresolve-hostnames = false");
-    assert_eq!(explicit.diagnostics.iter().map(|f| f.rule).collect::<Vec<_>>(), [builtin::DERIVED_BY_HAND]);
+    assert_eq!(
+        explicit.diagnostics.iter().map(|f| f.rule).collect::<Vec<_>>(),
+        [builtin::DERIVED_SETTING_CONFLICT]
+    );
     let old = with_hostname("6.0", "");
     assert!(old.diagnostics.iter().any(|f| f.rule == builtin::REINTERPRETED_VALUE));
     assert!(old.model.unwrap().sentinel_set("main").unwrap().global_directives.is_empty());

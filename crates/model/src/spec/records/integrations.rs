@@ -19,7 +19,7 @@ record! {
     "an MCP table"
     pub struct McpSpec {
         /// The directory with the specs, relative to where the assistant starts (`"."` if absent).
-        folder: optional String,
+        dir: optional String,
         /// A user that can only read. Each deployment that has it also gets the official Redis MCP server.
         user: optional String,
     }

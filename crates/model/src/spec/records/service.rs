@@ -12,6 +12,6 @@ record! {
         /// The group (the user's own if only the user is set).
         group: optional Account,
         /// The server's binary; sentinels run it with `--sentinel`.
-        program: optional HostPath,
+        binary: optional HostPath,
     }
 }

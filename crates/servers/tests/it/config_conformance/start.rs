@@ -35,7 +35,7 @@ const EXCLUDED: &[(&str, &str)] = &[
     ("cluster-enabled", "changes other directives"),
     ("daemonize", "detaches from the harness"),
     ("dbfilename", "a name that the file system must accept"),
-    ("dir", "prints the folder in full"),
+    ("dir", "prints the directory in full"),
     ("debug-context", "only printed in crash reports"),
     ("locale-collate", "must be a locale of the machine"),
     ("logfile", "the harness reads the log"),

@@ -1,0 +1,90 @@
+//! Detects a `maxclients` that replicas, sentinels and cluster bus links use up on their own.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, Topology};
+use cachewright_servers::names::MAXCLIENTS;
+
+use crate::nodes::{describe_nodes, group_by_span, replica_sets, sentinel_set};
+use crate::rule;
+
+rule!("low-maxclients", group: Operations, level: Error, enabled: ByDefault, needs: Replicas);
+
+/// Connections of a sentinel to a server: one for commands and one for Pub/Sub (`sentinelReconnectInstance` in
+/// sentinel.c).
+const CONNECTIONS_PER_SENTINEL: usize = 2;
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.servers().filter(|deployment| deployment.all_nodes_resolved) {
+        let Some((peers, description)) = peer_connections(model, deployment) else { continue };
+        for (span, nodes) in group_by_span(deployment, |server| violation_span(server, peers)) {
+            let clients = nodes[0].number(MAXCLIENTS).unwrap_or_default();
+            let title = format!(
+                "no client can connect to {}: `{MAXCLIENTS}` is {clients}, and {description} use {peers}",
+                describe_nodes(&nodes)
+            );
+            diagnostics.push(
+                Diagnostic::new(RULE, span, title)
+                    .help(format!("write the number of clients you need plus {peers}"))
+                    .note("further connections are refused: \"ERR max number of clients reached\"")
+                    .owned_by(&deployment.name),
+            );
+        }
+    }
+}
+
+/// The span to report if `peers` connections use up the server's `maxclients`.
+fn violation_span(server: &EffectiveConfig<'_>, peers: u64) -> Option<Span> {
+    if server.number(MAXCLIENTS)? > i128::from(peers) {
+        return None;
+    }
+    Some(server.span(MAXCLIENTS).unwrap_or(server.deployment.name.span))
+}
+
+/// The number of connections from other servers, and a description of those servers.
+fn peer_connections(model: &Model, deployment: &Deployment) -> Option<(u64, &'static str)> {
+    let replicas = replica_sets(deployment).iter().map(|group| group.len().saturating_sub(1)).max()?;
+    let (others, description) = match &deployment.topology {
+        Topology::Sentinel { monitor, .. } => (
+            CONNECTIONS_PER_SENTINEL * sentinel_set(model, &monitor.sentinel_set.value)?.nodes.len(),
+            "replicas and sentinels",
+        ),
+        Topology::Cluster { .. } => (0, "the cluster's own nodes"),
+        Topology::Replicated { .. } => (0, "its replicas"),
+        Topology::Standalone => return None,
+    };
+    let peers = (replicas + others) as u64 + deployment.cluster_bus_connections();
+    (peers > 0).then_some((peers, description))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::{diagnose, rule_names};
+
+    #[test]
+    fn two_replicas_and_three_sentinels_use_eight_connections() {
+        let check_with = |clients: u32| {
+            rule_names(
+                &Example::failing(super::RULE)
+                    .spec
+                    .replace("maxclients = 8", &format!("maxclients = {clients}")),
+            )
+        };
+        assert_eq!(check_with(8), ["low-maxclients"]);
+        assert_eq!(check_with(9), [""; 0]);
+        let title = &diagnose(&Example::failing(super::RULE).spec)[0].title;
+        assert!(title.contains("`maxclients` is 8, and replicas and sentinels use 8"), "{title}");
+    }
+
+    #[test]
+    fn a_bus_has_two_links_for_each_other_node() {
+        let check_with = |clients: u32| {
+            rule_names(&format!(
+                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
+                 topology = \"cluster\"\nhosts = [\"a\"]\nshards = 3\nsurvives = \"nothing\"\nconfig.maxclients = {clients}\n"
+            ))
+        };
+        assert_eq!(check_with(4), ["low-maxclients"]);
+        assert_eq!(check_with(5), [""; 0]);
+    }
+}

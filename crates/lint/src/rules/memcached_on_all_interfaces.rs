@@ -1,0 +1,68 @@
+//! Detects a memcached that listens on all interfaces without authentication.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::Model;
+use cachewright_model::access::Reachability;
+use cachewright_servers::names::LISTEN;
+
+use crate::memcached::MemcachedServer;
+use crate::rule;
+
+rule!("memcached-on-all-interfaces", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings & HostNetwork, tag: Review);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for server in MemcachedServer::all(model).filter(|server| server.requires_authentication() == Some(false))
+    {
+        // `public-plaintext` reports a public address.
+        if !server.listens_on_all_interfaces() || server.reachability(model) == Some(Reachability::Internet) {
+            continue;
+        }
+        let host = model.host(server.node.host);
+        let title = format!(
+            "`{}` needs no login and listens on every network of its hosts",
+            server.deployment_name()
+        );
+        let span = server.option(LISTEN).map_or(server.node.span, |listen| server.span(listen));
+        diagnostics.push(
+            Diagnostic::new(RULE, span, title)
+                .related(
+                    host.address.span,
+                    "without `listen`, it only listens on this address and on loopback",
+                )
+                .help_for_spec("remove `listen`, or list the addresses you need")
+                .help_for_files("list the addresses that its clients connect to with `-l`")
+                .owned_by(server.deployment_name()),
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::rule_names;
+
+    fn check_on_address(address: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n[memcached.m]\n\
+             version = \"1.6\"\nhosts = [\"a\"]\nbuild = {{ tls = true }}\n[memcached.m.config]\n{config}\n"
+        ))
+    }
+
+    #[test]
+    fn wildcard_addresses_need_authentication() {
+        for everywhere in ["0.0.0.0", "[::]", "0.0.0.0:11211", "10.0.0.1,0.0.0.0"] {
+            let listen = format!("listen = {{ override = \"{everywhere}\" }}");
+            assert_eq!(
+                check_on_address("10.0.0.1", &listen),
+                ["memcached-on-all-interfaces"],
+                "{everywhere}"
+            );
+            assert_eq!(check_on_address("8.8.4.4", &listen), ["public-plaintext"], "{everywhere}");
+            assert_eq!(
+                check_on_address("10.0.0.1", &format!("{listen}\nauth-file = \"/a\"")),
+                [""; 0],
+                "{everywhere}"
+            );
+        }
+        assert_eq!(check_on_address("10.0.0.1", "listen = { override = \"10.0.0.2\" }"), [""; 0]);
+    }
+}
