@@ -14,7 +14,12 @@ const MAX_UNCHECKED_ROWS: usize = 10;
 const NO_SERVERS: &str = "\
 no Redis, Valkey or memcached servers found
 not searched: Ansible roles from Galaxy, Terraform modules, CDK, Pulumi, Bicep, Nix,
-Nomad's `.job` files, Puppet, Chef, the services of CI jobs, and the output of `render`
+Nomad's `.job` files, Puppet manifests, Chef recipes, the services of CI jobs,
+and the output of `render`
+";
+const USE_URL: &str = "\
+To check a running server instead, `cachewright import --url URL -o cachewright.toml` writes its spec.
+`cachewright drift FILE --url URL` compares the server with its rendered configuration file.
 ";
 
 /// Something that could not be read.
@@ -82,8 +87,10 @@ impl Inventory {
             0 => "how to check them".to_owned(),
             more => format!("{more} more, and how to check them"),
         };
+        let is_none_read = self.servers.iter().all(|server| server.coverage == Coverage::None);
+        let use_url = if is_none_read { USE_URL } else { "" };
         format!(
-            "{}These do not fail the run. `--deny partly-checked` does, and shows {what}.\n\n",
+            "{}These do not fail the run. `--deny partly-checked` does, and shows {what}.\n{use_url}\n",
             table.render(None)
         )
     }
@@ -94,7 +101,7 @@ impl Inventory {
         let counts = LevelCounts::from_levels(diagnostics.map(|diagnostic| diagnostic.level));
         let is_clean = counts == LevelCounts::default();
         if is_clean && self.servers.is_empty() && self.unchecked.is_empty() && self.silenced == 0 {
-            return NO_SERVERS.to_owned();
+            return format!("{NO_SERVERS}{USE_URL}");
         }
 
         let servers = pluralize(self.servers.iter().map(|server| server.copies).sum(), "server");

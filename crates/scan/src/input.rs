@@ -11,11 +11,12 @@ use cachewright_model::placement::repin;
 use cachewright_model::spec::Date;
 use cachewright_render::MANIFEST;
 use cachewright_servers::catalog::Release;
+use cachewright_servers::text::shell;
 
-use super::discover::{Discovery, discover, remove_alternatives};
+use super::discover::{Discovery, Group, discover, remove_alternatives};
 use super::existing::check_stack;
 use crate::confined::ServerConfigReader;
-use crate::{ExistingServer, Loader, Stack, UnsupportedFormat};
+use crate::{ExistingServer, Loader, Stack, UnsupportedFormat, normalize};
 
 /// Why a path from the command line is not a usable input.
 #[derive(Debug, thiserror::Error)]
@@ -39,6 +40,13 @@ pub enum InputError {
     NotServerConfig(PathBuf),
     #[error("{0} was written by `render`, so its files are skipped: pass its spec, or one of the files")]
     RenderedDirectory(PathBuf),
+    /// `applications` has the arguments that select each one.
+    #[error(
+        "{dir} has the servers of {} applications; pass one of them, or several that belong together:\n  {}",
+        .applications.len(),
+        .applications.join("\n  ")
+    )]
+    SeveralApplications { dir: PathBuf, applications: Vec<String> },
     /// `title` is that of the first diagnostic, which may say why.
     #[error(
         "no Redis, Valkey or memcached server found in {}{}",
@@ -120,15 +128,48 @@ impl Input {
 }
 
 /// Reads the servers in files and directories as one fleet. Of Compose files that are alternatives to each other, only
-/// one is kept, and only the services that Compose starts by default. Fails if there are paths, but no servers.
+/// one is kept, and only the services that Compose starts by default. Fails if there are paths, but no servers, or if a
+/// directory has several applications.
 pub fn read_stack(paths: &[PathBuf], policy: AccessPolicy<'_>) -> Result<Stack, InputError> {
     let reader = ConfinedReader::for_inputs(paths, policy);
     let mut found = discover(&reader, paths, &Excludes::default());
     let alternatives = remove_alternatives(&mut found.stacks);
+    for dir in paths.iter().filter(|path| reader.is_dir(path)) {
+        let applications = applications_below(&normalize(dir), &found.stacks);
+        if applications.len() > 1 {
+            return Err(InputError::SeveralApplications { dir: dir.clone(), applications });
+        }
+    }
     let mut stack = merge_stacks(found, &reader, paths)?;
     let inactive = stack.servers.extract_if(.., |server| server.has_inactive_profile);
     let inactive_services = inactive.map(|server| server.declaration.span).collect();
     Ok(Stack { alternatives, inactive_services, ..stack })
+}
+
+/// A line for each directory at or below `top` that declares servers, with the arguments that select it.
+fn applications_below(top: &Path, stacks: &[(Group, Stack)]) -> Vec<String> {
+    let mut by_dir: BTreeMap<&Path, Vec<&(Group, Stack)>> = BTreeMap::new();
+    for entry @ (group, stack) in stacks {
+        let has_servers = !stack.servers.is_empty() || stack.caches.iter().any(|cache| cache.is_server);
+        if has_servers && !group.is_named() && group.name().starts_with(top) {
+            by_dir.entry(group.dir()).or_default().push(entry);
+        }
+    }
+    let mut lines = Vec::new();
+    for (dir, groups) in &by_dir {
+        // A directory with other applications below it can only be selected by its files.
+        let has_others = by_dir.keys().any(|other| other != dir && other.starts_with(dir));
+        let paths = if has_others {
+            groups.iter().flat_map(|(group, _)| group.paths()).collect()
+        } else {
+            vec![*dir]
+        };
+        let arguments = paths
+            .iter()
+            .map(|path| shell::quote(&path.to_string_lossy()).map_or("PATH".to_owned(), Into::into));
+        lines.push(arguments.collect::<Vec<_>>().join(" "));
+    }
+    lines
 }
 
 /// Merges the groups of files that `discover` found into one stack. Each group, such as a Compose project, was read as

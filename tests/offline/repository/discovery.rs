@@ -78,6 +78,50 @@ fn servers_that_cannot_be_read_are_reported_once_each() {
 }
 
 #[test]
+fn a_repository_with_only_templates_does_not_pass_for_one_without_servers() {
+    let repository = Repository::new(&[
+        (
+            "roles/redis/templates/server.conf.j2",
+            "{% for key, value in settings.items() %}\n{{ key }} {{ value }}\n{% endfor %}\n",
+        ),
+        ("modules/cache/templates/memcached.erb", "OPTIONS=\"<%= @options %>\"\n"),
+    ]);
+    insta::assert_snapshot!(repository.run("check").out, @"
+    SERVER          VERSION  WHERE                                    CHECKED
+    memcached.erb   unknown  modules/cache/templates/memcached.erb:1  no
+    server.conf.j2  unknown  roles/redis/templates/server.conf.j2:1   no
+
+    COULD NOT READ                           WHY
+    modules/cache/templates/memcached.erb:1  `memcached.erb` is not checked: cannot read templates
+    roles/redis/templates/server.conf.j2:1   `server.conf.j2` is not checked: cannot read Jinja templates
+    These do not fail the run. `--deny partly-checked` does, and shows how to check them.
+    To check a running server instead, `cachewright import --url URL -o cachewright.toml` writes its spec.
+    `cachewright drift FILE --url URL` compares the server with its rendered configuration file.
+
+    2 servers, 2 not checked: no findings
+    ");
+}
+
+#[test]
+fn import_asks_for_one_of_several_applications() {
+    let repository = Repository::new(&[
+        ("compose.yaml", COMPOSE),
+        ("blog/compose.yaml", COMPOSE),
+        ("old shop/7001/redis.conf", "port 7001\nmaxmemory 1gb\n"),
+        ("old shop/7002/redis.conf", "port 7002\nreplicaof 127.0.0.1 7001\n"),
+    ]);
+    insta::assert_snapshot!(repository.run("import .").err, @"
+    error: . has the servers of 3 applications; pass one of them, or several that belong together:
+      compose.yaml
+      blog
+      'old shop'
+    ");
+    for paths in ["compose.yaml", "blog", "blog compose.yaml"] {
+        assert!(repository.run(&format!("import {paths}")).out.contains("[redis.kv]"), "{paths}");
+    }
+}
+
+#[test]
 fn a_server_is_listed_however_it_is_declared() {
     let pod = r#"{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"},
         "spec": {"containers": [{"name": "a", "image": "redis:7.4"}]}}"#;

@@ -20,6 +20,8 @@ pub(super) enum FileClass {
     Companion(InputFormat),
     /// Defines a server, in a format that no reader understands.
     Unsupported(UnsupportedFormat),
+    /// A template that is named after a server, as in an Ansible role or a Puppet module, although no line of it shows one.
+    NamedTemplate(UnsupportedFormat),
     /// Marks an output directory of `render`.
     RenderManifest,
 }
@@ -87,9 +89,18 @@ pub(super) fn classify(path: &Path, text: &str) -> Option<FileClass> {
     }
 }
 
-/// A file in an unsupported format only counts if one of its lines defines a server.
+/// A file in an unsupported format counts if one of its lines defines a server.
 fn classify_unsupported(format: UnsupportedFormat, path: &Path, text: &str) -> Option<FileClass> {
-    format.server_line(path, text).map(|_| FileClass::Unsupported(format))
+    if format.server_line(path, text).is_some() {
+        return Some(FileClass::Unsupported(format));
+    }
+    // As in `redis/templates/server.conf.j2`.
+    let is_named = path.iter().rev().take(3).any(|part| mentions_server(part.as_encoded_bytes()));
+    let is_template = matches!(
+        UnsupportedFormat::from_name(path),
+        Some(UnsupportedFormat::Jinja | UnsupportedFormat::Template)
+    );
+    (is_template && is_named).then_some(FileClass::NamedTemplate(format))
 }
 
 /// Classifies a YAML file that does not name a server. It may still configure one, or complete another file.

@@ -44,6 +44,19 @@ impl Group {
         &self.inputs[0].path
     }
 
+    pub(crate) fn paths(&self) -> impl Iterator<Item = &Path> {
+        self.inputs.iter().map(|input| input.path.as_path())
+    }
+
+    /// The directory of the application. That of a node on a host is a part of the directory of its set.
+    pub(crate) fn dir(&self) -> &Path {
+        let is_on_host = matches!(self.format(), InputFormat::Conf | InputFormat::Systemd);
+        match set_dir(&self.inputs[0]) {
+            Some(dir) if is_on_host => dir,
+            _ => parent(self.name()),
+        }
+    }
+
     /// The file that identifies the group: the one that declares its first server. Several Compose projects can share
     /// that file, so a Compose project is identified by its last override instead.
     pub(crate) fn main_file(&self, stack: &Stack) -> &Path {

@@ -42,6 +42,8 @@ pub struct Discovery {
     pub stacks: Vec<(Group, Stack)>,
     /// Files in a directory that probably define a server, but could not be read.
     pub unread: Vec<UnreadFile>,
+    /// Templates that are only named after a server.
+    named_templates: Vec<UnreadFile>,
     /// The directories that `render` has written.
     pub output_dirs: Vec<PathBuf>,
     /// Named files that configure no server.
@@ -93,6 +95,11 @@ pub fn discover(reader: &ConfinedReader, paths: &[PathBuf], excludes: &Excludes)
     inputs.retain(|input| seen.insert(input.path.clone()));
     found.found_specs.retain(|path| !found.named_specs.contains(path) && seen.insert(path.clone()));
     found.read_stacks(reader, inputs);
+    // Beside a known server, such a template is mostly for its log rotation or its monitoring. Without one, it shows that
+    // "no servers" would be wrong.
+    if found.stacks.is_empty() && found.unread.is_empty() && found.found_specs.is_empty() {
+        found.unread = std::mem::take(&mut found.named_templates);
+    }
     found
 }
 
@@ -170,6 +177,9 @@ impl Discovery {
                 }
                 Ok(FileClass::Unsupported(UnsupportedFormat::Chart)) if runs_nothing(&path, reader) => {}
                 Ok(FileClass::Unsupported(format)) => unread(UnreadReason::Unsupported(format)),
+                Ok(FileClass::NamedTemplate(format)) => {
+                    self.named_templates.push(UnreadFile { path, reason: UnreadReason::Unsupported(format) });
+                }
                 Err(error) => unread(UnreadReason::Error(error)),
                 Ok(FileClass::RenderManifest) => {}
             }

@@ -96,7 +96,9 @@ impl UnsupportedFormat {
             Self::Terraform | Self::Nomad | Self::Quadlet | Self::Aws => {
                 "check the running server with `cachewright analyze --url URL`".to_owned()
             }
-            Self::Jinja | Self::Template => "render the template, and check the result".to_owned(),
+            Self::Jinja | Self::Template => {
+                "render the template and check the result, or read the running server with `cachewright import --url URL`".to_owned()
+            }
             Self::Generator => "pipe the manifests that it generates to `cachewright check -`".to_owned(),
             Self::Shell => {
                 "check the container or unit that runs it, or pass the server's command line with `--argv`"
