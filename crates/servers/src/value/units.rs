@@ -23,11 +23,16 @@ pub fn format_size(bytes: u64) -> String {
     unit.map_or_else(|| bytes.to_string(), |(factor, unit)| format!("{}{unit}", bytes / factor))
 }
 
-/// A readable size: exact if that is short (`512mb`), otherwise rounded to one decimal (`3.2gb`).
+/// A readable size: exact if that is short (`512mb`, or `300M` as in Kubernetes), otherwise rounded to one decimal (`3.2gb`).
 pub fn format_size_rounded(bytes: u64) -> String {
     let exact = format_size(bytes);
     if exact.len() <= "1023mb".len() {
         return exact;
+    }
+    for (unit, name) in [(1_000_000_000, "G"), (1_000_000, "M")] {
+        if bytes.is_multiple_of(unit) {
+            return format!("{}{name}", bytes / unit);
+        }
     }
     let (unit, name) = if bytes >= 1 << 30 { (1_u64 << 30, "gb") } else { (1 << 20, "mb") };
     // Adding half a unit rounds to the nearest tenth.
