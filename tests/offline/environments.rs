@@ -224,7 +224,7 @@ fn variables_that_we_cannot_read_are_not_called_unchanged() {
     );
     team.run("git add -A; git commit -qm cache; cachewright diff", 0);
     let comment = team.run("echo 'size = 1' >prod.tfvars; cachewright diff prod.tfvars --format markdown", 3);
-    assert!(comment.starts_with("### Risks"), "{comment}");
+    assert!(comment.contains("**Not compared:** `prod.tfvars`"), "{comment}");
 }
 
 #[test]
@@ -235,8 +235,8 @@ fn downtime_manual_steps_and_new_warnings_are_not_folded() {
     team.run("printf 'config.hz = 20\\ncontainer.volume-size = \"99gb\"\\n' >>dev.toml", 0);
     // Staging loses its third sentinel, which gives a new warning.
     let comment = team.run("sed -i 's/, \"c\"]/]/' staging.toml; cachewright diff --format markdown", 1);
-    let (top, _) = comment.split_once("| environment").unwrap();
-    for label in ["**downtime**", "**manual**", "**warning**"] {
+    let (top, _) = comment.split_once("| server").unwrap();
+    for label in ["with downtime", "**manual**", "**warning**"] {
         assert!(top.contains(label), "{top}");
     }
 }

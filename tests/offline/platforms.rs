@@ -587,10 +587,10 @@ fn an_edit_for_which_terraform_deletes_a_cache_loses_data() {
     for (new, summary) in [
         (group("a", "count = 0"), "1 node removed; worst risk: data-loss"),
         (group("a", "count = 1"), "no server changes"),
-        (group("a", "for_each = var.names"), "1 deployment changed; worst risk: data-loss"),
-        (group("a", "subnet_group_name = \"other\""), "which loses data; worst risk: data-loss"),
+        (group("a", "for_each = var.names"), "1 deployment changed; worst risk: unchecked"),
+        (group("a", "subnet_group_name = \"other\""), "replaced; worst risk: data-loss"),
         (group("a", "security_group_ids = [\"sg-1\"]"), "1 deployment changed; worst risk: unchecked"),
-        (group("b", ""), "which loses data; worst risk: data-loss"),
+        (group("b", ""), "replaced; worst risk: data-loss"),
         (group("b", "") + moved, "no server changes"),
     ] {
         let dir = temp_dir_with(&[("old.tf", &group("a", "")), ("new.tf", &new)]);

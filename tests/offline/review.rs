@@ -140,20 +140,35 @@ fn repository() -> Team {
     team
 }
 
-/// Runs each edit (a shell script) on a clean checkout. The comment must have the listed texts under "Risks", above the
-/// table of environments, and must not show the password `swordfish`.
+/// Runs each edit (a shell script) on a clean checkout. The comment must have the listed texts, and must not show the password
+/// `swordfish`.
 fn assert_named(edits: &[(&str, &[&str])]) {
     let team = repository();
     for (edit, expected) in edits {
         let comment = team.run(&format!("{edit}; git add -Af; {COMMENT} || :; git reset -q --hard"), 0);
         // The backslashes are Markdown escapes.
-        let top = comment.split("| environment").next().unwrap().replace('\\', "");
-        assert!(
-            top.starts_with("### Risks") && expected.iter().all(|text| top.contains(text)),
-            "{edit}\n{comment}"
-        );
+        let comment = comment.replace('\\', "");
+        assert!(expected.iter().all(|text| comment.contains(text)), "{edit}\n{comment}");
         assert!(!comment.contains("swordfish"), "{edit}\n{comment}");
     }
+}
+
+/// Like [`assert_named`], for edits that must each give the name of one file and nothing else.
+fn assert_not_compared(edits: &[(&str, &str)]) {
+    let team = repository();
+    for (edit, file) in edits {
+        let comment = team.run(&format!("{edit}; git add -Af; {COMMENT} || :; git reset -q --hard"), 0);
+        assert_eq!(comment, format!("### Cache changes\n\n**Not compared:** `{file}`\n"), "{edit}");
+    }
+}
+
+/// The comment for a commit that edits `files` with a shell script.
+fn comment_for(files: &[(&str, &str)], edit: &str) -> String {
+    let team = Team::empty();
+    for (name, text) in files {
+        team.write(name, text);
+    }
+    team.run(&format!("git init -q; git add -A; git commit -qm old; {edit}; {COMMENT} || :"), 0)
 }
 
 #[test]
@@ -176,13 +191,13 @@ fn more_access_and_other_code_are_at_the_top() {
         ("sed -i 's#redis:7.2.4#example/redis:7.2.5#' compose.yaml", &["image: different code"]),
         (
             "sed -i 's#redis-server \\(.*\\)#sh -c \"/a; redis-server \\1 --hz 20\"#' compose.yaml",
-            &["binary: different code"],
+            &["`program` set"],
         ),
         (
             "sed -i 's/mem_limit: 1g/mem_limit: 64m\\n    privileged: true/' compose.yaml",
-            &["memory limit", "privileged: not assessed"],
+            &["memory limit", "`privileged` set | restart, not assessed"],
         ),
-        ("sed -i s/true/false/ apps/queue.yaml", &["networkPolicy.enabled: not assessed"]),
+        ("sed -i s/true/false/ apps/queue.yaml", &["`networkPolicy.enabled` changed"]),
     ]);
 }
 
@@ -213,14 +228,14 @@ fn a_commit_cannot_silence_its_review() {
         (&format!("mkdir a; {server} >a/notes; ln -s notes a/compose.yaml"), new_server),
         (
             &format!("mkdir testdata; {server} >testdata/compose.yaml"),
-            &["**not compared** in `testdata/compose.yaml`"],
+            &["**Not compared:** `testdata/compose.yaml`"],
         ),
         // Edit, extend and replace the committed output of `render`.
         (
             "echo 'echo edited' >>out/scripts/start.sh; echo '*' >out/.gitignore",
-            &["**not compared** in `out`"],
+            &["**check first** in `out`"],
         ),
-        ("echo 'echo added' >out/scripts/other.sh", &["**not compared** in `out`"]),
+        ("echo 'echo added' >out/scripts/other.sh", &["**check first** in `out`"]),
         ("mv out elsewhere; ln -s elsewhere out", &["no longer an output"]),
     ]);
 }
@@ -238,51 +253,57 @@ fn tracked_files_count_for_every_command() {
 
 #[test]
 fn an_edit_that_no_reader_follows_is_named() {
+    assert_not_compared(&[
+        ("sed -i s/4/1/ cloud/main.tf", "cloud/main.tf"),
+        ("sed -i s/fast/slow/ apps/queue.yaml", "apps/queue.yaml"),
+        ("sed -i s/1gb/2gb/ roles/redis/defaults/main.yml", "roles/redis/defaults/main.yml"),
+        ("printf 'default(\\n  :memcached => {\\n    :memory => 64,\\n  }\\n)\\n' >roles/a.rb", "roles/a.rb"),
+        ("echo 'redis-cli -a swordfish --hz 10' >>start.sh", "start.sh"),
+        ("chmod +x start.sh", "start.sh"),
+        ("sed -i 's/image: redis/image: ${MIRROR:-}redis/' compose.yaml", "compose.yaml"),
+        // An encrypted file.
+        ("mkdir redis; printf '\\0\\327\\245m: <\\374\\n\\1\\2' >redis/secrets.yaml", "redis/secrets.yaml"),
+    ]);
     assert_named(&[
-        ("sed -i s/4/1/ cloud/main.tf", &["`variable.size.default: 4 → 1`"]),
-        (
-            "sed -i s/fast/slow/ apps/queue.yaml",
-            &["PersistentVolumeClaim/redis.spec.storageClassName: fast → slow"],
-        ),
-        ("sed -i s/1gb/2gb/ roles/redis/defaults/main.yml", &["`memory: 1gb → 2gb`"]),
-        ("echo 'rm -r /data' >>start.sh", &["**not compared** in `start.sh`"]),
         ("sed -i s/100mb/2gb/ helm/values/*", &["may store 2gb"]),
-        ("sed -i s/our-redis:1/our-redis:2/ compose.yaml", &["image: different code", "only partly checked"]),
+        ("sed -i s/our-redis:1/our-redis:2/ compose.yaml", &["our-redis:2", "`compose.yaml` (in part)"]),
     ]);
 }
 
 #[test]
 fn an_edit_that_reaches_a_server_from_elsewhere_is_named() {
     let service = "apiVersion: v1\\nkind: Service\\nmetadata: {name: a}\\nspec:\\n  type: NodePort\\n  selector: {app: store}\\n";
+    let overlay = "k8s/prod/kustomization.yaml";
+    assert_not_compared(&[
+        (&format!("printf '{service}' >apps/a.yaml"), "apps/a.yaml"),
+        (
+            &format!(
+                "printf 'patches:\\n  - target: {{kind: StatefulSet}}\\n    path: a.yaml\\n' >>{overlay}"
+            ),
+            overlay,
+        ),
+        (&format!("echo 'namePrefix: a-' >>{overlay}"), overlay),
+        ("printf '  job:\\n    image: a\\n    volumes:\\n      - data:/a\\n' >>compose.yaml", "compose.yaml"),
+        ("echo COMPOSE_PROJECT_NAME=a >.env", ".env"),
+    ]);
     assert_named(&[
-        (&format!("printf '{service}' >apps/a.yaml"), &["Service/a.spec.type: (none) → NodePort"]),
         (
-            "printf 'patches:\\n  - target: {kind: StatefulSet}\\n    path: a.yaml\\n' >>k8s/prod/kustomization.yaml",
-            &["**not compared** in `k8s/prod/kustomization.yaml`"],
+            "sed -i 's/example-only-password/\"\"/' k8s/base/store.yaml",
+            &["**Not compared:** `k8s/base/store.yaml`"],
         ),
-        ("echo 'namePrefix: a-' >>k8s/prod/kustomization.yaml", &["namePrefix"]),
-        ("sed -i 's/example-only-password/\"\"/' k8s/base/store.yaml", &["password: (not shown) → \"\""]),
-        (
-            "printf '  job:\\n    image: a\\n    volumes:\\n      - data:/a\\n' >>compose.yaml",
-            &["services.job.volumes"],
-        ),
-        ("echo COMPOSE_PROJECT_NAME=a >.env", &["COMPOSE_PROJECT_NAME"]),
-        (
-            "sed -i 's#command: redis-server#command: /opt/redis-server#' compose.yaml",
-            &["program: different code"],
-        ),
+        ("sed -i 's#command: redis-server#command: /opt/redis-server#' compose.yaml", &["`program` set"]),
     ]);
 }
 
 #[test]
 fn an_edit_of_what_a_server_depends_on_is_named() {
     let output = |value: &str| format!("printf 'output \"a\" {{\n  value = {value}\n}}\n' >cloud/outputs.tf");
-    assert_named(&[
-        ("sed -i s#apps/v1#example.com/v1# k8s/base/store.yaml", &["apiVersion: apps → example.com"]),
-        ("rm k8s/base/namespace.yaml", &["Namespace/shop"]),
-        ("sed -i s/Retain/Delete/ k8s/base/volumes.yaml", &["Retain → Delete"]),
-        (&output("nonsensitive(var.token)"), &["output.a.value"]),
-        (&output("aws_elasticache_replication_group.main.auth_token"), &["output.a.value"]),
+    assert_not_compared(&[
+        ("sed -i s#apps/v1#example.com/v1# k8s/base/store.yaml", "k8s/base/store.yaml"),
+        ("rm k8s/base/namespace.yaml", "k8s/base/namespace.yaml"),
+        ("sed -i s/Retain/Delete/ k8s/base/volumes.yaml", "k8s/base/volumes.yaml"),
+        (&output("nonsensitive(var.token)"), "cloud/outputs.tf"),
+        (&output("aws_elasticache_replication_group.main.auth_token"), "cloud/outputs.tf"),
     ]);
 }
 
@@ -297,22 +318,106 @@ fn only_the_namespace_of_a_server_counts() {
         team.write(&format!("cluster/{name}.yaml"), &namespace);
     }
     let comment = team.run(&format!("git add -A; git commit -qm all; rm cluster/*; {COMMENT} || :"), 0);
-    assert!(comment.contains("Namespace/shop") && !comment.contains("Namespace/login"), "{comment}");
+    assert!(comment.contains("shop.yaml") && !comment.contains("login.yaml"), "{comment}");
 }
 
 #[test]
-fn an_unread_edit_shows_its_values_but_no_password() {
+fn a_password_in_an_odd_place_is_not_shown() {
     assert_named(&[
-        (
-            "printf 'default(\\n  :memcached => {\\n    :memory => 64,\\n  }\\n)\\n' >roles/a.rb",
-            &["memcached.memory: (none) → 64"],
-        ),
-        ("echo 'redis-cli -a swordfish --hz 10' >>start.sh", &["redis-cli -a … --hz 10"]),
         ("sed -i 's#redis:7.2.4#me:swordfish@example.com/&#' compose.yaml", &["image: different code"]),
         ("printf 'port 6379\\nrequirepass\\nswordfish\\n' >redis.conf", &["**error** in `redis.conf`"]),
-        ("printf 'a: |\\n  requirepass\\n  swordfish\\n' >>roles/redis/*/main.yml", &["requirepass"]),
-        ("chmod +x start.sh", &["**not compared** in `start.sh`"]),
+        ("sed -i 's/mem_limit: 1g/&\\n    user: swordfish/' compose.yaml", &["`user` set"]),
     ]);
+}
+
+const DEPLOYMENT: &str = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: queue}
+spec:
+  template:
+    spec:
+      containers:
+        - name: redis
+          image: redis:7.2.4
+          resources: {limits: {memory: 300M}}
+";
+
+#[test]
+fn the_restart_of_a_cache_without_a_volume_is_no_risk() {
+    let files = [("queue.yaml", DEPLOYMENT), ("compose.yaml", COMPOSE)];
+    insta::assert_snapshot!(comment_for(&files, "sed -i s/300M/512M/ queue.yaml"), @"
+    ### Cache changes
+
+    - **warning** in `queue.yaml`: `queue` has no `maxmemory`, so it is killed when it reaches its limit of 512M `[unlimited-memory]`
+
+    <details open><summary><code>queue.yaml</code>: restart of 1 node, with downtime</summary>
+
+    | server | change | cost |
+    |---|---|---|
+    | `queue` | `memory limit` `300M → 512M` | restart |
+    | `queue` | `data` restarts empty | restart |
+
+    </details>
+    ");
+    // There is no data that the older version could fail to load, or that goes with the server.
+    for edit in ["sed -i s/7.2.4/6.2.6/ queue.yaml", "rm queue.yaml"] {
+        let comment = comment_for(&files, edit);
+        assert!(comment.contains("queue.yaml") && !comment.contains("data-loss"), "{comment}");
+    }
+    assert!(
+        comment_for(&files, "sed -i s/7.2.4/6.2.6/ compose.yaml").starts_with("### Risks\n\n- **data-loss**")
+    );
+}
+
+#[test]
+fn an_eviction_policy_is_no_risk_without_a_memory_limit() {
+    for (conf, is_risk) in [("maxmemory 1gb\n", true), ("appendonly yes\n", false)] {
+        let comment = comment_for(&[("redis.conf", conf)], "echo maxmemory-policy allkeys-lru >>redis.conf");
+        assert_eq!(comment.contains("**eviction**"), is_risk, "{comment}");
+    }
+}
+
+#[test]
+fn a_new_server_has_its_own_findings_and_address() {
+    let edit =
+        "sed s/queue/pages/ queue.yaml >pages.yaml; printf 'port 0\\nunixsocket /run/a.sock\\n' >redis.conf";
+    insta::assert_snapshot!(comment_for(&[("queue.yaml", DEPLOYMENT)], edit), @"
+    ### Cache changes
+
+    - **warning** in `pages.yaml`: Redis 7.2.4 has serious known vulnerabilities `[vulnerable-version]`
+    - **warning** in `pages.yaml`: `pages` has no `maxmemory`, so it is killed when it reaches its limit of 300M `[unlimited-memory]`
+
+    **New servers**
+
+    - `pages.yaml`: `pages` on the network of its containers; needs no login
+    - `redis.conf`: `redis.conf` on its Unix socket only; needs no login
+    ");
+}
+
+#[test]
+fn nothing_is_claimed_about_a_server_that_is_only_partly_read() {
+    let release =
+        RELEASE.replace("chart: redis", "chart: portal").replace("architecture: standalone", "redis: {}");
+    let limited = release.replace("redis: {}", "redis: {master: {resources: {limits: {memory: 300Mi}}}}");
+    let template = format!("{{{{ if .Values.enabled }}}}\n{DEPLOYMENT}{{{{ end }}}}\n");
+    let included = COMPOSE.replace("--appendonly yes", "--include /etc/elsewhere.conf");
+    let older = included.replace("7.2.4", "6.2.6");
+    let values = "redis:\n  enabled: true\n";
+    for (name, one, other) in [
+        ("portal.yaml", release.as_str(), limited.as_str()),
+        ("values.yaml", values, &format!("{values}  architecture: standalone\n")),
+        ("queue.yaml", &template, DEPLOYMENT),
+        ("compose.yaml", &included, &older),
+    ] {
+        for (old, new) in [(one, other), (other, one)] {
+            let comment = comment_for(&[(name, old), ("edited", new)], &format!("mv edited {name}"));
+            let claims = ["New server", "new node", "removed", "data-loss"];
+            assert!(
+                comment.contains(name) && !claims.iter().any(|claim| comment.contains(claim)),
+                "{comment}"
+            );
+        }
+    }
 }
 
 #[test]
@@ -343,12 +448,11 @@ fn nothing_is_claimed_from_an_assumed_or_generated_value() {
             "sed -i s/7.2.4/{tag}/ compose.yaml; git commit -qam tag; git checkout -q HEAD^ compose.yaml"
         );
         let comment = team.run(&format!("{pin}; {COMMENT} || :; git reset -q --hard HEAD^"), 0);
-        assert!(comment.contains("**unchecked**") && !comment.contains("data-loss"), "{comment}");
+        assert!(comment.contains("not assessed") && !comment.contains("data-loss"), "{comment}");
     }
     // The image follows from the version of the chart, so it is not listed as a change of its own.
     let comment = team.run(&format!("sed -i s/18.19.4/19.0.0/ apps/queue.yaml; {COMMENT}"), 0);
-    for text in
-        ["| `apps/queue.yaml` |", "`memory limit` | `(none) → 192Mi`", "`chart version` | `18.19.4 → 19.0.0`"]
+    for text in ["apps/queue.yaml", "`memory limit` `(none) → 192Mi`", "`chart version` `18.19.4 → 19.0.0`"]
     {
         assert!(comment.contains(text) && !comment.contains("`image`"), "{comment}");
     }
@@ -392,7 +496,7 @@ fn the_same_change_in_many_files_is_one_row() {
         0,
     );
     assert_eq!(
-        (comment.matches("1 value changed").count(), comment.matches("<details").count()),
+        (comment.matches("chart version").count(), comment.matches("<details").count()),
         (1, 1),
         "{comment}"
     );

@@ -115,7 +115,7 @@ fn a_configuration_file_needs_no_spec() {
     let expected = [
         "Redis 8.12 accepts `io-threads-do-reads` and ignores it",
         "to keep it: `acl-pubsub-default allchannels`",
-        "this server saves nothing, so it comes back empty",
+        "restarts empty",
         "restart of 1 node",
     ];
     for line in expected {

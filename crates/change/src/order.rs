@@ -7,7 +7,7 @@ use cachewright_servers::names::{
 };
 use cachewright_servers::value::Value;
 
-use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, Subject};
 use crate::memcached::Items;
 use crate::risks::{ENABLE_AOF_FIRST, Harm};
 use crate::tls_move;
@@ -42,12 +42,9 @@ pub fn sort(changes: &mut Vec<Change>, [old_node, node]: [&AnyNode<'_>; 2], [old
 
     // Only a memcached with a `memory-file` can keep its items, or have a more specific warning.
     let items = Items::after_restart(node, changes);
-    if restarts
-        && items != Items::Kept
-        && let Some(harm) = restart_data_loss(node, old)
-    {
-        let loss = lost_data(harm);
-        changes.push(Change { hazard: items.hazard().or(loss.hazard.clone()), ..loss });
+    if restarts && items != Items::Kept && loses_keys_in_restart(node, old) {
+        let change = restarts_empty(node);
+        changes.push(Change { hazard: items.hazard().or(change.hazard.clone()), ..change });
     }
 
     changes.sort_by_key(|change| {
@@ -55,13 +52,19 @@ pub fn sort(changes: &mut Vec<Change>, [old_node, node]: [&AnyNode<'_>; 2], [old
     });
 }
 
-/// The change that reports that a restart empties a server.
-pub fn lost_data(harm: Harm) -> Change {
+/// The change that reports that a restart empties a server. A cache fills again, so that is only a loss of data in a store
+/// or a queue.
+pub fn restarts_empty(node: &AnyNode<'_>) -> Change {
     let live = ComparedValue::Text("in memory only".to_owned());
-    let wanted = ComparedValue::Text("lost at the restart".to_owned());
-    Change::new(Subject::Data, ChangeClass::Changed, wanted, live)
-        .action(Action::Restart)
-        .risky(harm.hazard())
+    let wanted = ComparedValue::Text("restarts empty".to_owned());
+    let is_durable = node.deployment.spec.purpose.is_some() && !node.deployment.is_cache();
+    let lost_data = if is_durable { Some(Harm::EmptyStore) } else { None };
+    let emptied_replicas = if node.deployment.has_replicas() { Some(Harm::EmptyPrimary) } else { None };
+    let hazard = [lost_data, emptied_replicas].into_iter().flatten().map(Harm::hazard).reduce(Hazard::and);
+    Change {
+        hazard,
+        ..Change::new(Subject::Data, ChangeClass::Changed, wanted, live).action(Action::Restart)
+    }
 }
 
 /// A sort key for the order in which a running server accepts changes. The number orders them by their effect on
@@ -101,24 +104,12 @@ pub fn protected_mode(change: &Change) -> Option<bool> {
     }
 }
 
-/// Why a restart loses data, if it does.
-fn restart_data_loss(node: &AnyNode<'_>, running: &ServerConfig) -> Option<Harm> {
-    match running.kind {
-        NodeKind::Server => {
-            let saves = running.persists()?;
-            let has_replicas = node.deployment.has_replicas();
-            // A container does a switchover to a replica before it stops.
-            let switches_over = has_replicas
-                && node.platform().has_containers()
-                && !matches!(node.deployment.topology, Topology::Replicated { .. });
-            if saves || switches_over {
-                return None;
-            }
-            Some(if has_replicas { Harm::EmptyPrimary } else { Harm::EmptyServer })
-        }
-        NodeKind::Memcached => Some(Harm::EmptyMemcached),
-        NodeKind::Sentinel => None,
-    }
+fn loses_keys_in_restart(node: &AnyNode<'_>, running: &ServerConfig) -> bool {
+    // A container does a switchover to a replica before it stops.
+    let switches_over = node.deployment.has_replicas()
+        && node.platform().has_containers()
+        && !matches!(node.deployment.topology, Topology::Replicated { .. });
+    running.kind != NodeKind::Sentinel && running.persists() == Some(false) && !switches_over
 }
 
 /// Settings that must be applied after the others. TLS needs its files first. `appendonly` starts a child process, and while

@@ -151,10 +151,9 @@ pub fn values(change: &Change) -> Values {
         (Subject::Server, ..) => format!("renamed from {old}"),
         _ if !change.class.is_compared() => "not compared".to_owned(),
         // For a key, `Unknown` is a value that is hidden because it may be a secret.
-        (Subject::Key(_), ComparedValue::Absent, ComparedValue::Unknown) => {
-            "new (value not shown)".to_owned()
-        }
-        (Subject::Key(_), ComparedValue::Unknown, ComparedValue::Absent) => "removed".to_owned(),
+        (Subject::Key(_), ComparedValue::Absent, ComparedValue::Unknown) => "set".to_owned(),
+        (Subject::Key(_), ComparedValue::Unknown, ComparedValue::Absent) => "unset".to_owned(),
+        (Subject::Key(_), ComparedValue::Unknown, ComparedValue::Unknown) => "changed".to_owned(),
         (_, ComparedValue::Unknown, ComparedValue::Unknown) => "changed (values not shown)".to_owned(),
         // For these, the new value is already a description of the change.
         (Subject::Data | Subject::Replacement, ..)

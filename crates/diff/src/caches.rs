@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_change::managed::{self, Cache, IN_NEW_CACHE, OldSide, by_service, replacement};
-use cachewright_change::risks::{Harm, key_hazard};
+use cachewright_change::risks::Harm;
 use cachewright_change::{Change, ChangeClass, ComparedValue, Subject};
 use cachewright_diagnostic::{Diagnostics, Sources};
 use cachewright_model::{
@@ -108,12 +108,12 @@ fn add_resource_changes(old: &CacheResource, new: &CacheResource, changes: &mut 
         let names = ComparedValue::Text(edited.join(", "));
         let change =
             Change::new(Subject::Runtime("other keys"), ChangeClass::Changed, names, ComparedValue::Unknown);
-        let change = change.with_span(Some(span)).action(by_service("in place"));
+        let change = change.with_span(Some(span));
         changes.push(match effect {
-            KeyEffect::InPlace => {
-                Change { hazard: edited.iter().find_map(|name| key_hazard(name)), ..change }
+            KeyEffect::InPlace => change.action(by_service("in place")).risky(Harm::NotAssessed.hazard()),
+            KeyEffect::Instances => {
+                change.action(by_service("as its plan shows")).risky(Harm::LostInstance.hazard())
             }
-            KeyEffect::Instances => change.risky(Harm::LostInstance.hazard()),
             KeyEffect::NewCache => {
                 replaced_by = Some(replacement(&format!("because of its {first}"), span));
                 change.action(by_service(IN_NEW_CACHE))

@@ -13,17 +13,19 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use cachewright_change::managed::replacement;
-use cachewright_change::order::lost_data;
+use cachewright_change::order::restarts_empty;
 use cachewright_change::risks::{ENABLE_AOF_FIRST, Harm};
 use cachewright_change::wording::HIDDEN_NAME;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
-use cachewright_diagnostic::{MappedText, Provenance, Sources, Span, Syntax};
+use cachewright_diagnostic::{MappedText, Provenance, Sources, Span, Syntax, Tag};
 use cachewright_model::runtime::{NetworkMode, PublishedPort, Runtime, Storage, Values, Workload};
 use cachewright_model::{AnyNode, Model, ReadConfig, ServerConfig, Unknown, UnknownScope, ValueOrigin};
 use cachewright_scan::existing::{Fleet, FleetMember, stated_release, substitute};
 use cachewright_scan::{ConfigKind, ExistingServer};
 use cachewright_servers::catalog::Release;
-use cachewright_servers::names::{APPENDONLY, DIR, LOADMODULE, PORT, REPLICAOF, USER};
+use cachewright_servers::names::{
+    APPENDONLY, DIR, LOADMODULE, MAXMEMORY, MAXMEMORY_POLICY, PORT, REPLICAOF, UNIX_SOCKET, USER,
+};
 
 use super::new_servers::{self, RequiredLogin};
 use super::nodes::{MatchKey, NodePairs};
@@ -35,13 +37,20 @@ use super::{Diff, NodeDiff, ServerPair, groups, keys};
 
 /// The namespace that is assumed for a pod that states none. The tool that installs the pod may choose another.
 const DEFAULT_NAMESPACE: &str = "default";
+const MAY_EXIST_ON_BOTH_SIDES: &str = "the files could only be read in part, so it is not known whether this server is added, removed or changed";
 
 /// Compares all servers and managed caches of two inputs. The spans of the changes point into the files of `new`.
 /// `release` is the version to assume for servers that do not state theirs.
 pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<Release>) -> Diff<'m> {
     let mut pairs = pair_nodes(old, new);
 
-    let deployment_changes = take_deployment_changes(old, new, &mut pairs);
+    let mut deployment_changes = take_deployment_changes(old, new, &mut pairs);
+    if is_partly_read(old) || is_partly_read(new) {
+        for node in pairs.added.drain(..).chain(pairs.removed.drain(..)) {
+            let change = Change::unreadable(Subject::AllSettings, MAY_EXIST_ON_BOTH_SIDES);
+            deployment_changes.insert((node.group_dir(), change.subject.clone()), change);
+        }
+    }
 
     let matched = pairs.matched.clone();
     let matched_servers: Vec<_> = matched
@@ -63,7 +72,7 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
     diff.new_servers = new_servers::collect(&diff.nodes, |node| Side::new(new, node).addresses_and_login());
     diff.deployments.extend(value_changes([old, new], &matched, &diff.nodes));
 
-    warn_of_lost_shards(&mut diff.nodes, &kept_deployments);
+    adapt_removals(old, &mut diff.nodes, &kept_deployments);
     diff.deployments.extend(deployment_changes.into_iter().map(|((name, _), change)| (name, change)));
     diff.deployments.extend(super::caches::changes(&old.stack, &new.stack, &mut diff.new_servers));
     diff.deployments.sort_by(|a, b| a.0.cmp(&b.0));
@@ -83,7 +92,11 @@ fn take_deployment_changes<'m>(
         let after = Side::new(new, node);
         let reason = replacement_reason(&before, &after);
         let change = match &reason {
-            Some(reason) => Some(replacement(reason, after.server.declaration.span)),
+            Some(reason) => {
+                let mut change = replacement(reason, after.server.declaration.span);
+                limit_data_risks(&mut change, before.keeps_data());
+                Some(change)
+            }
             // The first node represents its deployment.
             None if node.id() == &node.deployment.nodes[0].id => {
                 groups::topology_change(old_node.deployment, node.deployment)
@@ -98,16 +111,50 @@ fn take_deployment_changes<'m>(
     changes
 }
 
-/// Warns of each node that is removed from a cluster in `kept_deployments`. Files do not say which nodes own slots, and
-/// no tool moves the slots off a removed node.
-fn warn_of_lost_shards(nodes: &mut [NodeDiff<'_>], kept_deployments: &BTreeSet<String>) {
+/// Whether the input may have servers that were not found, or that only look like other ones.
+fn is_partly_read(fleet: &Fleet) -> bool {
+    fleet.stack.diagnostics.iter().any(|gap| gap.rule.has_tag(Tag::Unchecked))
+        || fleet.stack.servers.iter().any(hides_settings)
+}
+
+/// Whether a server may have settings and users besides those that were read.
+fn hides_settings(server: &ExistingServer) -> bool {
+    let is_any =
+        |unknown: &Unknown| matches!(unknown.scope, UnknownScope::AnySetting | UnknownScope::AnyLine);
+    server.unknowns.iter().any(is_any)
+}
+
+/// Adapts the risk of each removed node to what is known about its data.
+fn adapt_removals<'m>(old: &'m Fleet, nodes: &mut [NodeDiff<'m>], kept_deployments: &BTreeSet<String>) {
     for NodeDiff { node, changes, .. } in nodes {
-        if let [removal @ Change { subject: Subject::Server, wanted: ComparedValue::Absent, .. }] =
+        let [removal @ Change { subject: Subject::Server, wanted: ComparedValue::Absent, .. }] =
             &mut changes[..]
-            && node.deployment.in_cluster()
-            && kept_deployments.contains(&node.group_dir())
-        {
+        else {
+            continue;
+        };
+        // Files do not say which nodes own slots, and no tool moves the slots off a removed node.
+        if node.deployment.in_cluster() && kept_deployments.contains(&node.group_dir()) {
             removal.hazard = Some(Harm::PossiblyLostShard.hazard());
+        }
+        limit_data_risks(removal, Side::new(old, node).keeps_data());
+    }
+}
+
+/// Removes the risks to data from a change, unless its server is known to keep data.
+fn limit_data_risks(change: &mut Change, keeps_data: Option<bool>) {
+    let is_about_data = |risk: &Risk| matches!(risk, Risk::DataLoss | Risk::Irreversible);
+    let needs_restart = change.needs_restart();
+    let Some(hazard) = &mut change.hazard else { return };
+    if keeps_data == Some(true) || !hazard.risks.iter().any(is_about_data) {
+        return;
+    }
+    hazard.risks.retain(|risk| !is_about_data(risk));
+    if hazard.risks.is_empty() {
+        match keeps_data {
+            None => *hazard = Harm::UnknownData.hazard(),
+            // Any restart empties this server, and the report says so.
+            Some(_) if needs_restart => change.hazard = None,
+            Some(_) => {}
         }
     }
 }
@@ -118,7 +165,7 @@ struct ChartValues {
     new: Arc<Values>,
     /// The deployment under which the edits are reported.
     deployment: String,
-    /// Whether any of these servers has changes of its own.
+    /// Whether the changes of these servers already show the edits of the values that were read.
     has_server_changes: bool,
 }
 
@@ -133,7 +180,7 @@ fn value_changes<'m>(
     for (old_node, node) in matched {
         let Some(before) = Side::new(old, old_node).values() else { continue };
         let Some(after) = Side::new(new, node).values() else { continue };
-        let has_server_changes = changed.contains(&node.group_dir());
+        let has_server_changes = changed.contains(&node.group_dir()) && !Side::new(new, node).is_guess();
         match charts.iter_mut().find(|chart| Arc::ptr_eq(&chart.new, &after)) {
             Some(chart) => chart.has_server_changes |= has_server_changes,
             None => charts.push(ChartValues {
@@ -211,12 +258,21 @@ fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Opti
         changes.retain(|change| matches!(change.subject, Subject::User(_)));
     }
     let has_known_versions = adapt_to_versions([old, new], release, &mut changes);
+    changes.retain(|change| match &change.subject {
+        // What could not be read may set it.
+        Subject::Default(_) => !old.hides_settings() && !new.hides_settings(),
+        // A chart that we do not know has defaults of its own. Its edited values are listed instead.
+        subject => ![old, new].iter().any(|side| side.is_guess() && side.assumes_default(subject)),
+    });
     for change in &mut changes {
         mark_assumed_defaults(change, [old, new]);
         // The span is looked up by name, so this must come before the name is hidden.
         change.span = new.span_of(change);
         adapt_to_source(change, old, new);
-        if keeps_primary && change.is_setting(REPLICAOF) {
+        let evicts_nothing = change.is_setting(MAXMEMORY_POLICY)
+            && !new.hides_settings()
+            && new.config.bytes(MAXMEMORY) == Some(0);
+        if evicts_nothing || (keeps_primary && change.is_setting(REPLICAOF)) {
             change.hazard = None;
         }
     }
@@ -246,16 +302,17 @@ fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Opti
     }
     servers.sort(&mut changes);
 
-    // A restart loses the data if neither a volume nor another server has a copy.
+    let keeps_data = if new.hides_settings() { None } else { old.keeps_data() };
     let is_emptied = old.has_no_volume() && new.is_alone() && changes.iter().any(Change::needs_restart);
-    if is_emptied && changes.iter().all(|change| !change.has_risk(Risk::DataLoss)) {
-        changes.push(lost_data(Harm::NoVolume));
+    if is_emptied && changes.iter().all(|change| change.subject != Subject::Data) {
+        changes.push(restarts_empty(&new.node));
     }
-    // The persistence settings may be among those that could not be read, so a loss of data is not certain.
+    // The persistence settings may be among those that could not be read.
     if old.hides_settings() && old.server.kind != ConfigKind::Memcached {
         changes.retain(|change| change.subject != Subject::Data);
     }
     for change in &mut changes {
+        limit_data_risks(change, keeps_data);
         change.span = Some(new.sources().resolve(change.span.unwrap_or(new.server.declaration.span)));
     }
     changes
@@ -510,11 +567,8 @@ impl<'m> Side<'m> {
         self.server.runtime.as_ref().filter(|runtime| runtime.is_container() && !runtime.is_image_only)
     }
 
-    /// Whether it may have settings and users besides those that were read.
     fn hides_settings(&self) -> bool {
-        let is_any =
-            |unknown: &Unknown| matches!(unknown.scope, UnknownScope::AnySetting | UnknownScope::AnyLine);
-        self.server.unknowns.iter().any(is_any)
+        hides_settings(self.server)
     }
 
     /// Whether the value of `subject` is only assumed to be the default, because the input could not be read in full.
@@ -537,6 +591,24 @@ impl<'m> Side<'m> {
             && self.node.deployment.is_standalone()
             && self.copies == 1
             && !has_unknown_copies
+    }
+
+    /// Whether only the names of some values suggest this server, in a chart that we do not know.
+    fn is_guess(&self) -> bool {
+        self.hides_settings() && self.container().is_some_and(|runtime| runtime.is_managed)
+    }
+
+    /// Whether its keys outlive a restart, in its files or on a peer. `None` if that could not be read.
+    fn keeps_data(&self) -> Option<bool> {
+        if self.hides_settings() || self.container().is_some_and(|runtime| runtime.is_managed) {
+            None
+        } else if !self.node.deployment.is_standalone() {
+            Some(true)
+        } else if self.has_no_volume() {
+            Some(false)
+        } else {
+            self.config.persists()
+        }
     }
 
     /// Whether it is a pod whose data directory does not outlive it.
@@ -570,14 +642,13 @@ impl<'m> Side<'m> {
 
     /// Where it is reached, and which login it asks for.
     fn addresses_and_login(&self) -> (Vec<String>, RequiredLogin) {
-        let is_unknown =
-            |unknown: &Unknown| matches!(&unknown.scope, UnknownScope::Setting(name) if name == USER);
-        let login = if self.hides_settings() || self.server.unknowns.iter().any(is_unknown) {
+        let login = if self.server.may_set_unseen(USER) {
             RequiredLogin::Unknown
         } else {
             RequiredLogin::for_node(&self.node)
         };
         let addresses = match self.container() {
+            _ if self.has_only_socket() => vec!["its Unix socket only".to_owned()],
             Some(runtime) if runtime.network.is_some_and(|network| network.value == NetworkMode::Host) => {
                 vec!["the network of its host".to_owned()]
             }
@@ -589,10 +660,20 @@ impl<'m> Side<'m> {
             }
             Some(runtime) if !runtime.is_managed => vec!["the network of its containers".to_owned()],
             Some(_) => Vec::new(),
-            None if self.hides_settings() || self.config.setting(PORT).is_confidential => Vec::new(),
+            None if self.server.may_set_unseen(PORT) || self.config.setting(PORT).is_confidential => {
+                Vec::new()
+            }
             None => vec![format!("port {}", self.node.node.port)],
         };
         (addresses, login)
+    }
+
+    fn has_only_socket(&self) -> bool {
+        if self.server.kind == ConfigKind::Memcached {
+            // With a socket, memcached opens no port.
+            return self.config.text(UNIX_SOCKET).is_some();
+        }
+        self.server.endpoint(self.config).ports.is_some_and(|ports| ports.is_empty())
     }
 
     /// Its file, and for a container its namespace and its name.

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use cachewright_compile::Compiled;
-use cachewright_compile::fix::diagnostic_key;
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Sources};
+use cachewright_compile::fix::{DiagnosticKey, diagnostic_key};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Owner, Sources};
 
 /// Some findings, and the files that they point into.
 #[derive(Debug, Clone)]
@@ -37,11 +37,11 @@ impl Findings {
     pub(crate) fn of_spec(old: Option<&Compiled>, new: &Compiled) -> Vec<Self> {
         let shown =
             old.iter().flat_map(|old| old.diagnostics.iter()).filter(|old| old.level <= Level::Warning);
-        let known: BTreeSet<_> = shown.map(diagnostic_key).collect();
+        let known: BTreeSet<_> = shown.map(finding_key).collect();
         let mut added = new.diagnostics.clone();
         added.retain_mut(|finding| {
             finding.level == Level::Error
-                || (finding.level == Level::Warning && !known.contains(&diagnostic_key(finding)))
+                || (finding.level == Level::Warning && !known.contains(&finding_key(finding)))
         });
         let added = Findings::new(added, &new.sources, FindingState::Reported);
         added.into_iter().chain(Findings::newly_silenced(old, new)).collect()
@@ -50,12 +50,17 @@ impl Findings {
     /// The errors and warnings that `new` silences and `old` did not. A commit must not be able to hide a finding from
     /// its own review.
     pub(crate) fn newly_silenced(old: Option<&Compiled>, new: &Compiled) -> Option<Self> {
-        let known: BTreeSet<_> = old.into_iter().flat_map(hidden_findings).map(diagnostic_key).collect();
-        let added = hidden_findings(new).filter(|finding| !known.contains(&diagnostic_key(finding)));
+        let known: BTreeSet<_> = old.into_iter().flat_map(hidden_findings).map(finding_key).collect();
+        let added = hidden_findings(new).filter(|finding| !known.contains(&finding_key(finding)));
         // A silenced error fails no command, so it is shown as a warning.
         let added = added.map(|finding| Diagnostic { level: Level::Warning, ..finding.clone() });
         Findings::new(added.collect(), &new.sources, FindingState::Silenced)
     }
+}
+
+/// Identifies a finding across an edit. Two deployments can have findings with the same title, such as one about their version.
+pub(crate) fn finding_key(finding: &Diagnostic) -> (DiagnosticKey, Option<Owner<String>>) {
+    (diagnostic_key(finding), finding.owner.clone())
 }
 
 /// The errors and warnings that a spec has silenced, or has lowered to a lesser level.

@@ -1,7 +1,7 @@
 //! Reports edits of keys whose meaning cachewright does not know, such as `user` of a container or a value of a chart.
 //! Such keys are compared by fingerprint, because their values may be secret.
 
-use cachewright_change::risks::key_hazard;
+use cachewright_change::risks::Harm;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use cachewright_model::runtime::Values;
 use cachewright_model::{Fingerprint, KeyEdit};
@@ -12,20 +12,13 @@ const POD_VALUES: [&str; 6] =
 
 /// Turns an edit into a change. The change has no action, because only some callers know what the edit costs.
 pub(super) fn change(edit: &KeyEdit) -> Change {
-    let old_text = edit.old.as_ref().and_then(|value| value.text.as_ref());
-    let new_text = edit.new.as_ref().and_then(|value| value.text.as_ref());
-    // If the printable texts are equal, the difference is in a hidden part, and showing them would mislead.
-    let texts_differ = old_text != new_text;
     let shown = |value: &Option<Fingerprint>| match value {
-        Some(Fingerprint { text: Some(text), .. }) if texts_differ => ComparedValue::Text(text.clone()),
-        Some(_) if texts_differ => ComparedValue::Text("(not shown)".to_owned()),
-        Some(_) => ComparedValue::Unknown,
+        Some(value) => value.text.clone().map_or(ComparedValue::Unknown, ComparedValue::Text),
         None => ComparedValue::Absent,
     };
-    let name = if edit.path.is_empty() { "lines" } else { &edit.path };
-    let change =
-        Change::new(Subject::Key(name.to_owned()), ChangeClass::Changed, shown(&edit.new), shown(&edit.old));
-    Change { hazard: key_hazard(&edit.path), ..change.with_span(edit.new.as_ref().map(|value| value.span)) }
+    Change::new(Subject::Key(edit.path.clone()), ChangeClass::Changed, shown(&edit.new), shown(&edit.old))
+        .with_span(edit.new.as_ref().map(|value| value.span))
+        .risky(Harm::NotAssessed.hazard())
 }
 
 /// The edits of the values of a chart or an operator.

@@ -6,18 +6,15 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use cachewright_change::Change;
 use cachewright_diagnostic::{Level, Tag};
-use cachewright_model::UnknownScope;
 use cachewright_model::spec::Date;
 use cachewright_platforms::render_all;
 use cachewright_render::RenderOptions;
 use cachewright_render::output_dir::may_be_beside_output;
+use cachewright_scan::Stack;
 use cachewright_scan::repository::{Content, EditedOutput, EnvironmentPair, Revisions};
-use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 use cachewright_servers::catalog::Release;
 
-use super::keys;
 use super::report::{DiffReport, EnvironmentReport};
 use super::sides::{CompareError, InvalidSide, SpecComparison, StackComparison};
 
@@ -40,7 +37,7 @@ pub enum Obstacle {
     Invalid(Option<String>),
     #[error("it had errors in the base revision")]
     WasInvalid,
-    #[error("cachewright cannot work out how this edit affects the servers, so review it by hand")]
+    #[error("cachewright cannot read this edit")]
     Unread,
     #[error(
         "the files in this output directory differ from what the spec renders; `cachewright render` updates them"
@@ -71,8 +68,6 @@ pub struct EnvironmentDiff {
     status: Status,
     /// `None` if nothing has changed.
     sides: Result<Option<Sides>, Obstacle>,
-    /// For [`Obstacle::Unread`], the keys that differ.
-    edits: Vec<Change>,
 }
 
 enum Sides {
@@ -80,7 +75,7 @@ enum Sides {
     Stacks(Box<StackComparison>),
 }
 
-/// Compares all environments, and returns them sorted by path. The result also lists, as not compared, output
+/// Compares all environments, and returns those that the edit affects, sorted by path. The result also lists, as not compared, output
 /// directories that were edited by hand and files with edits that no reader understands.
 ///
 /// `release` is the version to assume for servers that do not state theirs.
@@ -89,16 +84,13 @@ pub fn compare(revisions: Revisions, release: Option<Release>, today: Date) -> V
     let mut all = Vec::new();
     for output in outputs {
         if let Some(obstacle) = output_obstacle(&output, &environments) {
-            all.push(EnvironmentDiff::not_compared(output.dir, obstacle, Vec::new()));
+            all.push(EnvironmentDiff::not_compared(output.dir, obstacle));
         }
     }
 
     for pair in environments {
-        let is_overlay = matches!(&pair, EnvironmentPair::Kept { new, .. } if new.is_overlay());
         let compared = compare_pair(pair, release, today);
-        // An overlay is a kustomization of resources in other directories. If unchanged, it is left out: "no server
-        // changes" would read as a claim about those resources too.
-        if !is_overlay || compared.report().needs_review() {
+        if compared.status != Status::Kept || compared.report().needs_review() {
             all.push(compared);
         }
     }
@@ -106,9 +98,8 @@ pub fn compare(revisions: Revisions, release: Option<Release>, today: Date) -> V
     // An environment that already has an obstacle is not listed a second time.
     let with_obstacle: BTreeSet<PathBuf> =
         all.iter().filter(|diff| diff.sides.is_err()).map(|diff| diff.path.clone()).collect();
-    for (path, edits) in unread.into_iter().filter(|(path, _)| !with_obstacle.contains(path)) {
-        let changes = edits.iter().map(|edit| Change { hazard: None, span: None, ..keys::change(edit) });
-        all.push(EnvironmentDiff::not_compared(path, Obstacle::Unread, changes.collect()));
+    for path in &unread - &with_obstacle {
+        all.push(EnvironmentDiff::not_compared(path, Obstacle::Unread));
     }
     all.sort_by(|a, b| a.path.cmp(&b.path));
     all
@@ -178,7 +169,7 @@ fn compare_pair(pair: EnvironmentPair, release: Option<Release>, today: Date) ->
         }
         (None, None) => Ok(None),
     };
-    EnvironmentDiff { path, status, sides, edits: Vec::new() }
+    EnvironmentDiff { path, status, sides }
 }
 
 fn compare_stacks(old: Stack, new: Stack, release: Option<Release>, today: Date) -> Result<Sides, Obstacle> {
@@ -187,9 +178,6 @@ fn compare_stacks(old: Stack, new: Stack, release: Option<Release>, today: Date)
     let after = unparsed_files(&new);
     if before != after {
         return Err(if after.is_subset(&before) { Obstacle::WasInvalid } else { Obstacle::Invalid(None) });
-    }
-    if old.servers.iter().any(|before| new.servers.iter().any(|after| has_uncertain_kind(before, after))) {
-        return Err(Obstacle::Unread);
     }
     let mut comparison = StackComparison::new(old, new, release, today);
     comparison.drop_old_gaps();
@@ -202,20 +190,6 @@ fn unparsed_files(stack: &Stack) -> BTreeSet<String> {
     unparsed.filter_map(|finding| Some(stack.sources.locate(finding.span()?).file.to_owned())).collect()
 }
 
-/// Whether the same server seems to change its kind only because its startup cannot be read on one side. A sentinel
-/// is then mistaken for a data server, or belongs to no set, and would look removed or new.
-fn has_uncertain_kind(old: &ExistingServer, new: &ExistingServer) -> bool {
-    let is_old_unread = has_unread_settings(old);
-    let is_new_unread = has_unread_settings(new);
-    let looks_different =
-        old.kind != new.kind || (old.kind == ConfigKind::Sentinel && is_old_unread != is_new_unread);
-    old.path() == new.path() && looks_different && (is_old_unread || is_new_unread)
-}
-
-fn has_unread_settings(server: &ExistingServer) -> bool {
-    server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnySetting)
-}
-
 impl Sides {
     fn report(&self) -> DiffReport<'_> {
         match self {
@@ -226,8 +200,8 @@ impl Sides {
 }
 
 impl EnvironmentDiff {
-    fn not_compared(path: PathBuf, obstacle: Obstacle, edits: Vec<Change>) -> Self {
-        EnvironmentDiff { path, status: Status::Kept, sides: Err(obstacle), edits }
+    fn not_compared(path: PathBuf, obstacle: Obstacle) -> Self {
+        EnvironmentDiff { path, status: Status::Kept, sides: Err(obstacle) }
     }
 
     pub fn report(&self) -> EnvironmentReport<'_> {
@@ -235,9 +209,7 @@ impl EnvironmentDiff {
             name: self.path.to_string_lossy().into_owned(),
             status: self.status.clone(),
             changes: None,
-            is_spec: matches!(self.sides, Ok(Some(Sides::Specs(_)))),
             obstacle: None,
-            edits: &self.edits,
         };
         match &self.sides {
             Ok(sides) => {

@@ -16,7 +16,6 @@ use cachewright_model::runtime::{
     Mount, NetworkMode, PortScope, ProjectName, PublishedPort, Runtime, Storage,
 };
 use cachewright_scan::ExistingServer;
-use cachewright_servers::value::format_size;
 
 use crate::keys;
 
@@ -249,9 +248,7 @@ impl RuntimeValue<'_> {
     fn in_pod(&self) -> String {
         match self {
             RuntimeValue::Name(name) => (*name).to_owned(),
-            RuntimeValue::Limit(bytes) => {
-                format_size(*bytes).replace("gb", "Gi").replace("mb", "Mi").replace("kb", "Ki")
-            }
+            RuntimeValue::Limit(bytes) => quantity(*bytes),
             RuntimeValue::Port { scope, published, target, .. } => port_text(*scope, *published, *target),
             RuntimeValue::Network(NetworkMode::Host) => "host".to_owned(),
             RuntimeValue::Network(_) | RuntimeValue::Enabled => "set".to_owned(),
@@ -262,6 +259,14 @@ impl RuntimeValue<'_> {
             }
         }
     }
+}
+
+/// The shortest way to write a size in Kubernetes, such as `512Mi` or `300M`.
+fn quantity(bytes: u64) -> String {
+    let units = [("Gi", 1 << 30), ("Mi", 1 << 20), ("G", 1_000_000_000), ("M", 1_000_000), ("Ki", 1 << 10)];
+    let exact = units.into_iter().filter(|(_, unit)| bytes.is_multiple_of(*unit));
+    let texts = exact.map(|(name, unit)| format!("{}{name}", bytes / unit));
+    texts.min_by_key(String::len).unwrap_or_else(|| bytes.to_string())
 }
 
 /// Such as `6380:6379 (load balancer)`.
@@ -378,7 +383,8 @@ pub(super) fn image_change(old: Side<'_>, new: Side<'_>, has_new_version: bool) 
     let (live, wanted) = unknown_if_equal(shown_image(before, old), shown_image(after, new));
     let change = Change::new(Subject::Runtime("image"), ChangeClass::Changed, wanted, live);
     let is_same = (old_repository, old_tag) == (repository, tag) || has_same_digest(before, after);
-    let hazard = (!is_same).then(|| Harm::OtherCode.hazard());
+    let harm = if old_repository == repository { Harm::NotAssessed } else { Harm::OtherCode };
+    let hazard = if is_same { None } else { Some(harm.hazard()) };
     Some(Change { hazard, ..change.action(Action::Restart).with_span(Some(after.span())) })
 }
 
@@ -408,8 +414,8 @@ pub(super) fn repository_and_tag(image: &str) -> (&str, &str) {
     (&image[..end], image.get(end + 1..).unwrap_or("latest"))
 }
 
-/// The edits of all other keys of a container or unit. `is_explained` is true if the reported changes of settings are
-/// known to be the only effect of its command and its environment variables.
+/// The edits of all other keys of a container or unit. `is_explained` is true if all settings were read and some differ, so
+/// that their risks stand for those of the environment variables.
 pub(super) fn key_changes(old: &Runtime, new: &Runtime, is_explained: bool) -> Vec<Change> {
     // What an unknown chart or an operator adds is not among its keys.
     if old.is_managed != new.is_managed {
@@ -421,12 +427,12 @@ pub(super) fn key_changes(old: &Runtime, new: &Runtime, is_explained: bool) -> V
     let mut changes = Vec::new();
     for edit in old.other_keys.edits(&new.other_keys) {
         let change = keys::change(&edit).action(Action::Restart);
-        // Some variables decide which code runs. No change of a setting explains those.
-        let is_code = change.hazard == Some(Harm::OtherCode.hazard());
         changes.push(match edit.top_key() {
             // `start_change` reports an edit of the command, or of the environment as a whole.
             _ if [Runtime::COMMAND, Runtime::ENVIRONMENT].contains(&edit.path.as_str()) => continue,
-            Runtime::ENVIRONMENT if is_explained && !is_code => continue,
+            // A chart writes the variables, and its values show the edit.
+            Runtime::ENVIRONMENT if is_explained && new.values.is_some() => continue,
+            Runtime::ENVIRONMENT if is_explained => Change { hazard: None, ..change },
             key if Runtime::FIXED_KEYS.contains(&key) => {
                 let note = "Kubernetes cannot change this field of an existing workload, so the workload must be created again; its volumes stay as they are";
                 Change { hazard: None, ..change.action(Action::Manual("by hand".to_owned())).note(note) }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use cachewright_compile::Compiled;
-use cachewright_compile::fix::{DiagnosticKey, FixOutcome, diagnostic_key, is_template};
+use cachewright_compile::fix::{FixOutcome, is_template};
 use cachewright_diagnostic::edits::{is_json, resolve};
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Edit, Level, Source, SourceId, Sources, quoted_list};
 use cachewright_model::spec::UNSET;
@@ -17,6 +17,7 @@ use cachewright_model::{Deployment, Topology};
 use cachewright_servers::catalog::{Engine, VersionRange, supported_minors};
 use toml_edit::{DocumentMut, Item, Table, value};
 
+use crate::findings::finding_key;
 use crate::{FindingState, Findings};
 
 /// Why an upgrade cannot be previewed or written.
@@ -242,27 +243,24 @@ fn move_unsets(id: SourceId, source: &Source, keys: &[&str], from: Engine, to: E
 
 /// The diagnostics that appear only after an upgrade, including those that it fixes.
 pub(crate) fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<Findings> {
-    let known: BTreeSet<_> = old.iter().map(diagnostic_key).collect();
     let mut all = Vec::new();
     for spec in &new.compiled {
-        let added = added_diagnostics(&spec.diagnostics, &known);
+        let added = added_diagnostics(old, &spec.diagnostics);
         all.extend(Findings::new(added.collect(), &spec.sources, FindingState::Reported));
     }
     for spec in &new.fixed {
-        let added = added_diagnostics(&spec.diagnostics, &known);
+        let added = added_diagnostics(old, &spec.diagnostics);
         let as_info = added.map(|diagnostic| Diagnostic { level: Level::Info, ..diagnostic });
         all.extend(Findings::new(as_info.collect(), &spec.sources, FindingState::Fixed));
     }
     all
 }
 
-/// The diagnostics that are not `known`. Their fixes are dropped, because those refer to the upgraded text, which is not
+/// The diagnostics that only `new` has. Their fixes are dropped, because those refer to the upgraded text, which is not
 /// the file on disk.
-fn added_diagnostics(
-    diagnostics: &Diagnostics,
-    known: &BTreeSet<DiagnosticKey>,
-) -> impl Iterator<Item = Diagnostic> {
-    let added = diagnostics.iter().filter(|diagnostic| !known.contains(&diagnostic_key(diagnostic)));
+fn added_diagnostics(old: &Diagnostics, new: &Diagnostics) -> impl Iterator<Item = Diagnostic> {
+    let known: BTreeSet<_> = old.iter().map(finding_key).collect();
+    let added = new.iter().filter(move |diagnostic| !known.contains(&finding_key(diagnostic)));
     added.map(|diagnostic| Diagnostic { fix: None, ..diagnostic.clone() })
 }
 

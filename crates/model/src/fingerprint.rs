@@ -6,15 +6,12 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use cachewright_diagnostic::Span;
 
-/// Longer texts are cut off.
-const MAX_TEXT_BYTES: usize = 600;
-
-/// The hash of the value of one key, and as much of the value as may be shown.
+/// The hash of the value of one key.
 #[derive(Debug, Clone)]
 pub struct Fingerprint {
     /// Only comparable within one run.
     hash: u64,
-    /// The value, with `…` in place of anything that may be a secret. `None` if the whole value is hidden.
+    /// The value, if it is known to be no secret, as the version of a chart is.
     pub text: Option<String>,
     pub span: Span,
 }
@@ -32,36 +29,21 @@ pub struct KeyEdit {
 }
 
 impl Fingerprints {
-    /// Adds a value. `shown` is the text that may be printed for it. A key can have several values, and their order
-    /// does not affect its hash.
-    pub fn add(&mut self, path: &str, value: impl Hash, shown: Option<String>, span: Span) {
+    /// Adds a value that is never printed. A key can have several values, and their order does not affect its hash.
+    pub fn add(&mut self, path: &str, value: impl Hash, span: Span) {
         let mut hasher = DefaultHasher::new();
         value.hash(&mut hasher);
-
-        let is_first = !self.0.contains_key(path);
         let entry = self.0.entry(path.to_owned()).or_insert(Fingerprint { hash: 0, text: None, span });
         // A sum does not depend on the order of the values.
         entry.hash = entry.hash.wrapping_add(hasher.finish());
-        // The texts are joined with `;`, and a hidden one becomes `…`. If all are hidden, there is no text.
-        entry.text = match (entry.text.take(), shown) {
-            (None, shown) if is_first || shown.is_none() => shown,
-            (earlier, shown) => {
-                let earlier = earlier.as_deref().unwrap_or("…");
-                let shown = shown.as_deref().unwrap_or("…");
-                Some(format!("{earlier}; {shown}"))
-            }
-        };
-        if let Some(text) = &mut entry.text
-            && text.len() > MAX_TEXT_BYTES
-        {
-            text.truncate(text.floor_char_boundary(MAX_TEXT_BYTES));
-            text.push('…');
-        }
     }
 
-    /// Adds a value that is never shown.
-    pub fn add_hidden(&mut self, path: &str, value: impl Hash, span: Span) {
-        self.add(path, value, None, span);
+    /// Sets the only value of a key. Reports may print it.
+    pub fn add_public(&mut self, path: &str, text: &str, span: Span) {
+        self.add(path, text, span);
+        if let Some(entry) = self.0.get_mut(path) {
+            entry.text = Some(text.to_owned());
+        }
     }
 
     /// The first key at or below a top-level key.

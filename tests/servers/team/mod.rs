@@ -109,10 +109,7 @@ fn a_pull_request_has_one_comment_that_stays_up_to_date() {
         );
         let report =
             forge.review(&team, &format!("sed -i s/2gb/5gb/ prod.toml; {render}"), Origin::SameRepository, 0);
-        assert!(
-            report.contains("4gb → 5gb") && report.contains("`dev.toml`, `staging.toml` | no server changes"),
-            "{report}"
-        );
+        assert!(report.contains("4gb → 5gb") && !report.contains("staging.toml"), "{report}");
         let fork_report =
             forge.review(&team, &format!("sed -i s/5gb/6gb/ prod.toml; {render}"), Origin::Fork, 0);
         assert!(fork_report.contains("4gb → 6gb"));

@@ -4,7 +4,6 @@
 //! A [`Risk`] is a category that the operator can accept, such as data loss. A [`Hazard`] is a warning with its
 //! risks. A [`Harm`] names a hazard with a fixed text, and the functions below build those whose text varies.
 
-mod keys;
 mod settings;
 
 use std::collections::BTreeSet;
@@ -13,7 +12,6 @@ use cachewright_model::access::Power;
 use cachewright_model::{AnyNode, Deployment, NodeKind, Property, PropertyDifference, PropertyValue};
 use cachewright_servers::catalog::Release;
 
-pub use self::keys::key_hazard;
 pub use self::settings::{DATA_SETTINGS, setting_hazard};
 use super::types::{Hazard, Risk};
 
@@ -45,6 +43,7 @@ pub enum Harm {
     NotAssessed,
     UnknownValue,
     UnknownVersion,
+    UnknownData,
     OtherNamespace,
     OtherFacts,
     OtherTemplate,
@@ -55,10 +54,8 @@ pub enum Harm {
     LostShard,
     PossiblyLostShard,
     LostModule,
-    EmptyServer,
-    NoVolume,
+    EmptyStore,
     EmptyPrimary,
-    EmptyMemcached,
     Unmonitored,
     OtherPurpose,
     OtherEndpoint,
@@ -114,19 +111,17 @@ impl Harm {
         match self {
             Self::Replacement
             | Self::PossibleRename
-            | Self::LostInstance
             | Self::LostShard
             | Self::PossiblyLostShard
             | Self::LostModule
-            | Self::EmptyServer
-            | Self::NoVolume
-            | Self::EmptyPrimary
-            | Self::EmptyMemcached
+            | Self::EmptyStore
             | Self::OtherVolume
             | Self::OtherProject => Some(Risk::DataLoss),
             Self::NotAssessed
             | Self::UnknownValue
             | Self::UnknownVersion
+            | Self::UnknownData
+            | Self::LostInstance
             | Self::OtherNamespace
             | Self::OtherFacts
             | Self::OtherTemplate => Some(Risk::Unchecked),
@@ -146,7 +141,8 @@ impl Harm {
             | Self::OtherSecret
             | Self::LostPort
             | Self::LostName => Some(Risk::Lockout),
-            Self::OtherPurpose
+            Self::EmptyPrimary
+            | Self::OtherPurpose
             | Self::OtherEndpoint
             | Self::OtherQuorum
             | Self::OtherPrimary
@@ -173,6 +169,9 @@ impl Harm {
         match self {
             Self::NotAssessed => "not assessed: cachewright does not know the effects of this change",
             Self::UnknownValue => "not assessed: the old or new value could not be read",
+            Self::UnknownData => {
+                "not assessed: if the server keeps data, this change can lose it, or make it unreadable for the old version"
+            }
             Self::UnknownVersion => {
                 "not assessed: a version is not stated or not known; make sure that the new server can load the old data"
             }
@@ -233,7 +232,7 @@ impl Harm {
                  data, and move the clients"
             }
             Self::LostInstance => {
-                "any cache instance that this key no longer creates is deleted with its data; read the plan of Terraform"
+                "not assessed: any cache instance that this key no longer creates is deleted with its data; read the plan of Terraform"
             }
             Self::LostShard => {
                 "the keys of a removed shard are lost: move its slots away first, with `apply --no-ssh`"
@@ -247,15 +246,10 @@ impl Harm {
                 "a server does not start if its data files have keys of a module that it lacks, and the module's \
                  commands fail; make sure that nothing uses the module"
             }
-            Self::EmptyServer => "this server saves nothing, so it comes back empty",
-            Self::NoVolume => {
-                "the server's files are not on a persistent volume, so its new pod starts empty"
-            }
+            Self::EmptyStore => "this store or queue saves nothing, so its data is lost in the restart",
             Self::EmptyPrimary => {
-                "this server saves nothing. A primary comes back empty, and its replicas then become empty too: fail \
-                 over first"
+                "the replicas of a primary that restarts empty become empty too: fail over first"
             }
-            Self::EmptyMemcached => "memcached comes back empty; restart one server at a time",
             Self::Unmonitored => "clients that ask the sentinels for this name no longer find a primary",
             Self::ClosedPlainPort => {
                 "clients without TLS are disconnected, and can no longer connect; see who is connected"

@@ -6,15 +6,12 @@ use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::terminal::{BOLD, GREEN, RED, TerminalText};
 
-use super::{
-    ChangeGroup, DiffReport, EnvironmentReport, NO_CHANGES, Overview, describe_access, overview, sections,
-    summary,
-};
+use super::{ChangeGroup, DiffReport, EnvironmentReport, describe_access, sections, with_worst_risk};
 
 pub(super) fn render(report: &DiffReport<'_>, options: HumanOptions) -> String {
     let mut page = details(report, "", options);
     let style = if report.diff.is_empty() { GREEN } else { RED };
-    let totals = page.paint(style, &summary(report.summary()));
+    let totals = page.paint(style, &report.totals());
     // It is never wrapped, so that scripts can take the last line.
     page.line(&totals);
     page.text
@@ -27,28 +24,13 @@ pub(super) fn render_all(environments: &[EnvironmentReport<'_>], options: HumanO
             page.text +=
                 &details(report, &format!("{}: ", escape_controls_inline(&environment.name)), options).text;
         }
-        if !environment.edits.is_empty() {
-            page.paragraph("", &escape_controls_inline(&environment.name), BOLD);
-            write_blocks(
-                &mut page,
-                &[Block { nodes: None, rows: environment.edits.iter().map(Row::new).collect() }],
-            );
-            page.blank_line();
-        }
     }
-    let Overview { shown, omitted } = overview(environments);
-    for environment in shown {
-        write_summary(&mut page, &environment.name, &environment.summary());
-    }
-    if omitted > 0 {
-        write_summary(&mut page, &format!("{omitted} others"), NO_CHANGES);
+    for environment in environments {
+        let name = page.paint(BOLD, &escape_controls_inline(&environment.name));
+        let totals = with_worst_risk(environment.summary(), environment.changes.as_ref());
+        page.line(&format!("{name}: {}", escape_controls_inline(&totals)));
     }
     page.text
-}
-
-fn write_summary(page: &mut TerminalText, name: &str, summary: &str) {
-    let name = page.paint(BOLD, &escape_controls_inline(name));
-    page.line(&format!("{name}: {}", escape_controls_inline(summary)));
 }
 
 /// Everything but the totals. `prefix` goes before each heading.

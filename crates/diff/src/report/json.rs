@@ -21,7 +21,6 @@ pub(super) fn render_all(environments: &[EnvironmentReport<'_>]) -> String {
         path: &environment.name,
         status: (&environment.status).into(),
         error: environment.obstacle.as_ref().map(ToString::to_string),
-        keys: environment.edits.iter().filter_map(|change| change.subject.name()).collect(),
         diff: environment.changes.as_ref().map(document),
     });
     json::to_pretty_json(&RepositoryDocument {
@@ -111,7 +110,6 @@ struct EnvironmentJson<'a> {
     path: &'a str,
     status: &'static str,
     error: Option<String>,
-    keys: Vec<&'a str>,
     diff: Option<DiffDocument<'a>>,
 }
 

@@ -7,18 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use cachewright_change::report::human::node_names;
-use cachewright_change::risks::ONLY_SERVER_RESTARTS;
-use cachewright_change::{Action, Change, Risk, Subject, wording};
-use cachewright_diagnostic::Tag;
+use cachewright_change::{Action, Change, ComparedValue, Risk, Subject, wording};
 use cachewright_diagnostic::escape::markdown::{code, html_text, text};
+use cachewright_diagnostic::output::messages::Message;
+use cachewright_diagnostic::{Level, Tag};
 use cachewright_plan::Operation;
 use cachewright_plan::report::describe;
 
-use super::{
-    ChangeGroup, DiffReport, EnvironmentReport, NO_CHANGES, Overview, describe_access, first_of, overview,
-    sections,
-};
-use crate::{FindingState, NewServers};
+use super::{ChangeGroup, DiffReport, EnvironmentReport, describe_access, first_of, sections};
+use crate::repository::Obstacle;
+use crate::{FindingState, NewServers, NodeDiff};
 
 /// GitHub refuses a comment of more than 65,536 characters. This leaves room for a workflow's own lines.
 const MAX_BYTES: usize = 60_000;
@@ -27,10 +25,12 @@ const MAX_UNFOLDED_BYTES: usize = 1500;
 const TOO_LONG: &str = "\nThe rest is too long for a comment. Run `cachewright diff` to see it.\n";
 /// How many environments, settings or users a line names.
 const MAX_NAMES: usize = 8;
+/// How many files the line "Not compared" names.
+const MAX_FILES: usize = 50;
 /// The room for each kind of concern, so that a flood of one kind cannot push the others out of the comment.
 const MAX_BYTES_OF_KIND: usize = 6000;
 
-/// An item in the list of risks at the top of the comment. The worst concerns sort first.
+/// An item in the list at the top of the comment. The worst concerns sort first.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Concern {
     kind: ConcernKind,
@@ -42,11 +42,11 @@ struct Concern {
 enum ConcernKind {
     /// The rank of the worst risk, for sorting, and all risks.
     Risks(u8, Vec<Risk>),
+    Error,
     /// A hazard that needs no `--accept`.
     CheckFirst,
-    NotCompared,
     Manual,
-    /// A finding of `check`, with a label such as `warning` or `silenced`.
+    /// Any other finding of `check`, with the label `warning` or `silenced`.
     Finding(&'static str),
 }
 
@@ -58,10 +58,21 @@ impl ConcernKind {
             .map_or(ConcernKind::CheckFirst, |worst| ConcernKind::Risks(worst.rank(), risks.to_vec()))
     }
 
+    /// Whether a reviewer should stop for it. Most edits restart something, or have a part that is not assessed.
+    fn is_serious(&self) -> bool {
+        match self {
+            ConcernKind::Risks(_, risks) => {
+                risks.iter().any(|risk| !matches!(risk, Risk::Downtime | Risk::Unchecked))
+            }
+            ConcernKind::Error => true,
+            ConcernKind::CheckFirst | ConcernKind::Manual | ConcernKind::Finding(_) => false,
+        }
+    }
+
     fn label(&self) -> String {
         let words = match self {
             ConcernKind::Risks(_, risks) => risks.iter().map(ToString::to_string).collect(),
-            ConcernKind::NotCompared => vec!["not compared".to_owned()],
+            ConcernKind::Error => vec!["error".to_owned()],
             ConcernKind::CheckFirst => vec!["check first".to_owned()],
             ConcernKind::Manual => vec!["manual".to_owned()],
             ConcernKind::Finding(label) => vec![(*label).to_owned()],
@@ -70,61 +81,68 @@ impl ConcernKind {
     }
 }
 
-/// The risks, the new servers and secrets, the overview, and then the details, folded. Empty if no server changes, so that
-/// an edit of another program gets no comment.
+/// The concerns, the new servers and secrets, what is not compared, and then the changes of each environment. Empty if no
+/// server changes, so that an edit of another program gets no comment.
 pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
     if !environments.iter().any(EnvironmentReport::needs_review) {
         return String::new();
     }
-    let concerns = concern_list(environments);
-    let mut out = if concerns.is_empty() {
-        "### No risks found\n".to_owned()
-    } else {
-        format!("### Risks\n\n{concerns}")
-    };
+    let concerns = concern_lines(environments);
+    let is_serious = concerns.keys().any(ConcernKind::is_serious);
+    let mut out = if is_serious { "### Risks\n" } else { "### Cache changes\n" }.to_owned();
+    out += &concern_list(concerns);
     out += &list("New servers", environments, |report| {
         report.diff.new_servers.iter().map(new_servers_line).collect()
     });
     out += &list("Secrets to create first", environments, new_secrets_lines);
-
-    out += "\n| environment | changes |\n|---|---|\n";
-    let Overview { shown, omitted } = overview(environments);
-    let rows = with_same_changes(&shown);
-    for row in &rows {
-        let names: Vec<String> = row.iter().map(|environment| code(&environment.name)).collect();
-        let _ = writeln!(out, "| {} | {} |", first_of(&names, MAX_NAMES), text(&row[0].summary()));
-    }
-    if omitted > 0 {
-        let _ = writeln!(out, "| {} | {} |", code(&format!("{omitted} others")), text(NO_CHANGES));
-    }
-
+    out += &not_compared_line(environments);
     if out.len() > MAX_BYTES {
         // Cut after the last whole line that fits.
         out.truncate(out[..out.floor_char_boundary(MAX_BYTES)].rfind('\n').map_or(0, |end| end + 1));
         return out + TOO_LONG;
     }
-    for row in rows {
-        let details = details(row[0]);
-        if details.is_empty() {
-            continue;
-        }
-        if out.len() + details.len() > MAX_BYTES {
-            return out + TOO_LONG;
-        }
+
+    let mut is_complete = true;
+    for (group, details) in with_same_changes(environments) {
         // Markdown is not rendered inside `<summary>`. `<code>` keeps GitHub from turning `@name` into a mention.
-        let title = html_text(&row[0].name);
-        let others = if row.len() > 1 {
-            format!(", and {} more with the same changes", row.len() - 1)
-        } else {
-            String::new()
-        };
+        let names: Vec<String> = group
+            .iter()
+            .map(|environment| format!("<code>{}</code>", html_text(&environment.name)))
+            .collect();
+        let mut nodes = group[0].changes.iter().flat_map(|report| &report.diff.nodes);
+        let downtime = if nodes.any(NodeDiff::has_downtime) { ", with downtime" } else { "" };
+        let title = format!("{}: {}{downtime}", first_of(&names, MAX_NAMES), html_text(&group[0].summary()));
         let open = if out.len() + details.len() <= MAX_UNFOLDED_BYTES { " open" } else { "" };
-        let _ = write!(
-            out,
-            "\n<details{open}><summary>Details of <code>{title}</code>{others}</summary>\n{details}\n</details>\n"
-        );
+        let section = format!("\n<details{open}><summary>{title}</summary>\n{details}\n</details>\n");
+        if out.len() + section.len() <= MAX_BYTES {
+            out += &section;
+        } else {
+            is_complete = false;
+        }
     }
-    out
+    if is_complete { out } else { out + TOO_LONG }
+}
+
+/// The names of the files whose edits were not compared, or only in part. Git shows their lines.
+fn not_compared_line(environments: &[EnvironmentReport<'_>]) -> String {
+    let mut is_in_part: BTreeMap<&str, bool> = BTreeMap::new();
+    for environment in environments {
+        if environment.obstacle.is_some()
+            || environment.changes.as_ref().is_some_and(|report| report.diff.is_partial())
+        {
+            let has_rows = environment.changes.as_ref().is_some_and(|report| !rows(report).is_empty());
+            *is_in_part.entry(&environment.name).or_default() |= has_rows;
+        }
+    }
+    let names = is_in_part
+        .into_iter()
+        .map(|(name, is_in_part)| code(name) + if is_in_part { " (in part)" } else { "" });
+    let names: Vec<String> = names.collect();
+    if names.is_empty() {
+        String::new()
+    } else {
+        format!("\n**Not compared:** {}\n", first_of(&names, MAX_FILES))
+    }
 }
 
 fn new_servers_line(servers: &NewServers) -> String {
@@ -138,36 +156,34 @@ fn new_secrets_lines(report: &DiffReport<'_>) -> Vec<String> {
     if secrets.is_empty() { Vec::new() } else { vec![secrets.join(", ")] }
 }
 
-/// Groups the environments that only differ in their names, and in those of their servers. Each group is one row of
-/// the overview. They are compared by their summary, their tables of changes, and the rules of their findings.
+/// The environments that have changes to list, with their details. Those that only differ in their names, and in those of
+/// their servers, share the details of the first.
 fn with_same_changes<'a, 'r>(
-    environments: &[&'a EnvironmentReport<'r>],
-) -> Vec<Vec<&'a EnvironmentReport<'r>>> {
-    let mut rows: Vec<Vec<_>> = Vec::new();
-    let mut row_by_content = BTreeMap::new();
-    for &environment in environments {
-        let mut tables = vec![table(environment.edits.iter())];
-        let mut rules = Vec::new();
-        for section in environment.changes.iter().flat_map(|report| sections(report).into_values()) {
-            rules.extend(section.messages.iter().map(|finding| finding.message.rule.name));
-            tables.extend(section.groups.iter().map(|group| table(group.changes.iter().copied())));
+    environments: &'a [EnvironmentReport<'r>],
+) -> Vec<(Vec<&'a EnvironmentReport<'r>>, String)> {
+    let mut groups = Vec::new();
+    let mut index_by_content = BTreeMap::new();
+    for environment in environments {
+        let Some(report) = &environment.changes else { continue };
+        let rows = rows(report);
+        if rows.is_empty() && report.steps.is_empty() {
+            continue;
         }
-        // Steps name hosts, so an environment with steps never shares a row. Its name makes the key unique.
-        let has_steps = environment.changes.as_ref().is_some_and(|report| !report.steps.is_empty());
-        let unique_name = has_steps.then_some(&environment.name);
-
-        let index =
-            *row_by_content.entry((environment.summary(), tables, rules, unique_name)).or_insert(rows.len());
-        if index == rows.len() {
-            rows.push(Vec::new());
+        let changes: Vec<_> = rows.iter().map(|row| (row.change.clone(), row.cost.clone())).collect();
+        // Steps name hosts, so an environment with steps never shares its details. Its name makes the key unique.
+        let unique_name = if report.steps.is_empty() { None } else { Some(&environment.name) };
+        let key = (environment.summary(), changes, unique_name);
+        let index = *index_by_content.entry(key).or_insert(groups.len());
+        if index == groups.len() {
+            groups.push((Vec::new(), table(&rows) + &cachewright_plan::report::markdown(&report.steps)));
         }
-        rows[index].push(environment);
+        groups[index].0.push(environment);
     }
-    rows
+    groups
 }
 
-/// The Markdown list of all concerns, worst first. A concern that several environments share is listed once.
-fn concern_list(environments: &[EnvironmentReport<'_>]) -> String {
+/// One Markdown line for each concern, by kind. A concern that several environments share is listed once.
+fn concern_lines(environments: &[EnvironmentReport<'_>]) -> BTreeMap<ConcernKind, Vec<String>> {
     // For each concern, the deployments that have it, each with the names of its environments. The deployment is
     // `None` if the concern is about a whole environment.
     let mut places: BTreeMap<Concern, BTreeMap<Option<String>, Vec<String>>> = BTreeMap::new();
@@ -181,7 +197,6 @@ fn concern_list(environments: &[EnvironmentReport<'_>]) -> String {
         }
     }
 
-    // One line for each concern, grouped by kind.
     let mut lines: BTreeMap<ConcernKind, Vec<String>> = BTreeMap::new();
     for (Concern { kind, reason }, deployments) in places {
         let places: Vec<String> =
@@ -189,9 +204,12 @@ fn concern_list(environments: &[EnvironmentReport<'_>]) -> String {
         let line = format!("- {} in {}: {reason}\n", kind.label(), first_of(&places, MAX_NAMES));
         lines.entry(kind).or_default().push(line);
     }
+    lines
+}
 
-    let mut out = String::new();
-    // Each kind gets the lines that fit into its room, and a count of the others.
+/// Each kind gets the lines that fit into its room, and a count of the others.
+fn concern_list(lines: BTreeMap<ConcernKind, Vec<String>>) -> String {
+    let mut out = if lines.is_empty() { String::new() } else { "\n".to_owned() };
     for (kind, lines) in lines {
         let start = out.len();
         let mut lines = lines.into_iter();
@@ -223,13 +241,15 @@ fn place(deployment: Option<&str>, environments: &[String]) -> String {
     }
 }
 
-/// The concern that an environment could not be compared.
+/// Why an environment could not be compared, if the author of the commit must do something about it.
 fn obstacle(environment: &EnvironmentReport<'_>) -> Option<Concern> {
-    let edit = |change: &Change| code(&format!("{}: {}", change.subject, wording::values(change)));
-    let edits: Vec<String> = environment.edits.iter().map(edit).collect();
-    let reason = text(&environment.obstacle.as_ref()?.to_string());
-    let reason = if edits.is_empty() { reason } else { format!("{reason}: {}", first_of(&edits, MAX_NAMES)) };
-    Some(Concern { kind: ConcernKind::NotCompared, reason })
+    let obstacle = environment.obstacle.as_ref()?;
+    let kind = match obstacle {
+        Obstacle::Invalid(_) => ConcernKind::Error,
+        Obstacle::EditedOutput | Obstacle::LostOutput => ConcernKind::CheckFirst,
+        Obstacle::WasInvalid | Obstacle::Unread => return None,
+    };
+    Some(Concern { kind, reason: text(&obstacle.to_string()) })
 }
 
 /// What a change is about, such as `maxmemory`. An added or removed server is named by its node.
@@ -242,14 +262,18 @@ fn subject_names(group: &ChangeGroup<'_>, change: &Change) -> Vec<String> {
 }
 
 /// The kind and the plain text of each warning about a change.
-fn change_warnings(change: &Change) -> Vec<(ConcernKind, String)> {
+fn change_warnings(change: &Change, is_spec: bool) -> Vec<(ConcernKind, String)> {
     let mut warnings = Vec::new();
-    if let Some(hazard) = &change.hazard {
+    // Without a spec, most edits have a part that is not assessed. Its row says so.
+    if let Some(hazard) = &change.hazard
+        && (is_spec || !is_not_assessed(change))
+    {
         warnings.push((ConcernKind::from_risks(&hazard.risks), hazard.warning.clone()));
     }
-    if !change.class.is_compared() {
-        warnings.push((ConcernKind::NotCompared, change.note.clone().unwrap_or_default()));
-    } else if let Some(Action::Manual(instructions)) = &change.action {
+    // Whoever deploys a manifest applies its Service anyway.
+    if let Some(Action::Manual(instructions)) = &change.action
+        && (is_spec || change.note.is_some())
+    {
         let note = change.note.as_ref().map_or(String::new(), |note| format!("; {note}"));
         warnings.push((ConcernKind::Manual, format!("{instructions}{note}")));
     }
@@ -257,7 +281,7 @@ fn change_warnings(change: &Change) -> Vec<(ConcernKind, String)> {
 }
 
 /// The concerns of one environment, each with the name of its deployment. They come from its changes, the findings of
-/// `check`, restarts that cause downtime, and the steps of `apply`.
+/// `check`, and the steps of `apply`.
 fn concerns(report: &DiffReport<'_>) -> BTreeSet<(String, Concern)> {
     let mut all = BTreeSet::new();
     let mut add = |deployment: &str, kind: ConcernKind, reason: &str| {
@@ -271,7 +295,7 @@ fn concerns(report: &DiffReport<'_>) -> BTreeSet<(String, Concern)> {
         let mut subjects_by_warning: BTreeMap<(ConcernKind, String), BTreeSet<String>> = BTreeMap::new();
         for group in &section.groups {
             for change in &group.changes {
-                for warning in change_warnings(change) {
+                for warning in change_warnings(change, report.is_spec) {
                     subjects_by_warning.entry(warning).or_default().extend(subject_names(group, change));
                 }
             }
@@ -283,17 +307,16 @@ fn concerns(report: &DiffReport<'_>) -> BTreeSet<(String, Concern)> {
             add(&deployment, kind, &format!("{}: {warning}", first_of(&Vec::from_iter(subjects), MAX_NAMES)));
         }
 
-        for finding in section.messages.iter().filter(|finding| finding.state != FindingState::Fixed) {
-            let is_gap = finding.message.rule.has_tag(Tag::Unchecked);
-            let kind = if is_gap { ConcernKind::NotCompared } else { ConcernKind::Finding(finding.label()) };
-            add(&deployment, kind, &finding.message.fields.message);
+        for finding in &section.messages {
+            let Message { rule, level, fields, .. } = &finding.message;
+            let kind = match level {
+                _ if finding.state == FindingState::Fixed || rule.has_tag(Tag::Unchecked) => continue,
+                Level::Error => ConcernKind::Error,
+                Level::Warning => ConcernKind::Finding(finding.label()),
+                _ => continue,
+            };
+            add(&deployment, kind, &format!("{} [{}]", fields.message, rule.name));
         }
-    }
-
-    // Containers and servers without a spec have no steps that would report their downtime.
-    for entry in report.diff.nodes.iter().filter(|entry| entry.has_downtime()) {
-        listed_risks.insert((entry.node.group_dir(), Risk::Downtime));
-        add(&entry.node.group_dir(), ConcernKind::from_risks(&[Risk::Downtime]), ONLY_SERVER_RESTARTS);
     }
 
     // Steps repeat the risks of their changes, and add their own.
@@ -322,58 +345,84 @@ fn list(
             names.entry(line).or_default().push(code(&environment.name));
         }
     }
-    let mut out = if names.is_empty() { String::new() } else { format!("\n### {title}\n\n") };
+    let mut out = if names.is_empty() { String::new() } else { format!("\n**{title}**\n\n") };
     for (line, names) in names {
         let _ = writeln!(out, "- {}: {line}", first_of(&names, MAX_NAMES));
     }
     out
 }
 
-/// The tables of all changes of an environment, and its steps.
-fn details(environment: &EnvironmentReport<'_>) -> String {
-    let Some(report) = &environment.changes else {
-        // Up to `MAX_NAMES` edits are already named in the list of risks.
-        return if environment.edits.len() > MAX_NAMES {
-            table(environment.edits.iter())
-        } else {
-            String::new()
-        };
-    };
-    let mut out = String::new();
+fn is_not_assessed(change: &Change) -> bool {
+    change.risk() == Some(Risk::Unchecked)
+}
+
+/// A row of the table of changes. The cells are Markdown.
+struct Row {
+    server: String,
+    change: String,
+    cost: String,
+}
+
+/// The changes of an environment, without those that the top of the comment has: new servers, and what is not compared.
+fn rows(report: &DiffReport<'_>) -> Vec<Row> {
+    let mut rows: Vec<Row> = Vec::new();
     for (name, section) in sections(report) {
-        let place =
-            if name == environment.name { String::new() } else { format!(" of {}", code(&environment.name)) };
-        let _ = write!(out, "\n#### {}{place}\n", code(&name));
-        for finding in &section.messages {
-            let label = finding.label();
-            let rule = finding.message.rule.name;
-            let _ = write!(out, "\n> **{label}** `{rule}`: {}\n", text(&finding.text()));
-        }
-        for group in section.groups {
-            if !group.nodes.is_empty() {
-                let _ = write!(out, "\nOn {}\n", text(&node_names(&group.nodes)));
-            }
-            out += &table(group.changes.iter().copied());
-            // The top of the comment has the warnings.
-            for change in &group.changes {
+        for ChangeGroup { nodes, changes } in section.groups {
+            let is_whole = nodes.iter().all(|node| node.deployment.nodes.len() == nodes.len());
+            let server = if is_whole {
+                code(&name)
+            } else {
+                format!("{} ({})", code(&name), text(&node_names(&nodes)))
+            };
+            for change in changes {
+                let is_new_server = change.subject == Subject::Server && change.live == ComparedValue::Absent;
+                if is_new_server || !change.class.is_compared() {
+                    continue;
+                }
+                let mut cell = format!("{} {}", code(&change.subject.to_string()), values(change));
                 if let Some(note) = &change.note {
-                    let _ = write!(out, "\n> {}\n", text(&format!("{}: {note}", change.subject)));
+                    let _ = write!(cell, " ({})", text(note));
+                }
+                let cost = cost(change);
+                // The edited keys of a manifest or a chart can be many, so they share a row.
+                match rows.last_mut() {
+                    Some(last)
+                        if matches!(change.subject, Subject::Key(_))
+                            && last.server == server
+                            && last.cost == cost =>
+                    {
+                        let _ = write!(last.change, ", {cell}");
+                    }
+                    _ => rows.push(Row { server: server.clone(), change: cell, cost }),
                 }
             }
         }
     }
-    out + &cachewright_plan::report::markdown(&report.steps)
+    rows
 }
 
-fn table<'c>(changes: impl Iterator<Item = &'c Change>) -> String {
-    let mut out = "\n| | change | cost |\n|---|---|---|\n".to_owned();
-    for change in changes {
-        let cells = [
-            code(&change.subject.to_string()),
-            code(&wording::values(change).to_string()),
-            text(&wording::cost(change)),
-        ];
-        let _ = writeln!(out, "| {} |", cells.join(" | "));
+fn values(change: &Change) -> String {
+    match wording::values(change) {
+        pair @ wording::Values::Pair { .. } => code(&pair.to_string()),
+        wording::Values::Summary(summary) => text(&summary),
+    }
+}
+
+/// The top of the comment has the warnings, so this only says if there is none to give.
+fn cost(change: &Change) -> String {
+    let cost = wording::cost(&Change { hazard: None, ..change.clone() });
+    text(&match (cost.is_empty(), is_not_assessed(change)) {
+        (_, false) => cost,
+        (true, true) => "not assessed".to_owned(),
+        (false, true) => format!("{cost}, not assessed"),
+    })
+}
+
+fn table(rows: &[Row]) -> String {
+    let mut out =
+        if rows.is_empty() { "" } else { "\n| server | change | cost |\n|---|---|---|\n" }.to_owned();
+    for Row { server, change, cost } in rows {
+        let _ = writeln!(out, "| {server} | {change} | {cost} |");
     }
     out
 }

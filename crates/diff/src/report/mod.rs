@@ -46,6 +46,8 @@ pub enum DiffFormat {
 #[derive(Debug)]
 pub struct DiffReport<'a> {
     pub diff: Diff<'a>,
+    /// Whether two states of a spec are compared, and not of other files.
+    pub is_spec: bool,
     /// Empty unless two specs are compared.
     pub steps: Vec<Step>,
     /// The new spec.
@@ -59,6 +61,11 @@ impl DiffReport<'_> {
     fn summary(&self) -> DiffSummary {
         DiffSummary::new(&self.diff, &self.steps, self.model)
     }
+
+    /// The last line of a report.
+    fn totals(&self) -> String {
+        with_worst_risk(summary(self.summary()), Some(self))
+    }
 }
 
 /// One environment in the report of a repository.
@@ -67,24 +74,16 @@ pub struct EnvironmentReport<'a> {
     /// The path of its main file.
     pub name: String,
     pub status: Status,
-    /// Whether two states of a spec were compared.
-    pub is_spec: bool,
     /// `None` if nothing changes, or if there is an obstacle.
     pub changes: Option<DiffReport<'a>>,
     /// Why it could not be compared.
     pub obstacle: Option<Obstacle>,
-    /// The edited keys of a file whose effect on the servers is not known.
-    pub edits: &'a [Change],
 }
 
 impl EnvironmentReport<'_> {
     /// Whether a server changes, or may.
     pub fn needs_review(&self) -> bool {
         self.changes.is_some() || self.obstacle.is_some()
-    }
-
-    fn is_affected(&self) -> bool {
-        self.needs_review() || self.status != Status::Kept
     }
 
     fn summary(&self) -> String {
@@ -96,7 +95,9 @@ impl EnvironmentReport<'_> {
         match &self.status {
             Status::Kept => work,
             Status::New => format!("new; {work}"),
-            Status::Deleted if self.is_spec => format!("deleted, which by itself stops no server; {work}"),
+            Status::Deleted if self.changes.as_ref().is_some_and(|report| report.is_spec) => {
+                format!("deleted, which by itself stops no server; {work}")
+            }
             Status::Deleted => format!("no longer declared; {work}"),
             Status::Moved(old) => format!("was {}; {work}", old.display()),
         }
@@ -110,21 +111,12 @@ pub fn emit(report: DiffReport<'_>, format: DiffFormat, options: HumanOptions) -
         DiffFormat::Markdown => {
             let name = report.sources.locate(report.default_span).file.to_owned();
             let changes = if report.diff.is_empty() { None } else { Some(report) };
-            markdown::render(&[EnvironmentReport {
-                name,
-                status: Status::Kept,
-                is_spec: false,
-                changes,
-                obstacle: None,
-                edits: &[],
-            }])
+            markdown::render(&[EnvironmentReport { name, status: Status::Kept, changes, obstacle: None }])
         }
         DiffFormat::Json => json::render(&report),
         DiffFormat::Junit => diagnostics::render(&report, CiFormat::Junit),
         DiffFormat::Sarif => diagnostics::render(&report, CiFormat::Sarif),
-        DiffFormat::Github => {
-            diagnostics::render(&report, CiFormat::Github) + &summary(report.summary()) + "\n"
-        }
+        DiffFormat::Github => diagnostics::render(&report, CiFormat::Github) + &report.totals() + "\n",
     }
 }
 
@@ -140,31 +132,13 @@ pub fn emit_all(environments: &[EnvironmentReport<'_>], format: DiffFormat, opti
     }
 }
 
-/// A reviewer wants to see that production does not change, but not a list of a hundred Compose files.
-const MAX_UNAFFECTED_ROWS: usize = 10;
-
 /// The summary of an environment in which nothing changes.
 const NO_CHANGES: &str = "no server changes";
 
-/// The table with one summary for each environment.
-struct Overview<'a, 'r> {
-    /// The environments that get a row.
-    shown: Vec<&'a EnvironmentReport<'r>>,
-    /// The number of unchanged environments that share one last row.
-    omitted: usize,
-}
-
-fn overview<'a, 'r>(environments: &'a [EnvironmentReport<'r>]) -> Overview<'a, 'r> {
-    let affected: Vec<_> = environments.iter().filter(|environment| environment.is_affected()).collect();
-    // An edit that could not be read may affect any environment, so none is listed as unchanged.
-    if environments.iter().any(|environment| environment.obstacle == Some(Obstacle::Unread)) {
-        return Overview { shown: affected, omitted: 0 };
-    }
-    let unaffected = environments.len() - affected.len();
-    if unaffected <= MAX_UNAFFECTED_ROWS {
-        Overview { shown: environments.iter().collect(), omitted: 0 }
-    } else {
-        Overview { shown: affected, omitted: unaffected }
+fn with_worst_risk(summary: String, report: Option<&DiffReport<'_>>) -> String {
+    match report.and_then(|report| report.summary().worst_risk) {
+        Some(risk) => format!("{summary}; worst risk: {risk}"),
+        None => summary,
     }
 }
 
@@ -301,7 +275,7 @@ fn summary(summary: DiffSummary) -> String {
         moved_slots: slots,
         changed_keyspaces,
         queues_to_drain,
-        worst_risk,
+        worst_risk: _,
     } = summary;
     let restart = if restarted > 1 && !has_downtime { "rolling restart" } else { "restart" };
     let parts = [
@@ -309,7 +283,7 @@ fn summary(summary: DiffSummary) -> String {
         (with_two_runs, format!("two runs needed for {}", pluralize(with_two_runs, "deployment"))),
         (manual_steps, format!("{} first", pluralize(manual_steps, "manual step"))),
         (queues_to_drain, format!("{} to drain first", pluralize(queues_to_drain, "queue"))),
-        (replaced, format!("{} replaced, which loses data", pluralize(replaced, "deployment"))),
+        (replaced, format!("{} replaced", pluralize(replaced, "deployment"))),
         (changed_deployments, format!("{} changed", pluralize(changed_deployments, "deployment"))),
         (migrated, format!("the data of {} must be migrated", pluralize(migrated, "node"))),
         (restarted, format!("{restart} of {}", pluralize(restarted, "node"))),
@@ -325,15 +299,11 @@ fn summary(summary: DiffSummary) -> String {
     ];
     let parts: Vec<String> =
         parts.into_iter().filter(|(count, _)| *count > 0).map(|(_, text)| text).collect();
-    let work = if !parts.is_empty() {
+    if !parts.is_empty() {
         parts.join(", ")
     } else if changes_backups {
         "only the backup settings change".to_owned()
     } else {
         NO_CHANGES.to_owned()
-    };
-    match worst_risk {
-        Some(risk) => format!("{work}; worst risk: {risk}"),
-        None => work,
     }
 }

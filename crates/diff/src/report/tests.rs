@@ -86,6 +86,7 @@ fn report(old: &str, new: &str, format: DiffFormat) -> String {
         DiffReport {
             steps: cachewright_plan::for_diff(old, new),
             diff,
+            is_spec: true,
             model: &specs[1].1,
             sources: &specs[1].0.sources,
             default_span: specs[1].1.span,

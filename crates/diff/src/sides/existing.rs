@@ -8,14 +8,14 @@ use std::path::PathBuf;
 
 use cachewright_compile::Compiled;
 use cachewright_compile::fix::{DiagnosticKey, EditedFile, diagnostic_key};
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, Tag};
-use cachewright_model::AnyNode;
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned, Tag};
 use cachewright_model::spec::Date;
 use cachewright_scan::existing::{Fleet, check_stack, stated_release};
 use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 use cachewright_servers::catalog::{Engine, Release, VersionRange, supported_minors};
 
 use super::{CompareError, UpgradeRequest};
+use crate::findings::finding_key;
 use crate::report::DiffReport;
 use crate::upgrade::{UpgradeError, is_known_version, target_engine};
 use crate::{Diff, FindingState, Findings, diff_existing};
@@ -70,40 +70,17 @@ impl StackComparison {
         StackComparison { old, new, old_findings, new_findings, old_keys, silenced, release }
     }
 
-    /// Drops the "could not be read" findings that both sides have, for servers that do not change. Call this only if
-    /// edits of the unread files are reported in another way.
+    /// If no server changes, drops the "could not be read" findings that both sides have. Call this only if edits of the
+    /// unread files are reported in another way.
     pub(crate) fn drop_old_gaps(&mut self) {
-        if self.old_findings.diagnostics.is_empty() && self.new_findings.diagnostics.is_empty() {
-            return;
-        }
-        let diff = diff_existing(&self.old, &self.new, self.release);
-        let nodes = diff.nodes.iter().map(|entry| entry.node.deployment.name.value.clone());
-        let changed: BTreeSet<String> =
-            nodes.chain(diff.deployments.into_iter().map(|(name, _)| name)).collect();
-        // If no server changes, only the findings that the edit adds are left.
-        if changed.is_empty() {
+        let has_findings =
+            !self.old_findings.diagnostics.is_empty() || !self.new_findings.diagnostics.is_empty();
+        if has_findings && diff_existing(&self.old, &self.new, self.release).is_empty() {
             self.old_findings.diagnostics = Diagnostics::default();
             self.new_findings
                 .diagnostics
                 .retain_mut(|finding| !self.old_keys.contains(&diagnostic_key(finding)));
-            return;
         }
-        // Otherwise, find where the unchanged servers and caches have gaps, and drop the old findings at those
-        // places.
-        let is_unchanged = |node: &AnyNode<'_>| {
-            !changed.contains(&node.deployment.name.value) && !changed.contains(&node.group_dir())
-        };
-        let unchanged =
-            AnyNode::all(&self.new.model).filter(is_unchanged).map(|node| self.new.member(&node).server);
-        let caches = self.new.stack.caches.iter().filter(|cache| !changed.contains(&cache.name.value));
-        let gaps =
-            unchanged.flat_map(|server| &server.unknowns).chain(caches.flat_map(|cache| &cache.unknowns));
-        let gaps: BTreeSet<Span> = gaps.map(|unknown| self.new.stack.sources.resolve(unknown.span)).collect();
-        let Compiled { diagnostics, sources, .. } = &mut self.new_findings;
-        diagnostics.retain_mut(|finding| {
-            !self.old_keys.contains(&diagnostic_key(finding))
-                || finding.span().is_none_or(|span| !gaps.contains(&sources.resolve(span)))
-        });
     }
 
     pub fn diff(&self) -> Diff<'_> {
@@ -122,7 +99,14 @@ impl StackComparison {
         let servers = stack.servers.iter().map(|server| server.declaration.span);
         let default_span =
             servers.chain(stack.caches.iter().map(|cache| cache.name.span)).next().unwrap_or(model.span);
-        DiffReport { diff: self.diff(), steps: Vec::new(), model, sources: &stack.sources, default_span }
+        DiffReport {
+            diff: self.diff(),
+            is_spec: false,
+            steps: Vec::new(),
+            model,
+            sources: &stack.sources,
+            default_span,
+        }
     }
 
     /// The files with the new versions in their image tags. Fails for a tag whose new form is not certain.
@@ -233,9 +217,8 @@ fn drop_uncounted_peers(Compiled { servers, sources, diagnostics, .. }: &mut Com
 fn keep_new_findings_and_gaps(old: &mut Compiled, new: &mut Compiled) {
     drop_uncounted_peers(old);
     drop_uncounted_peers(new);
-    let keys = |checked: &Compiled| checked.diagnostics.iter().map(diagnostic_key).collect::<BTreeSet<_>>();
-    let old_keys = keys(old);
-    let new_keys = keys(new);
+    let old_keys: BTreeSet<_> = old.diagnostics.iter().map(finding_key).collect();
+    let new_keys: BTreeSet<_> = new.diagnostics.iter().map(diagnostic_key).collect();
     let is_gap = |diagnostic: &Diagnostic| diagnostic.rule.has_tag(Tag::Unchecked);
     let owners_with_new_gaps: Vec<_> = new
         .diagnostics
@@ -248,8 +231,9 @@ fn keep_new_findings_and_gaps(old: &mut Compiled, new: &mut Compiled) {
         is_gap(found) && !is_reported && !new_keys.contains(&diagnostic_key(found))
     });
     new.diagnostics.retain_mut(|found| {
+        let is_new = !old_keys.contains(&finding_key(found));
         found.owner = None;
-        is_gap(found) || !old_keys.contains(&diagnostic_key(found))
+        is_gap(found) || is_new
     });
 }
 

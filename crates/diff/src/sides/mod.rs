@@ -69,7 +69,14 @@ impl RenderedSpec {
     /// The report of a `diff` that leads from `old` to this spec.
     pub fn report<'a>(&'a self, old: &RenderedSpec, diff: Diff<'a>) -> DiffReport<'a> {
         let steps = cachewright_plan::for_diff(old.as_diff_side(), self.as_diff_side());
-        DiffReport { diff, steps, model: &self.model, sources: &self.sources, default_span: self.model.span }
+        DiffReport {
+            diff,
+            is_spec: true,
+            steps,
+            model: &self.model,
+            sources: &self.sources,
+            default_span: self.model.span,
+        }
     }
 
     pub fn as_diff_side(&self) -> DiffSide<'_> {

@@ -13,15 +13,13 @@
 //! A password in a place that expects one, such as after `requirepass`, needs no stand-in, because it becomes a
 //! reference before any rule sees it.
 //!
-//! [`output_files`] takes the first two steps for the files that `render --check` compares. [`values`] decides what to
-//! show of values that no reader interprets.
+//! [`output_files`] takes the first two steps for the files that `render --check` compares.
 
 mod output_files;
 pub(crate) mod passwords;
 mod pieces;
 mod public_words;
 mod stand_ins;
-mod values;
 
 use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources};
 use cachewright_servers::names::USER;
@@ -30,7 +28,6 @@ pub use self::output_files::{read_edited, read_rendered};
 use self::pieces::{Context, Piece, pieces};
 pub(crate) use self::public_words::PublicWords;
 pub(crate) use self::stand_ins::has_stand_in;
-pub(crate) use self::values::{is_secret_path, shown_value};
 use crate::ExistingServer;
 #[cfg(doc)]
 use crate::Stack;

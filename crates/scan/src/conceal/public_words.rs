@@ -116,7 +116,7 @@ impl PublicWords {
     }
 
     /// Whether a single word is public.
-    pub(super) fn has(&self, word: &str) -> bool {
+    fn has(&self, word: &str) -> bool {
         let word = word.to_lowercase();
         let is_long_number =
             word.len() > MAX_DIGITS_IN_TEXT && word.bytes().all(|byte| byte.is_ascii_digit());

@@ -19,9 +19,7 @@ use cachewright_servers::names::LOADMODULE;
 use super::container_image::ContainerImage;
 use super::shell::Invocation;
 use super::{Environment, FileSystem, Process, image_script, inspect, shell};
-use crate::conceal::shown_value;
 use crate::format::{extension, mentions_server};
-use crate::readers::other_keys;
 use crate::server::{exits_immediately, server_binary};
 use crate::{ConfigKind, ExistingServer, FileKind, Loader};
 
@@ -436,11 +434,9 @@ impl Container {
         // any edit.
         let program = without_server_calls(&args);
         if !program.is_empty() {
-            let is_confidential = self.own_args().any(|arg| arg.has(Provenance::Confidential));
-            let shown = if is_confidential { None } else { shown_value(Runtime::PROGRAM, &args.join(" ")) };
-            runtime.other_keys.add(Runtime::PROGRAM, program, shown, span);
+            runtime.other_keys.add(Runtime::PROGRAM, program, span);
         }
-        runtime.other_keys.add_hidden(Runtime::COMMAND, args, span);
+        runtime.other_keys.add(Runtime::COMMAND, args, span);
     }
 
     /// Records the variables, so that `diff` notices edits to them.
@@ -451,10 +447,10 @@ impl Container {
             // names. Those that can load other code are always named.
             let is_hidden = variable.declared_at.is_none() || variable.value.has(Provenance::Confidential);
             if is_hidden && !LOADER_VARIABLES.contains(&name.as_str()) {
-                runtime.other_keys.add_hidden(Runtime::ENVIRONMENT, (name, variable.value.as_str()), span);
+                runtime.other_keys.add(Runtime::ENVIRONMENT, (name, variable.value.as_str()), span);
             } else {
                 let path = format!("{}.{name}", Runtime::ENVIRONMENT);
-                other_keys::add_text(&mut runtime.other_keys, &path, &variable.value, span);
+                runtime.other_keys.add(&path, variable.value.as_str(), span);
             }
         }
     }

@@ -1,13 +1,11 @@
 //! Fingerprints of the parts of a manifest that no reader interprets, so that `diff` still sees an edit.
 //!
-//! A fingerprint records a value under its dotted path, such as `resources.requests.cpu`. Two of them can be compared, but the
-//! value is only kept for printing if it cannot be a secret.
+//! A fingerprint records the hash of a value under its dotted path, such as `resources.requests.cpu`.
 
 use cachewright_diagnostic::{MappedText, Provenance, Span};
 use cachewright_model::Fingerprints;
 use cachewright_model::runtime::Values;
 
-use crate::conceal::shown_value;
 use crate::yaml::Yaml;
 
 /// Far more than any real container or release has. Aliases let a small file repeat a huge tree for each of many containers.
@@ -27,8 +25,7 @@ struct Leaf<'y> {
 
 impl Leaf<'_> {
     fn add_to(&self, keys: &mut Fingerprints) {
-        let shown = self.text.and_then(|text| shown_text(&self.path, text));
-        keys.add(&self.path, (self.index, self.text.map(MappedText::as_str)), shown, self.span);
+        keys.add(&self.path, (self.index, self.text.map(MappedText::as_str)), self.span);
     }
 }
 
@@ -55,14 +52,13 @@ pub(super) fn values(mapping: &Yaml, is_read: impl Fn(&str) -> bool) -> Values {
     values
 }
 
-/// Records a single value under a dotted path.
-pub(crate) fn add_text(keys: &mut Fingerprints, path: &str, text: &MappedText, span: Span) {
-    keys.add(path, text.as_str(), shown_text(path, text), span);
-}
-
-/// The value as a report may print it. `None` if it may be a secret.
-pub(crate) fn shown_text(path: &str, text: &MappedText) -> Option<String> {
-    if is_hidden(text) { None } else { shown_value(path, text) }
+/// Records a name or a version, which reports may print unless it comes from a confidential file.
+pub(super) fn add_public(keys: &mut Fingerprints, path: &str, text: &MappedText, span: Span) {
+    if is_hidden(text) {
+        keys.add(path, text.as_str(), span);
+    } else {
+        keys.add_public(path, text, span);
+    }
 }
 
 fn is_hidden(text: &MappedText) -> bool {

@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use cachewright_compile::Compiled;
 use cachewright_diagnostic::Sources;
 use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
-use cachewright_model::KeyEdit;
 use cachewright_model::spec::{Date, FileReader};
 
 use super::outputs::{EditedOutput, edited_outputs};
@@ -48,7 +47,7 @@ pub enum EnvironmentPair {
 pub struct Revisions {
     pub environments: Vec<EnvironmentPair>,
     /// The files with edits that are about a server, but that no reader has understood.
-    pub unread: BTreeMap<PathBuf, Vec<KeyEdit>>,
+    pub unread: BTreeSet<PathBuf>,
     pub outputs: Vec<EditedOutput>,
 }
 
@@ -95,16 +94,19 @@ impl Revisions {
             Coverage::new(old_reader, &old, &old_unread, &old_outputs),
             Coverage::new(reader, &new, &new_unread, &new_outputs),
         ];
-        let unread = unread_edits::find(&changed, &coverage);
+        let mut unread = unread_edits::find(&changed, &coverage);
         let mut environments = pair(old, new);
-        // A configuration file is an environment only while nothing mounts it. So it can appear or disappear without being
-        // edited, which starts or stops no server.
-        environments.retain(|pair| match pair {
-            EnvironmentPair::New(environment) | EnvironmentPair::Deleted(environment) => {
-                environment.format != Some(InputFormat::Conf)
-                    || changed.iter().any(|file| environment.has_file(file))
+        environments.retain(|pair| {
+            let (environment, other_revision) = match pair {
+                EnvironmentPair::New(environment) => (environment, &coverage[0]),
+                EnvironmentPair::Deleted(environment) => (environment, &coverage[1]),
+                EnvironmentPair::Kept { .. } => return true,
+            };
+            if !environment.may_be_unseen_in(other_revision, &changed) {
+                return true;
             }
-            EnvironmentPair::Kept { .. } => true,
+            unread.extend(changed.iter().filter(|file| environment.has_file(file)).cloned());
+            false
         });
         let mut revisions = Revisions { environments, unread, outputs };
         if let Some(path) = only {
@@ -125,7 +127,7 @@ impl Revisions {
                 old.depends_on(&real_path, reader) || new.depends_on(&real_path, reader)
             }
         });
-        self.unread.retain(|file, _| reader.canonical_path(file).starts_with(&real_path));
+        self.unread.retain(|file| reader.canonical_path(file).starts_with(&real_path));
         self.outputs.retain(|output| reader.canonical_path(&output.dir).starts_with(&real_path));
         if self.environments.is_empty() && self.unread.is_empty() && self.outputs.is_empty() {
             return Err(InputError::NotInRepository(path.to_owned()));
@@ -171,10 +173,17 @@ impl Environment {
         }
     }
 
-    /// Whether it is a kustomization of resources in other directories. Their edits change it too.
-    pub fn is_overlay(&self) -> bool {
-        let is_kustomization = |name: &str| file_name(name.as_ref()).starts_with("kustomization.");
-        self.sources().iter().any(|source| is_kustomization(&source.name) && source.text.contains("../"))
+    /// Whether its servers may also exist in a revision where none was found, so that they are neither new nor removed.
+    fn may_be_unseen_in(&self, revision: &Coverage<'_>, changed: &[PathBuf]) -> bool {
+        match self.format {
+            None => false,
+            // They may have moved into a template, or out of one.
+            Some(_) if changed.iter().any(|file| revision.unread.contains(file)) => true,
+            // These files say what they run.
+            Some(InputFormat::Compose | InputFormat::Kubernetes | InputFormat::Managed) => false,
+            // Any other file is recognized by some of its lines, and only while no container uses it.
+            Some(_) => revision.reader.read_bytes(&self.path).is_ok(),
+        }
     }
 
     /// Whether a path from the top of the repository is one of its files.

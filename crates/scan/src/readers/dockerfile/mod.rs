@@ -13,7 +13,6 @@ use cachewright_platforms::compose;
 use cachewright_servers::text::code_lines;
 
 use self::stage::Builder;
-use super::other_keys;
 use crate::format::{first_word, mentions_server};
 use crate::loader::InputFile;
 use crate::process::Container;
@@ -112,7 +111,7 @@ fn add_instructions(keys: &mut Fingerprints, text: &MappedText) {
     // A `# syntax=` comment chooses the program that builds the image.
     if let Some(syntax) = text.lines().take(3).find(|line| line.starts_with('#') && line.contains("syntax="))
     {
-        keys.add_hidden("Dockerfile.syntax", syntax, text.slice_ref(syntax).span());
+        keys.add("Dockerfile.syntax", syntax, text.slice_ref(syntax).span());
     }
 
     // The instruction that the line belongs to, if it is a recorded one.
@@ -126,14 +125,7 @@ fn add_instructions(keys: &mut Fingerprints, text: &MappedText) {
         is_continued = line.trim_end().ends_with('\\');
         if let Some(name) = current {
             let words: Vec<&str> = line.split_whitespace().collect();
-            let path = format!("Dockerfile.{name}");
-            // A continued line is never shown, because it may be the password for an option on the line before.
-            let shown = if word == name {
-                other_keys::shown_text(&path, &text.slice_ref(line.trim_start()[name.len()..].trim()))
-            } else {
-                None
-            };
-            keys.add(&path, words, shown, text.slice_ref(line).span());
+            keys.add(&format!("Dockerfile.{name}"), words, text.slice_ref(line).span());
         }
     }
 }

@@ -166,10 +166,10 @@ impl Release {
         // The version of an application's chart says nothing about the servers in its values.
         if super::engine_named(&self.chart).is_some() || super::engine_named(&self.name).is_some() {
             let [name_key, repository_key, version_key] = Values::CHART_KEYS;
-            other_keys::add_text(&mut all.unread, name_key, &self.chart, self.chart.span());
-            all.unread.add_hidden(repository_key, self.repository.trim(), self.chart.span());
+            other_keys::add_public(&mut all.unread, name_key, &self.chart, self.chart.span());
+            all.unread.add(repository_key, self.repository.trim(), self.chart.span());
             if let Some(version) = &self.version {
-                other_keys::add_text(&mut all.unread, version_key, version, version.span());
+                other_keys::add_public(&mut all.unread, version_key, version, version.span());
             }
         }
         all

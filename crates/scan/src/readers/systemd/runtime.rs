@@ -8,7 +8,7 @@ use cachewright_model::runtime::{Mount, NetworkMode, Runtime, Storage, UnitType}
 
 use super::unit::Unit;
 use crate::process::is_unusual_binary;
-use crate::readers::{other_keys, parse_binary_size};
+use crate::readers::parse_binary_size;
 use crate::server::server_binary;
 
 /// The keys that make paths writable, each with the directory that its paths are relative to and the storage there.
@@ -61,11 +61,11 @@ impl Unit {
             let program = assignment.value.split(' ').next().unwrap_or_default();
             // A wrapper or an unusual binary decides which code runs, so it gets a fingerprint of its own.
             if key == "ExecStart" && (is_unusual_binary(program) || server_binary(program).is_none()) {
-                keys.add_hidden(Runtime::PROGRAM, program, assignment.span);
+                keys.add(Runtime::PROGRAM, program, assignment.span);
             }
             // A variable such as `LD_PRELOAD` changes the code that runs. Other variables show as settings, if at all.
             if key == "Environment" && assignment.value.contains("LD_") {
-                keys.add_hidden(Runtime::PROGRAM, assignment.value.as_str(), assignment.span);
+                keys.add(Runtime::PROGRAM, assignment.value.as_str(), assignment.span);
             }
             let key = match key {
                 "ExecStart" => Runtime::COMMAND,
@@ -73,7 +73,7 @@ impl Unit {
                 other => other,
             };
             if !INTERPRETED.contains(&key) && WRITABLE_PATHS.iter().all(|(writable, ..)| *writable != key) {
-                other_keys::add_text(keys, key, &assignment.value, assignment.span);
+                keys.add(key, assignment.value.as_str(), assignment.span);
             }
         }
     }

@@ -76,7 +76,7 @@ const SYSTEMD_FILE_KEYS: [&str; 5] =
 
 /// What the readers have made of the files of one revision.
 pub(in crate::repository) struct Coverage<'r> {
-    pub(super) reader: &'r ConfinedReader,
+    pub(in crate::repository) reader: &'r ConfinedReader,
     /// The files that are compared as a whole.
     complete: BTreeSet<PathBuf>,
     /// The files in the syntax of a server's configuration, whether or not a server loads them.
@@ -84,7 +84,7 @@ pub(in crate::repository) struct Coverage<'r> {
     /// The other files of environments, each with the places that a server was read from.
     inputs: BTreeMap<PathBuf, Places>,
     /// The files that seem to define a server, but that no reader could read. Unrelated to the line state `Unread`.
-    pub(super) unread: BTreeSet<PathBuf>,
+    pub(in crate::repository) unread: BTreeSet<PathBuf>,
     /// The files and directories that servers see, and the scripts that they run. A path can have `*` in it.
     used: BTreeSet<PathBuf>,
     /// The names of files that servers use by a path on their host. Any file with such a name may be the one.
@@ -383,14 +383,14 @@ impl<'r> Coverage<'r> {
 
         let mut all = BTreeMap::new();
         for (file_index, (path, outline)) in paths.into_iter().zip(&outlines).enumerate() {
-            // A file that a server mounts can be anything, even a list of passwords, so its keys are not shown.
+            // A file that a server mounts can be in any format, so its lines are compared as plain text.
             let is_opaque = self.is_used(path) && !self.config_files.contains(path) && !has_blocks(path);
             let mut entries = Vec::new();
             for (index, line) in outline.lines.iter().enumerate() {
                 if line.text.is_empty() || (!is_opaque && outline.is_bookkeeping(index)) {
                     continue;
                 }
-                let key = if is_opaque || outline.is_wrapped_secret(index) { "" } else { &line.path };
+                let key = if is_opaque { "" } else { &line.path };
                 // Of an `apiVersion`, only the group is compared.
                 let value = outline.api_group(index).or(line.value);
                 let text = if is_opaque { line.text } else { value.unwrap_or(line.text) };

@@ -18,22 +18,14 @@ mod states;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use cachewright_diagnostic::Span;
-use cachewright_model::{Fingerprints, KeyEdit};
-
 pub(super) use self::coverage::Coverage;
 use self::coverage::is_merged;
 use self::outline::API_VERSION;
 use self::states::State;
-use crate::conceal::shown_value;
-
-/// The keys that say most about a long edit, and so are listed first.
-const IMPORTANT_KEYS: [&str; 8] =
-    [".cidr_blocks", ".enabled", ".engine", ".image", ".source", ".spec.type", ".tag", "version"];
 
 /// A line, reduced to what is compared between revisions.
 struct Entry {
-    /// The dotted path of the line. Empty if it has none, or if the path must not be shown.
+    /// The dotted path of the line. Empty if it has none.
     key: String,
     text: String,
     state: State,
@@ -45,19 +37,18 @@ impl Entry {
     }
 }
 
-/// Each file with unread edits, and the keys that differ. An edit with an empty path is for the lines that have no key.
-/// A file has no edits if it has changed in a way that its lines do not show. `changed` must be sorted.
-pub(super) fn find(changed: &[PathBuf], [old, new]: &[Coverage<'_>; 2]) -> BTreeMap<PathBuf, Vec<KeyEdit>> {
+/// The files with unread edits. `changed` must be sorted.
+pub(super) fn find(changed: &[PathBuf], [old, new]: &[Coverage<'_>; 2]) -> BTreeSet<PathBuf> {
     let renamed = renamed_files(changed, old, new);
     let changed: Vec<PathBuf> = changed.iter().filter(|file| !renamed.contains(file)).cloned().collect();
-    let mut all = BTreeMap::new();
+    let mut all = BTreeSet::new();
     let mut compared = BTreeSet::new();
     for file in &changed {
         if ![old, new].iter().any(|revision| revision.may_define_server(file) || revision.is_used(file)) {
             continue;
         }
         if has_invisible_edit(file, old, new) {
-            all.insert(file.clone(), Vec::new());
+            all.insert(file.clone());
         }
         if compared.contains(file) {
             continue;
@@ -77,9 +68,8 @@ pub(super) fn find(changed: &[PathBuf], [old, new]: &[Coverage<'_>; 2]) -> BTree
             added.retain(|entry| {
                 !entry.key.ends_with(API_VERSION) || removed.iter().any(|old| old.key == entry.key)
             });
-            let edits = edits(&removed, &added);
-            if !edits.is_empty() {
-                all.insert(path.clone(), edits);
+            if removed.iter().chain(&added).any(|entry| entry.is_unread()) {
+                all.insert(path.clone());
             }
         }
         compared.extend(unit);
@@ -124,24 +114,6 @@ fn files_only_in<'c>(
     let files =
         changed.iter().filter(|file| revision.is_read(file) && other.reader.read_bytes(file).is_err());
     files.filter_map(|file| Some((revision.reader.read_bytes(file).ok()?, file))).collect()
-}
-
-/// The edits of the keys that are unread in either revision. A key may be unread in only one of them, and still have a
-/// value in the other.
-fn edits(removed: &[&Entry], added: &[&Entry]) -> Vec<KeyEdit> {
-    let unread = removed.iter().chain(added).filter(|entry| entry.is_unread());
-    let unread_keys: BTreeSet<&str> = unread.map(|entry| &*entry.key).filter(|key| !key.is_empty()).collect();
-    let mut edits = fingerprints(removed, &unread_keys).edits(&fingerprints(added, &unread_keys));
-    edits.sort_by_key(|edit| !IMPORTANT_KEYS.iter().any(|key| edit.path.ends_with(key)));
-    edits
-}
-
-fn fingerprints(entries: &[&Entry], unread_keys: &BTreeSet<&str>) -> Fingerprints {
-    let mut keys = Fingerprints::default();
-    for entry in entries.iter().filter(|entry| entry.is_unread() || unread_keys.contains(&*entry.key)) {
-        keys.add(&entry.key, &entry.text, shown_value(&entry.key, &entry.text), Span::default());
-    }
-    keys
 }
 
 /// The lines of a file that the other revision lacks. Their order does not matter: each line of the other revision cancels

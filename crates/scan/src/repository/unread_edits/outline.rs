@@ -13,7 +13,6 @@ use std::ops::Range;
 use std::sync::LazyLock;
 
 use cachewright_diagnostic::{MappedText, Span};
-use cachewright_model::spec::secrets::mentions_secret;
 use regex::Regex;
 
 use crate::config_kind::is_directive;
@@ -243,12 +242,7 @@ impl<'t> Outline<'t> {
         let index = self.lines.len();
         let parent = open.last().map(|block| block.index);
 
-        // The further lines of a value such as `password: |` may look like keys, but must not get into a path, which is printed.
-        let is_secret = parent.is_some_and(|parent| {
-            let Line { key, value, .. } = self.lines[parent];
-            value.is_some_and(|value| !["", "{", "["].contains(&value)) && mentions_secret(key)
-        });
-        let (key, value) = if is_secret || key.len() > MAX_KEY_BYTES { ("", None) } else { (key, value) };
+        let (key, value) = if key.len() > MAX_KEY_BYTES { ("", None) } else { (key, value) };
         let parent_path = parent.map_or("", |parent| &self.lines[parent].path);
         let words = std::iter::once(parent_path).chain(key.split([' ', '"', '\'', '[', ']']));
         let path = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(".");
@@ -329,14 +323,6 @@ impl<'t> Outline<'t> {
         }
         let api_version = value.filter(|value| !value.is_empty())?;
         Some(api_version.split_once('/').map_or("core", |(group, _)| group))
-    }
-
-    /// Whether a line can be a password that an editor has wrapped.
-    pub(super) fn is_wrapped_secret(&self, index: usize) -> bool {
-        let Line { text, key, .. } = self.lines[index];
-        let follows_secret =
-            index.checked_sub(1).is_some_and(|above| mentions_secret(self.lines[above].text));
-        key.is_empty() && !text.contains(' ') && follows_secret
     }
 
     /// The kind, if the line groups a whole Kubernetes resource.

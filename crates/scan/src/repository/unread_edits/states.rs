@@ -5,8 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cachewright_model::spec::secrets::mentions_secret;
+
 use super::outline::{API_VERSION, Line, Outline, SECURITY_GROUP};
-use crate::conceal::is_secret_path;
 use crate::unsupported::names_server;
 
 /// The starts of the keys that keep a systemd service from starting, or run other services with it.
@@ -65,11 +66,14 @@ impl LineStates {
 
     /// The state of a line, given the outline of its file. For a line in several sets, `partly_read` wins, then `unread`.
     pub(super) fn state(&self, line: LineId, outline: &Outline<'_>) -> State {
+        let (_, index) = line;
         if self.partly_read.contains(&line) {
-            let (_, index) = line;
             State::PartlyRead(outline.lines[outline.root(index)].path.clone())
         } else if self.unread.contains(&line) {
             State::Unread
+        } else if self.read.contains(&line) && outline.lines[index].text.contains("${") {
+            // The reader has used the default of the variable, but whoever deploys the file may set it.
+            State::PartlyRead(outline.lines[index].path.clone())
         } else if self.read.contains(&line) {
             State::Read
         } else {
@@ -134,7 +138,7 @@ fn group_rules(outlines: &[Outline<'_>], known: &BTreeSet<LineId>) -> BTreeSet<L
 /// The lines of the Terraform outputs that hand out the password of one of the servers among `known`.
 fn password_outputs(outlines: &[Outline<'_>], known: &BTreeSet<LineId>) -> BTreeSet<LineId> {
     let known_passwords =
-        known.iter().filter(|(file, line)| is_secret_path(outlines[*file].lines[*line].key));
+        known.iter().filter(|(file, line)| is_password_key(outlines[*file].lines[*line].key));
     let variables: BTreeSet<&str> =
         known_passwords.flat_map(|(file, line)| outlines[*file].references(*line)).collect();
 
@@ -152,9 +156,13 @@ fn password_outputs(outlines: &[Outline<'_>], known: &BTreeSet<LineId>) -> BTree
     outputs
 }
 
+fn is_password_key(key: &str) -> bool {
+    mentions_secret(key) || key.ends_with("token") || key.ends_with("key")
+}
+
 /// Whether a word is a Terraform expression such as `aws_elasticache_replication_group.redis.auth_token`.
 fn is_password_attribute(word: &str) -> bool {
-    word.rsplit_once('.').is_some_and(|(resource, key)| names_server(resource) && is_secret_path(key))
+    word.rsplit_once('.').is_some_and(|(resource, key)| names_server(resource) && is_password_key(key))
 }
 
 /// The lines in `start`, and those of all blocks that they refer to, directly or indirectly.
