@@ -1,5 +1,5 @@
 //! How long clients stall during a rolling restart and after a fault, and how many commands a restart sends.
-//! Needs the servers of `scripts/fetch`. docs/performance.md has the numbers.
+//! Needs the servers and clients of `scripts/fetch --faults`. docs/performance.md has the numbers.
 //!
 //!     cargo bench --bench apply | grep RESULT
 //!     cargo bench --bench apply -- faults     # or `stall`, `stock` or `commands`

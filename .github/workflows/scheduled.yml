@@ -28,7 +28,7 @@ jobs:
           - { name: long-faults-1, command: "scripts/test --faults --long --partition count:1/3" }
           - { name: long-faults-2, command: "scripts/test --faults --long --partition count:2/3" }
           - { name: long-faults-3, command: "scripts/test --faults --long --partition count:3/3" }
-          - { name: stalls, command: scripts/fetch && cargo bench --bench apply }
+          - { name: stalls, command: scripts/fetch --faults && cargo bench --bench apply }
     env:
       CACHEWRIGHT_NO_SKIPS: "1"
       # New for each run, and the same when a job is repeated.
