@@ -20,7 +20,8 @@ runs:
           ~/cargo-registry
           target/debug
     # Some test servers only exist on Debian, and the host tests need root and mounts. They start containers on the runner's
-    # Docker, so they must see the runner's paths and network, which `container:` does not allow.
+    # Docker, so they must see the runner's paths and network, which `container:` does not allow. They also need its client,
+    # because Docker 29 refuses that of Debian 12. `docker version` fails if Docker is out of reach, where the tests only skip.
     - shell: bash
       env:
         COMMAND: ${{ inputs.command }}
@@ -35,10 +36,11 @@ runs:
           --env CI --env COMMAND --env CARGO_INCREMENTAL --env CARGO_PROFILE_DEV_DEBUG \
           --env CACHEWRIGHT_NO_SKIPS --env PROPTEST_RNG_SEED \
           --volume "$PWD:$PWD" --volume /tmp:/tmp --volume /var/run/docker.sock:/var/run/docker.sock \
-          --volume ~/cargo-registry:/usr/local/cargo/registry \
+          --volume /usr/bin/docker:/usr/local/bin/docker:ro --volume ~/cargo-registry:/usr/local/cargo/registry \
           rust:1.95-bookworm bash -ec '
+            docker version
             apt-get update
-            apt-get install --yes --no-install-recommends docker.io openssh-client python3-venv
+            apt-get install --yes --no-install-recommends iproute2 openssh-client python3-venv
             rustup component add clippy rustfmt
             git config --global safe.directory "$PWD"
             eval "$COMMAND"'
