@@ -1,4 +1,4 @@
-# The context holds the static binaries, as amd64/cachewright and arm64/cachewright.
+# The context holds the unpacked archives of the static binaries, as amd64/ and arm64/.
 ARG BASE=debian:stable-slim
 FROM ${BASE}
 
@@ -14,6 +14,8 @@ RUN useradd --create-home --uid 1000 cachewright && printf '[safe]\ndirectory = 
 # BuildKit sets this. The classic builder needs --build-arg.
 ARG TARGETARCH
 COPY ${TARGETARCH}/cachewright /usr/local/bin/
+COPY ${TARGETARCH}/LICENSE-* /usr/share/doc/cachewright/
+COPY ${TARGETARCH}/third-party /usr/share/doc/cachewright/third-party
 USER 1000
 WORKDIR /repo
 ENTRYPOINT ["cachewright"]

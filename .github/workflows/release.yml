@@ -40,13 +40,20 @@ jobs:
       - name: Compare the tag with Cargo.toml
         if: github.ref_type == 'tag'
         run: grep -xF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - name: Install musl
+        if: runner.os == 'Linux'
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes musl-tools
+      - name: Collect the licences of the dependencies
+        run: |
+          cargo install --locked --features cli cargo-about@0.9.3
+          packaging/licenses "$TARGET"
       - name: Build the wheel
         working-directory: packaging
         run: |
           options=(--target "$TARGET" --out ../dist)
           if [ "$RUNNER_OS" = Linux ]; then
-            sudo apt-get update
-            sudo apt-get install --yes musl-tools
             export TARGET_CC=musl-gcc
             # A static binary also runs on systems with glibc, so its wheel gets both tags.
             options+=(--compatibility manylinux_2_17 musllinux_1_1)
@@ -58,12 +65,14 @@ jobs:
           python3 -m venv venv
           venv/bin/pip install --no-index dist/*.whl
           venv/bin/cachewright render examples/shop/production.toml -o "$RUNNER_TEMP/out"
+          diff -r packaging/third-party venv/lib/python*/site-packages/cachewright-*.dist-info/licenses/third-party
           packaging/archive venv/bin/cachewright "$TARGET" dist
       - name: Build and test the image
         if: runner.os == 'Linux'
         run: |
           file venv/bin/cachewright | grep -E 'statically linked|static-pie linked'
-          install -D venv/bin/cachewright "context/$ARCH/cachewright"
+          mkdir -p "context/$ARCH"
+          tar -xzf "dist/cachewright-$TARGET.tar.gz" --strip-components=1 -C "context/$ARCH"
           docker build --file packaging/Dockerfile --tag "cachewright:$ARCH" \
             --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" context
           spec=examples/shop/production.toml
