@@ -93,7 +93,9 @@ pub fn refusing_peers(model: &Model) -> BTreeSet<Span> {
 }
 
 fn is_protected(end: &LinkEnd<'_>) -> bool {
-    !end.is_sentinel() && refuses_other_hosts(end.config.deployment, end.config.node)
+    // Unlike a server, a sentinel has protected mode off by default.
+    let is_off = end.is_sentinel() && end.config.setting(PROTECTED_MODE).is_none();
+    !is_off && refuses_other_hosts(end.config.deployment, end.config.node)
 }
 
 /// How sure it is that a server's protected mode refuses a client.
@@ -136,6 +138,11 @@ fn check_protected_mode(model: &Model, link: &Link<'_>) -> Option<Diagnostic> {
     };
     let mut found =
         diagnostic(link, span.unwrap_or(link.span), "protected mode is on, and no password is set");
+    if link.server.is_sentinel() {
+        return Some(
+            found.help("give all sentinels the same `requirepass`, and give that password to their clients"),
+        );
+    }
     if refusal == Refusal::ByDefault {
         found.level = Level::Warning;
         found = found
@@ -348,6 +355,18 @@ mod tests {
         let one_password = "nodes.a.config.requirepass = { env = \"S\" }\n";
         let set = format!("auth = {{ password = {{ env = \"R\" }} }}\n{one_password}");
         assert_eq!(watched(&set, "replication = { password = { env = \"R\" } }\n", ""), LOCKED);
+    }
+
+    #[test]
+    fn sentinels_in_protected_mode_need_a_password() {
+        let check = |set: &str| {
+            let set = format!("auth = {{ password = {{ env = \"R\" }} }}\n{set}");
+            watched(&set, "replication = { password = { env = \"R\" } }\n", "")
+        };
+        let protected = "config.protected-mode = true\n";
+        assert_eq!(check(protected), LOCKED);
+        assert_eq!(check(&format!("{protected}config.requirepass = {{ env = \"S\" }}\n")), NONE);
+        assert_eq!(check("config.protected-mode = false\n"), NONE);
     }
 
     #[test]
