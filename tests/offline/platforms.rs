@@ -170,6 +170,30 @@ fn containers_need_a_sentinel_that_follows_host_names() {
 }
 
 #[test]
+fn containers_need_sentinels_that_outwait_a_switchover_with_tls() {
+    let dir = examples();
+    let tls = "tls = { cert-file = '/tls/c', key-file = '/tls/k', ca-cert-file = '/tls/a' }";
+    for platform in ["compose", "kubernetes"] {
+        for (version, tls, down_after, is_refused) in [
+            ("6.2", tls, 7999, true),
+            ("6.2", tls, 8000, false),
+            ("7.0", tls, 5000, false),
+            ("6.2", "", 5000, false),
+        ] {
+            let layer = format!(
+                "[sentinels.main]\n{tls}\n[redis.sessions]\n{tls}\nversion = '{version}'\n\
+                 sentinel.down-after-milliseconds = {down_after}"
+            );
+            add_layer(dir.path(), platform, &layer);
+            let run = run_in(dir.path(), &["check", "edited.toml"]);
+            let report = run.combined_output();
+            assert_eq!(report.contains("can lose writes whenever"), is_refused, "{layer}\n{report}");
+            assert_eq!(run.code, Some(i32::from(is_refused)), "{layer}\n{report}");
+        }
+    }
+}
+
+#[test]
 fn diff_says_what_an_edit_costs_and_apply_names_the_command() {
     let dir = examples();
     let mut all = String::new();

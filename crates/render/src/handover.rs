@@ -38,18 +38,22 @@ pub fn unit_hands_over(node: &AnyNode<'_>) -> bool {
 fn is_lossless_behind_sentinel(node: &AnyNode<'_>, monitor: &Monitor) -> bool {
     let takes_writes_as_replica =
         node.config().is_some_and(|config| config.bool_equals(REPLICA_READ_ONLY, false));
-    // Unlike `apply`, the script cannot raise the timeout for a moment, because it has no login on the sentinels.
+    node.target().versions.first >= FIRST_WITH_FAILOVER
+        && node.first_renamed(&WATCHED_COMMANDS).is_none()
+        && !takes_writes_as_replica
+        && !may_seem_down(node, monitor)
+}
+
+/// Whether the sentinels may fail over in the middle of a script's switchover, which loses writes. Unlike `apply`, a
+/// script cannot raise their timeout for a moment, because it has no login on the sentinels.
+pub fn may_seem_down(node: &AnyNode<'_>, monitor: &Monitor) -> bool {
     let down_after = monitor
         .settings
         .get(DOWN_AFTER_MILLISECONDS)
         .and_then(|setting| setting.first_arg()?.parse::<u64>().ok());
-    let may_seem_down = node.target().versions.first < FIRST_WITHOUT_BLOCK
+    node.target().versions.first < FIRST_WITHOUT_BLOCK
         && node.deployment.tls.is_some_and(|tls| tls.replication)
-        && down_after.is_some_and(|timeout| timeout < SAFE_DOWN_AFTER);
-    node.target().versions.first >= FIRST_WITH_FAILOVER
-        && node.first_renamed(&WATCHED_COMMANDS).is_none()
-        && !takes_writes_as_replica
-        && !may_seem_down
+        && down_after.is_some_and(|timeout| timeout < SAFE_DOWN_AFTER)
 }
 
 /// The variables of stop.sh and handover-watched.sh, as far as the server has these scripts.

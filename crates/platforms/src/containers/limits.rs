@@ -4,11 +4,12 @@ use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Spanned};
 use cachewright_model::{AnyNode, Deployment, ReadConfig, Topology};
+use cachewright_render::handover::{SAFE_DOWN_AFTER, may_seem_down};
 use cachewright_servers::catalog::image::ImageReference;
 use cachewright_servers::catalog::{Engine, Version, VersionRange};
 use cachewright_servers::names::{
-    BIND, DAEMON, DAEMONIZE, ENABLE_SASL, EXT_PATH, LISTEN, LOGFILE, MEMORY_FILE, PIDFILE, REPLICAOF, SAVE,
-    SUPERVISED, SYSLOG_ENABLED, UNIX_SOCKET, UNIXSOCKET, USER,
+    BIND, DAEMON, DAEMONIZE, DOWN_AFTER_MILLISECONDS, ENABLE_SASL, EXT_PATH, LISTEN, LOGFILE, MEMORY_FILE,
+    PIDFILE, REPLICAOF, SAVE, SUPERVISED, SYSLOG_ENABLED, UNIX_SOCKET, UNIXSOCKET, USER,
 };
 
 use super::EXTSTORE_DIR;
@@ -47,7 +48,9 @@ pub(crate) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
     // These are about the whole deployment, so one node is enough.
     if let Some(first) = nodes.first() {
         found.extend(
-            [version, sentinel_version, image, memory, sasl].into_iter().filter_map(|check| check(first)),
+            [version, sentinel_version, switchover, image, memory, sasl]
+                .into_iter()
+                .filter_map(|check| check(first)),
         );
     }
     found.extend(nodes.iter().filter_map(extstore));
@@ -115,6 +118,26 @@ fn sentinel_version(node: &AnyNode<'_>) -> Option<Diagnostic> {
         node.platform().title()
     );
     Some(unsupported(versions.span, title, format!("raise {key} to {fixed} or later")))
+}
+
+/// Reports a deployment that can lose writes in the switchover with which the container of its primary stops.
+fn switchover(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let Topology::Sentinel { monitor, .. } = &node.deployment.topology else { return None };
+    if !may_seem_down(node, monitor) {
+        return None;
+    }
+    let span = monitor.settings.get(DOWN_AFTER_MILLISECONDS)?.origin.span()?;
+    let title = format!(
+        "on {}, `{}` can lose writes whenever its primary stops",
+        node.platform().title(),
+        node.deployment.name.value
+    );
+    let help = format!(
+        "raise `{DOWN_AFTER_MILLISECONDS}` to {SAFE_DOWN_AFTER} or more, or `version` to 7.0 or later"
+    );
+    Some(unsupported(span, title, help).note(
+        "with TLS, a switchover can block Redis 6.2 for five seconds, and the sentinels then promote a second primary",
+    ))
 }
 
 /// The server versions in the tag of `container.image`. `None` for an unknown image, whose tag may mean anything.
