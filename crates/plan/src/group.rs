@@ -163,6 +163,9 @@ pub struct Data {
     /// Whether it forgets its position in the replication stream when it restarts with the spec's settings. Only a snapshot
     /// has that, and a server with an AOF does not read its snapshot. Checked on Redis 6.0 to 8.8 and Valkey 8.0 to 9.1.
     pub loses_offset: bool,
+    /// Whether it may resume replication from a snapshot after a restart. Unlike `loses_offset`, this also counts the file
+    /// that a full sync has left on a server that saves nothing.
+    pub may_resume: bool,
     /// For a stopped server, what it will load.
     pub saved: Saved,
     /// Whether it is a replica that only has what it loaded from its own files.
@@ -192,6 +195,8 @@ pub struct Data {
     /// In bytes.
     pub dataset_size: u64,
     pub has_keys_with_ttl: bool,
+    /// Whether it may have TTLs, and replicates them as durations instead of deadlines.
+    pub has_relative_ttls: bool,
     pub memory: Memory,
 }
 

@@ -258,7 +258,9 @@ pub fn human(title: &str, steps: &[Step], options: HumanOptions) -> String {
         let earlier = &steps[..indexes.start];
         write_risks(&mut page, &indent, &steps[indexes], earlier);
         for remark in &first.remarks {
-            page.paragraph(&format!("{indent}note: "), &remark.to_string(), Style::new());
+            if !earlier.iter().any(|step| step.group == first.group && step.remarks.contains(remark)) {
+                page.paragraph(&format!("{indent}note: "), &remark.to_string(), Style::new());
+            }
         }
         if let Some(note) = first.note
             && earlier.iter().all(|step| step.note != Some(note))

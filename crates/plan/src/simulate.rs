@@ -282,6 +282,8 @@ impl Group {
 fn run_as_declared(member: &mut Member) {
     member.status = Status::Running;
     member.priority = member.wanted_priority;
+    // Only the oldest version lacks it.
+    member.has_failover_command |= member.work.changes_minor_version();
     member.work.restart.clear();
     member.work.restart_risks.clear();
     if std::mem::take(&mut member.work.migrates) {

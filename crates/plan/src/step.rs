@@ -47,6 +47,11 @@ pub enum Remark {
     SinglePointOfFailure { group: String, primary: String },
     #[error("the secret {name} changes to the value from {origin}")]
     ChangedSecret { name: String, origin: SecretOrigin },
+    #[error(
+        "on Redis 6, keys can expire late after this: a restarted replica replays the writes since its snapshot, and \
+         their TTLs start again. Without `save`, that snapshot is from its last full sync"
+    )]
+    LongerTtls,
 }
 
 /// The sizes are estimates, in bytes of memory on the source. They are 0 in a plan that has not read the servers.

@@ -9,6 +9,7 @@ use std::path::Path;
 use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::optional;
 use cachewright_test_servers::servers::{Engine, Server, Servers, in_parallel};
+use cachewright_test_servers::wait::until;
 
 use crate::support::cli::{Run, cachewright, capture, run_in};
 use crate::support::site::{Site, Spec, TlsPorts, Topology};
@@ -204,6 +205,26 @@ fn a_switchover_on_redis_6_0_is_a_named_risk() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_plan_says_when_a_restart_makes_keys_expire_later() {
+    for (version, is_affected) in [("6.2", true), ("7.0", false)] {
+        let spec = Spec::new(Servers::get(Engine::Redis, version), Topology::Replicated);
+        let site = Site::local(Spec { hosts: vec![1, 2], ..spec });
+        let is_named = |output: &str| output.contains("keys can expire late");
+        site.query::<()>("h1", "SET key value");
+        assert!(!is_named(&site.run(&["plan", "cache/h2", "--restart"]).out), "no key has a TTL");
+
+        site.query::<()>("h1", "EXPIRE key 1000");
+        let seconds_left = |node| site.query::<u64>(node, "TTL key");
+        until("the TTL has run for a while", || seconds_left("h1") < 997);
+        let output = site.succeed(&["apply", "cache/h2", "--restart", "--yes"]);
+        site.wait_for_replicas();
+        let is_longer = seconds_left("h2") > seconds_left("h1") + 2;
+        assert_eq!([is_named(&output), is_longer], [is_affected; 2], "{version}: {output}");
+    }
+}
+
+#[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_a_cluster_grows_is_upgraded_and_shrinks() {
     let servers = [Servers::get_or_newer(Engine::Redis, "6.0"), Servers::get_or_newer(Engine::Valkey, "8.0")];
@@ -215,7 +236,7 @@ fn heavy_a_cluster_grows_is_upgraded_and_shrinks() {
         site.pin();
         site.spec.shards = 4;
         site.pin();
-        site.apply("");
+        site.apply(if server.minor() == "6.0" { "data-loss" } else { "" });
 
         // Upgrade. Each primary must get its role back.
         let primaries = site.primaries();

@@ -17,7 +17,8 @@ use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT, Topology};
 use cachewright_render::NodeLayout;
 use cachewright_servers::names::{
-    CLUSTER_DATABASES, DIR, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY,
+    CLUSTER_DATABASES, DIR, MIN_REPLICAS_TO_WRITE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCED, REPLICA_PRIORITY,
+    REPLICA_READ_ONLY,
 };
 
 use super::unknown::{untrusted_member, with_untrusted_members};
@@ -447,6 +448,10 @@ fn compare_with_spec(member: &mut Member, model: &Model, server: &ObservedNode<'
         config.is_rdb_only() && !(node.deployment.in_cluster() && databases > 1)
     });
     member.data.loses_offset = !member.data.survives_restart || !loads_snapshot;
+    let keeps_sync_file = node.config().is_some_and(|config| {
+        config.persists() == Some(false) && !config.bool_equals(RDB_DEL_SYNC_FILES, true)
+    });
+    member.data.may_resume = !member.data.loses_offset || (member.keeps_data_dir && keeps_sync_file);
 }
 
 /// The member for a node that only the cluster knows. It is named by its address if that is unique, or else by its ID.

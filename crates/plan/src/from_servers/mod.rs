@@ -25,7 +25,7 @@ use cachewright_model::{
     AnyNode, Listeners, Model, NoSecrets, NodeKind, ReadConfig, ServerConfig, is_loopback, sentinels_dir,
 };
 use cachewright_render::client_files;
-use cachewright_servers::catalog::{Engine, Release, VersionRange};
+use cachewright_servers::catalog::{Engine, Release, Version, VersionRange};
 use cachewright_servers::names::{CLUSTER_DATABASES, DATABASES, ENABLE_SASL, REQUIREPASS, UNIX_SOCKET};
 
 pub use self::groups::{for_drift, groups};
@@ -36,6 +36,9 @@ use super::work::{Circumstances, RestartReason, Work, changes_peer_login};
 use super::{BackupTimer, DataFiles, SecretChange};
 use crate::jobs::slot_moves::{Memory, has_keys_with_ttl};
 use crate::jobs::takeover::Rival;
+
+/// The first Redis that replicates each TTL as a deadline. Measured on 6.0, 6.2 and 7.0.
+const FIRST_WITH_DEADLINES: Version = Version::new(7, 0, 0);
 
 const UNREAD_MEMCACHED: &str = "the running memcached cannot be read with the TLS, login and socket settings of the \
                                 spec, so it is unknown what changes. The changes may lock clients out, or let more in: \
@@ -492,10 +495,17 @@ impl<'m> ObservedNode<'m> {
             && (persistence.has_failed_aof_write || persistence.has_failed_aof_rewrite);
         // Sentinels, memcached and older versions lack some of these counters.
         let count = |name| observed.counters.integer(name).unwrap_or(0);
+        // `diff` does not know the number.
+        let may_have_ttls =
+            observed.counters.databases.values().any(|database| database.expiring_keys != Some(0));
+        let is_before_deadlines = self.release().is_some_and(|release| {
+            release.engine == Engine::Redis && release.versions.first < FIRST_WITH_DEADLINES
+        });
         Data {
             has_keys: observed.has_keys(),
             survives_restart: false,
             loses_offset: false,
+            may_resume: false,
             saved: Saved::default(),
             is_restored: observed.is_restored(),
             files: DataFiles::default(),
@@ -518,6 +528,7 @@ impl<'m> ObservedNode<'m> {
                 .saturating_sub(count("used_memory_startup"))
                 .saturating_sub(count("mem_replication_backlog")),
             has_keys_with_ttl: has_keys_with_ttl(observed),
+            has_relative_ttls: may_have_ttls && is_before_deadlines,
             memory: Memory::from_observed(observed),
         }
     }

@@ -10,7 +10,7 @@ use cachewright_live::Link;
 
 use super::switchover::Tenure;
 use crate::group::{Group, GroupKind, Member};
-use crate::step::{Blocker, Operation, Transfer, Warning};
+use crate::step::{Blocker, Operation, Remark, Transfer, Warning};
 use crate::{Condition, Planner};
 
 /// A note on each snapshot step, because an interrupted run never prints the commands that restore the snapshots.
@@ -18,9 +18,9 @@ const HOW_TO_UNDO: &str = "`cachewright explain upgrade#go-back` shows how to re
 
 const COLD_CACHE: &str = "every memcached server comes back empty, and `apply` restarts the next one without waiting \
                           for the cache to fill again. To spread out the cache misses, apply to one node at a time";
-const WARM_CACHE: &str = "with `memory-file`, memcached keeps its items, unless a new version or `slab_sizes` cannot \
-                          use the file. Items that clients overwrite or delete during the restart come back with their \
-                          old values";
+const WARM_CACHE: &str = "with `memory-file`, memcached keeps its items, unless it cannot use the file after any \
+                          change of its version, `slab_sizes` or `slab-growth-factor`. Items that clients overwrite or \
+                          delete during the restart come back with their old values";
 
 impl Group {
     /// Whether a replica that is about to be upgraded replicates from a primary that is upgraded already, as the old
@@ -192,8 +192,13 @@ impl Planner<'_> {
         let requires =
             if member.has_link(Link::Down) { &[Condition::AllRespond] } else { self.group().health() };
         let transfer = self.group().full_sync_after_restart(member);
+        let restarts_ttls = data.may_resume
+            && self.group().primary_of(member).is_some_and(|primary| primary.data.has_relative_ttls);
         let step = self.add([name], Operation::Restart(member.work.restart.clone()));
         step.transfer = transfer;
+        if restarts_ttls {
+            step.remarks.push(Remark::LongerTtls);
+        }
         step.requires(requires).until(&[Condition::Responds]).risks(risks);
         if is_memcached {
             step.note = Some(if member.work.items == Items::Kept { WARM_CACHE } else { COLD_CACHE });

@@ -374,6 +374,12 @@ impl Planner<'_> {
             // The clients of a server that leaves follow its slots.
             risks.extend(source.work.handover_risks.get(to).cloned().unwrap_or_default());
         }
+        // Pausing only writes came in the same version as `FAILOVER`. See `stalls.rs` in `apply`.
+        if !source.has_failover_command && source.data.has_keys {
+            let reason = "Redis 6.0 cannot pause writes, so if the target stalls during the move, a key that a client \
+                          deletes can come back. To avoid that, upgrade first";
+            risks.push(Warning::new(Risk::DataLoss, reason));
+        }
         let unevictable = size - target.evictable.share_of(keys);
         if unevictable > target.room_after_evicting(self.group().evictable_bytes(target), source) {
             // The plan goes on, so that it names every target that is too small.

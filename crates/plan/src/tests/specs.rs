@@ -4,6 +4,7 @@
 //! Updates that may lock someone out go to the replica first, so their nodes are `b, a`.
 
 use cachewright_compile::example::compile_example;
+use cachewright_diagnostic::output::HumanOptions;
 use cachewright_live::{Error, NodeState};
 use cachewright_model::{AnyNode, Checked, Model};
 use cachewright_platforms::render_all;
@@ -293,4 +294,42 @@ fn a_host_that_leaves_the_spec_hides_no_other_step() {
     let steps = between(&old, &new);
     let operations: Vec<&str> = steps.iter().map(|step| step.operation.name()).collect();
     assert_eq!(operations, ["manual", "install", "restart", "remove"]);
+}
+
+#[test]
+fn a_restart_names_longer_ttls_if_a_replica_of_redis_6_may_resume() {
+    let is_named = |spec: &str| {
+        let steps = between(spec, &format!("{spec}tcp-backlog = 100"));
+        steps.iter().any(|step| step.remarks.contains(&Remark::LongerTtls))
+    };
+    let old = SPEC.replace("7.2", "6.2");
+    for (settings, expected) in [
+        ("", true),
+        ("save = []", true),
+        ("save = []\nrdb-del-sync-files = true", false),
+        ("appendonly = true", false),
+    ] {
+        assert_eq!(is_named(&format!("{old}{settings}\n")), expected, "{settings}");
+    }
+    assert!(!is_named(&SPEC.replace("7.2", "7.0")));
+
+    let upgrade = report::human("Plan", &between(&old, SPEC), HumanOptions::default());
+    assert_eq!(upgrade.matches("keys can expire late").count(), 1, "{upgrade}");
+}
+
+#[test]
+fn a_slot_move_from_redis_6_0_can_bring_back_a_deleted_key() {
+    let cluster = |version: &str, shards: usize| {
+        format!(
+            "format = 1\nname = 'shop'\nhosts.a.address = '127.0.0.1'\n[redis.cache]\nversion = '{version}'\n\
+             topology = 'cluster'\nhosts = ['a']\nreplicas = 0\nshards = {shards}\nsurvives = 'nothing'"
+        )
+    };
+    // An upgrade comes before the move.
+    for (old, new, expected) in [("6.0", "6.0", true), ("6.2", "6.2", false), ("6.0", "6.2", false)] {
+        let mut moves = between(&cluster(old, 3), &cluster(new, 4));
+        moves.retain(|step| matches!(step.operation, Operation::MoveSlots { .. }));
+        let risks: Vec<bool> = moves.iter().map(|step| step.has_risk(Risk::DataLoss)).collect();
+        assert_eq!(risks, [expected; 3], "{old} to {new}");
+    }
 }
