@@ -14,6 +14,7 @@ use redis::FromRedisValue;
 use super::changes::newest;
 use super::dead_primary::pause_writes;
 use crate::support::site::{SENTINEL_ELECTED, SENTINELS, Site, Spec, Topology};
+use crate::support::writer::Writer;
 
 /// Each host has a server and a sentinel.
 const HOSTS: [&str; 3] = ["h1", "h2", "h3"];
@@ -51,9 +52,9 @@ fn announce(site: &Site, primary: &str) {
 
 /// How many sentinels have had their primary in this role for longer than `time`, going by its replies to `INFO`.
 fn count_reports(site: &Site, role: &str, time: Duration) -> usize {
-    let views = HOSTS.map(|host| ask_sentinel::<Entry>(site, host, "SENTINEL MASTER cache"));
-    views
-        .iter()
+    site.addresses(SENTINELS)
+        .keys()
+        .map(|host| ask_sentinel::<Entry>(site, host, "SENTINEL MASTER cache"))
         .filter(|view| view["role-reported"] == role)
         .filter(|view| Duration::from_millis(view["role-reported-time"].parse().unwrap()) > time)
         .count()
@@ -170,25 +171,42 @@ fn heavy_a_switchover_finishes_if_the_sentinels_ignore_the_message() {
     site.succeed(&["drift"]);
 }
 
-/// The primary dies after the message, and before the handover. The sentinels ask the replica that they now name for its
-/// role every ten seconds, and replace it after 20 seconds plus `down-after-milliseconds`. So they miss a promotion just
-/// after their third question, and would make a second primary.
-fn a_late_promotion_loses_no_write(engine: Engine) {
-    let site = Site::local(Spec { down_after: 6000, ..Spec::new(newest(engine), Topology::Sentinel) });
-    let writer = site.writer();
-    pause_writes(&mut site.connect("h1"));
-    site.crash("h1");
-    announce(&site, "h2");
-    let is_late = || count_reports(&site, "slave", Duration::from_millis(20_500)) >= 2;
+/// The sentinels name a replica whose primary is dead. They ask that replica for its role every ten seconds, and replace it
+/// after 20 seconds plus `down-after-milliseconds`. So they miss a promotion just after their third question, and would
+/// make a second primary. `command` makes that promotion.
+fn promote_late(site: &Site, writer: Writer, command: &[&str]) {
+    let sentinels = site.spec.sentinels.len();
+    let is_late = || count_reports(site, "slave", Duration::from_millis(20_500)) > sentinels / 2;
     try_until(Duration::from_mins(1), || is_late().then_some(())).expect("a quorum has asked three times");
 
     // On a busy machine, the sentinels may come first. The run then reports their failover.
-    println!("{}", site.run(&["apply", "--yes"]).combined_output());
+    println!("{}", site.run(command).combined_output());
+    let is_primary = |host: &&str| site.is_running("cache", host) && site.info(host, "role") == "master";
     // A sentinel assumes this role after each change of address. Within ten seconds, it has asked.
-    let has_settled =
-        || count_reports(&site, "master", Duration::from_secs(11)) == 3 && site.primaries().len() == 1;
+    let has_settled = || {
+        count_reports(site, "master", Duration::from_secs(11)) == sentinels
+            && HOSTS.into_iter().filter(is_primary).count() == 1
+    };
     try_until(Duration::from_mins(1), || has_settled().then_some(())).expect("there is one primary");
     println!("{:?}", writer.finish_after_fault());
+}
+
+fn spec_for_late_promotion(engine: Engine) -> Spec {
+    Spec { down_after: 6000, ..Spec::new(newest(engine), Topology::Sentinel) }
+}
+
+/// The primary dies after the message, and before the handover.
+fn crash_after_announcement(site: &Site) {
+    pause_writes(&mut site.connect("h1"));
+    site.crash("h1");
+    announce(site, "h2");
+}
+
+fn a_late_promotion_loses_no_write(engine: Engine) {
+    let site = Site::local(spec_for_late_promotion(engine));
+    let writer = site.writer();
+    crash_after_announcement(&site);
+    promote_late(&site, writer, &["apply", "--yes"]);
     site.apply("");
 }
 
@@ -202,4 +220,32 @@ fn heavy_a_late_promotion_loses_no_write_on_redis() {
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_a_late_promotion_loses_no_write_on_valkey() {
     a_late_promotion_loses_no_write(Engine::Valkey);
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_late_promotion_loses_no_write_if_the_message_is_refused() {
+    let site = Site::local(spec_for_late_promotion(Engine::Valkey));
+    let writer = site.writer();
+    crash_after_announcement(&site);
+    set_acl_on_sentinels(&site, "-publish");
+    // `apply` would restart the sentinels for their changed user, which also restarts their timers.
+    promote_late(&site, writer, &["failover", "cache", "--to", "h2", "--yes", "--accept=data-loss"]);
+    set_acl_on_sentinels(&site, "+@all");
+    site.apply("");
+}
+
+/// A lone sentinel gets no message. It still names the old primary if a run is killed right after the handover.
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_late_promotion_loses_no_write_with_one_sentinel() {
+    let site = Site::local(Spec { sentinels: vec![1], ..spec_for_late_promotion(Engine::Redis) });
+    let writer = site.writer();
+    let address = site.addresses("cache")["h2"].replace(':', " ");
+    site.query::<()>("h1", &format!("FAILOVER TO {address}"));
+    until("h2 is the primary", || site.primaries() == ["h2"]);
+    site.wait_for_replicas();
+    site.crash("h2");
+    promote_late(&site, writer, &["apply", "--yes"]);
+    site.apply("");
 }

@@ -20,7 +20,7 @@ use cachewright_live::{ClientError, HELLO_CHANNEL, Monitored, Timeouts};
 use cachewright_model::peers::Address;
 use cachewright_plan::Group;
 
-use super::sentinels::monitor;
+use super::sentinels::{monitor, reset_if_about_to_fail_over};
 use crate::Console;
 use crate::fleet::Fleet;
 use crate::fleet::command::{Words, words};
@@ -180,16 +180,26 @@ pub(super) fn retract(
 /// They replace a primary that has reported the role of a replica for 20 seconds plus `down-after-milliseconds`
 /// (`sentinelCheckSubjectivelyDown` in sentinel.c), and only ask for its role every ten seconds. A change of the
 /// primary's address restarts that time, and ends a failover that is under way (`sentinelResetMaster`). So this
-/// announces another server, and then `replica` again. `SENTINEL RESET` would also make them forget the other
-/// servers and each other.
+/// announces another server, and then `replica` again.
 ///
-/// A sentinel that refuses the messages is left as it is. Sent through a server, the second one would get lost,
-/// because the first makes the sentinel reconnect.
+/// A lone sentinel has no peer that the messages could come from, and others may refuse or ignore them. Those get
+/// `SENTINEL RESET`, which has the same effect. It is only the fallback, because it also makes a sentinel forget the
+/// other servers and its peers, until it discovers them again.
 pub(super) fn restart_failover_timers(
     fleet: &Fleet<'_>,
     group: &Group,
     replica: &str,
 ) -> Result<(), StepError> {
+    send_round_trip(fleet, group, replica)?;
+    for watcher in group.watchers.iter().filter(|watcher| watcher.names(replica)) {
+        reset_if_about_to_fail_over(fleet, group, &watcher.name)?;
+    }
+    Ok(())
+}
+
+/// Sends [`round_trip`] straight to the sentinels. Through a server, the second message would get lost, because the
+/// first makes the sentinel reconnect.
+fn send_round_trip(fleet: &Fleet<'_>, group: &Group, replica: &str) -> Result<(), StepError> {
     let Some([away, back]) = round_trip(fleet, group, replica) else { return Ok(()) };
     ask_sentinels(fleet, group, &back, |sentinel, sender| {
         if back.named_by(sentinel)?.as_ref() != Some(&back.primary) {

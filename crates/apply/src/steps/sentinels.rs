@@ -10,6 +10,10 @@ use crate::fleet::addresses::replication_address;
 use crate::fleet::command::{Words, with_password};
 use crate::fleet::error::StepError;
 
+/// For how many milliseconds a sentinel may have seen its primary as a replica, if a promotion is still to reach it in
+/// time. It waits at least 20 seconds, and needs up to ten to notice the new role. The rest is for the promotion itself.
+const MAX_MILLISECONDS_AS_REPLICA: u64 = 5000;
+
 /// A connection to one of a deployment's sentinels, and the master name under which it monitors the deployment.
 fn sentinel<'a>(fleet: &Fleet<'a>, group: &Group, name: &str) -> Result<(RedisClient, &'a str), StepError> {
     let (set, master_name) =
@@ -60,4 +64,20 @@ pub(super) fn monitor(
 pub(super) fn reset_sentinel(fleet: &Fleet<'_>, group: &Group, name: &str) -> Result<(), StepError> {
     let (mut sentinel, master_name) = sentinel(fleet, group, name)?;
     Ok(sentinel.command(&["SENTINEL", "RESET", master_name]).map(drop)?)
+}
+
+/// Resets a sentinel that could replace its primary, which is a replica so far, before it learns of the promotion.
+pub(super) fn reset_if_about_to_fail_over(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    name: &str,
+) -> Result<(), StepError> {
+    let (mut sentinel, master_name) = sentinel(fleet, group, name)?;
+    let primary = sentinel.query_map(&["SENTINEL", "MASTER", master_name])?;
+    let counts_as_primary = primary.get("role-reported").is_some_and(|role| role == "master");
+    let time_in_role = primary.get("role-reported-time").and_then(|time| time.parse::<u64>().ok());
+    if counts_as_primary || time_in_role.is_some_and(|time| time <= MAX_MILLISECONDS_AS_REPLICA) {
+        return Ok(());
+    }
+    reset_sentinel(fleet, group, name)
 }
