@@ -10,17 +10,18 @@ use cachewright_model::{
     ValueOrigin,
 };
 use cachewright_servers::names::{
-    ACLFILE, APPENDFILENAME, CLUSTER_CONFIG_FILE, DBFILENAME, DIR, MAXCLIENTS, MONITOR, REPLICAOF,
-    REQUIREPASS, TLS_AUTH_CLIENTS, TLS_PORT,
+    ACLFILE, AOF_TIMESTAMP_ENABLED, AOF_USE_RDB_PREAMBLE, APPENDFILENAME, APPENDONLY,
+    AUTO_AOF_REWRITE_MIN_SIZE, AUTO_AOF_REWRITE_PERCENTAGE, CLUSTER_CONFIG_FILE, DBFILENAME, DIR, MAXCLIENTS,
+    MONITOR, REPLICAOF, REQUIREPASS, STOP_WRITES_ON_BGSAVE_ERROR, TLS_AUTH_CLIENTS, TLS_PORT,
 };
 use cachewright_servers::value::Value;
 
 use super::secrets::missing_secret_reason;
-use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, ServerCommand, Subject};
 use super::users::ANONYMOUS_ACCESS_NOTE;
 use super::wording::{setting_name, setting_values};
 use super::{REPLICATION_LOGIN, State, cost};
-use crate::risks::{Harm, setting_hazard};
+use crate::risks::{Harm, later_hazard, setting_hazard};
 
 /// The lowest default open file limit (macOS).
 const MIN_USUAL_FILE_LIMIT: u64 = 256;
@@ -112,7 +113,8 @@ impl SettingComparison<'_> {
             return Change::new(subject, ChangeClass::Changed, wanted, live);
         }
         let class = if new.origin.is_configured() { ChangeClass::Changed } else { ChangeClass::NotInSpec };
-        let mut hazard = setting_hazard(self.new.kind, key, &old.value, &new.value);
+        let hazards = [setting_hazard(self.new.kind, key, &old.value, &new.value), self.later_hazard()];
+        let mut hazard = hazards.into_iter().flatten().reduce(Hazard::and);
         // The warning would be about values that the server may not have.
         if hazard.is_some()
             && !self.is_running()
@@ -124,6 +126,24 @@ impl SettingComparison<'_> {
         let change = Change { hazard, ..Change::new(self.subject(), class, wanted, live) };
         let change = change.action(cost::action(self.difference, self.new)).with_span(new.origin.span());
         self.adjust_special_setting(change)
+    }
+
+    /// How an edit makes a later failure worse. A running server that gets the value of its spec back needs no second
+    /// review, so `drift` can still print the command.
+    fn later_hazard(&self) -> Option<Hazard> {
+        let SettingDifference { key, old, new, .. } = self.difference;
+        let has_no_effect = match key.name() {
+            STOP_WRITES_ON_BGSAVE_ERROR => self.new.saves_snapshots() == Some(false),
+            AOF_TIMESTAMP_ENABLED
+            | AOF_USE_RDB_PREAMBLE
+            | AUTO_AOF_REWRITE_MIN_SIZE
+            | AUTO_AOF_REWRITE_PERCENTAGE => self.new.bool_equals(APPENDONLY, false),
+            _ => false,
+        };
+        if self.is_running() || has_no_effect {
+            return None;
+        }
+        later_hazard(self.new.kind, key, &old.value, &new.value)
     }
 
     /// Corrects the risk, the action or the note for the settings that need more than their two values to be judged.

@@ -12,6 +12,7 @@ use cachewright_model::access::Power;
 use cachewright_model::{AnyNode, Deployment, NodeKind, Property, PropertyDifference, PropertyValue};
 use cachewright_servers::catalog::Release;
 
+pub(crate) use self::settings::later_hazard;
 pub use self::settings::{DATA_SETTINGS, setting_hazard};
 use super::types::{Hazard, Risk};
 

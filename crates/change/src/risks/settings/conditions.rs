@@ -21,8 +21,8 @@ pub(super) fn changes_to_no(_: &ConfigValue, new: &ConfigValue) -> bool {
     new.known() == Some(&Value::Bool(false))
 }
 
-/// Whether a port is not closed, which is done by setting it to 0.
-pub(super) fn stays_open(_: &ConfigValue, new: &ConfigValue) -> bool {
+/// 0 closes a port, lifts a limit or turns a feature off.
+pub(super) fn not_zero(_: &ConfigValue, new: &ConfigValue) -> bool {
     number(new) != Some(0)
 }
 
@@ -163,6 +163,11 @@ pub(super) fn limit_not_lowered(old: &ConfigValue, new: &ConfigValue) -> bool {
         (Some(old), Some(new)) => old != 0 && new >= old,
         _ => false,
     }
+}
+
+/// Whether the new limit is at most the old one, where 0 means unlimited.
+pub(super) fn limit_not_raised(old: &ConfigValue, new: &ConfigValue) -> bool {
+    limit_not_lowered(new, old)
 }
 
 /// Whether this many clients fit into the lowest open file limit that a rendered unit sets. Servers do not report their

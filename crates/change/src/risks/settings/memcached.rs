@@ -11,7 +11,8 @@ use cachewright_servers::value::Value;
 
 use super::conditions::{
     changes_to_empty, changes_to_no, changes_to_non_empty, changes_to_yes, gains_no_bits, keeps_addresses,
-    limit_not_lowered, never_safe, not_raised, number, reaches_no_further, was_closed, was_empty,
+    limit_not_lowered, never_safe, not_lowered, not_raised, number, reaches_no_further, was_closed,
+    was_empty,
 };
 use super::{
     FEWER_LOCAL_USERS, MORE_ADDRESSES, MORE_LOCAL_USERS, NO_CERTIFICATE, OTHER_AUTHORITY, OTHER_CERTIFICATE,
@@ -211,6 +212,14 @@ pub(super) const RISKY: &[RiskyChange] = &[
              is intended",
     },
 ];
+
+/// Like [`RISKY`], for edits that only make a later failure worse.
+pub(super) const WEAKENING: &[RiskyChange] = &[RiskyChange {
+    settings: &[SSL_MIN_VERSION],
+    is_safe: not_lowered,
+    risks: &[],
+    warning: "clients can then use older, weaker versions of TLS",
+}];
 
 /// The settings that have no risk, whatever their values are. Each string has several names, separated by spaces.
 pub(super) const HARMLESS: &[&str] = &[

@@ -1,4 +1,4 @@
-//! What can go wrong when a setting changes. Each setting of the catalog is either in the table of risky changes or in the
+//! What can go wrong when a setting changes. Each setting of the catalog is either in a table of risky changes or in the
 //! list of harmless ones, and a test fails if it is not. Any other setting, such as a learned one, is not assessed.
 
 mod conditions;
@@ -30,6 +30,7 @@ const OTHER_AUTHORITY: &str = "the certificates of another authority are accepte
                                refused; compare the old and the new CA file";
 const OTHER_CERTIFICATE: &str =
     "clients that do not trust the new certificate can no longer connect; check its issuer";
+const LATER_FAILOVER: &str = "a failover starts later, so clients are without a primary for longer";
 
 /// One way in which a change of some settings can do harm. A setting can be in several, and has the risks of all that apply.
 struct RiskyChange {
@@ -46,15 +47,36 @@ struct RiskyChange {
 #[derive(Clone, Copy)]
 struct Table {
     risky: &'static [RiskyChange],
+    weakening: &'static [RiskyChange],
     /// Groups of names, which spaces separate.
     harmless: &'static [&'static str],
 }
 
-const SERVER: Table = Table { risky: server::RISKY, harmless: server::HARMLESS };
-const SENTINEL: Table = Table { risky: sentinel::RISKY, harmless: sentinel::HARMLESS };
-const MEMCACHED: Table = Table { risky: memcached::RISKY, harmless: memcached::HARMLESS };
+const SERVER: Table =
+    Table { risky: server::RISKY, weakening: server::WEAKENING, harmless: server::HARMLESS };
+const SENTINEL: Table =
+    Table { risky: sentinel::RISKY, weakening: sentinel::WEAKENING, harmless: sentinel::HARMLESS };
+const MEMCACHED: Table =
+    Table { risky: memcached::RISKY, weakening: memcached::WEAKENING, harmless: memcached::HARMLESS };
 
 impl Table {
+    /// `None` if no change to this value can do harm.
+    fn find(kind: NodeKind, key: &SettingKey, new: &ConfigValue) -> Option<Table> {
+        match (kind, key) {
+            // The new version lacks the setting, and with it what the setting did.
+            _ if *new == ConfigValue::Unsupported => None,
+            (NodeKind::Memcached, _) => Some(MEMCACHED),
+            (_, SettingKey::Sentinel { .. }) => Some(SENTINEL),
+            // A sentinel has no data.
+            (NodeKind::Sentinel, _) if DATA_SETTINGS.contains(&key.name()) => None,
+            _ => Some(SERVER),
+        }
+    }
+
+    fn risky_settings(self) -> impl Iterator<Item = &'static str> {
+        self.risky.iter().chain(self.weakening).flat_map(|risky| risky.settings).copied()
+    }
+
     fn harmless(self) -> impl Iterator<Item = &'static str> {
         self.harmless.iter().flat_map(|group| group.split(' '))
     }
@@ -67,20 +89,35 @@ pub fn setting_hazard(
     old: &ConfigValue,
     new: &ConfigValue,
 ) -> Option<Hazard> {
-    let table = match (kind, key) {
-        // The new version lacks the setting, and with it what the setting did.
-        _ if *new == ConfigValue::Unsupported => return None,
-        (NodeKind::Memcached, _) => MEMCACHED,
-        (_, SettingKey::Sentinel { .. }) => SENTINEL,
-        // A sentinel has no data.
-        (NodeKind::Sentinel, _) if DATA_SETTINGS.contains(&key.name()) => return None,
-        _ => SERVER,
-    };
-    let mut declared = table.risky.iter().filter(|risky| risky.settings.contains(&key.name())).peekable();
-    if declared.peek().is_none() && table.harmless().all(|name| name != key.name()) {
+    let table = Table::find(kind, key, new)?;
+    if table.risky_settings().chain(table.harmless()).all(|name| name != key.name()) {
         return Some(Harm::NotAssessed.hazard());
     }
-    let applying = declared.filter(|risky| !(risky.is_safe)(old, new));
+    applying_hazards(table.risky, key, old, new)
+}
+
+/// How a change from the old value to the new one makes a later failure worse.
+pub(crate) fn later_hazard(
+    kind: NodeKind,
+    key: &SettingKey,
+    old: &ConfigValue,
+    new: &ConfigValue,
+) -> Option<Hazard> {
+    // A setting that the old version lacked has protected nothing.
+    if *old == ConfigValue::Unsupported {
+        return None;
+    }
+    applying_hazards(Table::find(kind, key, new)?.weakening, key, old, new)
+}
+
+fn applying_hazards(
+    entries: &[RiskyChange],
+    key: &SettingKey,
+    old: &ConfigValue,
+    new: &ConfigValue,
+) -> Option<Hazard> {
+    let applying =
+        entries.iter().filter(|risky| risky.settings.contains(&key.name()) && !(risky.is_safe)(old, new));
     applying.map(|risky| Hazard::new(risky.risks.iter().copied(), risky.warning)).reduce(Hazard::and)
 }
 
@@ -107,8 +144,7 @@ mod tests {
             (MEMCACHED, of_memcached.chain(["detail_enabled", "lru_segmented"]).collect()),
         ];
         for (table, names) in catalogs {
-            let risky: BTreeSet<&str> =
-                table.risky.iter().flat_map(|risky| risky.settings).copied().collect();
+            let risky: BTreeSet<&str> = table.risky_settings().collect();
             let harmless: BTreeSet<&str> = table.harmless().collect();
             assert_eq!(&risky & &harmless, BTreeSet::new(), "these are both risky and harmless");
             assert_eq!(&(&risky | &harmless) ^ &names, BTreeSet::new(), "declare these, or remove them");

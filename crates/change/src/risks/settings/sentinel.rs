@@ -2,12 +2,16 @@
 
 use cachewright_servers::names::{
     ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, ANNOUNCE_PORT, AUTH_PASS, AUTH_USER, CLIENT_RECONFIG_SCRIPT,
-    DENY_SCRIPTS_RECONFIG, DOWN_AFTER_MILLISECONDS, FAILOVER_TIMEOUT, KNOWN_REPLICA, KNOWN_SENTINEL, MONITOR,
-    NOTIFICATION_SCRIPT, RENAME_COMMAND, RESOLVE_HOSTNAMES, SENTINEL_PASS, SENTINEL_USER,
+    DENY_SCRIPTS_RECONFIG, DOWN_AFTER_MILLISECONDS, FAILOVER_TIMEOUT, KNOWN_REPLICA, KNOWN_SENTINEL,
+    MASTER_REBOOT_DOWN_AFTER_PERIOD, MONITOR, NOTIFICATION_SCRIPT, PRIMARY_REBOOT_DOWN_AFTER_PERIOD,
+    RENAME_COMMAND, RESOLVE_HOSTNAMES, SENTINEL_PASS, SENTINEL_USER,
 };
 
-use super::RiskyChange;
-use super::conditions::{changes_to_empty, changes_to_non_empty, changes_to_yes, never_safe, not_lowered};
+use super::conditions::{
+    changes_to_empty, changes_to_non_empty, changes_to_yes, limit_not_raised, never_safe, not_lowered,
+    not_raised,
+};
+use super::{LATER_FAILOVER, RiskyChange};
 use crate::Risk;
 use crate::risks::OTHER_CODE;
 
@@ -72,10 +76,38 @@ pub(super) const RISKY: &[RiskyChange] = &[
     },
 ];
 
+/// Like [`RISKY`], for edits that only make a later failure worse.
+pub(super) const WEAKENING: &[RiskyChange] = &[
+    RiskyChange {
+        settings: &[DOWN_AFTER_MILLISECONDS],
+        is_safe: not_raised,
+        risks: &[],
+        warning: LATER_FAILOVER,
+    },
+    RiskyChange {
+        settings: &[MASTER_REBOOT_DOWN_AFTER_PERIOD, PRIMARY_REBOOT_DOWN_AFTER_PERIOD],
+        is_safe: limit_not_raised,
+        risks: &[],
+        warning: "when the primary restarts and loads its data, a failover starts later or not at all",
+    },
+    RiskyChange {
+        settings: &[FAILOVER_TIMEOUT],
+        is_safe: not_raised,
+        risks: &[],
+        warning: "a failover that fails is tried again later, so the outage lasts longer",
+    },
+    RiskyChange {
+        settings: &[CLIENT_RECONFIG_SCRIPT, NOTIFICATION_SCRIPT],
+        is_safe: changes_to_non_empty,
+        risks: &[],
+        warning: "the sentinels no longer run the script when a primary fails",
+    },
+];
+
 /// The settings that have no risk, whatever their values are. Each string has several names, separated by spaces.
 pub(super) const HARMLESS: &[&str] = &[
     // The state that a sentinel writes itself.
     "myid current-epoch config-epoch leader-epoch",
     // The pace of a failover.
-    "parallel-syncs master-reboot-down-after-period primary-reboot-down-after-period",
+    "parallel-syncs",
 ];

@@ -1,29 +1,32 @@
 //! The risks of the directives of redis.conf.
 
 use cachewright_servers::names::{
-    AOF_DISABLE_AUTO_GC, AOF_LOAD_CORRUPT_TAIL_MAX_SIZE, AOF_LOAD_TRUNCATED, APPENDDIRNAME, APPENDFILENAME,
-    APPENDFSYNC, APPENDONLY, AUTO_AOF_REWRITE_PERCENTAGE, BACKUP_SEALED_TTL, BIND, BIND_SOURCE_ADDR,
+    ACLLOG_MAX_LEN, AOF_DISABLE_AUTO_GC, AOF_LOAD_CORRUPT_TAIL_MAX_SIZE, AOF_LOAD_TRUNCATED,
+    AOF_TIMESTAMP_ENABLED, AOF_USE_RDB_PREAMBLE, APPENDDIRNAME, APPENDFILENAME, APPENDFSYNC, APPENDONLY,
+    AUTO_AOF_REWRITE_MIN_SIZE, AUTO_AOF_REWRITE_PERCENTAGE, BACKUP_SEALED_TTL, BIND, BIND_SOURCE_ADDR,
     BUSY_REPLY_THRESHOLD, CLIENT_DEFAULT_RESP, CLIENT_OUTPUT_BUFFER_LIMIT, CLIENT_QUERY_BUFFER_LIMIT,
-    CLUSTER_ALLOW_PUBSUBSHARD_WHEN_DOWN, CLUSTER_ALLOW_READS_WHEN_DOWN, CLUSTER_ANNOUNCE_BUS_PORT,
-    CLUSTER_ANNOUNCE_CLIENT_IPV4, CLUSTER_ANNOUNCE_CLIENT_IPV6, CLUSTER_ANNOUNCE_CLIENT_PORT,
-    CLUSTER_ANNOUNCE_CLIENT_TLS_PORT, CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT,
-    CLUSTER_ANNOUNCE_TLS_PORT, CLUSTER_BUS_PORT_PROTECTED_MODE, CLUSTER_CONFIG_FILE, CLUSTER_DATABASES,
-    CLUSTER_ENABLED, CLUSTER_LINK_SENDBUF_LIMIT, CLUSTER_NODE_TIMEOUT, CLUSTER_PORT,
+    CLUSTER_ALLOW_PUBSUBSHARD_WHEN_DOWN, CLUSTER_ALLOW_READS_WHEN_DOWN, CLUSTER_ALLOW_REPLICA_MIGRATION,
+    CLUSTER_ANNOUNCE_BUS_PORT, CLUSTER_ANNOUNCE_CLIENT_IPV4, CLUSTER_ANNOUNCE_CLIENT_IPV6,
+    CLUSTER_ANNOUNCE_CLIENT_PORT, CLUSTER_ANNOUNCE_CLIENT_TLS_PORT, CLUSTER_ANNOUNCE_HOSTNAME,
+    CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT, CLUSTER_ANNOUNCE_TLS_PORT, CLUSTER_BUS_PORT_PROTECTED_MODE,
+    CLUSTER_CONFIG_FILE, CLUSTER_CONFIG_SAVE_BEHAVIOR, CLUSTER_DATABASES, CLUSTER_ENABLED,
+    CLUSTER_LINK_SENDBUF_LIMIT, CLUSTER_MIGRATION_BARRIER, CLUSTER_NODE_TIMEOUT, CLUSTER_PORT,
     CLUSTER_PREFERRED_ENDPOINT_TYPE, CLUSTER_REPLICA_NO_FAILOVER, CLUSTER_REPLICA_VALIDITY_FACTOR,
-    CLUSTER_REQUIRE_FULL_COVERAGE, DATABASES, DBFILENAME, DIR, ENABLE_DEBUG_ASSERT, ENABLE_DEBUG_COMMAND,
-    ENABLE_MODULE_COMMAND, ENABLE_PROTECTED_CONFIGS, EXTENDED_REDIS_COMPATIBILITY, GOPHER_ENABLED,
-    HIDE_USER_DATA_FROM_LOG, IMPORT_MODE, INCLUDE, JSON_AUTO_CREATE_DEEP_PATHS, JSON_MAX_DOCUMENT_SIZE,
-    JSON_MAX_PATH_LIMIT, KEY_LOAD_DELAY, LOGFILE, LUA_ENABLE_DEPRECATED_API, LUA_ENABLE_INSECURE_API,
-    LUA_REPLICATE_COMMANDS, MAXCLIENTS, MAXCLIENTS_RESERVED, MAXMEMORY, MAXMEMORY_CLIENTS, MAXMEMORY_POLICY,
-    MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE, NO_APPENDFSYNC_ON_REWRITE, NOTIFY_KEYSPACE_EVENTS, PIDFILE,
-    PORT, PRELOAD_FILE, PRIORITY_SUBNETS, PROPAGATION_ERROR_BEHAVIOR, PROTECTED_MODE, PROTO_MAX_BULK_LEN,
+    CLUSTER_REQUIRE_FULL_COVERAGE, CRASH_LOG_ENABLED, DATABASES, DBFILENAME, DIR, ENABLE_DEBUG_ASSERT,
+    ENABLE_DEBUG_COMMAND, ENABLE_MODULE_COMMAND, ENABLE_PROTECTED_CONFIGS, EXTENDED_REDIS_COMPATIBILITY,
+    GOPHER_ENABLED, HIDE_USER_DATA_FROM_LOG, IMPORT_MODE, INCLUDE, JSON_AUTO_CREATE_DEEP_PATHS,
+    JSON_MAX_DOCUMENT_SIZE, JSON_MAX_PATH_LIMIT, KEY_LOAD_DELAY, LATENCY_MONITOR_THRESHOLD, LOGFILE,
+    LUA_ENABLE_DEPRECATED_API, LUA_ENABLE_INSECURE_API, LUA_REPLICATE_COMMANDS, MAXCLIENTS,
+    MAXCLIENTS_RESERVED, MAXMEMORY, MAXMEMORY_CLIENTS, MAXMEMORY_POLICY, MIN_REPLICAS_MAX_LAG,
+    MIN_REPLICAS_TO_WRITE, NO_APPENDFSYNC_ON_REWRITE, NOTIFY_KEYSPACE_EVENTS, OOM_SCORE_ADJ, PIDFILE, PORT,
+    PRELOAD_FILE, PRIORITY_SUBNETS, PROPAGATION_ERROR_BEHAVIOR, PROTECTED_MODE, PROTO_MAX_BULK_LEN,
     RDB_DEL_SYNC_FILES, RDB_KEY_SAVE_DELAY, RDB_VERSION_CHECK, RDBCHECKSUM, RDMA_BIND, RDMA_PORT,
-    RENAME_COMMAND, REPL_DISKLESS_LOAD, REPL_TIMEOUT, REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT,
-    REPLICA_ANNOUNCED, REPLICA_FULL_SYNC_BUFFER_LIMIT, REPLICA_IGNORE_DISK_WRITE_ERRORS,
-    REPLICA_IGNORE_MAXMEMORY, REPLICA_PRIORITY, REPLICA_READ_ONLY, REPLICA_SERVE_STALE_DATA, REPLICAOF,
-    REQ_RES_LOGFILE, REQUIREPASS, SANITIZE_DUMP_PAYLOAD, SAVE, SEARCH__SIMULATE_IN_FLEX,
-    SEARCH_CURSOR_MAX_IDLE, SEARCH_DEFAULT_DIALECT, SEARCH_DEFAULT_SCORER, SEARCH_EXT_LOAD,
-    SEARCH_INDEX_CURSOR_LIMIT, SEARCH_MAX_AGGREGATE_GROUPS, SEARCH_MAX_AGGREGATE_RESULTS,
+    RENAME_COMMAND, REPL_BACKLOG_SIZE, REPL_BACKLOG_TTL, REPL_DISKLESS_LOAD, REPL_TIMEOUT,
+    REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT, REPLICA_ANNOUNCED, REPLICA_FULL_SYNC_BUFFER_LIMIT,
+    REPLICA_IGNORE_DISK_WRITE_ERRORS, REPLICA_IGNORE_MAXMEMORY, REPLICA_PRIORITY, REPLICA_READ_ONLY,
+    REPLICA_SERVE_STALE_DATA, REPLICAOF, REQ_RES_LOGFILE, REQUIREPASS, SANITIZE_DUMP_PAYLOAD, SAVE,
+    SEARCH__SIMULATE_IN_FLEX, SEARCH_CURSOR_MAX_IDLE, SEARCH_DEFAULT_DIALECT, SEARCH_DEFAULT_SCORER,
+    SEARCH_EXT_LOAD, SEARCH_INDEX_CURSOR_LIMIT, SEARCH_MAX_AGGREGATE_GROUPS, SEARCH_MAX_AGGREGATE_RESULTS,
     SEARCH_MAX_PREFIX_EXPANSIONS, SEARCH_MAX_SEARCH_RESULTS, SEARCH_MIN_PREFIX, SEARCH_ON_OOM,
     SEARCH_ON_TIMEOUT, SEARCH_TIMEOUT, SHUTDOWN_ON_SIGINT, SHUTDOWN_ON_SIGTERM, SHUTDOWN_TIMEOUT,
     SOCKET_MARK_ID, STOP_WRITES_ON_BGSAVE_ERROR, TIMEOUT, TLS_ALT_CERT_FILE, TLS_AUTH_CLIENTS,
@@ -37,12 +40,12 @@ use cachewright_servers::value::Value;
 use super::conditions::{
     changes_to_empty, changes_to_no, changes_to_non_empty, changes_to_yes, evicts_same_keys,
     fits_min_file_limit, gains_no_bits, keeps_addresses, keeps_all_events, keyword, limit_not_lowered,
-    moves_up, names_no_server_file, never_safe, not_raised, number, reaches_no_further, saves_as_often,
-    stays_open, was_closed, was_empty,
+    limit_not_raised, moves_up, names_no_server_file, never_safe, not_lowered, not_raised, not_zero, number,
+    reaches_no_further, saves_as_often, was_closed, was_empty,
 };
 use super::{
-    FEWER_LOCAL_USERS, MORE_ADDRESSES, MORE_LOCAL_USERS, NO_CERTIFICATE, OTHER_AUTHORITY, OTHER_CERTIFICATE,
-    OTHER_TLS, RiskyChange,
+    FEWER_LOCAL_USERS, LATER_FAILOVER, MORE_ADDRESSES, MORE_LOCAL_USERS, NO_CERTIFICATE, OTHER_AUTHORITY,
+    OTHER_CERTIFICATE, OTHER_TLS, RiskyChange,
 };
 use crate::risks::{NEW_ADDRESS, NO_PASSWORD, NO_TLS, NO_TLS_RISKS, OTHER_CODE};
 use crate::{REPLICATION_LOGIN, Risk};
@@ -50,6 +53,12 @@ use crate::{REPLICATION_LOGIN, Risk};
 const FULL_DISK: &str = "the append-only files then grow until the disk is full; check how much is free";
 const NO_TAKEOVER: &str =
     "this replica may then be unable to take over from a failed primary; make sure that another replica can";
+const NO_SPARE_REPLICA: &str =
+    "a primary that loses its last replica then gets no spare one from another shard";
+const MORE_FULL_SYNCS: &str = "a replica needs a full sync after a shorter break";
+const UNSAVED_WRITES: &str = "after a disk error, the server then accepts writes that it cannot save";
+const SLOWER_LOAD: &str = "the append-only file grows larger, so a restart takes longer";
+const LESS_EVIDENCE: &str = "the server then records less, so an incident is harder to explain";
 
 /// Each entry gives its `warning` when one of its `settings` changes, unless `is_safe(old, new)` holds. A setting
 /// that can do harm in several ways has several entries. Empty `risks` mean that the warning needs no `--accept`.
@@ -63,7 +72,7 @@ pub(super) const RISKY: &[RiskyChange] = &[
     },
     RiskyChange {
         settings: &[MAXMEMORY],
-        is_safe: |_, new| number(new) != Some(0),
+        is_safe: not_zero,
         risks: &[Risk::Downtime],
         warning: "without a limit, the server grows until the host has no memory left; check how much is free",
     },
@@ -252,7 +261,7 @@ pub(super) const RISKY: &[RiskyChange] = &[
         risks: &[Risk::Exposure],
         warning: MORE_ADDRESSES,
     },
-    RiskyChange { settings: &[TLS_PORT], is_safe: stays_open, risks: NO_TLS_RISKS, warning: NO_TLS },
+    RiskyChange { settings: &[TLS_PORT], is_safe: not_zero, risks: NO_TLS_RISKS, warning: NO_TLS },
     RiskyChange {
         settings: &[PORT, RDMA_PORT],
         is_safe: |old, new| !was_closed(old, new),
@@ -268,7 +277,7 @@ pub(super) const RISKY: &[RiskyChange] = &[
     RiskyChange {
         settings: &[TLS_PORT],
         // Only a move to another port. Closing the port has its own entry above.
-        is_safe: |old, new| was_closed(old, new) || !stays_open(old, new),
+        is_safe: |old, new| was_closed(old, new) || !not_zero(old, new),
         risks: &[Risk::Lockout],
         warning: NEW_ADDRESS,
     },
@@ -520,7 +529,7 @@ pub(super) const RISKY: &[RiskyChange] = &[
     },
     RiskyChange {
         settings: &[AUTO_AOF_REWRITE_PERCENTAGE],
-        is_safe: |_, new| number(new) != Some(0),
+        is_safe: not_zero,
         risks: &[],
         warning: FULL_DISK,
     },
@@ -553,12 +562,7 @@ pub(super) const RISKY: &[RiskyChange] = &[
         warning: "the other nodes cannot reach this node until they learn its new bus port; make sure that firewalls allow \
              that port",
     },
-    RiskyChange {
-        settings: &[REPLICA_PRIORITY],
-        is_safe: |_, new| number(new) != Some(0),
-        risks: &[],
-        warning: NO_TAKEOVER,
-    },
+    RiskyChange { settings: &[REPLICA_PRIORITY], is_safe: not_zero, risks: &[], warning: NO_TAKEOVER },
     RiskyChange {
         settings: &[CLUSTER_REPLICA_NO_FAILOVER],
         is_safe: changes_to_no,
@@ -631,20 +635,145 @@ pub(super) const RISKY: &[RiskyChange] = &[
     },
 ];
 
+/// Like [`RISKY`], for edits that only make a later failure worse.
+pub(super) const WEAKENING: &[RiskyChange] = &[
+    RiskyChange {
+        settings: &[CLUSTER_NODE_TIMEOUT],
+        is_safe: not_raised,
+        risks: &[],
+        warning: LATER_FAILOVER,
+    },
+    RiskyChange {
+        settings: &[REPL_TIMEOUT],
+        is_safe: not_raised,
+        risks: &[],
+        warning: "replicas notice a broken link later, so a failover can lose more writes",
+    },
+    RiskyChange {
+        settings: &[CLUSTER_REPLICA_VALIDITY_FACTOR],
+        is_safe: limit_not_raised,
+        risks: &[],
+        warning: "a replica that is far behind can then take over, which loses more writes",
+    },
+    RiskyChange {
+        settings: &[CLUSTER_ALLOW_REPLICA_MIGRATION],
+        is_safe: changes_to_yes,
+        risks: &[],
+        warning: NO_SPARE_REPLICA,
+    },
+    RiskyChange {
+        settings: &[CLUSTER_MIGRATION_BARRIER],
+        is_safe: not_raised,
+        risks: &[],
+        warning: NO_SPARE_REPLICA,
+    },
+    RiskyChange {
+        settings: &[CLUSTER_CONFIG_SAVE_BEHAVIOR],
+        is_safe: |_, new| keyword(new) == Some("sync"),
+        risks: &[],
+        warning: "after a disk error, a node can restart with an outdated view of its cluster",
+    },
+    RiskyChange {
+        settings: &[REPL_BACKLOG_SIZE],
+        is_safe: not_lowered,
+        risks: &[],
+        warning: MORE_FULL_SYNCS,
+    },
+    RiskyChange {
+        settings: &[REPL_BACKLOG_TTL],
+        is_safe: limit_not_lowered,
+        risks: &[],
+        warning: MORE_FULL_SYNCS,
+    },
+    RiskyChange {
+        settings: &[PROPAGATION_ERROR_BEHAVIOR],
+        is_safe: |_, new| keyword(new) != Some("ignore"),
+        risks: &[],
+        warning: "a replica that fails to apply a write then carries on without it",
+    },
+    RiskyChange {
+        settings: &[STOP_WRITES_ON_BGSAVE_ERROR],
+        is_safe: changes_to_yes,
+        risks: &[],
+        warning: UNSAVED_WRITES,
+    },
+    RiskyChange {
+        settings: &[REPLICA_IGNORE_DISK_WRITE_ERRORS],
+        is_safe: changes_to_no,
+        risks: &[],
+        warning: UNSAVED_WRITES,
+    },
+    RiskyChange {
+        settings: &[AUTO_AOF_REWRITE_MIN_SIZE],
+        is_safe: not_raised,
+        risks: &[],
+        warning: SLOWER_LOAD,
+    },
+    RiskyChange {
+        settings: &[AUTO_AOF_REWRITE_PERCENTAGE],
+        // 0 turns rewrites off, which has its own entry above.
+        is_safe: |old, new| number(old) == Some(0) || not_raised(old, new),
+        risks: &[],
+        warning: SLOWER_LOAD,
+    },
+    RiskyChange {
+        settings: &[AOF_USE_RDB_PREAMBLE],
+        is_safe: changes_to_yes,
+        risks: &[],
+        warning: SLOWER_LOAD,
+    },
+    RiskyChange {
+        settings: &[AOF_TIMESTAMP_ENABLED],
+        is_safe: changes_to_yes,
+        risks: &[],
+        warning: "the append-only file can then no longer be cut back to a point in time",
+    },
+    RiskyChange {
+        settings: &[BUSY_REPLY_THRESHOLD],
+        is_safe: limit_not_raised,
+        risks: &[],
+        warning: "a stuck script blocks the server for longer before anyone can stop it",
+    },
+    RiskyChange {
+        settings: &[MAXMEMORY_CLIENTS],
+        is_safe: not_zero,
+        risks: &[],
+        warning: "the buffers of clients can then grow until keys are evicted or memory runs out",
+    },
+    RiskyChange {
+        settings: &[OOM_SCORE_ADJ],
+        // It was a boolean before Redis 6.0.10.
+        is_safe: |old, new| keyword(new) != Some("no") && !changes_to_no(old, new),
+        risks: &[],
+        warning: "when memory runs out, the kernel no longer prefers to kill forks and replicas",
+    },
+    RiskyChange {
+        settings: &[ACLLOG_MAX_LEN, LATENCY_MONITOR_THRESHOLD],
+        // `check` already warns of a log or a slow log that is off.
+        is_safe: not_zero,
+        risks: &[],
+        warning: LESS_EVIDENCE,
+    },
+    RiskyChange {
+        settings: &[CRASH_LOG_ENABLED],
+        is_safe: changes_to_yes,
+        risks: &[],
+        warning: LESS_EVIDENCE,
+    },
+];
+
 /// The settings that have no risk, whatever their values are. Each string has several names, separated by spaces.
 pub(super) const HARMLESS: &[&str] = &[
     // Their effects are compared as users, modules and options of Sentinel.
     "acl-pubsub-default aclfile loadmodule sentinel",
     // Logs, statistics and names.
-    "acllog-max-len always-show-logo availability-zone cluster-announce-human-nodename \
-     commandlog-execution-slower-than commandlog-slow-execution-max-len \
-     commandlog-large-reply-max-len commandlog-large-request-max-len commandlog-reply-larger-than \
-     commandlog-request-larger-than crash-log-enabled crash-memcheck-enabled daemonize debug-context \
-     ignore-warnings latency-monitor-threshold latency-tracking latency-tracking-info-percentiles \
-     locale-collate log-format log-timestamp-format loglevel off-cpu-tracking \
-     proc-title-template set-proc-title slowlog-entry-max-argc slowlog-entry-max-string-len \
-     slowlog-log-slower-than slowlog-max-len supervised syslog-enabled syslog-facility syslog-ident \
-     use-exit-on-panic",
+    "always-show-logo availability-zone cluster-announce-human-nodename commandlog-execution-slower-than \
+     commandlog-slow-execution-max-len commandlog-large-reply-max-len commandlog-large-request-max-len \
+     commandlog-reply-larger-than commandlog-request-larger-than crash-memcheck-enabled daemonize \
+     debug-context ignore-warnings latency-tracking latency-tracking-info-percentiles locale-collate \
+     log-format log-timestamp-format loglevel off-cpu-tracking proc-title-template set-proc-title \
+     slowlog-entry-max-argc slowlog-entry-max-string-len slowlog-log-slower-than slowlog-max-len supervised \
+     syslog-enabled syslog-facility syslog-ident use-exit-on-panic",
     // How data is stored in memory, and when that is freed.
     "active-defrag-cycle-max active-defrag-cycle-min active-defrag-cycle-us active-defrag-ignore-bytes \
      active-defrag-max-scan-fields active-defrag-threshold-lower active-defrag-threshold-upper \
@@ -665,21 +794,20 @@ pub(super) const HARMLESS: &[&str] = &[
     "aof-rewrite-cpulist bgsave-cpulist bio-cpulist disable-thp events-per-io-thread io-threads \
      io-threads-always-active io-threads-do-reads max-new-connections-per-cycle \
      min-io-threads-avoid-copy-reply min-string-size-avoid-copy-reply \
-     min-string-size-avoid-copy-reply-threaded mptcp oom-score-adj oom-score-adj-values \
+     min-string-size-avoid-copy-reply-threaded mptcp oom-score-adj-values \
      prefetch-batch-max-size priority-preemptive-poll-interval-us rdma-completion-vector rdma-rx-size \
      server-cpulist tcp-backlog tcp-keepalive",
     // How files are written. The server still loads the old ones.
-    "aof-rewrite-incremental-fsync aof-timestamp-enabled aof-use-rdb-preamble auto-aof-rewrite-min-size \
-     backupdirname forkless-infrastructure-enabled forkless-policy rdb-save-incremental-fsync rdbcompression",
+    "aof-rewrite-incremental-fsync backupdirname forkless-infrastructure-enabled forkless-policy \
+     rdb-save-incremental-fsync rdbcompression",
     // The pace of replication and of the cluster bus.
-    "cluster-allow-replica-migration cluster-blacklist-ttl cluster-compatibility-sample-ratio \
-     cluster-config-save-behavior cluster-manual-failover-timeout cluster-message-gossip-perc \
-     cluster-migration-barrier cluster-ping-interval cluster-replica-priority \
+    "cluster-blacklist-ttl cluster-compatibility-sample-ratio cluster-manual-failover-timeout \
+     cluster-message-gossip-perc cluster-ping-interval cluster-replica-priority \
      cluster-slot-migration-handoff-max-lag-bytes cluster-slot-migration-log-max-len \
      cluster-slot-migration-write-pause-timeout cluster-slot-stats-enabled dual-channel-replication-enabled \
-     repl-backlog-size repl-backlog-ttl repl-compression repl-disable-tcp-nodelay repl-diskless-sync \
-     repl-diskless-sync-delay repl-diskless-sync-max-replicas repl-mptcp repl-ping-replica-period \
-     repl-rdb-channel repl-throttling-enabled slot-migration-max-failover-repl-bytes",
+     repl-compression repl-disable-tcp-nodelay repl-diskless-sync repl-diskless-sync-delay \
+     repl-diskless-sync-max-replicas repl-mptcp repl-ping-replica-period repl-rdb-channel \
+     repl-throttling-enabled slot-migration-max-failover-repl-bytes",
     // A key comes with its certificate, and sessions only save time.
     "max-new-tls-connections-per-cycle tls-alt-key-file tls-alt-key-file-pass tls-auto-reload-interval \
      tls-client-key-file tls-client-key-file-pass tls-dh-params-file tls-key-file tls-key-file-pass \
