@@ -25,6 +25,7 @@ mod generated_cli;
 mod hostile;
 mod import;
 mod json_fields;
+mod later_harm;
 mod laws;
 mod output;
 mod platform_names;

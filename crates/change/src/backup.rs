@@ -5,8 +5,9 @@ use std::time::SystemTime;
 use cachewright_live::backups::{RepositoryError, StoredBackup};
 use cachewright_live::{BackupStatus, Counters, LastBackup};
 use cachewright_model::spec::Seconds;
-use cachewright_model::{Backup, BackupPolicy, StatusKey};
+use cachewright_model::{Backup, BackupPolicy, Model, StatusKey};
 
+use crate::risks::Harm;
 use crate::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 
 const LOOK_AT_JOB: &str =
@@ -39,24 +40,60 @@ pub fn hazard(old: &[&BackupPolicy], new: Option<&BackupPolicy>) -> Option<Hazar
     }
 }
 
-/// The edit of the `backup` table between two specs. `None` if there is none.
-pub fn compare_specs(old: Option<&Backup>, new: Option<&Backup>) -> Option<Change> {
+/// The edits of backups between two specs, each with the name of its deployment. A new deployment counts too, because its
+/// data goes to a new destination.
+pub fn compare_specs(old: &Model, new: &Model) -> Vec<(String, Change)> {
+    let mut changes = Vec::new();
+    for deployment in new.servers() {
+        let name = &deployment.name.value;
+        let before = old.deployment(name).and_then(|previous| previous.backup.as_ref());
+        let after = deployment.backup.as_ref();
+        changes.extend(table_change(before, after).map(|change| (name.clone(), change)));
+        if let (Some(_), Some(after)) = (before, after)
+            && old.name != new.name
+        {
+            let [live, wanted] =
+                [old, new].map(|spec| ComparedValue::Text(deployment.backup_name(&spec.name)));
+            let change = Change::new(Subject::Backup, ChangeClass::Changed, wanted, live);
+            changes.push((
+                name.clone(),
+                change.risky(Harm::RenamedBackups.hazard()).with_span(Some(after.span)),
+            ));
+        }
+    }
+    changes
+}
+
+/// The edit of one `backup` table. `None` if there is none.
+fn table_change(old: Option<&Backup>, new: Option<&Backup>) -> Option<Change> {
     if old.map(|old| (&old.policy, old.secrets())) == new.map(|new| (&new.policy, new.secrets())) {
         return None;
     }
-    let mut change = Change::new(Subject::Backup, ChangeClass::Changed, describe(new), describe(old));
     let old_policy = Vec::from_iter(old.map(|old| &old.policy));
-    change.hazard = hazard(&old_policy, new.map(|new| &new.policy));
-    if let Some((old, new)) = old.zip(new)
-        && old.policy.repository == new.policy.repository
-        && old.password.value != new.password.value
-    {
-        change = change.note(
-            "the repository must accept the new password first: see `cachewright explain \
-                              backup#change-the-password`",
-        );
+    let mut hazards = Vec::from_iter(hazard(&old_policy, new.map(|new| &new.policy)));
+    if let Some((old, new)) = old.zip(new) {
+        hazards.extend(later_harms(old, new).into_iter().map(Harm::hazard));
     }
+    let mut change = Change::new(Subject::Backup, ChangeClass::Changed, describe(new), describe(old));
+    change.hazard = hazards.into_iter().reduce(Hazard::and);
     Some(change.with_span(new.map(|new| new.span)))
+}
+
+/// What only shows at the next backup or restore, so that `apply` needs no `--accept` for it.
+fn later_harms(old: &Backup, new: &Backup) -> Vec<Harm> {
+    let mut harms = Vec::new();
+    if new.policy.every > old.policy.every {
+        harms.push(Harm::RarerBackups);
+    }
+    if old.policy.repository == new.policy.repository {
+        if old.password.value != new.password.value {
+            harms.push(Harm::OtherBackupPassword);
+        }
+        if old.access_key.is_some() && new.access_key.is_none() {
+            harms.push(Harm::NoAccessKey);
+        }
+    }
+    harms
 }
 
 fn describe(backup: Option<&Backup>) -> ComparedValue {

@@ -15,6 +15,7 @@
 //! |---|---|
 //! | a kind of change | [`Subject`], and where it is found: `settings.rs`, `users/` or `running/` |
 //! | which changes are risky | `risks/` |
+//! | which edits of a spec only make a later failure worse | `safeguards.rs`, `backup.rs` |
 //! | which changes need a restart, and their order on one server | `cost.rs`, `order.rs` |
 //! | how a server moves to TLS or back; whether its certificates work | `tls_move.rs`; `running/certificate.rs` |
 //! | what a restart or another size does to the items of memcached | `memcached.rs` |
@@ -31,6 +32,7 @@ pub mod order;
 pub mod report;
 pub mod risks;
 pub mod running;
+pub mod safeguards;
 pub(crate) mod secrets;
 mod settings;
 mod state;

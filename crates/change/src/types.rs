@@ -245,6 +245,12 @@ impl From<State> for ComparedValue {
     }
 }
 
+impl From<Option<String>> for ComparedValue {
+    fn from(text: Option<String>) -> Self {
+        text.map_or(ComparedValue::Absent, ComparedValue::Text)
+    }
+}
+
 impl fmt::Display for ComparedValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -1,14 +1,13 @@
-//! Reports edits of the inputs that the rest of the diff takes on trust: learned facts about server versions, custom
-//! templates, and a deployment's `purpose` and `managed.endpoint`. Editing these can change or hide any other result,
-//! so a reviewer must see them.
+//! Reports edits of the inputs that the rest of the diff takes on trust: learned facts about server versions, and custom
+//! templates. Editing these can change or hide any other result, so a reviewer must see them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_change::risks::Harm;
 use cachewright_change::{Change, ChangeClass, ComparedValue, Subject};
-use cachewright_model::{CustomArtifact, Deployment, Model};
+use cachewright_model::{CustomArtifact, Model};
 
-/// Returns each change with the heading that it is reported under: `facts`, `templates` or a deployment's name.
+/// Returns each change with the heading that it is reported under: `facts` or `templates`.
 pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
     // Without servers, no file is rendered.
     if new.deployments.is_empty() {
@@ -16,8 +15,8 @@ pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
     }
     let mut all = Vec::new();
     for name in edited_keys(&old.learned_facts, &new.learned_facts) {
-        let live = text_or_absent(old.learned_facts.get(name).cloned());
-        let wanted = text_or_absent(new.learned_facts.get(name).cloned());
+        let live = old.learned_facts.get(name).cloned().into();
+        let wanted = new.learned_facts.get(name).cloned().into();
         let change = Change::new(Subject::Fact(name.clone()), ChangeClass::Changed, wanted, live);
         all.push(("facts".to_owned(), change.risky(Harm::OtherFacts.hazard())));
     }
@@ -31,42 +30,7 @@ pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
         let change = Change::new(Subject::Key(name.clone()), ChangeClass::Changed, wanted, live);
         all.push(("templates".to_owned(), change.risky(Harm::OtherTemplate.hazard())));
     }
-
-    for deployment in new.servers() {
-        let name = &deployment.name.value;
-        let Some(previous) = old.servers().find(|other| other.name.value == *name) else { continue };
-        // These keys change no server. But they decide which rules protect the data, and where commands log in.
-        let changes = [
-            key_change("purpose", purpose(previous), purpose(deployment), Harm::OtherPurpose),
-            key_change("managed.endpoint", endpoint(previous), endpoint(deployment), Harm::OtherEndpoint),
-        ];
-        all.extend(changes.into_iter().flatten().map(|change| (name.clone(), change)));
-    }
     all
-}
-
-fn purpose(deployment: &Deployment) -> Option<String> {
-    Some(format!("{:?}", deployment.spec.purpose?.value).to_lowercase())
-}
-
-fn endpoint(deployment: &Deployment) -> Option<String> {
-    Some(deployment.spec.managed.as_ref()?.endpoint.as_ref()?.value.clone())
-}
-
-/// The change of a key that is edited or removed. Setting a key for the first time is not reported.
-fn key_change(name: &str, old: Option<String>, new: Option<String>, harm: Harm) -> Option<Change> {
-    if old.is_none() || old == new {
-        return None;
-    }
-    let subject = Subject::Key(name.to_owned());
-    Some(
-        Change::new(subject, ChangeClass::Changed, text_or_absent(new), text_or_absent(old))
-            .risky(harm.hazard()),
-    )
-}
-
-fn text_or_absent(text: Option<String>) -> ComparedValue {
-    text.map_or(ComparedValue::Absent, ComparedValue::Text)
 }
 
 /// The text of each template and the options of each custom artifact, by name. The values are only for comparing.

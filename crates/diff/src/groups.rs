@@ -1,11 +1,11 @@
-//! Changes of a deployment as a whole: its topology, the slots and shards of a cluster, the members of a memcached
-//! pool, and backups.
+//! Changes of a deployment as a whole: its topology, the slots and shards of a cluster, and the members of a memcached
+//! pool.
 
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 
 use cachewright_change::memcached::PoolChange;
-use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject, backup};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 use cachewright_diagnostic::pluralize;
 use cachewright_model::{AnyNode, Deployment, Model, Node, SLOT_COUNT, Slots, Topology, ValueOrigin};
 use cachewright_plan::moved_slots;
@@ -54,21 +54,6 @@ pub(super) fn add_changes(old: &Model, new: &Model, skipped: &[String], diff: &m
 /// Whether the edit removes a node of the old spec. Those are the only old nodes that a diff refers to.
 fn is_removed(old_node: &Node, diff: &Diff<'_>) -> bool {
     diff.nodes.iter().any(|entry| std::ptr::eq(entry.node.node, old_node))
-}
-
-/// The edits of `backup`, each with the name of its deployment. A new deployment counts too, because its data goes to
-/// a new destination.
-pub(super) fn backup_changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
-    let mut changes = Vec::new();
-    for deployment in new.servers() {
-        let previous = old.servers().find(|other| other.name.value == deployment.name.value);
-        let change = backup::compare_specs(
-            previous.and_then(|previous| previous.backup.as_ref()),
-            deployment.backup.as_ref(),
-        );
-        changes.extend(change.map(|change| (deployment.name.value.clone(), change)));
-    }
-    changes
 }
 
 fn addresses<'m>(model: &'m Model, pool: &Deployment) -> Addresses<'m> {

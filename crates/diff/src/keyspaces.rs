@@ -226,7 +226,7 @@ fn rollout_risk(old: &Keyspace, new: &Keyspace) -> Option<Harm> {
     } else if old.queue_key().is_none() && new.queue_key().is_some() {
         Some(Harm::NewQueue)
     } else {
-        None
+        (old.waits_for_replica() && !new.waits_for_replica()).then_some(Harm::NoWait)
     }
 }
 

@@ -72,7 +72,7 @@ mod versions;
 use std::collections::BTreeSet;
 
 use cachewright_change::risks::can_restart_without_files;
-use cachewright_change::{Change, ChangeClass, Subject, config, order};
+use cachewright_change::{Change, ChangeClass, Subject, backup, config, order, safeguards};
 use cachewright_diagnostic::Tag;
 use cachewright_model::sizing::footprint::container_memory;
 use cachewright_model::spec::SecretRef;
@@ -248,7 +248,8 @@ fn diff_models<'m>(
     diff.deployments.extend(deployment_files);
     diff.deployments.retain(|(name, _)| !skipped_groups.contains(name));
     diff.deployments.extend(platform_changes);
-    diff.deployments.extend(groups::backup_changes(old, new));
+    diff.deployments.extend(backup::compare_specs(old, new));
+    diff.deployments.extend(safeguards::compare_specs(old, new));
     diff.deployments.extend(keyspaces::changes(old, new));
     diff.deployments.extend(foundations::changes(old, new));
     diff.deployments.sort_by(|a, b| (&a.0, &a.1.subject).cmp(&(&b.0, &b.1.subject)));

@@ -77,7 +77,9 @@ pub(super) fn group_changes(
     if before.platform() != after.platform() {
         let change =
             changed("platform", before.platform().name().to_owned(), after.platform().name().to_owned());
-        changes.push(change.action(Action::Restart));
+        let hazard =
+            (!after.platform().has_units() && !after.is_memcached()).then(|| Harm::NoStartScript.hazard());
+        changes.push(Change { hazard, ..change.action(Action::Restart) });
     }
     if before.is_server() && after.is_server() {
         // `Cache::new` only succeeds for a deployment on a managed service.
@@ -230,16 +232,16 @@ fn pod_changes(old: &AnyNode<'_>, new: &AnyNode<'_>) -> Vec<Change> {
 
     let mut changes = Vec::new();
     changes.extend(pod_key_change("CPU request", cpu, None));
-    changes.extend(pod_key_change("TLS Secret", tls_secret, Some(Harm::NotAssessed)));
-    changes.extend(pod_key_change("exporter", exporter, Some(Harm::OtherCode)));
+    changes.extend(pod_key_change("TLS Secret", tls_secret, tls_secret[1].map(|_| Harm::NotAssessed)));
+    let harm = if exporter[1].is_some() { Harm::OtherCode } else { Harm::NoAlerts };
+    changes.extend(pod_key_change("exporter", exporter, Some(harm)));
     changes
 }
 
-/// `harm` is the risk of a new value. Removing the key has none.
 fn pod_key_change(name: &'static str, [old, new]: [Option<&str>; 2], harm: Option<Harm>) -> Option<Change> {
     if old == new {
         return None;
     }
     let change = changed(name, old.unwrap_or("not set").to_owned(), new.unwrap_or("not set").to_owned());
-    Some(Change { hazard: new.and(harm).map(Harm::hazard), ..change })
+    Some(Change { hazard: harm.map(Harm::hazard), ..change })
 }

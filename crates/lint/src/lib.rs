@@ -59,8 +59,8 @@ use cachewright_model::Model;
 use cachewright_model::parallel::map_chunks;
 
 pub use self::gaps::{Gap, gaps};
-pub use self::lints::{apply_lints, lint_level, lowered_by_lints};
-pub use self::rules::{check_running_release, refusing_peers};
+pub use self::lints::{apply_lints, is_entry_lowered, lint_level, lowered_by_lints};
+pub use self::rules::{check_running_release, first_outage, refusing_peers};
 
 /// A rule with the function that checks it.
 struct Check {

@@ -43,11 +43,40 @@ pub fn apply_lints(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
 
 /// A rule's level for a deployment or sentinel set, or `None` if the rule is off there.
 pub fn lint_level(model: &Model, today: Date, rule: &'static Rule, owner: Owner<&str>) -> Option<Level> {
-    match configured_level(model, today, rule, Some(owner)) {
+    effective_level(model, today, rule, Some(owner))
+}
+
+/// Without an owner, only the table of the whole spec counts.
+fn effective_level(
+    model: &Model,
+    today: Date,
+    rule: &'static Rule,
+    owner: Option<Owner<&str>>,
+) -> Option<Level> {
+    match configured_level(model, today, rule, owner) {
         None => (rule.enabled != Enabled::OptIn).then_some(rule.level),
         Some(ConfiguredLevel::Allow { .. }) => None,
         Some(ConfiguredLevel::Report(level)) => Some(level),
     }
+}
+
+/// Whether an edit lowers a warning or an error of the rule or group `name` for `owner`, on any day. So a later `until`
+/// counts too.
+pub fn is_entry_lowered(old: &Model, new: &Model, owner: Option<Owner<&str>>, name: &str) -> bool {
+    const LAST_DAY: Date = Date { year: 9999, month: 12, day: 31 };
+    // Levels only change after the last day of an entry, so these days stand for all others.
+    let entries = lint_tables(old).chain(lint_tables(new)).flat_map(|(_, lints)| lints.iter());
+    let mut days: BTreeSet<Date> = entries.filter_map(|(_, lint)| Some(lint.until?.value)).collect();
+    days.insert(LAST_DAY);
+
+    let is_lowered_on = |day: Date, rule: &'static Rule| {
+        let Some(before) = effective_level(old, day, rule, owner) else { return false };
+        // Levels are ordered from the most severe to the least.
+        before <= Level::Warning && effective_level(new, day, rule, owner).is_none_or(|after| after > before)
+    };
+    Rule::all()
+        .filter(|rule| rule.name == name || rule.group.name() == name)
+        .any(|rule| days.iter().any(|day| is_lowered_on(*day, rule)))
 }
 
 /// The warnings and errors that [`apply_lints`] removes, or lowers to a level that a review does not show.

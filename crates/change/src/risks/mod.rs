@@ -100,6 +100,18 @@ pub enum Harm {
     SharedTags,
     NewQueue,
     ShorterTtl,
+    // What only makes a later failure worse.
+    LowerPromise,
+    LowerLint,
+    LostFact,
+    NoAlerts,
+    VolatileDir,
+    NoStartScript,
+    NoWait,
+    RarerBackups,
+    RenamedBackups,
+    OtherBackupPassword,
+    NoAccessKey,
 }
 
 impl Harm {
@@ -161,7 +173,18 @@ impl Harm {
             | Self::OtherTags
             | Self::SharedTags
             | Self::NewQueue
-            | Self::ShorterTtl => None,
+            | Self::ShorterTtl
+            | Self::LowerPromise
+            | Self::LowerLint
+            | Self::LostFact
+            | Self::NoAlerts
+            | Self::VolatileDir
+            | Self::NoStartScript
+            | Self::NoWait
+            | Self::RarerBackups
+            | Self::RenamedBackups
+            | Self::OtherBackupPassword
+            | Self::NoAccessKey => None,
         }
     }
 
@@ -316,6 +339,24 @@ impl Harm {
                 "application processes with the old client do not see queued writes: replace all of them before the \
                  first `put`"
             }
+            Self::LowerPromise => "`check` then accepts a layout that survives fewer failures",
+            Self::LowerLint => "`check` then lets these findings pass in later edits",
+            Self::LostFact => "without it, `check` can no longer test what depends on it",
+            Self::NoAlerts => "alerts that depend on it no longer report a failure",
+            Self::VolatileDir => "a reboot empties this directory, so the nodes then lose their files",
+            Self::NoStartScript => {
+                "plain files have no start script that keeps roles and guards data at a restart"
+            }
+            Self::NoWait => "writes no longer wait for a replica, so a failover can lose them",
+            Self::RarerBackups => "backups are made less often, so a restore loses more writes",
+            Self::RenamedBackups => {
+                "the backups get another name, so `restore` no longer finds the old ones by itself"
+            }
+            Self::OtherBackupPassword => {
+                "backups fail until the repository accepts the new password: see `cachewright explain \
+                 backup#change-the-password`"
+            }
+            Self::NoAccessKey => "backups fail unless the role of the machine may use the bucket",
         }
     }
 }
@@ -449,6 +490,16 @@ pub(super) fn new_powers(powers: &BTreeSet<Power>) -> Hazard {
 /// A new version that reads a user's rules in another way. `losses` is such as `loses &*`.
 pub(super) fn reinterpreted_rules(losses: &str) -> Hazard {
     Hazard::new([Risk::Lockout], format!("with the new version, the user {losses}"))
+}
+
+/// `outage` is such as "does not survive the failure of the zone `a`: …".
+pub(super) fn new_outage(outage: &str) -> Hazard {
+    Hazard::new([], format!("the deployment then {outage}"))
+}
+
+/// A secret that `owner` uses, and that now reaches other servers too.
+pub(super) fn shared_secret(owner: &Deployment) -> Hazard {
+    Hazard::new([], format!("a break-in at these servers then also reveals this secret of {owner}"))
 }
 
 /// A write-behind queue, by its key, that no client flushes any more.

@@ -5,6 +5,7 @@ mod existing;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use cachewright_change::safeguards::lint_subject;
 use cachewright_compile::Compiled;
 use cachewright_compile::fix::EditedFile;
 use cachewright_diagnostic::{Diagnostics, Sources};
@@ -21,7 +22,7 @@ pub use self::existing::StackComparison;
 use crate::report::DiffReport;
 pub use crate::upgrade::UpgradeError;
 use crate::upgrade::{new_diagnostics, upgrade_edits};
-use crate::{Diff, DiffSide, Findings, diff};
+use crate::{Diff, DiffSide, FindingState, Findings, diff};
 
 /// Why the two sides of a comparison could not be prepared.
 pub enum CompareError {
@@ -121,7 +122,12 @@ impl SpecComparison {
     }
 
     pub fn report(&self) -> DiffReport<'_> {
-        let changes = diff(self.old.as_diff_side(), self.new.as_diff_side());
+        let mut changes = diff(self.old.as_diff_side(), self.new.as_diff_side());
+        // A finding that is now silenced says more than the entry in `lints` that silences it.
+        let silenced = self.findings.iter().filter(|findings| findings.state == FindingState::Silenced);
+        for finding in silenced.flat_map(|findings| findings.diagnostics.iter()) {
+            changes.deployments.retain(|(_, change)| change.subject != lint_subject(finding.rule.name));
+        }
         self.new.report(&self.old, Diff { diagnostics: self.findings.clone(), ..changes })
     }
 }

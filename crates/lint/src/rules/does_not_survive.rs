@@ -63,21 +63,8 @@ fn simulate_failures(
         return Some(Diagnostic::new(RULE, survives.span, title).help(help).owned_by(name));
     }
 
-    let groups = ReplicationGroupsByHost::new(deployment);
-    let set = ConfiguredSet::new(model, deployment);
     let domains = failure_domains(model, deployment, survives.value);
-    let mut outages = Vec::new();
-    for domain in &domains {
-        let simulation = Simulation {
-            model,
-            deployment,
-            set: &set,
-            domain,
-            domain_count: domains.len(),
-            survives: survives.value,
-        };
-        outages.extend(simulation.find_outage(&groups).map(|outage| (domain, outage)));
-    }
+    let outages = find_outages(model, deployment, &domains, survives.value);
 
     // The first outage is the title, and the others become notes.
     let ((domain, outage), other_outages) = outages.split_first()?;
@@ -89,6 +76,31 @@ fn simulate_failures(
             .note(format!("it does not survive the failure of {} either{suffix}", domains.join(" or ")));
     }
     Some(diagnostic.owned_by(name))
+}
+
+/// The first host or zone whose failure a deployment with replicas does not survive, whatever it declares: "does not
+/// survive the failure of the host `a`: …". Without Sentinel, it is enough that an operator could fail over.
+pub fn first_outage(model: &Model, deployment: &Deployment, kind: Survives) -> Option<String> {
+    let domains = failure_domains(model, deployment, kind);
+    let (domain, outage) = find_outages(model, deployment, &domains, kind).into_iter().next()?;
+    Some(format!("does not survive {}: {}", domain.describe_failure(), outage.reason))
+}
+
+fn find_outages<'d, 'm>(
+    model: &Model,
+    deployment: &Deployment,
+    domains: &'d [FailureDomain<'m>],
+    survives: Survives,
+) -> Vec<(&'d FailureDomain<'m>, Outage)> {
+    let groups = ReplicationGroupsByHost::new(deployment);
+    let set = ConfiguredSet::new(model, deployment);
+    let mut outages = Vec::new();
+    for domain in domains {
+        let simulation =
+            Simulation { model, deployment, set: &set, domain, domain_count: domains.len(), survives };
+        outages.extend(simulation.find_outage(&groups).map(|outage| (domain, outage)));
+    }
+    outages
 }
 
 /// Groups the names of failure domains by the reason of their outage, in order of appearance.

@@ -169,5 +169,6 @@ mod wrong_target_port;
 #[cfg(test)]
 mod tests;
 
+pub use self::does_not_survive::first_outage;
 pub use self::peers_locked_out::refusing_peers;
 pub use self::vulnerable_version::check_running_release;
