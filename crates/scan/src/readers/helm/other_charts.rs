@@ -3,7 +3,7 @@
 //!
 //! `read` first looks for the parts of the values that configure a server. Each becomes a `Chart`, which makes up a
 //! container for each role, with the command and the file that the real chart probably gives it. The key names here are
-//! those that public charts commonly use.
+//! those that public charts commonly use. Limits are not read, because charts differ in which `resources` they apply.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,20 +15,23 @@ use cachewright_servers::catalog::Engine;
 use cachewright_servers::catalog::image::ImageReference;
 use cachewright_servers::text::code_lines;
 
+use super::release::RENDER_HELP;
 use super::values::without_template_lines;
 use super::{MAX_CHARTS, Release};
 use crate::config_kind::is_server_config;
 use crate::process::shell::split_words;
 use crate::process::{Container, FileEntry};
-use crate::readers::kubernetes::{mark_placeholders, mark_variables, with_limits};
+use crate::readers::kubernetes::{mark_placeholders, mark_variables};
 use crate::server::server_binary;
 use crate::yaml::Yaml;
 use crate::{ExistingServer, Loader};
 
 /// The keys whose value is a *block*: lines of a configuration file. These apply to every server of a chart.
 const COMMON_BLOCKS: [&str; 4] = ["commonConfiguration", "valkeyConfig", "configmap", "extraConfig"];
-/// Sections with their own block and `extraFlags`. The last two are those of the cluster charts.
-const ROLES: [&str; 7] = ["master", "primary", "replica", "slave", "sentinel", "redis", "valkey"];
+/// Sections with a block and `extraFlags` for the server that every chart has. The last two are those of the cluster charts.
+const MAIN_ROLES: [&str; 4] = ["master", "primary", "redis", "valkey"];
+/// Such sections for other servers.
+const OTHER_ROLES: [&str; 3] = ["replica", "slave", "sentinel"];
 /// Keys that the values of a server's chart have, and the connection settings of an application do not.
 const CHART_KEYS: [&str; 11] = [
     "architecture",
@@ -113,7 +116,8 @@ fn is_server_block(block: &MappedText) -> bool {
     code_lines(block).any(|line| !line.contains("{{")) && is_server_config(&certain_lines(block))
 }
 
-/// The sections at any depth that configure an enabled server.
+/// The sections at any depth that configure an enabled server. `enabled: true` is enough, or else the first value that an
+/// edit adds would look like a new server.
 fn subcharts(values: &Yaml) -> Vec<Chart<'_>> {
     let mut charts = Vec::new();
     // CI pipelines declare containers under `services`.
@@ -121,7 +125,7 @@ fn subcharts(values: &Yaml) -> Vec<Chart<'_>> {
         let engine = engine_named(name).or_else(|| image_name(values).and_then(engine_named));
         match engine {
             _ if is_disabled(values) || is_client(values) => {}
-            Some(engine) if has_chart_keys(values) || has_settings(values) => {
+            Some(engine) if values["enabled"].is_true() || has_chart_keys(values) || has_settings(values) => {
                 charts.push(Chart { name: name.clone(), engine, values });
             }
             _ => charts.extend(subcharts(values)),
@@ -146,14 +150,11 @@ fn is_disabled(values: &Yaml) -> bool {
 /// An application's block for a server that runs elsewhere may have the keys of a chart too.
 fn is_client(values: &Yaml) -> bool {
     values["host"].as_str().is_some_and(|host| !host.is_empty())
-        && !values["enabled"].is_true()
-        && image_name(values).is_none()
-        && !has_settings(values)
 }
 
 /// The section of each role, and the top level.
 fn sections(values: &Yaml) -> impl Iterator<Item = &Yaml> {
-    ROLES.iter().map(|role| &values[*role]).chain([values])
+    MAIN_ROLES.iter().chain(&OTHER_ROLES).map(|role| &values[*role]).chain([values])
 }
 
 fn has_chart_keys(values: &Yaml) -> bool {
@@ -207,9 +208,7 @@ fn is_option(word: &Yaml) -> bool {
 /// Whether the value at a dotted path goes into the servers, so that an edit of it shows as a change of them.
 fn is_read(path: &str) -> bool {
     let key = path.rsplit('.').next().unwrap_or(path);
-    COMMON_BLOCKS.contains(&key)
-        || ["configuration", "extraFlags"].contains(&key)
-        || path == "resources.limits.memory"
+    COMMON_BLOCKS.contains(&key) || ["configuration", "extraFlags"].contains(&key)
 }
 
 fn read_charts(charts: &[Chart<'_>], release: &Release, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
@@ -234,46 +233,32 @@ fn read_charts(charts: &[Chart<'_>], release: &Release, loader: &mut Loader<'_>)
 }
 
 impl Chart<'_> {
-    /// A container for each role with its own settings, or else one for the chart.
+    /// The main server, and one for each other role with its own settings.
     fn containers(&self) -> Vec<Container> {
-        let mut roles: Vec<&str> = ROLES.into();
+        let mut roles: Vec<&str> = OTHER_ROLES.into();
         roles.retain(|role| has_own_settings(&self.values[*role]) && !is_disabled(&self.values[*role]));
-        let mut containers = Vec::new();
-        // Sentinels do not get the chart's common settings, so those still need a server. This also holds without any
-        // role.
-        if roles.iter().all(|role| *role == "sentinel") {
-            containers.push(self.container(None));
-        }
-        containers.extend(roles.into_iter().map(|role| self.container(Some(role))));
-        containers
+        let others = roles.into_iter().map(|role| self.container(Some(role)));
+        std::iter::once(self.container(None)).chain(others).collect()
     }
 
-    /// The container for the section of one role, or with `None` for the top level of the values.
+    /// The container for the section of one role, or with `None` for the main server.
     fn container(&self, role: Option<&str>) -> Container {
         let name = &self.name;
         // The sections that apply to this role, the most specific last.
-        let mut sections = Vec::new();
-        if role != Some("sentinel") {
-            sections.push(self.values);
-        }
-        if let Some(role) = role {
-            sections.push(&self.values[role]);
-        }
+        let sections = match role {
+            Some("sentinel") => vec![&self.values["sentinel"]],
+            Some(role) => vec![self.values, &self.values[role]],
+            None => std::iter::once(self.values).chain(MAIN_ROLES.map(|role| &self.values[role])).collect(),
+        };
 
-        let unknown = Unknown::new(
-            UnknownScope::AnySetting,
-            name.span(),
-            "its Helm chart may add settings to these values",
-        )
-        .help("run `helm template CHART --values FILE | cachewright check -`");
-        let resources =
-            sections.iter().rev().map(|section| &section["resources"]).find(|resources| !resources.is_null());
+        let reason = "its Helm chart may add settings to these values";
+        let unknown = Unknown::new(UnknownScope::AnySetting, name.span(), reason).help(RENDER_HELP);
         let mut container = Container {
             name: role
                 .map_or_else(|| name.clone(), |role| name.with_text(format!("{}/{role}", name.as_str()))),
             image: self.image(),
             entrypoint: Some(self.command(role, &sections)),
-            runtime: Runtime { is_managed: true, ..with_limits(resources.unwrap_or(&Yaml::default())) },
+            runtime: Runtime::managed(cachewright_platforms::kubernetes::platform()),
             unknowns: vec![unknown],
             ..Container::default()
         };

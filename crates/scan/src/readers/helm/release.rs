@@ -16,6 +16,8 @@ use crate::unsupported::is_yaml_template;
 use crate::yaml::{Yaml, YamlValue};
 use crate::{FileKind, Loader};
 
+pub(super) const RENDER_HELP: &str = "run `helm template CHART --values FILE | cachewright check -`";
+
 /// A chart with its version and values. Values are added in Helm's order, so later ones override earlier ones. A
 /// *known* chart is one in schemas/charts.toml, and a *local* chart is one in the repository that depends on a known
 /// chart.
@@ -154,8 +156,7 @@ impl Release {
 
     /// Marks the servers of this release as partly checked.
     pub(in crate::readers) fn add_unknown(&mut self, span: Span, reason: impl Into<String>) {
-        let help = "run `helm template CHART --values FILE | cachewright check -`";
-        self.unknowns.push(Unknown::new(UnknownScope::AnySetting, span, reason).help(help));
+        self.unknowns.push(Unknown::new(UnknownScope::AnySetting, span, reason).help(RENDER_HELP));
     }
 
     /// Fingerprints the chart and `values`, which are the values of the release's servers, so that `diff` sees any edit.

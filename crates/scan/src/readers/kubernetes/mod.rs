@@ -21,7 +21,6 @@ use cachewright_model::runtime::Runtime;
 
 pub(super) use self::environment::{mark_placeholders, mark_variables};
 use self::manifests::{ChartOrigin, Manifests, Resource};
-pub(super) use self::runtime::with_limits;
 use super::helm::{self, Release};
 use crate::format::mentions_server;
 use crate::loader::InputFile;

@@ -129,7 +129,7 @@ fn literal_variables(container: &Yaml) -> Environment {
 }
 
 /// A runtime with the memory limit of a `resources` field. Zero means no limit.
-pub(in crate::readers) fn with_limits(resources: &Yaml) -> Runtime {
+pub(super) fn with_limits(resources: &Yaml) -> Runtime {
     let limit = &resources["limits"]["memory"];
     let millibytes = limit.as_str().and_then(milli_units).filter(|value| *value > 0);
     Runtime {
