@@ -13,6 +13,7 @@ mod support;
 mod backup;
 mod cases;
 mod catalog_cli;
+mod charts;
 mod check_formats;
 mod cli;
 mod compose_services;

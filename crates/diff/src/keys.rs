@@ -6,10 +6,6 @@ use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use cachewright_model::runtime::Values;
 use cachewright_model::{Fingerprint, KeyEdit};
 
-/// Charts and operators put these into the pods, which are then replaced.
-const POD_VALUES: [&str; 6] =
-    ["affinity", "nodeSelector", "podAnnotations", "podLabels", "resources", "tolerations"];
-
 /// Turns an edit into a change. The change has no action, because only some callers know what the edit costs.
 pub(super) fn change(edit: &KeyEdit) -> Change {
     let shown = |value: &Option<Fingerprint>| match value {
@@ -41,10 +37,15 @@ pub(super) fn value_changes(old: &Values, new: &Values, has_server_changes: bool
             edits.push(edit);
         }
     }
-    edits.iter().map(value_change).collect()
+    edits.iter().filter(|edit| !is_bump(edit, old, new)).map(change).collect()
 }
 
-fn value_change(edit: &KeyEdit) -> Change {
-    let replaces_pods = edit.path.split('.').any(|part| POD_VALUES.contains(&part));
-    Change { action: replaces_pods.then_some(Action::Restart), ..change(edit) }
+/// The change of the chart version, if that replaces the pods. It is then a change of each server, and not of the values.
+pub(super) fn chart_bump(old: &Values, new: &Values) -> Option<Change> {
+    let edit = old.unread.edits(&new.unread).into_iter().find(|edit| is_bump(edit, old, new))?;
+    Some(change(&edit).action(Action::Restart))
+}
+
+fn is_bump(edit: &KeyEdit, old: &Values, new: &Values) -> bool {
+    edit.path == Values::CHART_VERSION && old.restarts_on_bump && new.restarts_on_bump
 }

@@ -424,7 +424,8 @@ pub(super) fn key_changes(old: &Runtime, new: &Runtime, is_explained: bool) -> V
     // A service without `networks` is on the default network. With the key, it is only on those that it lists.
     let leaves_default =
         old.other_keys.find("networks").is_none() && !new.other_keys.contains("networks.default");
-    let mut changes = Vec::new();
+    let values = old.values.as_ref().zip(new.values.as_ref());
+    let mut changes = Vec::from_iter(values.and_then(|(old, new)| keys::chart_bump(old, new)));
     for edit in old.other_keys.edits(&new.other_keys) {
         let change = keys::change(&edit).action(Action::Restart);
         changes.push(match edit.top_key() {
@@ -437,8 +438,6 @@ pub(super) fn key_changes(old: &Runtime, new: &Runtime, is_explained: bool) -> V
                 let note = "Kubernetes cannot change this field of an existing workload, so the workload must be created again; its volumes stay as they are";
                 Change { hazard: None, ..change.action(Action::Manual("by hand".to_owned())).note(note) }
             }
-            // The chart's values already show an edit of these, and the chart may have defaults for them.
-            "resources" if new.values.is_some() => continue,
             "networks" if edit.new.is_none() || leaves_default => change.risky(Harm::LeftNetwork.hazard()),
             _ => change,
         });

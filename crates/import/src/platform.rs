@@ -277,9 +277,12 @@ fn left_out_keys(runtime: &Runtime, sources: &Sources) -> Option<Note> {
     let mut keys: Vec<(String, Span)> = Vec::new();
     // A server from a Helm chart has values. Any other has the keys of its service or pod.
     if let Some(values) = &runtime.values {
-        for (path, span) in values.unread.paths() {
+        // These go into the pod unchanged, and no other note names them.
+        let is_copied = |key: &str| ["lifecycleHooks", "podAnnotations", "podLabels"].contains(&key);
+        let copied = values.read.paths().filter(|(path, _)| path.split('.').any(is_copied));
+        for (path, span) in values.unread.paths().chain(copied) {
             if !Values::CHART_KEYS.contains(&path) {
-                // The first two levels are enough to recognize a value, such as `master.nodeSelector`.
+                // The first two levels are enough to recognize a value, such as `master.sidecars`.
                 let prefix: Vec<&str> = path.split('.').take(2).collect();
                 keys.push((prefix.join("."), span));
             }

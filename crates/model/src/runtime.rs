@@ -208,11 +208,16 @@ pub struct Values {
     pub read: Fingerprints,
     /// The values that cachewright does not interpret.
     pub unread: Fingerprints,
+    /// Whether the release has one exact chart version, and the chart replaces its pods whenever that changes.
+    pub restarts_on_bump: bool,
+    /// The value that sets the type of the `strategy` of the chart's Deployment.
+    pub strategy_field: Option<String>,
 }
 
 impl Values {
     /// In [`Values::unread`], these say which chart it is: its name, its repository and its version.
-    pub const CHART_KEYS: [&'static str; 3] = ["chart", "chart repository", "chart version"];
+    pub const CHART_KEYS: [&'static str; 3] = ["chart", "chart repository", Self::CHART_VERSION];
+    pub const CHART_VERSION: &'static str = "chart version";
 }
 
 /// What a Compose project is named after.

@@ -1,7 +1,7 @@
 //! Detects containers that save to the same directory of a volume.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::runtime::Mount;
+use cachewright_model::runtime::{Mount, Runtime};
 use cachewright_model::{EffectiveConfig, Model, ReadConfig};
 use cachewright_servers::names::{APPENDDIRNAME, APPENDFILENAME, DBFILENAME};
 
@@ -20,7 +20,7 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     if mount.is_read_only {
         return None;
     }
-    let Some(other) = mount.shared_with else { return check_rollout(mount) };
+    let Some(other) = mount.shared_with else { return check_rollout(mount, server.runtime) };
     let dir = server.data_dir()?;
     // The copies of one declaration have the same paths, unless those come from the numbered name of the pod.
     let are_identical_copies = other == mount.span
@@ -55,12 +55,16 @@ fn is_unnumbered(path: Option<&str>) -> bool {
 
 /// Reports a volume that two pods use during a rolling update. This does not depend on what the server saves: a claim
 /// that only one node can use holds up the new pod anyway.
-fn check_rollout(mount: &Mount) -> Option<Diagnostic> {
+fn check_rollout(mount: &Mount, runtime: &Runtime) -> Option<Diagnostic> {
     if !mount.is_shared_in_rollout {
         return None;
     }
+    let help = match runtime.values.as_ref().and_then(|values| values.strategy_field.as_ref()) {
+        Some(field) => format!("set the chart's value `{field}` to `Recreate`"),
+        None => "set `strategy: {type: Recreate}`, or use a StatefulSet".to_owned(),
+    };
     let diagnostic = Diagnostic::new(RULE, mount.span, "in a rollout, the old and the new pod both use this volume")
-        .help("set `strategy: {type: Recreate}`, or use a StatefulSet")
+        .help(help)
         .note("the new pod waits for a ReadWriteOnce claim on another node, or loads the data before the old one saves it");
     Some(diagnostic)
 }

@@ -35,8 +35,11 @@ pub(in crate::readers) struct Chart {
     /// Top-level values that the chart does not have, each with where they belong.
     #[serde(default)]
     ignored: Vec<IgnoredValues>,
+    /// Whether every new chart version changes the template of the pods.
+    #[serde(default)]
+    pub restarts_on_bump: bool,
     /// The newest chart version that `images` covers.
-    last_known: Version,
+    pub(super) last_known: Version,
     /// (Chart version, image tag), in ascending order.
     images: Vec<(Version, String)>,
 }

@@ -21,11 +21,12 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
 use cachewright_diagnostic::MappedText;
 use cachewright_model::runtime::Values;
+use cachewright_model::{Unknown, UnknownScope};
 use minijinja::value::{Enumerator, Object, ObjectRepr};
 use minijinja::{Environment, UndefinedBehavior, Value, context};
 
 use super::chart::{Chart, highest_version};
-use super::release::Release;
+use super::release::{RENDER_HELP, Release};
 use super::values::without_template_lines;
 use crate::readers::kubernetes::mark_placeholders;
 use crate::yaml::{Yaml, YamlValue};
@@ -112,29 +113,39 @@ pub(in crate::readers) fn render(chart: &'static Chart, release: &mut Release) -
     let text = ENVIRONMENT.get_template(&chart.template).and_then(|template| template.render(context));
     let text = text.inspect_err(|error| tracing::debug!("cannot render the chart {}: {error:#}", chart.name));
     let documents = text.ok().and_then(|text| Yaml::parse(&MappedText::derived(text, span)).ok());
-    let documents = documents.iter().flatten().map(|document| rendering.fill_in(document)).collect();
+    let documents: Vec<_> = documents.iter().flatten().map(|document| rendering.fill_in(document)).collect();
     release.unknowns = std::mem::take(&mut rendering.release().unknowns);
+    if let Some(stated) = release.version.as_ref().filter(|_| version > chart.last_known) {
+        let reason = format!("cachewright only knows its chart up to version {}", chart.last_known);
+        release.unknowns.push(Unknown::new(UnknownScope::Version, stated.span(), reason).help(RENDER_HELP));
+    }
+
     let read = rendering.read();
-    (documents, release.fingerprints(&release.values, |path| is_followed(path, &read)))
+    let mut values = release.fingerprints(&release.values, |path| is_followed(path, &read));
+    // An edit of a range may leave the installed version as it is.
+    let is_exact =
+        release.version.as_ref().is_some_and(|text| text.trim_start_matches('v') == version.to_string());
+    values.restarts_on_bump = chart.restarts_on_bump && is_exact;
+    let field = documents.iter().find_map(|document| document["metadata"]["strategyField"].as_str());
+    values.strategy_field = field.map(str::to_owned);
+    (documents, values)
 }
 
 /// Whether an edit of the value at `path` shows as a change of the servers. `read` has the paths that the template has used.
 fn is_followed(path: &str, read: &BTreeSet<String>) -> bool {
-    // Of `resources`, only the memory limit is followed. Neither do we follow which Secret has a password.
-    let is_other_resource = path.contains("resources.") && !path.ends_with("limits.memory");
-    if is_other_resource || path.contains("Secret") {
-        return false;
-    }
     let mut prefixes = path.match_indices('.').map(|(end, _)| &path[..end]).chain([path]);
-    prefixes.any(|prefix| read.contains(prefix))
+    // We do not follow which Secret has a password.
+    !path.contains("Secret") && prefixes.any(|prefix| read.contains(prefix))
 }
 
 /// The prefix for the names of a release's resources, as nearly all charts derive it.
 fn full_name(chart: &Chart, release: &Release) -> MappedText {
+    let suffix = non_empty_text(&release.values["nameOverride"]).map(mark_placeholders);
+    let suffix = suffix.unwrap_or_else(|| release.name.with_text(chart.name.as_str()));
     let name = match non_empty_text(&release.values["fullnameOverride"]) {
         Some(name) => mark_placeholders(name),
-        None if release.name.contains(&chart.name) => release.name.clone(),
-        None => release.name.with_text(format!("{}-{}", release.name.as_str(), chart.name)),
+        None if release.name.contains(suffix.as_str()) => release.name.clone(),
+        None => [release.name.clone(), suffix.with_text("-"), suffix].into_iter().collect(),
     };
     name.located_at(release.chart.span())
 }
