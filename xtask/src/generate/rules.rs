@@ -65,9 +65,9 @@ fn describe_level(rule: &Rule) -> String {
     match (rule.enabled, rule.level) {
         (Enabled::Always, Level::Error) if rule.is_offline() => "Always an error".into(),
         (Enabled::Always, level) => format!("Level {}, which `[lints]` cannot change", level.name()),
-        (Enabled::ByDefault, Level::Error) => "An error, unless `[lints]` says otherwise".into(),
-        (Enabled::ByDefault, Level::Warning) => "A warning, unless `[lints]` says otherwise".into(),
-        (Enabled::ByDefault, level) => format!("Level {}, unless `[lints]` says otherwise", level.name()),
-        (Enabled::OptIn, _) => "Off, until `[lints]` asks for it".into(),
+        (Enabled::ByDefault, Level::Error) => "An error by default".into(),
+        (Enabled::ByDefault, Level::Warning) => "A warning by default".into(),
+        (Enabled::ByDefault, level) => format!("Level {} by default", level.name()),
+        (Enabled::OptIn, _) => "Off by default".into(),
     }
 }
