@@ -9,7 +9,7 @@
 //!   after the time that a failover takes at least. See [`Leased`].
 //! - **A deadline.** A host refuses to stop a unit after that time. See [`Fleet::stop_deadline`].
 //!
-//! docs/apply-reference.md lists which of them covers which command.
+//! docs/apply-reference.md lists the cases that none of them covers.
 
 use std::time::{Duration, SystemTime};
 
