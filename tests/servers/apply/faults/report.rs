@@ -1,4 +1,4 @@
-//! Formats the results: a line for each scenario, and the summary table that docs/performance.md shows.
+//! Formats the results: a line for each scenario, and a summary table.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
