@@ -33,7 +33,29 @@ fn command_reference() -> Result<GeneratedFile> {
         }
     }
     let overview = output_as_code_block(dir.path(), "--help")?;
-    GeneratedFile::below_marker("docs/commands.md", &(overview + &String::from_iter(sections)))
+    let sections = describe_shared_options_once(&String::from_iter(sections));
+    GeneratedFile::below_marker("docs/commands.md", &(overview + &sections))
+}
+
+/// Moves the descriptions that several commands share to a last section. The commands keep the option's name.
+fn describe_shared_options_once(sections: &str) -> String {
+    const MIN_COMMANDS: usize = 3;
+    let paragraphs: Vec<&str> = sections.split("\n\n").collect();
+    let mut kept = Vec::new();
+    let mut shared = BTreeSet::new();
+    for &paragraph in &paragraphs {
+        let name = paragraph.lines().next().unwrap_or_default();
+        // The last option of a command may have the end of the code block in its paragraph.
+        let is_option = name.trim_start().starts_with('-') && !paragraph.contains("```");
+        if is_option && paragraphs.iter().filter(|other| **other == paragraph).count() >= MIN_COMMANDS {
+            kept.push(name);
+            shared.insert(paragraph);
+        } else {
+            kept.push(paragraph);
+        }
+    }
+    let shared = Vec::from_iter(shared).join("\n\n");
+    format!("{}\n## Shared options\n\n```text\n{shared}\n```\n", kept.join("\n\n"))
 }
 
 /// What a successful command prints, as a Markdown code block without trailing spaces.
