@@ -466,20 +466,20 @@ fn adapt_to_source(change: &mut Change, old: &Side<'_>, new: &Side<'_>) {
         change.access = None;
         change.note = None;
     }
-    let is_chart = new.container().is_some_and(|runtime| runtime.values.is_some() && !runtime.is_managed);
-    let is_in_image = new.runtime().is_some_and(|(runtime, _)| runtime.is_image_only);
-    // Commands are no option in these cases. They would show hidden rules; a new image or command line means a new
-    // container or process; and the charts that we know put a checksum of the configuration into their pods, so that
-    // an edit replaces them.
-    let needs_restart =
-        is_hidden || is_chart || is_in_image || old.is_flag(&change.subject) || new.is_flag(&change.subject);
-    if needs_restart && matches!(change.action, Some(Action::Commands(_))) {
-        change.action = Some(Action::Restart);
-    }
-    if new.container().is_some_and(|runtime| runtime.is_managed)
-        && matches!(change.action, Some(Action::Commands(_)))
-    {
-        change.action = Some(Action::ByService("as its chart or operator decides".to_owned()));
+    if matches!(change.action, Some(Action::Commands(_))) {
+        // Commands would show hidden rules, and a new image or command line means a new container or process.
+        let is_in_image = new.runtime().is_some_and(|(runtime, _)| runtime.is_image_only);
+        let is_flag = old.is_flag(&change.subject) || new.is_flag(&change.subject);
+        let values = new.values();
+        if is_hidden
+            || is_in_image
+            || is_flag
+            || values.as_ref().is_some_and(|values| values.restarts_on_config)
+        {
+            change.action = Some(Action::Restart);
+        } else if values.is_some() || new.is_managed() {
+            change.action = Some(Action::ByService("as its chart or operator decides".to_owned()));
+        }
     }
     hide_name(change, [old, new]);
 }
@@ -593,14 +593,18 @@ impl<'m> Side<'m> {
             && !has_unknown_copies
     }
 
+    fn is_managed(&self) -> bool {
+        self.container().is_some_and(|runtime| runtime.is_managed)
+    }
+
     /// Whether only the names of some values suggest this server, in a chart that we do not know.
     fn is_guess(&self) -> bool {
-        self.hides_settings() && self.container().is_some_and(|runtime| runtime.is_managed)
+        self.hides_settings() && self.is_managed()
     }
 
     /// Whether its keys outlive a restart, in its files or on a peer. `None` if that could not be read.
     fn keeps_data(&self) -> Option<bool> {
-        if self.hides_settings() || self.container().is_some_and(|runtime| runtime.is_managed) {
+        if self.hides_settings() || self.is_managed() {
             None
         } else if !self.node.deployment.is_standalone() {
             Some(true)

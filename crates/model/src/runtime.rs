@@ -210,6 +210,8 @@ pub struct Values {
     pub unread: Fingerprints,
     /// Whether the release has one exact chart version, and the chart replaces its pods whenever that changes.
     pub restarts_on_bump: bool,
+    /// Whether the chart is known to replace its pods whenever their configuration file changes.
+    pub restarts_on_config: bool,
     /// The value that sets the type of the `strategy` of the chart's Deployment.
     pub strategy_field: Option<String>,
 }

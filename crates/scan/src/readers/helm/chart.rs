@@ -38,6 +38,8 @@ pub(in crate::readers) struct Chart {
     /// Whether every new chart version changes the template of the pods.
     #[serde(default)]
     pub restarts_on_bump: bool,
+    /// From this chart version on, an edit of the configuration changes the template of the pods.
+    pub(super) checksum_since: Option<Version>,
     /// The newest chart version that `images` covers.
     pub(super) last_known: Version,
     /// (Chart version, image tag), in ascending order.
