@@ -48,7 +48,7 @@ fn run_all(sizes: &[usize]) {
     let dir = tempfile::Builder::new().prefix("cachewright-bench-").tempdir_in(TMPFS).unwrap();
     bench_startup(dir.path());
     println!(
-        "\n{:<6} {:>6} {:>6} {:>9} {:>8} {:>8} {:>8} {:>6} {:>8} {:>8} {:>6} {:>8} {:>6} {:>6}",
+        "\n{:<8} {:>6} {:>6} {:>9} {:>8} {:>8} {:>8} {:>6} {:>8} {:>8} {:>6} {:>8} {:>6} {:>6}",
         "fleet",
         "nodes",
         "files",
@@ -64,7 +64,7 @@ fn run_all(sizes: &[usize]) {
         "peak",
         "again"
     );
-    for (name, fleet) in [("plain", Fleet::Plain), ("mixed", Fleet::Mixed)] {
+    for (name, fleet) in [("plain", Fleet::Plain), ("mixed", Fleet::Mixed), ("clusters", Fleet::Clusters)] {
         for nodes in sizes {
             bench_fleet(dir.path(), name, fleet, *nodes);
         }
@@ -140,7 +140,7 @@ fn bench_fleet(dir: &Path, name: &str, fleet: Fleet, nodes: usize) {
     let write = median(times.render);
     let unchanged = median(times.render_unchanged);
     println!(
-        "{name:<6} {nodes:>6} {files:>6} {bytes:>9} {:>8} {:>8} {:>8} {:>6.2} {:>8} {:>8} {:>6.2} {:>8} {peak:>6} {peak_unchanged:>6}",
+        "{name:<8} {nodes:>6} {files:>6} {bytes:>9} {:>8} {:>8} {:>8} {:>6.2} {:>8} {:>8} {:>6.2} {:>8} {peak:>6} {peak_unchanged:>6}",
         ms(median(times.check)),
         ms(write_baseline),
         ms(write),

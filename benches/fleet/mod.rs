@@ -12,6 +12,8 @@ pub(crate) enum Fleet {
     /// Like in a large company: one large cluster, medium ones, hundreds of small deployments with Sentinel and their
     /// own users, independent servers and memcached.
     Mixed,
+    /// Ten clusters of equal size, so that every node has links to others.
+    Clusters,
 }
 
 impl Fleet {
@@ -31,6 +33,11 @@ impl Fleet {
                 }
                 spec.standalone("pages", nodes * 15 / 100, 6400);
                 spec.memcached(nodes / 20);
+            }
+            Fleet::Clusters => {
+                for number in 0..10 {
+                    spec.cluster(&format!("events-{number}"), nodes / 10, 7000 + 100 * number);
+                }
             }
         }
         spec.text
