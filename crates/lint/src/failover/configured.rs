@@ -2,7 +2,8 @@
 //! those that a failure takes down.
 
 use cachewright_model::failover::replication_groups;
-use cachewright_model::{Deployment, Model, Node, ReadConfig, Topology};
+use cachewright_model::{Deployment, EffectiveConfig, Model, Node, ReadConfig, Topology};
+use cachewright_servers::names::CLUSTER_NODE_TIMEOUT;
 
 use super::{
     Condition, Doubt, Electorate, Evidence, Failover, FailureDomain, Obstacle, ObstacleKind, Watch,
@@ -18,6 +19,8 @@ pub(crate) struct ConfiguredSet<'m> {
     sentinels: Option<&'m Deployment>,
     /// Each initial primary, with its replicas.
     groups: Vec<(usize, Vec<usize>)>,
+    /// The `cluster-node-timeout` of each node of a cluster. Each simulation needs those of all primaries.
+    node_timeouts: Vec<Result<u64, Doubt>>,
 }
 
 /// The [`Evidence`] of a [`ConfiguredSet`] while the hosts of `domain`, if any, are down. A configuration shows no
@@ -33,7 +36,11 @@ impl<'m> ConfiguredSet<'m> {
             Topology::Sentinel { monitor, .. } => sentinel_set(model, &monitor.sentinel_set),
             _ => None,
         };
-        ConfiguredSet { deployment, sentinels, groups: replication_groups(deployment) }
+        let mut node_timeouts = Vec::new();
+        if deployment.in_cluster() {
+            node_timeouts.extend(deployment.configs().map(|config| number(config, CLUSTER_NODE_TIMEOUT)));
+        }
+        ConfiguredSet { deployment, sentinels, groups: replication_groups(deployment), node_timeouts }
     }
 
     /// The initial primaries, in the order of their shards.
@@ -83,8 +90,13 @@ impl Evidence for Failure<'_> {
     }
 
     fn setting(&self, server: usize, name: &str) -> Result<u64, Doubt> {
-        let config = self.set.deployment.config_for(self.set.node(server).ok_or_else(|| unseen("a node"))?);
-        config.number_as(name).or_else(|| config.boolean(name).map(u64::from)).ok_or_else(|| unseen(name))
+        if name == CLUSTER_NODE_TIMEOUT
+            && let Some(timeout) = self.set.node_timeouts.get(server)
+        {
+            return timeout.clone();
+        }
+        let node = self.set.node(server).ok_or_else(|| unseen("a node"))?;
+        number(self.set.deployment.config_for(node), name)
     }
 
     fn replicas(&self, primary: usize) -> Result<Vec<usize>, Doubt> {
@@ -130,6 +142,11 @@ impl Evidence for Failure<'_> {
     fn reaches(&self, _node: usize, peer: usize) -> Condition {
         self.runs(peer)
     }
+}
+
+/// A numeric setting, or 0 or 1 for a boolean one.
+fn number(config: EffectiveConfig<'_>, name: &str) -> Result<u64, Doubt> {
+    config.number_as(name).or_else(|| config.boolean(name).map(u64::from)).ok_or_else(|| unseen(name))
 }
 
 fn unseen(what: &str) -> Doubt {

@@ -12,8 +12,9 @@ use cachewright_model::spec::Survives;
 use cachewright_model::{Deployment, Model, Topology};
 
 use crate::failover::{
-    ConfiguredSet, Failover, FailureDomain, FaultTolerance, MIN_SENTINELS, ObstacleKind, failure_domains,
-    fault_tolerance, help_to_spread_primaries, majority, sentinel_hosts_span,
+    ConfiguredSet, Failover, FailureDomain, FaultTolerance, MIN_SENTINELS, ObstacleKind,
+    ReplicationGroupsByHost, failure_domains, fault_tolerance, help_to_spread_primaries, majority,
+    sentinel_hosts_span,
 };
 use crate::nodes::sentinel_set;
 use crate::rule;
@@ -72,9 +73,10 @@ fn check_domains(
         // Clusters that declare `survives` are left to the rule `does-not-survive`.
         Topology::Cluster { .. } if tolerance == FaultTolerance::Undeclared => {
             let set = ConfiguredSet::new(model, deployment);
+            let groups = ReplicationGroupsByHost::new(deployment);
             domains.iter().find_map(|domain| {
                 check_single_machine(model, deployment, domain, kind)
-                    .or_else(|| check_primaries(deployment, &set, domain, kind, domains.len()))
+                    .or_else(|| check_primaries(deployment, &set, &groups, domain, kind, domains.len()))
             })
         }
         _ => None,
@@ -174,14 +176,21 @@ fn hosts_span(deployment: &Deployment) -> Span {
 fn check_primaries(
     deployment: &Deployment,
     set: &ConfiguredSet<'_>,
+    groups: &ReplicationGroupsByHost,
     domain: &FailureDomain<'_>,
     kind: Survives,
     places: usize,
 ) -> Option<Diagnostic> {
     let is_lost = |primary: &usize| deployment.nodes.get(*primary).is_some_and(|node| domain.contains(node));
-    // All primaries in the domain have the same voters left, so the first election shows whether there is a majority.
-    let mut failovers =
-        set.primaries().filter(is_lost).map(|primary| set.failover_without(domain, primary)).peekable();
+    let lost: Vec<usize> =
+        groups.affected_by(domain).map(|(_, (primary, _))| *primary).filter(is_lost).collect();
+    // A large cluster has hundreds of hosts that leave a majority, and each simulation would ask all primaries.
+    let primaries = deployment.primary_count();
+    if primaries - lost.len() >= majority(primaries) {
+        return None;
+    }
+    // All primaries in the domain have the same voters left, so the first election speaks for all.
+    let mut failovers = lost.iter().map(|primary| set.failover_without(domain, *primary)).peekable();
     let ObstacleKind::TooFewVotes { needed, available, total } =
         failovers.peek()?.election.as_ref().err()?.obstacle()?.kind
     else {

@@ -4,6 +4,7 @@
 //! which the old primary is a replica.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use cachewright_model::failover::can_be_promoted;
 use cachewright_model::{Deployment, Model, Node, Topology};
 use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY};
 
@@ -22,6 +23,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             || deployment.nodes.first().is_some_and(|primary| model.peers.has_each_kind_of_replica(primary));
         // With `survives = "nothing"`, the missing failover is intended.
         if !are_replicas_known || tolerance == FaultTolerance::Nothing || deployment.has_invalid(&inputs) {
+            continue;
+        }
+        // Each simulation asks all other primaries, so a large cluster is only simulated if there is something to find.
+        if deployment.in_cluster() && deployment.nodes.iter().all(|node| can_be_promoted(deployment, node)) {
             continue;
         }
         let set = ConfiguredSet::new(model, deployment);
