@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::iter::once;
 
 use cachewright_diagnostic::{Span, Spanned, quoted_list};
+use cachewright_model::peers::Peer;
 use cachewright_model::spec::Purpose;
 use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Node, ReadConfig, Topology};
 use cachewright_servers::names::CLUSTER_ENABLED;
@@ -31,6 +32,13 @@ pub(super) fn matching_nodes<'m>(
     predicate: impl Fn(&EffectiveConfig<'m>) -> bool,
 ) -> Vec<EffectiveConfig<'m>> {
     servers.configs().filter(predicate).collect()
+}
+
+/// Whether any server or sentinel has this setting. Each has about ten links, so this takes far fewer lookups than
+/// asking for each link.
+pub(super) fn is_set_anywhere(model: &Model, name: &str) -> bool {
+    let declared = model.servers_and_sentinels().flat_map(Deployment::configs);
+    declared.chain(model.peers.iter().map(Peer::config)).any(|config| config.setting(name).is_some())
 }
 
 /// Combinations of settings that prevent a start, each with the first affected node.

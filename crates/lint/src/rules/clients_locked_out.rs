@@ -28,7 +28,8 @@ rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault,
 inventory::submit!(ObstacleRule { rule: RULE, covers: |kind| kind == ObstacleKind::ClientLogin });
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(model.links().iter().filter_map(check_successor));
+    let future_links = model.links_where(|kind| matches!(kind, LinkKind::FutureReplication));
+    diagnostics.extend(future_links.iter().filter_map(check_successor));
     diagnostics.extend(model.peers.iter().flat_map(urls::check));
     // The rule also runs on inputs that only show the links between servers. The rest needs their settings.
     if !model.knowledge.known.includes(Facts::of(&[Fact::Settings, Fact::ProtectedMode])) {
@@ -50,9 +51,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// problem: a spec gives all servers of a set the same users.
 fn check_successor(link: &Link<'_>) -> Option<Diagnostic> {
     // After a failover, the old primary connects to its successor as a replica, so it is the link's client.
-    let Link { client: primary, server: successor, kind: LinkKind::FutureReplication, .. } = link else {
-        return None;
-    };
+    let Link { client: primary, server: successor, .. } = link;
     let primary_peer = primary.peer().filter(|peer| peer.replicaof().is_none())?;
     let losses = client_losses(primary_peer.users.as_ref()?, successor.peer()?.users.as_ref()?);
     let loss = losses.first()?;

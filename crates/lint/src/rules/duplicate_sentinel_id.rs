@@ -9,10 +9,7 @@ use crate::rule;
 rule!("duplicate-sentinel-id", group: Topology, level: Error, enabled: ByDefault, needs: Addresses);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for Link { client, server, kind, .. } in model.links() {
-        if !matches!(kind, LinkKind::Voting { .. }) {
-            continue;
-        }
+    for Link { client, server, .. } in model.links_where(|kind| matches!(kind, LinkKind::Voting { .. })) {
         let (Some(client), Some(server)) = (client.peer(), server.peer()) else { continue };
         let (Some(id), Some(earlier)) = (&client.sentinel_id, &server.sentinel_id) else { continue };
         // Each pair has a link in both directions. Report the later of the two lines.

@@ -17,7 +17,7 @@ rule!("forgeable-hello", group: Security, level: Warning, enabled: ByDefault, ne
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut seen = BTreeSet::new();
-    for link in model.links().into_iter().filter(|link| matches!(link.kind, LinkKind::Monitoring(_))) {
+    for link in model.links_where(|kind| matches!(kind, LinkKind::Monitoring(_))) {
         let deployment = link.server.config.deployment;
         let has_known_users = !has_invalid_users(deployment) && !link.server.is_unknown(ACL_PUBSUB_DEFAULT);
         if !has_known_users || !seen.insert(std::ptr::from_ref(deployment)) {

@@ -41,7 +41,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// The logins whose users are known. Links that log in to the same users in the same way count once.
 pub(super) fn peer_logins(model: &Model) -> Vec<PeerLogin<'_>> {
     let mut seen = BTreeSet::new();
-    let mut logins: Vec<PeerLogin<'_>> = model.links().into_iter().filter_map(PeerLogin::new).collect();
+    // The cluster bus has no login.
+    let links = model.links_where(|kind| !matches!(kind, LinkKind::Cluster));
+    let mut logins: Vec<PeerLogin<'_>> = links.into_iter().filter_map(PeerLogin::new).collect();
     logins.retain(|login| seen.insert((std::ptr::from_ref(login.server()), login.user.span, login.tasks)));
     logins
 }

@@ -9,11 +9,15 @@ use cachewright_model::peers::{Link, LinkKind, Route};
 use cachewright_model::{Model, ReadConfig};
 use cachewright_servers::names::{PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION};
 
+use crate::nodes::is_set_anywhere;
 use crate::rule;
 
 rule!("plaintext-links", group: Security, level: Warning, enabled: ByDefault, needs: Links);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if !is_set_anywhere(model, TLS_PORT) {
+        return;
+    }
     let mut reported = BTreeSet::new();
     for diagnostic in model.links().iter().filter_map(check_link) {
         if reported.insert((diagnostic.owner.clone(), diagnostic.span())) {

@@ -14,13 +14,16 @@ rule!("replica-lacks-module", group: Durability, level: Warning, enabled: ByDefa
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut reported = BTreeSet::new();
-    for link in model.links().into_iter().filter(|link| link.kind.is_replication()) {
+    for link in model.links_where(|kind| kind.is_replication()) {
         let replica = link.client;
         let primary = link.server;
         let Some((loaded, needed)) = modules(&replica).zip(modules(&primary)) else { continue };
         let missing: Vec<&str> = needed.difference(&loaded).map(String::as_str).collect();
+        if missing.is_empty() {
+            continue;
+        }
         let span = replica.config.setting_or_node_span(LOADMODULE);
-        if missing.is_empty() || !reported.insert(span) {
+        if !reported.insert(span) {
             continue;
         }
         let is_in_image = primary.runtime().is_some_and(|runtime| runtime.image.is_some())

@@ -13,6 +13,7 @@ use cachewright_servers::names::RENAME_COMMAND;
 use cachewright_servers::value::Value;
 
 use crate::failover::{ObstacleKind, ObstacleRule, PeerTask};
+use crate::nodes::is_set_anywhere;
 use crate::rule;
 
 rule!("required-command-renamed", group: Operations, level: Error, enabled: ByDefault, needs: Links);
@@ -57,6 +58,9 @@ struct Breakage<'h> {
 }
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if !is_set_anywhere(model, SETTING) {
+        return;
+    }
     let has_scripts = model.knowledge.known.has(Fact::Rendered);
     // The key is where the server or its deployment is declared, and where `rename-command` is set. The nodes of a
     // deployment mostly share one setting, which gets one finding.

@@ -17,8 +17,7 @@ rule!("sentinels-disagree", group: Topology, level: Warning, enabled: ByDefault,
 const HELP: &str = "give all sentinels the same `sentinel monitor` line";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    let links: Vec<Link<'_>> =
-        model.links().into_iter().filter(|link| matches!(link.kind, LinkKind::Voting { .. })).collect();
+    let links = model.links_where(|kind| matches!(kind, LinkKind::Voting { .. }));
     // Each chunk has the links from one `monitor` line to all other sentinels.
     for to_others in links.chunk_by(|a, b| a.span == b.span) {
         // Report a sentinel that differs from more than half of the others. If there are only two, each differs from

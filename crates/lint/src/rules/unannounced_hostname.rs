@@ -25,9 +25,9 @@ const MAX_LISTED_NODES: usize = 3;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut reported = BTreeSet::new();
-    diagnostics.extend(
-        model.links().iter().filter_map(check_sentinels).filter(|found| reported.insert(found.span())),
-    );
+    let voting = model.links_where(|kind| matches!(kind, LinkKind::Voting { .. }));
+    diagnostics
+        .extend(voting.iter().filter_map(check_sentinels).filter(|found| reported.insert(found.span())));
     for servers in model.clusters() {
         if !servers.has_invalid(&[
             CLUSTER_PREFERRED_ENDPOINT_TYPE,
@@ -43,7 +43,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// Reports a sentinel that announces a host name to one that does not resolve names, and so drops its messages
 /// (`sentinelProcessHelloMessage`).
 fn check_sentinels(link: &Link<'_>) -> Option<Diagnostic> {
-    let Link { client, server, kind: LinkKind::Voting { .. }, .. } = link else { return None };
+    let Link { client, server, .. } = link;
     let announced = server.sentinel_directive(ANNOUNCE_IP)?;
     // A derived setting is what cachewright would write for a spec. An existing sentinel does not have it.
     if server.peer().is_some() && matches!(announced.origin, Origin::Derived(..)) {

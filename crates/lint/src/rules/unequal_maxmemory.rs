@@ -13,7 +13,8 @@ use crate::rule;
 rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(model.links().iter().filter_map(check_container_limit));
+    let replication = model.links_where(|kind| matches!(kind, LinkKind::Replication));
+    diagnostics.extend(replication.iter().filter_map(check_container_limit));
     for deployment in model.servers() {
         let promotion_settings = [REPLICA_PRIORITY, CLUSTER_REPLICA_NO_FAILOVER];
         if deployment.has_invalid(&promotion_settings) {
@@ -40,7 +41,7 @@ fn check_container_limit(link: &Link<'_>) -> Option<Diagnostic> {
     let data = link.server.config.bytes(MAXMEMORY)?;
     // `memory-overcommitted` reports a limit below the replica's own `maxmemory`.
     let is_reported = link.client.config.bytes(MAXMEMORY).is_some_and(|own| own > limit.value);
-    if !matches!(link.kind, LinkKind::Replication) || data <= limit.value || is_reported {
+    if data <= limit.value || is_reported {
         return None;
     }
     let title = format!("{} has less memory than its primary {} may fill", link.client, link.server);

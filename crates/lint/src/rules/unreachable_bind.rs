@@ -4,7 +4,8 @@
 //! `server`. Its [`Route`] says how far it goes, ordered from near to far, so `route <= SameMachine` means that it is
 //! not known to leave the machine or container.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
+use std::mem::discriminant;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
@@ -30,12 +31,16 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
     // Many links lead to the same server, and its faulty line should be reported once.
     let mut reported = BTreeSet::new();
+    // `check_bind` and `check_announced` do not read the client, so one link of each sort stands for the others.
+    let mut seen = HashSet::new();
     for link in &model.links() {
+        let server = std::ptr::from_ref(link.server.config.node);
+        let is_new = seen.insert((server, discriminant(&link.kind), link.route, link.written_port));
         let found = [
             check_host(link),
-            check_bind(link),
+            if is_new { check_bind(link) } else { None },
             check_source(link),
-            check_announced(link),
+            if is_new { check_announced(link) } else { None },
             check_sentinel(link),
             check_shared_address(link),
         ];

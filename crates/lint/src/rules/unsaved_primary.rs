@@ -70,8 +70,8 @@ fn persistence_span(server: &EffectiveConfig<'_>) -> Span {
 fn check_restarts(model: &Model, diagnostics: &mut Diagnostics) {
     // The links from replicas, grouped by where their primary is declared.
     let mut by_primary: BTreeMap<Span, Vec<Link<'_>>> = BTreeMap::new();
-    for link in model.links() {
-        if matches!(link.kind, LinkKind::Replication) && link.server.runtime().is_some() {
+    for link in model.links_where(|kind| matches!(kind, LinkKind::Replication)) {
+        if link.server.runtime().is_some() {
             by_primary.entry(link.server.declaration().span).or_default().push(link);
         }
     }

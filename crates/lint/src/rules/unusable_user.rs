@@ -33,10 +33,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The files of a server do not show that sentinels monitor it. Only the links between several servers do.
 fn check_monitored_peers(model: &Model, diagnostics: &mut Diagnostics) {
-    let links = model.links();
-    let monitored = links.iter().filter(|link| matches!(link.kind, LinkKind::Monitoring(_)));
+    let monitored = model.links_where(|kind| matches!(kind, LinkKind::Monitoring(_)));
     let peers: BTreeMap<_, _> =
-        monitored.filter_map(|link| link.server.peer()).map(|peer| (peer.name.span, peer)).collect();
+        monitored.iter().filter_map(|link| link.server.peer()).map(|peer| (peer.name.span, peer)).collect();
     for deployment in
         peers.values().map(|peer| &peer.deployment).filter(|deployment| !has_invalid_users(deployment))
     {

@@ -100,8 +100,8 @@ pub fn protected_mode_applies(deployment: &Deployment, node: &Node) -> bool {
 
 /// Whether a node only accepts clients on its own host.
 pub fn refuses_other_hosts(deployment: &Deployment, node: &Node) -> bool {
-    protected_mode_applies(deployment, node)
-        && authentication(deployment, node) == Authentication::NotRequired
+    authentication(deployment, node) == Authentication::NotRequired
+        && protected_mode_applies(deployment, node)
 }
 
 /// Whether a password is set. An empty one does not count.

@@ -6,12 +6,13 @@ use cachewright_diagnostic::Span;
 
 use super::{Link, LinkEnd, LinkKind, MAX_PARTNERS, Place, Route, partners};
 use crate::failover::replication_groups;
-use crate::{Deployment, Model, Monitor, Topology};
+use crate::{Deployment, Host, Model, Monitor, Topology};
 
 /// The connections between the nodes of a spec: replication, the cluster bus, and those of sentinels to their servers
-/// and to each other.
-pub(super) fn links(model: &Model) -> Vec<Link<'_>> {
-    let mut builder = Builder { model, links: Vec::new() };
+/// and to each other. May leave out the kinds that are not wanted.
+pub(super) fn links(model: &Model, is_wanted: fn(LinkKind<'_>) -> bool) -> Vec<Link<'_>> {
+    let is_loopback = model.hosts.iter().map(Host::is_loopback).collect();
+    let mut builder = Builder { model, is_wanted, is_loopback, links: Vec::new() };
     let mut voting_sets = BTreeSet::new();
     for deployment in model.servers() {
         // A managed service connects its nodes itself.
@@ -52,6 +53,9 @@ fn ends<'m>(model: &'m Model, deployment: &'m Deployment) -> Vec<LinkEnd<'m>> {
 
 struct Builder<'m> {
     model: &'m Model,
+    is_wanted: fn(LinkKind<'_>) -> bool,
+    /// For each host. Many links lead to it, and finding out takes parsing its address.
+    is_loopback: Vec<bool>,
     links: Vec<Link<'m>>,
 }
 
@@ -68,7 +72,7 @@ impl<'m> Builder<'m> {
             for replica in members.iter().skip(1) {
                 self.add(*replica, members[0], LinkKind::Replication, span);
             }
-            if !fails_over {
+            if !fails_over || !(self.is_wanted)(LinkKind::FutureReplication) {
                 continue;
             }
             for (index, client) in members.iter().enumerate() {
@@ -93,6 +97,9 @@ impl<'m> Builder<'m> {
 
     /// Links the members of a group to each other.
     fn add_mesh(&mut self, members: &[LinkEnd<'m>], kind: LinkKind<'m>, span: Span) {
+        if !(self.is_wanted)(kind) {
+            return;
+        }
         for (index, client) in members.iter().enumerate() {
             for server in partners(members, index) {
                 self.add(*client, server, kind, span);
@@ -103,7 +110,7 @@ impl<'m> Builder<'m> {
     fn add(&mut self, client: LinkEnd<'m>, server: LinkEnd<'m>, kind: LinkKind<'m>, span: Span) {
         let from = client.config.node.host;
         let to = server.config.node.host;
-        let route = if self.model.host(to).is_loopback() {
+        let route = if self.is_loopback[to.0] {
             Route::MayBeLoopback
         } else if self.model.machine_address(from) == self.model.machine_address(to) {
             Route::SameMachine

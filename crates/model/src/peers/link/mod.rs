@@ -59,7 +59,7 @@ impl LinkKind<'_> {
 }
 
 /// How far a connection is known to go, from near to far.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Route {
     /// It uses loopback, or the input does not show that it does not.
     MayBeLoopback,
@@ -298,9 +298,18 @@ impl Model {
     /// Every connection that the servers need now or after a failover. Those whose address is written in the input come
     /// first, and then those that are open from the start.
     pub fn links(&self) -> Vec<Link<'_>> {
+        self.links_where(|_| true)
+    }
+
+    /// Like [`Self::links`], but only those of some kinds. Most links of a large fleet are on its cluster buses.
+    pub fn links_where(&self, is_wanted: fn(LinkKind<'_>) -> bool) -> Vec<Link<'_>> {
         // Where each node has a host, the topology defines the links. Otherwise, the servers' addresses do.
-        let mut links =
-            if self.knowledge.known.has(Fact::Hosts) { declared::links(self) } else { self.peers.links() };
+        let mut links = if self.knowledge.known.has(Fact::Hosts) {
+            declared::links(self, is_wanted)
+        } else {
+            self.peers.links()
+        };
+        links.retain(|link| is_wanted(link.kind));
         links.sort_by_key(|link| {
             let is_later = matches!(link.kind, LinkKind::FutureReplication | LinkKind::LikelyReplication);
             (link.written_port.is_none(), is_later)
