@@ -126,7 +126,8 @@ impl Model {
     }
 
     pub fn sentinel_set(&self, name: &str) -> Option<&Deployment> {
-        self.sentinel_sets().find(|set| set.name.value == name)
+        // The sets come after the servers' deployments, of which they may monitor hundreds.
+        self.deployments.iter().rfind(|set| set.is_sentinel() && set.name.value == name)
     }
 
     pub fn clusters(&self) -> impl Iterator<Item = &Deployment> {

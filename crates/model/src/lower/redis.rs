@@ -99,7 +99,8 @@ fn deployment(
     let replication = spec.replication.as_ref().and_then(login);
     let observer = spec.observer.as_ref().and_then(observer);
 
-    if needs_tls_table(lowering, name, spec, topology, &target) {
+    let lacks_tls_table = needs_tls_table(lowering, name, spec, topology, &target);
+    if lacks_tls_table {
         lowering.diagnostics.extend(derived::check_explicit_tls(&mut explicit, context));
     }
     let sentinel_auth =
@@ -138,6 +139,7 @@ fn deployment(
         spec,
         topology,
         tls: tls.as_ref(),
+        lacks_tls_table,
         name,
         context,
         explicit: &explicit,
@@ -443,6 +445,8 @@ struct NodeContext<'a> {
     spec: &'a DeploymentSpec,
     topology: Spanned<TopologyKind>,
     tls: Option<&'a Tls>,
+    /// See [`needs_tls_table`].
+    lacks_tls_table: bool,
     name: &'a Spanned<String>,
     context: ConfigContext<'a>,
     explicit: &'a MergedConfig,
@@ -458,8 +462,17 @@ fn node(
     bare: &BareNode,
     invalid: &mut BTreeSet<String>,
 ) -> Node {
-    let NodeContext { spec, topology, tls, name, context, explicit, first_user_span, bare_nodes } =
-        *node_context;
+    let NodeContext {
+        spec,
+        topology,
+        tls,
+        lacks_tls_table,
+        name,
+        context,
+        explicit,
+        first_user_span,
+        bare_nodes,
+    } = *node_context;
     let platform = spec.platform();
 
     let node_spec = spec.nodes.get(&bare.id.0);
@@ -474,7 +487,7 @@ fn node(
             lowering.diagnostics,
         );
     }
-    if needs_tls_table(lowering, name, spec, topology, context.target) {
+    if lacks_tls_table {
         let diagnostic = derived::check_explicit_tls(&mut node_explicit, context);
         lowering.diagnostics.extend(diagnostic);
     }
