@@ -95,8 +95,14 @@ impl<'m> ConfBlock<'m> {
 
     /// Returns the text and its secrets. Settings in `overrides` replace those of this block.
     pub(super) fn render_with(&self, overrides: &ConfBlock<'_>) -> (String, Vec<SecretSlot>) {
-        let mut all: BTreeMap<_, _> = self.0.iter().collect();
-        all.extend(&overrides.0);
+        // This runs for each node, which has few overrides.
+        let mut all: Vec<_> = self.0.iter().collect();
+        for (key, lines) in &overrides.0 {
+            match all.binary_search_by_key(&key, |(key, _)| key) {
+                Ok(index) => all[index] = (key, lines),
+                Err(index) => all.insert(index, (key, lines)),
+            }
+        }
         let mut text = String::new();
         let mut secrets = Vec::new();
         let mut current_section = None;
@@ -107,7 +113,7 @@ impl<'m> ConfBlock<'m> {
                 text.extend([section.heading(), "\n"]);
             }
             text.push_str(&lines.text);
-            secrets.extend(lines.secrets.iter().cloned());
+            secrets.extend_from_slice(&lines.secrets);
         }
         (text, secrets)
     }

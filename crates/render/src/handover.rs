@@ -56,8 +56,9 @@ pub fn may_seem_down(node: &AnyNode<'_>, monitor: &Monitor) -> bool {
         && down_after.is_some_and(|timeout| timeout < SAFE_DOWN_AFTER)
 }
 
-/// The variables of stop.sh and handover-watched.sh, as far as the server has these scripts.
-pub(super) fn variables(model: &Model, node: &AnyNode<'_>) -> Variables {
+/// The variables of stop.sh and handover-watched.sh, as far as the server has these scripts. `admin` is that of its
+/// deployment.
+pub(super) fn variables(model: &Model, node: &AnyNode<'_>, admin: Option<&User>) -> Variables {
     let deployment = node.deployment;
     let sentinels = model.sentinels_of(deployment);
     let mut variables = Vec::new();
@@ -79,7 +80,7 @@ pub(super) fn variables(model: &Model, node: &AnyNode<'_>) -> Variables {
         variables.extend([
             ("stop_parts", scripts::names(&scripts::handover_parts(node))),
             ("own_address", replication_address(model, deployment, node.node)),
-            ("admin_login", deployment.admin().and_then(login).unwrap_or_default()),
+            ("admin_login", admin.and_then(login).unwrap_or_default()),
         ]);
         if let Some(auth) = sentinels.and_then(|set| set.auth.as_ref()) {
             let name = auth.user.as_ref().map_or(DEFAULT_USER, |user| user.value.as_str());

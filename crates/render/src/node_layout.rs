@@ -62,10 +62,6 @@ pub struct NodeLayout {
     pub conf_file: &'static str,
     /// The directories for its unit. An error if a unit file cannot represent one of the paths.
     pub dirs: Result<UnitDirs, Unrepresentable>,
-    /// The files that must exist before it starts, such as certificates and modules.
-    pub required_files: BTreeSet<String>,
-    /// The files and directories with its certificates. Empty without TLS.
-    pub certificate_paths: Vec<(CertificateRole, String)>,
 }
 
 /// What a server uses the certificates in a file for.
@@ -92,39 +88,19 @@ impl CertificateRole {
 impl NodeLayout {
     pub fn new(model: &Model, node: &AnyNode<'_>) -> Self {
         let engine = node.target().engine;
-        let config = node.config();
         let (kind, conf_file) = match node.kind() {
             NodeKind::Server => (engine.to_string(), conf_file_name(engine)),
             NodeKind::Sentinel => (format!("{engine}-sentinel"), sentinel_conf::FILE_NAME),
             NodeKind::Memcached => (engine.to_string(), "memcached.argv"),
         };
-        // memcached has no `config`.
-        let path = |name| match config {
-            Some(config) => config.text(name),
-            None => node.setting(name)?.first_arg(),
-        };
-        let modules = module_paths(node);
-        let files = FILE_SETTINGS.into_iter().filter_map(path).chain(modules.iter().map(String::as_str));
-        // systemd starts services in `/`.
-        let data_dir = config.map(|config| normalize("/", config.text(DIR).unwrap_or("/")));
-        let mut certificate_paths = Vec::new();
-        for (name, role) in CERTIFICATE_SETTINGS {
-            let absolute = |path| normalize(data_dir.as_deref().unwrap_or("/"), path);
-            certificate_paths.extend(path(name).map(|path| (role, absolute(path))));
-        }
+        let data_dir = data_dir(node);
         NodeLayout {
-            certificate_paths,
             unit: unit_name(&kind, node.group_name(), node.node.port),
             install_dir: format!("{}/{}", node.service().install_dir, node.id()),
             work_dir: data_dir.as_ref().map(|dir| node.deployment.spec.work_dir(dir, node.node.port)),
             data_dir,
             conf_file,
             dirs: node_dirs(model, node),
-            // Only absolute paths are checked, and no patterns, which `include` can have.
-            required_files: files
-                .filter(|path| path.starts_with('/') && !path.contains('*'))
-                .map(str::to_owned)
-                .collect(),
         }
     }
 
@@ -136,6 +112,41 @@ impl NodeLayout {
     /// The copy of the configuration that the server runs on and rewrites. `None` for memcached.
     pub fn working_file(&self) -> Option<String> {
         self.work_dir.as_ref().map(|dir| format!("{dir}/{}", self.conf_file))
+    }
+}
+
+/// `None` for memcached.
+fn data_dir(node: &AnyNode<'_>) -> Option<String> {
+    // systemd starts services in `/`.
+    Some(normalize("/", node.config()?.text(DIR).unwrap_or("/")))
+}
+
+/// The files that must exist before a node starts, such as certificates and modules.
+pub fn required_files(node: &AnyNode<'_>) -> BTreeSet<String> {
+    let files = FILE_SETTINGS.into_iter().filter_map(|name| path_setting(node, name));
+    let mut files: BTreeSet<String> = files.map(str::to_owned).chain(module_paths(node)).collect();
+    // Only absolute paths are checked, and no patterns, which `include` can have.
+    files.retain(|path| path.starts_with('/') && !path.contains('*'));
+    files
+}
+
+/// The files and directories with a node's certificates, as absolute paths. Empty without TLS.
+pub fn certificate_paths(node: &AnyNode<'_>) -> Vec<(CertificateRole, String)> {
+    let mut paths = Vec::new();
+    for (name, role) in CERTIFICATE_SETTINGS {
+        if let Some(path) = path_setting(node, name) {
+            paths.push((role, normalize(data_dir(node).as_deref().unwrap_or("/"), path)));
+        }
+    }
+    paths
+}
+
+/// The path in a directive, or in an option of memcached. None of these has a default.
+fn path_setting<'m>(node: &AnyNode<'m>, name: &str) -> Option<&'m str> {
+    let setting = node.setting(name)?;
+    match node.config() {
+        Some(config) => config.text(name),
+        None => setting.first_arg(),
     }
 }
 

@@ -22,8 +22,8 @@ use super::{
 
 const GIT_ATTRIBUTES: &str = include_str!("../../../templates/gitattributes");
 
-/// How many nodes a thread renders at a time.
-const NODES_PER_CHUNK: usize = 50;
+/// How many nodes or deployments a thread renders at a time.
+const ITEMS_PER_CHUNK: usize = 50;
 
 /// Collects the output while the files of a model are rendered.
 pub struct Renderer<'a> {
@@ -102,13 +102,13 @@ impl<'a> Renderer<'a> {
         self.set_platform(Platform::default());
     }
 
-    /// Calls `add` for each node, on several threads if there are many. The result is that of a loop, but `add` must not
+    /// Calls `add` for each node or deployment, on several threads if there are many. The result is that of a loop, but `add` must not
     /// read [`Self::files`].
-    pub fn for_each_node<N: Sync>(&mut self, nodes: &[N], add: impl Fn(&mut Self, &N) + Sync) {
-        let parts = map_chunks(nodes, NODES_PER_CHUNK, |nodes| {
+    pub fn for_each<T: Sync>(&mut self, items: &[T], add: impl Fn(&mut Self, &T) + Sync) {
+        let parts = map_chunks(items, ITEMS_PER_CHUNK, |items| {
             let mut part = self.without_output();
-            for node in nodes {
-                add(&mut part, node);
+            for item in items {
+                add(&mut part, item);
             }
             part
         });

@@ -45,7 +45,8 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
     }
     let spec = comment_text(&renderer.model.name);
     let name = comment_text(dir);
-    renderer.for_each_node(&deployment.nodes, |renderer, node| {
+    let admin = deployment.admin();
+    renderer.for_each(&start_script::nodes_with_peers(deployment), |renderer, (node, peers)| {
         let location = FileLocation { dir, node: Some(&node.id), file };
         let (mut overrides, mut errors) = render_block(&node.overrides, options);
         if options.is_plain {
@@ -56,7 +57,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
         }
         let (directives, secrets) = shared.render_with(&overrides);
         if !options.is_plain {
-            start_script::emit(renderer, deployment, node, &secrets);
+            start_script::emit(renderer, deployment, node, peers, admin, &secrets);
         }
         let data = ServerConf {
             spec: &spec,

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Deployment, Model, Node, ReadConfig, Shard, Topology, User};
+use cachewright_model::{AnyNode, Deployment, Model, Node, ReadConfig, Topology, User};
 use cachewright_servers::catalog::directive;
 use cachewright_servers::names::{ACLFILE, APPENDDIRNAME, DIR, REPLICA_ANNOUNCE_IP, REQUIREPASS, SAVE};
 use cachewright_servers::text::Unrepresentable;
@@ -16,7 +16,9 @@ use cachewright_servers::text::shell::quote;
 use super::artifact::{InstallPolicy, SecretLocation, SecretSlot, WORLD_READABLE_MODE};
 use super::endpoint::{first_arg_text, non_replication_port, text_setting};
 use super::error::RenderErrorKind;
-use super::node_layout::{NodeLayout, logs_to_standard_stream, service_type};
+use super::node_layout::{
+    NodeLayout, certificate_paths, logs_to_standard_stream, required_files, service_type,
+};
 use super::renderer::{FileLocation, Renderer};
 use super::server_conf::RewriteQuoting;
 use super::{handover, scripts};
@@ -25,10 +27,17 @@ use super::{handover, scripts};
 pub type Variables = Vec<(&'static str, String)>;
 
 /// Adds the start.vars and the scripts of a server. `slots` are the secrets that its configuration file needs.
-pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment, node: &Node, slots: &[SecretSlot]) {
+pub(super) fn emit(
+    renderer: &mut Renderer<'_>,
+    deployment: &Deployment,
+    node: &Node,
+    peers: &[&Node],
+    admin: Option<&User>,
+    slots: &[SecretSlot],
+) {
     let server = AnyNode::new(deployment, node);
-    let mut kind_variables = handover::variables(renderer.model, &server);
-    kind_variables.extend(server_variables(renderer, deployment, node));
+    let mut kind_variables = handover::variables(renderer.model, &server, admin);
+    kind_variables.extend(server_variables(renderer, deployment, node, peers));
     add(renderer, &server, kind_variables, slots, &deployment.users);
 }
 
@@ -82,10 +91,10 @@ fn vars_file(
     ];
     if !node.platform().has_containers() {
         let certificates =
-            layout.certificate_paths.iter().map(|(role, path)| format!("{} {path}", role.record_name()));
+            certificate_paths(node).into_iter().map(|(role, path)| format!("{} {path}", role.record_name()));
         common.extend([
             ("required_dirs", list(layout.required_dirs().to_vec())),
-            ("required_files", list(layout.required_files)),
+            ("required_files", list(required_files(node))),
             ("certificates", list(certificates)),
             ("notifies", flag(config.is_some_and(|config| service_type(&config) == "notify"))),
             ("logs_to_device", flag(config.is_some_and(|config| logs_to_standard_stream(&config)))),
@@ -176,24 +185,25 @@ pub(super) fn replication_address(model: &Model, deployment: &Deployment, node: 
     format!("{} {}", model.host(node.host).address.value, deployment.replication_port(node))
 }
 
-/// The other nodes in the replication group or shard.
-fn peers<'d>(deployment: &'d Deployment, node: &Node) -> Vec<&'d Node> {
-    let members: Vec<&Node> = match &deployment.topology {
-        Topology::Standalone => return Vec::new(),
-        Topology::Replicated { .. } | Topology::Sentinel { .. } => deployment.nodes.iter().collect(),
-        Topology::Cluster { shards } => {
-            let mut all_shards = shards.iter().map(|shard| shard_members(deployment, shard));
-            all_shards
-                .find(|members| members.iter().any(|member| std::ptr::eq(*member, node)))
-                .unwrap_or_default()
+/// Each node of a deployment, with its *peers*: the other nodes in its replication group or shard.
+pub(super) fn nodes_with_peers(deployment: &Deployment) -> Vec<(&Node, Vec<&Node>)> {
+    let groups: Vec<Vec<usize>> = match &deployment.topology {
+        Topology::Standalone => Vec::new(),
+        Topology::Replicated { .. } | Topology::Sentinel { .. } => {
+            vec![(0..deployment.nodes.len()).collect()]
         }
+        Topology::Cluster { shards } => shards.iter().map(|shard| shard.nodes().collect()).collect(),
     };
-    members.into_iter().filter(|member| !std::ptr::eq(*member, node)).collect()
-}
-
-fn shard_members<'d>(deployment: &'d Deployment, shard: &Shard) -> Vec<&'d Node> {
-    let indexes = std::iter::once(shard.primary).chain(shard.replicas.iter().copied());
-    indexes.filter_map(|index| deployment.nodes.get(index)).collect()
+    let mut nodes: Vec<_> = deployment.nodes.iter().map(|node| (node, Vec::new())).collect();
+    for group in &groups {
+        for index in group {
+            // With an error in the spec, some nodes may be missing.
+            let Some((_, peers)) = nodes.get_mut(*index) else { continue };
+            let others = group.iter().filter(|other| *other != index);
+            peers.extend(others.filter_map(|other| deployment.nodes.get(*other)));
+        }
+    }
+    nodes
 }
 
 /// `slots`, followed by the passwords of the users. `filled` is whether users.acl was rendered with those passwords.
@@ -211,7 +221,12 @@ fn slots_with_user_passwords(slots: &[SecretSlot], users: &[User], filled: bool)
 }
 
 /// The variables that only a server has: its paths, its initial role and its peers.
-fn server_variables(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -> Variables {
+fn server_variables(
+    renderer: &Renderer<'_>,
+    deployment: &Deployment,
+    node: &Node,
+    peers: &[&Node],
+) -> Variables {
     let target = &deployment.target;
     let primary = initial_primary(deployment);
     let setting = |name| text_setting(deployment, node, name).unwrap_or_default();
@@ -224,7 +239,6 @@ fn server_variables(renderer: &Renderer<'_>, deployment: &Deployment, node: &Nod
         _ => "replicated",
     };
     let replicates_from = primary.filter(|primary| primary.id != node.id);
-    let peers = peers(deployment, node);
     let any_peer_may_save = peers.iter().any(|peer| {
         AnyNode::new(deployment, peer).config().and_then(|config| config.persists()) != Some(false)
     });

@@ -9,7 +9,7 @@ use cachewright_change::running::certificate::{CertificateFault, HostCertificate
 use cachewright_live::{Authorities, Certificate, KeyError, Usage, key_password};
 use cachewright_model::ReadConfig;
 use cachewright_plan::UnitState;
-use cachewright_render::CertificateRole;
+use cachewright_render::{CertificateRole, certificate_paths};
 use cachewright_servers::names::{SSL_KEY, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE};
 
 use super::DeclaredNode;
@@ -54,7 +54,7 @@ impl DeclaredNode<'_> {
     pub(super) fn read_certificates(&mut self, host: &dyn Host) {
         let mut texts = CertificateRole::ALL.map(|_| Vec::new());
         let mut fault = None;
-        for (role, path) in &self.layout.certificate_paths {
+        for (role, path) in &certificate_paths(&self.node) {
             // Errors are ignored here, because `check_host` reports a file that is missing or unreadable.
             let text = host.run(self.service(), &["sh", "-c", PRINT_FILES, "sh", path]).unwrap_or_default();
             fault = fault.or_else(|| self.check_file(path, text.as_bytes()));
@@ -119,7 +119,7 @@ impl DeclaredNode<'_> {
         host: &dyn Host,
         state: UnitState,
     ) -> Result<Option<TlsFiles>, HostError> {
-        if self.layout.certificate_paths.is_empty() {
+        if certificate_paths(&self.node).is_empty() {
             return Ok(None);
         }
         let recorded = self.read_loaded_certificates(host)?;

@@ -1,5 +1,7 @@
 //! Checks that a node can start on its host, without installing anything.
 
+use cachewright_render::required_files;
+
 use super::secrets::SECRETS_FILE;
 use super::{DeclaredNode, PRIVATE_MODE};
 use crate::host::{Host, HostError, HostFile};
@@ -29,8 +31,9 @@ impl DeclaredNode<'_> {
         }
         let layout = &self.layout;
         let wanted = self.node.target().release();
+        let files = required_files(&self.node);
         let dirs = layout.required_dirs().iter().map(String::as_str);
-        let paths = dirs.chain(["--"]).chain(layout.required_files.iter().map(String::as_str));
+        let paths = dirs.chain(["--"]).chain(files.iter().map(String::as_str));
         let args: Vec<&str> = ["sh", "-c", CHECK_PATHS, "sh"].into_iter().chain(paths).collect();
         let mut problems: Vec<String> = match host.run(self.service(), &args) {
             Ok(text) => text.lines().map(str::to_owned).collect(),

@@ -8,6 +8,7 @@
 use cachewright_model::spec::DeploymentSpec;
 use cachewright_model::{AnyNode, ReadConfig, ServerConfig};
 use cachewright_plan::DataFiles;
+use cachewright_render::required_files;
 use cachewright_servers::catalog::minor;
 use cachewright_servers::names::{
     APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, DBFILENAME, DIR, RDB_VERSION_CHECK,
@@ -73,9 +74,10 @@ impl DeclaredNode<'_> {
         let mut files = self.data_files(host)?;
         let dir = files.dir.clone();
         let cluster_file = self.node.config().and_then(|config| config.text(CLUSTER_CONFIG_FILE));
+        let required = required_files(&self.node);
         files.names.retain(|name| {
             let is_identity = name.contains(".conf") || Some(name.as_str()) == cluster_file;
-            let is_required = self.layout.required_files.contains(&format!("{dir}/{name}"));
+            let is_required = required.contains(&format!("{dir}/{name}"));
             !is_required && (which == Aside::Everything || !is_identity)
         });
         match files.set_aside_script() {

@@ -1,7 +1,7 @@
 //! The container that makes the backups of a deployment.
 
+use cachewright_model::AnyNode;
 use cachewright_model::sizing::footprint::backup_memory;
-use cachewright_model::{AnyNode, Model};
 use cachewright_render::{Artifact, scripts};
 use serde::Serialize;
 
@@ -31,7 +31,7 @@ pub(crate) struct BackupJob {
 
 impl BackupJob {
     /// `None` unless `node` is the first of a deployment with backups. `files` are all rendered files.
-    pub(super) fn new(model: &Model, node: &AnyNode<'_>, files: &[Artifact]) -> Option<Self> {
+    pub(super) fn new(node: &AnyNode<'_>, files: &[Artifact]) -> Option<Self> {
         let deployment = node.deployment;
         let backup = deployment.backup.as_ref()?;
         if deployment.nodes.first()?.id != *node.id() {
@@ -45,11 +45,7 @@ impl BackupJob {
             schedule: cron_schedule(backup.policy.every),
             directory: backup.policy.repository.directory().map(str::to_owned),
             memory_mib: backup_memory(deployment).map(|bytes| bytes.div_ceil(1 << 20)),
-            secrets: Secrets::with_files_of(
-                model,
-                &[*node],
-                backup.secrets().into_iter().map(|(_, secret)| secret),
-            ),
+            secrets: Secrets::with_files_of(&[*node], backup.secrets().into_iter().map(|(_, secret)| secret)),
             servers: deployment.nodes.iter().map(|node| node.id.0.clone()).collect(),
             checksum: checksum([
                 scripts::BACKUP.text.as_bytes(),

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_model::sizing::footprint::{ContainerMemory, container_memory};
 use cachewright_model::spec::{SecretRef, Survives};
 use cachewright_model::{AnyNode, Deployment, HostId, Model, NodeId, NodeKind, ReadConfig};
-use cachewright_render::{Artifact, NodeLayout, meet_address, memcached, scripts, sha256_hex};
+use cachewright_render::{Artifact, meet_address, memcached, required_files, scripts, sha256_hex};
 use cachewright_servers::names::{
     EXT_PATH, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE,
 };
@@ -137,7 +137,7 @@ pub(crate) fn workloads(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]
             pods.push(Pod::new(model, node, node_files, &memory));
             workload_files.extend(node_files);
         }
-        let backup = BackupJob::new(model, &members[0], files);
+        let backup = BackupJob::new(&members[0], files);
         workloads.push(Workload::new(model, members, &workload_files, pods, backup));
     }
     workloads
@@ -145,24 +145,22 @@ pub(crate) fn workloads(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]
 
 impl Secrets {
     /// What these nodes of one deployment need. `files` are their rendered files.
-    fn new(model: &Model, nodes: &[AnyNode<'_>], files: &[&Artifact]) -> Self {
+    fn new(nodes: &[AnyNode<'_>], files: &[&Artifact]) -> Self {
         let mut secrets: Vec<&SecretRef> =
             files.iter().flat_map(|file| &file.secrets).map(|slot| &slot.reference).collect();
         for node in nodes.iter().filter(|node| node.deployment.is_server()) {
             let (_, password) = variables::login(node.deployment, node.node);
             secrets.extend(password);
         }
-        Secrets::with_files_of(model, nodes, secrets)
+        Secrets::with_files_of(nodes, secrets)
     }
 
     /// These secrets, and the files that the settings of the nodes name.
     pub(super) fn with_files_of<'s>(
-        model: &Model,
         nodes: &[AnyNode<'_>],
         secrets: impl IntoIterator<Item = &'s SecretRef>,
     ) -> Self {
-        let mut paths: BTreeSet<String> =
-            nodes.iter().flat_map(|node| NodeLayout::new(model, node).required_files).collect();
+        let mut paths: BTreeSet<String> = nodes.iter().flat_map(required_files).collect();
         let mut variables = BTreeSet::new();
         for secret in secrets {
             match secret {
@@ -259,7 +257,7 @@ impl Workload {
             checksum: checksum(files.iter().map(|file| &*file.bytes)),
             user: if first.deployment.is_memcached() { MEMCACHED_USER } else { SERVER_USER },
             ports: ports(first),
-            secrets: Secrets::new(model, nodes, files),
+            secrets: Secrets::new(nodes, files),
             volume_mib: volume_size(first).map(|bytes| bytes.div_ceil(1 << 20).max(1)),
             storage_class: container.and_then(|container| Some(container.storage_class.clone()?.value)),
             survives: largest_survived_failure(&served).map(Survives::name),
@@ -338,7 +336,7 @@ impl Pod {
                 .is_memcached()
                 .then(|| memcached::arguments(node.node).unwrap_or_default()),
             extstore_dir: node.setting(EXT_PATH).map(|_| EXTSTORE_DIR),
-            secrets: Secrets::new(model, &[*node], files),
+            secrets: Secrets::new(&[*node], files),
             files: names,
             checksum: checksum(files.iter().map(|file| &*file.bytes).chain(scripts)),
         }

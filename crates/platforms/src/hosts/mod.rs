@@ -56,7 +56,7 @@ impl Backend for Hosts {
             backup_timer::add(renderer, deployment);
         }
         let sysctl = sysctl::SysctlFiles::new(renderer.model);
-        renderer.for_each_node(&nodes(deployments), |renderer, node| {
+        renderer.for_each(&nodes(deployments), |renderer, node| {
             match node.config() {
                 Some(config) => unit::add(renderer, node, &config),
                 None => memcached::add(renderer, node.deployment, node.node),

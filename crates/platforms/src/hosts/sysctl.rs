@@ -4,6 +4,7 @@
 //! files are the same for all nodes of a machine.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::{AnyNode, Host, HostId, Model, Node, NodeId, ReadConfig};
@@ -64,6 +65,8 @@ impl<'m> KernelRequirements<'m> {
 pub(super) struct SysctlFiles<'m> {
     model: &'m Model,
     needs: BTreeMap<&'m str, KernelRequirements<'m>>,
+    /// The file of each host, rendered for the first of its nodes.
+    texts: Vec<OnceLock<Result<String, RenderErrorKind>>>,
 }
 
 impl<'m> SysctlFiles<'m> {
@@ -85,13 +88,16 @@ impl<'m> SysctlFiles<'m> {
                 machine.huge_pages |= !server.bool_equals(DISABLE_THP, true);
             }
         }
-        SysctlFiles { model, needs }
+        SysctlFiles { model, needs, texts: vec![OnceLock::new(); model.hosts.len()] }
     }
 
     pub(super) fn add(&self, renderer: &mut Renderer<'_>, dir: &str, node: &NodeId, host: HostId) {
         let location = FileLocation { dir, node: Some(node), file: FILE };
-        let needs = self.needs.get(self.model.machine_address(host)).cloned().unwrap_or_default();
-        match render_sysctl_conf(renderer, self.model.host(host), &needs) {
+        let text = self.texts[host.0].get_or_init(|| {
+            let needs = self.needs.get(self.model.machine_address(host)).cloned().unwrap_or_default();
+            render_sysctl_conf(renderer, self.model.host(host), &needs)
+        });
+        match text.clone() {
             Ok(text) => renderer.add(location, InstallPolicy::Replace, WORLD_READABLE_MODE, text, Vec::new()),
             Err(error) => renderer.add_error(location, error),
         }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use cachewright_diagnostic::{Diagnostic, Spanned};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Deployment, Model, ReadConfig, SettingValue};
-use cachewright_render::{NodeLayout, secrets};
+use cachewright_render::{required_files, secrets};
 use cachewright_servers::names::{AUTH_FILE, ENABLE_SASL, ENABLE_SSL, MAXMEMORY, PORT};
 use cachewright_servers::value::{Value, format_size_rounded};
 
@@ -67,7 +67,7 @@ fn secret_keys(model: &Model, pods: &[AnyNode<'_>]) -> Vec<Diagnostic> {
     let mut paths_by_key = BTreeMap::new();
     let mut found = Vec::new();
     for pod in pods {
-        let mut paths = NodeLayout::new(model, pod).required_files;
+        let mut paths = required_files(pod);
         for secret in secrets(model, pod.deployment, pod.node) {
             if let SecretRef::File(path) = secret {
                 paths.insert(path.clone());
