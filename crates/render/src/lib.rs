@@ -77,7 +77,7 @@ pub use self::endpoint::{client_binary, meet_address, port_setting, text_setting
 pub use self::error::{RenderError, RenderErrorKind};
 pub use self::incomplete::START_GUARD;
 pub use self::manifest::render_manifest;
-pub use self::node_dirs::{backup_dirs, node_dirs, secrets};
+pub use self::node_dirs::{backup_dirs, node_dirs, required_dirs, secrets};
 pub use self::node_layout::{
     CertificateRole, NodeLayout, certificate_paths, client_files, number_setting, required_files,
     service_type, start_stamp,

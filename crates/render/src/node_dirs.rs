@@ -16,11 +16,26 @@ use super::unit_dirs::{DataDir, UnitDirs, parent};
 pub fn node_dirs(model: &Model, node: &AnyNode<'_>) -> Result<UnitDirs, Unrepresentable> {
     // Only memcached has no `config`.
     let Some(config) = node.config() else { return memcached_dirs(node.deployment, node.node) };
+    server_dirs(&config, readable_paths(model, node))
+}
+
+/// The directories that the node writes to, and that systemd does not create.
+pub fn required_dirs(node: &AnyNode<'_>) -> Vec<String> {
+    let dirs = match node.config() {
+        // What a server only reads is not among them.
+        Some(config) => server_dirs(&config, Vec::new()),
+        None => memcached_dirs(node.deployment, node.node),
+    };
+    // Rendering the unit reports a path that it cannot represent.
+    dirs.map_or_else(|_| Vec::new(), |dirs| dirs.required)
+}
+
+fn server_dirs(config: &EffectiveConfig<'_>, read: Vec<String>) -> Result<UnitDirs, Unrepresentable> {
     // systemd starts services in `/`.
     let path = config.text(DIR).unwrap_or("/");
     let data =
-        if node.deployment.spec.shares_data_dir() { DataDir::Shared(path) } else { DataDir::Own(path) };
-    UnitDirs::new(Some(data), writable_dirs(&config), readable_paths(model, node))
+        if config.deployment.spec.shares_data_dir() { DataDir::Shared(path) } else { DataDir::Own(path) };
+    UnitDirs::new(Some(data), writable_dirs(config), read)
 }
 
 /// Like [`node_dirs`], for the node's backup job. The job reads the node's files, and writes to the repository.

@@ -88,30 +88,31 @@ impl CertificateRole {
 impl NodeLayout {
     pub fn new(model: &Model, node: &AnyNode<'_>) -> Self {
         let engine = node.target().engine;
-        let (kind, conf_file) = match node.kind() {
-            NodeKind::Server => (engine.to_string(), conf_file_name(engine)),
-            NodeKind::Sentinel => (format!("{engine}-sentinel"), sentinel_conf::FILE_NAME),
-            NodeKind::Memcached => (engine.to_string(), "memcached.argv"),
-        };
+        let kind =
+            if node.deployment.is_sentinel() { format!("{engine}-sentinel") } else { engine.to_string() };
         let data_dir = data_dir(node);
         NodeLayout {
             unit: unit_name(&kind, node.group_name(), node.node.port),
             install_dir: format!("{}/{}", node.service().install_dir, node.id()),
             work_dir: data_dir.as_ref().map(|dir| node.deployment.spec.work_dir(dir, node.node.port)),
             data_dir,
-            conf_file,
+            conf_file: conf_file(node),
             dirs: node_dirs(model, node),
         }
-    }
-
-    /// The directories that the node writes to, and that systemd does not create.
-    pub fn required_dirs(&self) -> &[String] {
-        self.dirs.as_ref().map_or(&[], |dirs| &dirs.required)
     }
 
     /// The copy of the configuration that the server runs on and rewrites. `None` for memcached.
     pub fn working_file(&self) -> Option<String> {
         self.work_dir.as_ref().map(|dir| format!("{dir}/{}", self.conf_file))
+    }
+}
+
+/// See [`NodeLayout::conf_file`].
+pub(super) fn conf_file(node: &AnyNode<'_>) -> &'static str {
+    match node.kind() {
+        NodeKind::Server => conf_file_name(node.target().engine),
+        NodeKind::Sentinel => sentinel_conf::FILE_NAME,
+        NodeKind::Memcached => "memcached.argv",
     }
 }
 

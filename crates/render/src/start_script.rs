@@ -16,8 +16,9 @@ use cachewright_servers::text::shell::quote;
 use super::artifact::{InstallPolicy, SecretLocation, SecretSlot, WORLD_READABLE_MODE};
 use super::endpoint::{first_arg_text, non_replication_port, text_setting};
 use super::error::RenderErrorKind;
+use super::node_dirs::required_dirs;
 use super::node_layout::{
-    NodeLayout, certificate_paths, logs_to_standard_stream, required_files, service_type,
+    certificate_paths, conf_file, logs_to_standard_stream, required_files, service_type,
 };
 use super::renderer::{FileLocation, Renderer};
 use super::server_conf::RewriteQuoting;
@@ -79,12 +80,11 @@ fn vars_file(
     kind_variables: Variables,
     slots: &[SecretSlot],
 ) -> Result<String, RenderErrorKind> {
-    let layout = NodeLayout::new(renderer.model, node);
     let config = node.config();
     let rewrite = RewriteQuoting::for_target(node.target());
     let mut common = vec![
         ("parts", scripts::names(&scripts::start_parts(renderer.model, node))),
-        ("file", layout.conf_file.to_owned()),
+        ("file", conf_file(node).to_owned()),
         ("server", node.service().binary.clone()),
         ("version", node.target().versions.first.to_string()),
         ("secrets", list(slots.iter().map(|slot| secret_row(slot, rewrite)))),
@@ -93,7 +93,7 @@ fn vars_file(
         let certificates =
             certificate_paths(node).into_iter().map(|(role, path)| format!("{} {path}", role.record_name()));
         common.extend([
-            ("required_dirs", list(layout.required_dirs().to_vec())),
+            ("required_dirs", list(required_dirs(node))),
             ("required_files", list(required_files(node))),
             ("certificates", list(certificates)),
             ("notifies", flag(config.is_some_and(|config| service_type(&config) == "notify"))),

@@ -1,6 +1,6 @@
 //! Checks that a node can start on its host, without installing anything.
 
-use cachewright_render::required_files;
+use cachewright_render::{required_dirs, required_files};
 
 use super::secrets::SECRETS_FILE;
 use super::{DeclaredNode, PRIVATE_MODE};
@@ -29,11 +29,10 @@ impl DeclaredNode<'_> {
         if !self.node.deployment.is_memcached() && host.enforces_selinux()? {
             return Ok(vec![SELINUX_PROBLEM.to_owned()]);
         }
-        let layout = &self.layout;
         let wanted = self.node.target().release();
         let files = required_files(&self.node);
-        let dirs = layout.required_dirs().iter().map(String::as_str);
-        let paths = dirs.chain(["--"]).chain(files.iter().map(String::as_str));
+        let dirs = required_dirs(&self.node);
+        let paths = dirs.iter().map(String::as_str).chain(["--"]).chain(files.iter().map(String::as_str));
         let args: Vec<&str> = ["sh", "-c", CHECK_PATHS, "sh"].into_iter().chain(paths).collect();
         let mut problems: Vec<String> = match host.run(self.service(), &args) {
             Ok(text) => text.lines().map(str::to_owned).collect(),
