@@ -306,7 +306,7 @@ mod tests {
         let spec = format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [redis.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
-             [redis.s.lints]\nrights-beyond-keys = \"allow\"\nmute-subscriber = \"allow\"\npowerless-user = \"allow\"\nopen-user = \"allow\"\n\
+             [redis.s.lints]\npermissions-beyond-keys = \"allow\"\nno-channel-access = \"allow\"\nunusable-user = \"allow\"\nopen-user = \"allow\"\n\
              unused-lint-level = \"allow\"\n\
              [redis.s.users.app]\n{user}\n"
         );

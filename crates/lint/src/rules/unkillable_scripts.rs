@@ -31,6 +31,6 @@ mod tests {
     fn the_old_name_counts_too() {
         let spec = Example::failing(super::RULE).spec.replace("busy-reply-threshold", "lua-time-limit");
         assert_eq!(rule_names(&spec.replace("\"7.2\"", "\"6.2\"")), ["unkillable-scripts"]);
-        assert_eq!(rule_names(&spec), ["unkillable-scripts", "renamed-directive"]);
+        assert_eq!(rule_names(&spec), ["renamed-directive", "unkillable-scripts"]);
     }
 }

@@ -152,7 +152,7 @@ fn an_image_is_only_judged_by_what_is_known() {
         ("redis:7.2", "--requirepass ${WORD:?} --replica-announce-ip ${IP:?}", ""),
         ("redis:7.2", "--replicaof localhost 6380", "wrong-primary compose.yaml:4"),
         ("redis:7.0", "--hz 10", "vulnerable-version compose.yaml:3"),
-        ("redis:5", "--hz 10", "vulnerable-version compose.yaml:3, partly-checked compose.yaml:3"),
+        ("redis:5", "--hz 10", "partly-checked compose.yaml:3, vulnerable-version compose.yaml:3"),
         ("redis:99.0", "--new-setting 1", "partly-checked compose.yaml:4"),
         ("redis:8.2", "--maxmemroy 1gb", "unknown-directive compose.yaml:4"),
         ("memcached:1.6", "-m 256M", ""),

@@ -81,6 +81,6 @@ fn a_release_has_the_same_findings_whichever_tool_installs_it() {
     ] {
         let found =
             verdict(&[(path, &text), ("v.yaml", values), ("values.yaml", &format!("redis: {values}"))]);
-        assert_eq!(found, "1: vulnerable-version memory-overcommitted withdrawn-image", "{text}");
+        assert_eq!(found, "1: memory-overcommitted vulnerable-version withdrawn-image", "{text}");
     }
 }
