@@ -134,7 +134,7 @@ pub fn read_stack(paths: &[PathBuf], policy: AccessPolicy<'_>) -> Result<Stack, 
     let reader = ConfinedReader::for_inputs(paths, policy);
     let mut found = discover(&reader, paths, &Excludes::default());
     let alternatives = remove_alternatives(&mut found.stacks);
-    for dir in paths.iter().filter(|path| reader.is_dir(path)) {
+    for dir in paths.iter().filter(|path| reader.is_dir(path) && !is_one_namespace(path, &reader)) {
         let applications = applications_below(&normalize(dir), &found.stacks);
         if applications.len() > 1 {
             return Err(InputError::SeveralApplications { dir: dir.clone(), applications });
@@ -144,6 +144,12 @@ pub fn read_stack(paths: &[PathBuf], policy: AccessPolicy<'_>) -> Result<Stack, 
     let inactive = stack.servers.extract_if(.., |server| server.has_inactive_profile);
     let inactive_services = inactive.map(|server| server.declaration.span).collect();
     Ok(Stack { alternatives, inactive_services, ..stack })
+}
+
+/// Whether a kustomization deploys all of a directory to one namespace, as one application.
+fn is_one_namespace(dir: &Path, reader: &ConfinedReader) -> bool {
+    let text = reader.read_bytes(&dir.join("kustomization.yaml")).unwrap_or_default();
+    text.split(|byte| *byte == b'\n').any(|line| line.starts_with(b"namespace:"))
 }
 
 /// A line for each directory at or below `top` that declares servers, with the arguments that select it.
