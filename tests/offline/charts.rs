@@ -92,7 +92,7 @@ fn an_enabled_subchart_is_the_same_server_whatever_values_it_gets() {
     for (added, expected) in [
         ("master: {resources: {limits: {memory: 300Mi}}}", "master.resources.limits.memory"),
         ("architecture: standalone", "architecture"),
-        ("master: {configuration: hz 20}", "[redis: hz]"),
+        ("master: {configuration: hz 20}", "master.configuration"),
     ] {
         // With a second server, the two sides are paired by name.
         let values = |added: &str| format!("memcached: {{enabled: true}}, redis: {{enabled: true, {added}}}");

@@ -266,7 +266,7 @@ fn an_edit_that_no_reader_follows_is_named() {
     ]);
     assert_named(&[
         ("sed -i s/100mb/2gb/ helm/values/*", &["may store 2gb"]),
-        ("sed -i s/our-redis:1/our-redis:2/ compose.yaml", &["our-redis:2", "`compose.yaml` (in part)"]),
+        ("sed -i s/our-redis:1/our-redis:2/ compose.yaml", &["our-redis:2", "only partly compared"]),
     ]);
 }
 
@@ -406,12 +406,13 @@ fn nothing_is_claimed_about_a_server_that_is_only_partly_read() {
     for (name, one, other) in [
         ("portal.yaml", release.as_str(), limited.as_str()),
         ("values.yaml", values, &format!("{values}  architecture: standalone\n")),
+        ("portal.yaml", &limited.replace("master:", "auth: {enabled: true}, master:"), &limited),
         ("queue.yaml", &template, DEPLOYMENT),
         ("compose.yaml", &included, &older),
     ] {
         for (old, new) in [(one, other), (other, one)] {
             let comment = comment_for(&[(name, old), ("edited", new)], &format!("mv edited {name}"));
-            let claims = ["New server", "new node", "removed", "data-loss"];
+            let claims = ["New server", "new node", "removed", "data-loss", "startup"];
             assert!(
                 comment.contains(name) && !claims.iter().any(|claim| comment.contains(claim)),
                 "{comment}"

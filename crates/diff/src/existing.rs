@@ -9,8 +9,7 @@
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
 
 use cachewright_change::managed::replacement;
 use cachewright_change::order::restarts_empty;
@@ -45,7 +44,9 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
     let mut pairs = pair_nodes(old, new);
 
     let mut deployment_changes = take_deployment_changes(old, new, &mut pairs);
-    if is_partly_read(old) || is_partly_read(new) {
+    let removed = pairs.removed.iter().map(|node| old.member(node).server.path());
+    let unpaired = removed.chain(pairs.added.iter().map(|node| new.member(node).server.path())).collect();
+    if may_hide(old, &unpaired) || may_hide(new, &unpaired) {
         for node in pairs.added.drain(..).chain(pairs.removed.drain(..)) {
             let change = Change::unreadable(Subject::AllSettings, MAY_EXIST_ON_BOTH_SIDES);
             deployment_changes.insert((node.group_dir(), change.subject.clone()), change);
@@ -111,10 +112,10 @@ fn take_deployment_changes<'m>(
     changes
 }
 
-/// Whether the input may have servers that were not found, or that only look like other ones.
-fn is_partly_read(fleet: &Fleet) -> bool {
+/// Whether what could not be read of an input may be why the servers at these paths have no counterpart.
+fn may_hide(fleet: &Fleet, paths: &BTreeSet<&Path>) -> bool {
     fleet.stack.diagnostics.iter().any(|gap| gap.rule.has_tag(Tag::Unchecked))
-        || fleet.stack.servers.iter().any(hides_settings)
+        || fleet.stack.servers.iter().any(|server| hides_settings(server) && paths.contains(server.path()))
 }
 
 /// Whether a server may have settings and users besides those that were read.
@@ -143,7 +144,7 @@ fn adapt_removals<'m>(old: &'m Fleet, nodes: &mut [NodeDiff<'m>], kept_deploymen
 /// Removes the risks to data from a change, unless its server is known to keep data.
 fn limit_data_risks(change: &mut Change, keeps_data: Option<bool>) {
     let is_about_data = |risk: &Risk| matches!(risk, Risk::DataLoss | Risk::Irreversible);
-    let needs_restart = change.needs_restart();
+    let only_restarts = change.needs_restart() && change.subject != Subject::Replacement;
     let Some(hazard) = &mut change.hazard else { return };
     if keeps_data == Some(true) || !hazard.risks.iter().any(is_about_data) {
         return;
@@ -153,20 +154,10 @@ fn limit_data_risks(change: &mut Change, keeps_data: Option<bool>) {
         match keeps_data {
             None => *hazard = Harm::UnknownData.hazard(),
             // Any restart empties this server, and the report says so.
-            Some(_) if needs_restart => change.hazard = None,
+            Some(_) if only_restarts => change.hazard = None,
             Some(_) => {}
         }
     }
-}
-
-/// The input of one chart or operator, which several servers can share.
-struct ChartValues {
-    old: Arc<Values>,
-    new: Arc<Values>,
-    /// The deployment under which the edits are reported.
-    deployment: String,
-    /// Whether the changes of these servers already show the edits of the values that were read.
-    has_server_changes: bool,
 }
 
 /// The edits of the values of each chart or operator, reported once for all of its servers.
@@ -175,28 +166,25 @@ fn value_changes<'m>(
     matched: &[(AnyNode<'m>, AnyNode<'m>)],
     changed: &[NodeDiff<'m>],
 ) -> Vec<(String, Change)> {
+    // The servers of one chart share its values, so their address identifies the chart.
     let changed: BTreeSet<String> = changed.iter().map(|entry| entry.node.group_dir()).collect();
-    let mut charts: Vec<ChartValues> = Vec::new();
-    for (old_node, node) in matched {
-        let Some(before) = Side::new(old, old_node).values() else { continue };
-        let Some(after) = Side::new(new, node).values() else { continue };
-        let has_server_changes = changed.contains(&node.group_dir()) && !Side::new(new, node).is_guess();
-        match charts.iter_mut().find(|chart| Arc::ptr_eq(&chart.new, &after)) {
-            Some(chart) => chart.has_server_changes |= has_server_changes,
-            None => charts.push(ChartValues {
-                old: before,
-                new: after,
-                deployment: node.group_dir(),
-                has_server_changes,
-            }),
-        }
-    }
-
+    let changed_nodes = matched.iter().filter(|(_, node)| changed.contains(&node.group_dir()));
+    let changed_charts: BTreeSet<_> =
+        changed_nodes.filter_map(|(_, node)| Side::new(new, node).values()).map(std::ptr::from_ref).collect();
+    let mut seen = BTreeSet::new();
     let mut all = Vec::new();
-    for chart in charts {
-        for change in keys::value_changes(&chart.old, &chart.new, chart.has_server_changes) {
+    for (old_node, node) in matched {
+        let side = Side::new(new, node);
+        let (Some(before), Some(after)) = (Side::new(old, old_node).values(), side.values()) else {
+            continue;
+        };
+        if !seen.insert(std::ptr::from_ref(after)) {
+            continue;
+        }
+        let has_server_changes = !side.is_guess() && changed_charts.contains(&std::ptr::from_ref(after));
+        for change in keys::value_changes(before, after, has_server_changes) {
             let span = change.span.map(|span| new.stack.sources.resolve(span));
-            all.push((chart.deployment.clone(), change.with_span(span)));
+            all.push((node.group_dir(), change.with_span(span)));
         }
     }
     all
@@ -321,6 +309,10 @@ fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Opti
 /// Adds the changes of the container or unit around a server. `changes` has those of its configuration.
 fn add_runtime_changes([old, new]: [&Side<'_>; 2], has_known_versions: bool, changes: &mut Vec<Change>) {
     let (Some(before), Some(after)) = (old.runtime(), new.runtime()) else { return };
+    // The container of a chart that we do not know is made up.
+    if old.is_guess() || new.is_guess() {
+        return;
+    }
     let has_new_version =
         has_known_versions && changes.iter().any(|change| change.subject == Subject::Version);
     let hides_settings = old.hides_settings() || new.hides_settings();
@@ -471,11 +463,7 @@ fn adapt_to_source(change: &mut Change, old: &Side<'_>, new: &Side<'_>) {
         let is_in_image = new.runtime().is_some_and(|(runtime, _)| runtime.is_image_only);
         let is_flag = old.is_flag(&change.subject) || new.is_flag(&change.subject);
         let values = new.values();
-        if is_hidden
-            || is_in_image
-            || is_flag
-            || values.as_ref().is_some_and(|values| values.restarts_on_config)
-        {
+        if is_hidden || is_in_image || is_flag || values.is_some_and(|values| values.restarts_on_config) {
             change.action = Some(Action::Restart);
         } else if values.is_some() || new.is_managed() {
             change.action = Some(Action::ByService("as its chart or operator decides".to_owned()));
@@ -626,8 +614,8 @@ impl<'m> Side<'m> {
         })
     }
 
-    fn values(&self) -> Option<Arc<Values>> {
-        self.server.runtime.as_ref()?.values.clone()
+    fn values(&self) -> Option<&'m Values> {
+        self.server.runtime.as_ref()?.values.as_deref()
     }
 
     fn image(&self) -> Option<&str> {
@@ -869,17 +857,17 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
           pages/pages-0: server, removal
           pages/pages-1: server, removal
         1.6.38 => 1.6.38-alpine
-          pages/pages-0: image
-          pages/pages-0: data, data-loss
-          pages/pages-1: image
-          pages/pages-1: data, data-loss
+          pages/pages-0: image, unchecked
+          pages/pages-0: data
+          pages/pages-1: image, unchecked
+          pages/pages-1: data
         kv:1 => kv:2
-          custom/custom: image
+          custom/custom: image, unchecked
         --appendonly yes => sh -c 'exec redis-server --appendonly yes'
           main/main: startup
           copy: =>   copy:
             environment: [TZ=UTC]
-          main/copy: environment.TZ
+          main/copy: environment.TZ, unchecked
           copy: =>   spare:
           main/copy: server, removal
           main/spare: server
@@ -918,7 +906,7 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
             [("name: cache", "name: store"), ("name: front", "name: back"), ("replicas: 1", "replicas: 2")];
         insta::assert_snapshot!(describe_edits("pods.yaml", PODS, &edits), @"
         name: cache => name: store
-          store: replacement, data-loss
+          store: replacement
         name: front => name: back
           cache/cache: host name, lockout
         replicas: 1 => replicas: 2

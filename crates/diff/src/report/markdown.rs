@@ -70,14 +70,15 @@ impl ConcernKind {
     }
 
     fn label(&self) -> String {
-        let words = match self {
-            ConcernKind::Risks(_, risks) => risks.iter().map(ToString::to_string).collect(),
-            ConcernKind::Error => vec!["error".to_owned()],
-            ConcernKind::CheckFirst => vec!["check first".to_owned()],
-            ConcernKind::Manual => vec!["manual".to_owned()],
-            ConcernKind::Finding(label) => vec![(*label).to_owned()],
-        };
-        words.iter().map(|word| format!("**{word}**")).collect::<Vec<_>>().join(", ")
+        match self {
+            ConcernKind::Risks(_, risks) => {
+                risks.iter().map(|risk| format!("**{risk}**")).collect::<Vec<_>>().join(", ")
+            }
+            ConcernKind::Error => "**error**".to_owned(),
+            ConcernKind::CheckFirst => "**check first**".to_owned(),
+            ConcernKind::Manual => "**manual**".to_owned(),
+            ConcernKind::Finding(label) => format!("**{label}**"),
+        }
     }
 }
 
@@ -123,21 +124,17 @@ pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
     if is_complete { out } else { out + TOO_LONG }
 }
 
-/// The names of the files whose edits were not compared, or only in part. Git shows their lines.
+/// The names of the files whose edits were not compared. Git shows their lines. If an environment has a table of changes, the
+/// title of that table says what is missing instead.
 fn not_compared_line(environments: &[EnvironmentReport<'_>]) -> String {
-    let mut is_in_part: BTreeMap<&str, bool> = BTreeMap::new();
+    let is_unread = |report: &DiffReport<'_>| report.diff.is_partial() && rows(report).is_empty();
+    let mut names = Vec::new();
     for environment in environments {
-        if environment.obstacle.is_some()
-            || environment.changes.as_ref().is_some_and(|report| report.diff.is_partial())
-        {
-            let has_rows = environment.changes.as_ref().is_some_and(|report| !rows(report).is_empty());
-            *is_in_part.entry(&environment.name).or_default() |= has_rows;
+        if environment.obstacle.is_some() || environment.changes.as_ref().is_some_and(is_unread) {
+            names.push(code(&environment.name));
         }
     }
-    let names = is_in_part
-        .into_iter()
-        .map(|(name, is_in_part)| code(name) + if is_in_part { " (in part)" } else { "" });
-    let names: Vec<String> = names.collect();
+    names.dedup();
     if names.is_empty() {
         String::new()
     } else {

@@ -105,7 +105,8 @@ impl Revisions {
             if !environment.may_be_unseen_in(other_revision, &changed) {
                 return true;
             }
-            unread.extend(changed.iter().filter(|file| environment.has_file(file)).cloned());
+            let main_file = changed.iter().find(|file| **file == environment.path);
+            unread.extend(main_file.or(changed.iter().find(|file| environment.has_file(file))).cloned());
             false
         });
         let mut revisions = Revisions { environments, unread, outputs };
