@@ -26,7 +26,7 @@ impl FileReader for SingleFile {
 }
 
 fn stages(criterion: &mut Criterion) {
-    for (name, fleet) in [("plain", Fleet::Plain), ("mixed", Fleet::Mixed)] {
+    for (name, fleet) in [("plain", Fleet::Plain), ("mixed", Fleet::Mixed), ("clusters", Fleet::Clusters)] {
         for nodes in [100, 1000, 10_000] {
             bench_fleet(criterion, name, fleet, nodes);
         }

@@ -14,7 +14,12 @@ rule!("replica-lacks-module", group: Durability, level: Warning, enabled: ByDefa
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut reported = BTreeSet::new();
-    for link in model.links_where(|kind| kind.is_replication()) {
+    #[expect(
+        clippy::redundant_closure_for_method_calls,
+        reason = "the method is not generic over the lifetime"
+    )]
+    let links = model.links_where(|kind| kind.is_replication());
+    for link in links {
         let replica = link.client;
         let primary = link.server;
         let Some((loaded, needed)) = modules(&replica).zip(modules(&primary)) else { continue };

@@ -59,6 +59,19 @@ fn referenced_sentinels<'s>(
 /// 4. Adds the derived settings that all nodes share, and then lowers each node.
 /// 5. On a managed service, translates the settings into the service's parameters.
 ///
+/// Reports the tables under `nodes` that name no node, unless a mistake has left some nodes unknown.
+fn check_node_names(
+    lowering: &mut Lowering<'_>,
+    name: &Spanned<String>,
+    spec: &DeploymentSpec,
+    layout: &NodeLayout,
+) {
+    if layout.all_nodes_resolved {
+        let names: Vec<&str> = layout.bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
+        report_undefined_nodes(lowering, name, &spec.nodes, &names);
+    }
+}
+
 /// Returns `None` if a mistake in the spec leaves its version or its nodes unknown.
 fn deployment(
     lowering: &mut Lowering<'_>,
@@ -150,10 +163,7 @@ fn deployment(
     let nodes =
         layout.bare_nodes.iter().map(|bare| node(lowering, &node_context, bare, &mut invalid)).collect();
     invalid.extend(lowering.unreadable_keys(name, spec));
-    let names: Vec<&str> = layout.bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
-    if layout.all_nodes_resolved {
-        report_undefined_nodes(lowering, name, &spec.nodes, &names);
-    }
+    check_node_names(lowering, name, spec, &layout);
 
     let mut deployment = Deployment {
         service: service(engine, name, spec.service.as_ref(), spec.install_dir.as_ref()),
