@@ -170,12 +170,16 @@ fn applications_below(top: &Path, stacks: &[(Group, Stack)]) -> Vec<String> {
         } else {
             vec![*dir]
         };
-        let arguments = paths
-            .iter()
-            .map(|path| shell::quote(&path.to_string_lossy()).map_or("PATH".to_owned(), Into::into));
-        lines.push(arguments.collect::<Vec<_>>().join(" "));
+        lines.push(paths.into_iter().map(as_argument).collect::<Vec<_>>().join(" "));
     }
     lines
+}
+
+/// A path as a shell word that cannot be taken for an option.
+fn as_argument(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    let text = if text.starts_with('-') { format!("./{text}") } else { text.into_owned() };
+    shell::quote(&text).map_or("PATH".to_owned(), Into::into)
 }
 
 /// Merges the groups of files that `discover` found into one stack. Each group, such as a Compose project, was read as
