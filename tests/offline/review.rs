@@ -350,7 +350,7 @@ fn the_restart_of_a_cache_without_a_volume_is_no_risk() {
 
     - **warning** in `queue.yaml`: `queue` has no `maxmemory`, so it is killed when it reaches its limit of 512M `[unlimited-memory]`
 
-    <details open><summary><code>queue.yaml</code>: restart of 1 node, with downtime</summary>
+    <details open><summary><code>queue.yaml</code>: restart of 1 node</summary>
 
     | server | change | cost |
     |---|---|---|
@@ -409,6 +409,7 @@ fn nothing_is_claimed_about_a_server_that_is_only_partly_read() {
         ("portal.yaml", &limited.replace("master:", "auth: {enabled: true}, master:"), &limited),
         ("queue.yaml", &template, DEPLOYMENT),
         ("compose.yaml", &included, &older),
+        ("compose.yaml", COMPOSE, &COMPOSE.replace("[data:/data", "['${VOLUME}:/data'")),
     ] {
         for (old, new) in [(one, other), (other, one)] {
             let comment = comment_for(&[(name, old), ("edited", new)], &format!("mv edited {name}"));
@@ -486,21 +487,12 @@ fn an_edit_of_another_program_gets_no_comment() {
 }
 
 #[test]
-fn the_same_change_in_many_files_is_one_row() {
-    let team = Team::new();
-    for app in 1..=7 {
-        team.run(&format!("mkdir app{app}"), 0);
-        team.write(&format!("app{app}/queue.yaml"), &RELEASE.replace("queue", &format!("queue{app}")));
-    }
-    let comment = team.run(
-        &format!("git add -A; git commit -qm apps; sed -i s/18.19.4/18.19.2/ */queue.yaml; {COMMENT}"),
-        0,
-    );
-    assert_eq!(
-        (comment.matches("chart version").count(), comment.matches("<details").count()),
-        (1, 1),
-        "{comment}"
-    );
+fn no_cost_is_claimed_that_the_files_rule_out() {
+    let renamed = comment_for(&[("redis.conf", "rename-command CONFIG \"\"\n")], "echo hz 20 >>redis.conf");
+    assert!(renamed.contains("| restart |") && !renamed.contains("live"), "{renamed}");
+    let edit = "sed -i 's/mem_limit: 1g/&\\n    profiles: [a]/' compose.yaml";
+    let profile = comment_for(&[("compose.yaml", COMPOSE)], edit);
+    assert!(profile.contains("| no restart") && !profile.contains("restart of"), "{profile}");
 }
 
 /// Adds the dotted paths of the keys below a table of the schema. A name that the user chooses is written as `name`.

@@ -23,7 +23,8 @@ use cachewright_scan::existing::{Fleet, FleetMember, stated_release, substitute}
 use cachewright_scan::{ConfigKind, ExistingServer};
 use cachewright_servers::catalog::Release;
 use cachewright_servers::names::{
-    APPENDONLY, DIR, LOADMODULE, MAXMEMORY, MAXMEMORY_POLICY, PORT, REPLICAOF, UNIX_SOCKET, USER,
+    APPENDONLY, DIR, LOADMODULE, MAXMEMORY, MAXMEMORY_POLICY, PORT, RENAME_COMMAND, REPLICAOF, UNIX_SOCKET,
+    USER,
 };
 
 use super::new_servers::{self, RequiredLogin};
@@ -68,7 +69,10 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
         });
         let after = Side::new(new, node);
         let changes = server_changes([&Side::new(old, old_node), &after], keeps_primary, release);
-        NodeDiff { node: *node, changes, is_alone: after.is_alone() }
+        // A Deployment starts the new pod before it stops the old one.
+        let workload = after.container().and_then(|runtime| runtime.workload);
+        let overlaps = workload.is_some_and(|workload| workload.value == Workload::Deployment);
+        NodeDiff { node: *node, changes, is_alone: after.is_alone() && !overlaps }
     });
     diff.new_servers = new_servers::collect(&diff.nodes, |node| Side::new(new, node).addresses_and_login());
     diff.deployments.extend(value_changes([old, new], &matched, &diff.nodes));
@@ -95,7 +99,10 @@ fn take_deployment_changes<'m>(
         let change = match &reason {
             Some(reason) => {
                 let mut change = replacement(reason, after.server.declaration.span);
-                limit_data_risks(&mut change, before.keeps_data());
+                limit_data_risks(
+                    &mut change,
+                    if after.hides_settings() { None } else { before.keeps_data() },
+                );
                 Some(change)
             }
             // The first node represents its deployment.
@@ -137,7 +144,10 @@ fn adapt_removals<'m>(old: &'m Fleet, nodes: &mut [NodeDiff<'m>], kept_deploymen
         if node.deployment.in_cluster() && kept_deployments.contains(&node.group_dir()) {
             removal.hazard = Some(Harm::PossiblyLostShard.hazard());
         }
-        limit_data_risks(removal, Side::new(old, node).keeps_data());
+        // The files of a single server outlive its declaration, on its host or in its volume.
+        let loses_data =
+            if node.deployment.is_standalone() { Some(false) } else { Side::new(old, node).keeps_data() };
+        limit_data_risks(removal, loses_data);
     }
 }
 
@@ -301,6 +311,10 @@ fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Opti
     }
     for change in &mut changes {
         limit_data_risks(change, keeps_data);
+        // A note is advice for the old value, which may be another one.
+        if old.assumes_default(&change.subject) {
+            change.note = None;
+        }
         change.span = Some(new.sources().resolve(change.span.unwrap_or(new.server.declaration.span)));
     }
     changes
@@ -462,8 +476,14 @@ fn adapt_to_source(change: &mut Change, old: &Side<'_>, new: &Side<'_>) {
         // Commands would show hidden rules, and a new image or command line means a new container or process.
         let is_in_image = new.runtime().is_some_and(|(runtime, _)| runtime.is_image_only);
         let is_flag = old.is_flag(&change.subject) || new.is_flag(&change.subject);
+        let may_lack_command = old.server.lines().any(|(_, line)| line.has_name(RENAME_COMMAND));
         let values = new.values();
-        if is_hidden || is_in_image || is_flag || values.is_some_and(|values| values.restarts_on_config) {
+        if is_hidden
+            || is_in_image
+            || is_flag
+            || may_lack_command
+            || values.is_some_and(|values| values.restarts_on_config)
+        {
             change.action = Some(Action::Restart);
         } else if values.is_some() || new.is_managed() {
             change.action = Some(Action::ByService("as its chart or operator decides".to_owned()));

@@ -145,6 +145,7 @@ impl RuntimePart {
                 Ordering::Less => vec![Harm::LostPort],
                 Ordering::Equal => vec![Harm::NotAssessed],
             },
+            Self::Volumes if has_unknown_source(old) || has_unknown_source(new) => vec![Harm::UnknownData],
             Self::Volumes => {
                 // If all old volumes stay, the data stays too, and the added volume is for other files.
                 let old_volumes = self.entries(old);
@@ -198,6 +199,12 @@ impl RuntimePart {
             }
         }
     }
+}
+
+fn has_unknown_source(runtime: &Runtime) -> bool {
+    let mut sources =
+        runtime.mounts.iter().filter(|mount| !mount.is_read_only).flat_map(|mount| &mount.source);
+    sources.any(|source| source.has(Provenance::Unknown))
 }
 
 /// Whether a limit is new, or lower than before.
@@ -292,7 +299,7 @@ fn written(entries: &[Entry<'_>], sources: &Sources) -> ComparedValue {
     spans.dedup_by(|inner, outer| inner.source == outer.source && inner.end <= outer.end);
     let one_line =
         |span| sources.quote(span).trim_matches(['"', '\'']).split_whitespace().collect::<Vec<_>>().join(" ");
-    let texts: Vec<String> = spans.into_iter().map(one_line).collect();
+    let texts: Vec<String> = spans.into_iter().map(one_line).map(without_login).collect();
     if texts.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(texts.join(", ")) }
 }
 
@@ -388,8 +395,7 @@ pub(super) fn image_change(old: Side<'_>, new: Side<'_>, has_new_version: bool) 
     Some(Change { hazard, ..change.action(Action::Restart).with_span(Some(after.span())) })
 }
 
-/// Hides the login in `user:password@host/name`. No registry accepts that form, but people try it. The `@` of a digest
-/// differs in having no slash after it.
+/// Hides the login in `user:password@host/name`, as in a network share. The `@` of an image digest has no slash after it.
 fn without_login(image: String) -> String {
     let at_signs = image.rmatch_indices('@');
     let mut rests = at_signs.map(|(start, _)| &image[start..]);
@@ -438,6 +444,8 @@ pub(super) fn key_changes(old: &Runtime, new: &Runtime, is_explained: bool) -> V
                 let note = "Kubernetes cannot change this field of an existing workload, so the workload must be created again; its volumes stay as they are";
                 Change { hazard: None, ..change.action(Action::Manual("by hand".to_owned())).note(note) }
             }
+            // Compose leaves these out of the hash that decides whether it replaces a container (`ServiceHash`).
+            "depends_on" | "profiles" | "pull_policy" => change.action(Action::ByService("no restart".to_owned())),
             "networks" if edit.new.is_none() || leaves_default => change.risky(Harm::LeftNetwork.hazard()),
             _ => change,
         });

@@ -32,8 +32,8 @@ pub(super) struct DiffSummary {
     pub restarted: usize,
     /// Nodes whose new version cannot load their data.
     pub needs_migration: usize,
-    /// Whether the restarts are not rolling: a server has no other to take its clients, or all sentinels stop at once.
-    pub has_downtime: bool,
+    /// False if a server has no other to take its clients, or if all sentinels stop at once.
+    pub is_rolling: bool,
     pub added: usize,
     pub removed: usize,
     /// Deployments that start anew, without their data.
@@ -102,7 +102,7 @@ impl DiffSummary {
         }
 
         let node_has_downtime = diff.nodes.iter().any(NodeDiff::has_downtime);
-        summary.has_downtime = node_has_downtime || stops_sentinels(steps);
+        summary.is_rolling = !node_has_downtime && !stops_sentinels(steps);
 
         let node_changes = diff.nodes.iter().flat_map(|node| &node.changes);
         let changes = node_changes.chain(diff.deployments.iter().map(|(_, change)| change));

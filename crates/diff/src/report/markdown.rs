@@ -104,15 +104,21 @@ pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
     }
 
     let mut is_complete = true;
-    for (group, details) in with_same_changes(environments) {
+    for environment in environments {
+        let Some(report) = &environment.changes else { continue };
+        let details = table(&rows(report)) + &cachewright_plan::report::markdown(&report.steps);
+        if details.is_empty() {
+            continue;
+        }
+        // Other files do not say enough about how their servers are replaced.
+        let has_downtime = report.is_spec && report.diff.nodes.iter().any(NodeDiff::has_downtime);
+        let downtime = if has_downtime { ", with downtime" } else { "" };
         // Markdown is not rendered inside `<summary>`. `<code>` keeps GitHub from turning `@name` into a mention.
-        let names: Vec<String> = group
-            .iter()
-            .map(|environment| format!("<code>{}</code>", html_text(&environment.name)))
-            .collect();
-        let mut nodes = group[0].changes.iter().flat_map(|report| &report.diff.nodes);
-        let downtime = if nodes.any(NodeDiff::has_downtime) { ", with downtime" } else { "" };
-        let title = format!("{}: {}{downtime}", first_of(&names, MAX_NAMES), html_text(&group[0].summary()));
+        let title = format!(
+            "<code>{}</code>: {}{downtime}",
+            html_text(&environment.name),
+            html_text(&environment.summary())
+        );
         let open = if out.len() + details.len() <= MAX_UNFOLDED_BYTES { " open" } else { "" };
         let section = format!("\n<details{open}><summary>{title}</summary>\n{details}\n</details>\n");
         if out.len() + section.len() <= MAX_BYTES {
@@ -151,32 +157,6 @@ fn new_secrets_lines(report: &DiffReport<'_>) -> Vec<String> {
     let secrets: Vec<String> =
         report.diff.new_secrets.iter().map(|secret| code(&secret.to_string())).collect();
     if secrets.is_empty() { Vec::new() } else { vec![secrets.join(", ")] }
-}
-
-/// The environments that have changes to list, with their details. Those that only differ in their names, and in those of
-/// their servers, share the details of the first.
-fn with_same_changes<'a, 'r>(
-    environments: &'a [EnvironmentReport<'r>],
-) -> Vec<(Vec<&'a EnvironmentReport<'r>>, String)> {
-    let mut groups = Vec::new();
-    let mut index_by_content = BTreeMap::new();
-    for environment in environments {
-        let Some(report) = &environment.changes else { continue };
-        let rows = rows(report);
-        if rows.is_empty() && report.steps.is_empty() {
-            continue;
-        }
-        let changes: Vec<_> = rows.iter().map(|row| (row.change.clone(), row.cost.clone())).collect();
-        // Steps name hosts, so an environment with steps never shares its details. Its name makes the key unique.
-        let unique_name = if report.steps.is_empty() { None } else { Some(&environment.name) };
-        let key = (environment.summary(), changes, unique_name);
-        let index = *index_by_content.entry(key).or_insert(groups.len());
-        if index == groups.len() {
-            groups.push((Vec::new(), table(&rows) + &cachewright_plan::report::markdown(&report.steps)));
-        }
-        groups[index].0.push(environment);
-    }
-    groups
 }
 
 /// One Markdown line for each concern, by kind. A concern that several environments share is listed once.
@@ -232,9 +212,10 @@ fn concern_list(lines: BTreeMap<ConcernKind, Vec<String>>) -> String {
 fn place(deployment: Option<&str>, environments: &[String]) -> String {
     let names = first_of(environments, MAX_NAMES);
     match deployment.map(code) {
-        // A heading can be the environment's own file name. Do not print that twice.
-        Some(deployment) if environments != [deployment.as_str()] => format!("{deployment} of {names}"),
-        _ => names,
+        // A finding is listed under its file, which may be that of an environment too.
+        Some(file) if environments.contains(&file) => file,
+        Some(deployment) => format!("{deployment} of {names}"),
+        None => names,
     }
 }
 

@@ -59,7 +59,9 @@ pub struct DiffReport<'a> {
 
 impl DiffReport<'_> {
     fn summary(&self) -> DiffSummary {
-        DiffSummary::new(&self.diff, &self.steps, self.model)
+        let summary = DiffSummary::new(&self.diff, &self.steps, self.model);
+        // Without a spec, nothing says that the servers restart one at a time.
+        DiffSummary { is_rolling: summary.is_rolling && self.is_spec, ..summary }
     }
 
     /// The last line of a report.
@@ -263,7 +265,7 @@ fn summary(summary: DiffSummary) -> String {
         changed_at_runtime: live,
         changed_otherwise,
         files_only: files,
-        has_downtime,
+        is_rolling,
         restarted,
         needs_migration: migrated,
         added,
@@ -277,7 +279,7 @@ fn summary(summary: DiffSummary) -> String {
         queues_to_drain,
         worst_risk: _,
     } = summary;
-    let restart = if restarted > 1 && !has_downtime { "rolling restart" } else { "restart" };
+    let restart = if restarted > 1 && is_rolling { "rolling restart" } else { "restart" };
     let parts = [
         (errors, format!("{} to fix first", pluralize(errors, "error"))),
         (with_two_runs, format!("two runs needed for {}", pluralize(with_two_runs, "deployment"))),

@@ -177,11 +177,10 @@ impl Environment {
     /// Whether its servers may also exist in a revision where none was found, so that they are neither new nor removed.
     fn may_be_unseen_in(&self, revision: &Coverage<'_>, changed: &[PathBuf]) -> bool {
         match self.format {
-            None => false,
             // They may have moved into a template, or out of one.
             Some(_) if changed.iter().any(|file| revision.unread.contains(file)) => true,
             // These files say what they run.
-            Some(InputFormat::Compose | InputFormat::Kubernetes | InputFormat::Managed) => false,
+            None | Some(InputFormat::Compose | InputFormat::Kubernetes | InputFormat::Managed) => false,
             // Any other file is recognized by some of its lines, and only while no container uses it.
             Some(_) => revision.reader.read_bytes(&self.path).is_ok(),
         }
