@@ -487,6 +487,12 @@ fn an_edit_of_another_program_gets_no_comment() {
 }
 
 #[test]
+fn a_values_file_neither_starts_nor_stops_a_server() {
+    let files = [("redis.yaml", "architecture: standalone\ncommonConfiguration: maxmemory 1gb\n")];
+    assert_eq!(comment_for(&files, "rm redis.yaml"), "### Cache changes\n\n**Not compared:** `redis.yaml`\n");
+}
+
+#[test]
 fn no_cost_is_claimed_that_the_files_rule_out() {
     let renamed = comment_for(&[("redis.conf", "rename-command CONFIG \"\"\n")], "echo hz 20 >>redis.conf");
     assert!(renamed.contains("| restart |") && !renamed.contains("live"), "{renamed}");

@@ -145,9 +145,10 @@ fn adapt_removals<'m>(old: &'m Fleet, nodes: &mut [NodeDiff<'m>], kept_deploymen
             removal.hazard = Some(Harm::PossiblyLostShard.hazard());
         }
         // The files of a single server outlive its declaration, on its host or in its volume.
-        let loses_data =
-            if node.deployment.is_standalone() { Some(false) } else { Side::new(old, node).keeps_data() };
-        limit_data_risks(removal, loses_data);
+        if node.deployment.is_server() && node.deployment.is_standalone() {
+            removal.hazard = Some(Harm::UndeclaredServer.hazard());
+        }
+        limit_data_risks(removal, Side::new(old, node).keeps_data());
     }
 }
 

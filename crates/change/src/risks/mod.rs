@@ -52,6 +52,7 @@ pub enum Harm {
     Replacement,
     PossibleRename,
     LostInstance,
+    UndeclaredServer,
     LostShard,
     PossiblyLostShard,
     LostModule,
@@ -139,6 +140,7 @@ impl Harm {
             | Self::OtherFacts
             | Self::OtherTemplate => Some(Risk::Unchecked),
             Self::NoPassword | Self::WiderReach | Self::PlaintextLinks => Some(Risk::Exposure),
+            Self::UndeclaredServer => Some(Risk::Removal),
             Self::LessMemory => Some(Risk::Downtime),
             Self::Unmonitored
             | Self::ClosedPlainPort
@@ -258,6 +260,7 @@ impl Harm {
             Self::LostInstance => {
                 "not assessed: any cache instance that this key no longer creates is deleted with its data; read the plan of Terraform"
             }
+            Self::UndeclaredServer => "make sure that no client still uses this server, or needs its data",
             Self::LostShard => {
                 "the keys of a removed shard are lost: move its slots away first, with `apply --no-ssh`"
             }
@@ -301,7 +304,7 @@ impl Harm {
             Self::LostPermissions => "clients that log in as this user may lose their login or permissions",
             Self::LostUser => "deleting the user disconnects its clients",
             Self::OtherVolume => {
-                "the server starts empty unless its data is in the new place: stop it, and copy the files"
+                "the server then loads what is in the new place, or starts empty; check that the right data is there"
             }
             Self::OtherProject => {
                 "the project's volumes get new names, so the server starts empty: copy the data first"

@@ -179,6 +179,8 @@ impl Environment {
         match self.format {
             // They may have moved into a template, or out of one.
             Some(_) if changed.iter().any(|file| revision.unread.contains(file)) => true,
+            // A values file does not say whether anything installs it.
+            Some(InputFormat::HelmValues) => true,
             // These files say what they run.
             None | Some(InputFormat::Compose | InputFormat::Kubernetes | InputFormat::Managed) => false,
             // Any other file is recognized by some of its lines, and only while no container uses it.
