@@ -18,7 +18,7 @@ use cachewright_change::wording::HIDDEN_NAME;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 use cachewright_diagnostic::{MappedText, Provenance, Sources, Span, Syntax, Tag};
 use cachewright_model::runtime::{NetworkMode, PublishedPort, Runtime, Storage, Values, Workload};
-use cachewright_model::{AnyNode, Model, ReadConfig, ServerConfig, Unknown, UnknownScope, ValueOrigin};
+use cachewright_model::{AnyNode, Model, ReadConfig, ServerConfig, ValueOrigin};
 use cachewright_scan::existing::{Fleet, FleetMember, stated_release, substitute};
 use cachewright_scan::{ConfigKind, ExistingServer};
 use cachewright_servers::catalog::Release;
@@ -122,14 +122,7 @@ fn take_deployment_changes<'m>(
 /// Whether what could not be read of an input may be why the servers at these paths have no counterpart.
 fn may_hide(fleet: &Fleet, paths: &BTreeSet<&Path>) -> bool {
     fleet.stack.diagnostics.iter().any(|gap| gap.rule.has_tag(Tag::Unchecked))
-        || fleet.stack.servers.iter().any(|server| hides_settings(server) && paths.contains(server.path()))
-}
-
-/// Whether a server may have settings and users besides those that were read.
-fn hides_settings(server: &ExistingServer) -> bool {
-    let is_any =
-        |unknown: &Unknown| matches!(unknown.scope, UnknownScope::AnySetting | UnknownScope::AnyLine);
-    server.unknowns.iter().any(is_any)
+        || fleet.stack.servers.iter().any(|server| server.hides_settings() && paths.contains(server.path()))
 }
 
 /// Adapts the risk of each removed node to what is known about its data.
@@ -577,7 +570,7 @@ impl<'m> Side<'m> {
     }
 
     fn hides_settings(&self) -> bool {
-        hides_settings(self.server)
+        self.server.hides_settings()
     }
 
     /// Whether the value of `subject` is only assumed to be the default, because the input could not be read in full.

@@ -103,7 +103,6 @@ pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
         return out + TOO_LONG;
     }
 
-    let mut is_complete = true;
     for environment in environments {
         let Some(report) = &environment.changes else { continue };
         let details = table(&rows(report)) + &cachewright_plan::report::markdown(&report.steps);
@@ -121,13 +120,12 @@ pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
         );
         let open = if out.len() + details.len() <= MAX_UNFOLDED_BYTES { " open" } else { "" };
         let section = format!("\n<details{open}><summary>{title}</summary>\n{details}\n</details>\n");
-        if out.len() + section.len() <= MAX_BYTES {
-            out += &section;
-        } else {
-            is_complete = false;
+        if out.len() + section.len() > MAX_BYTES {
+            return out + TOO_LONG;
         }
+        out += &section;
     }
-    if is_complete { out } else { out + TOO_LONG }
+    out
 }
 
 /// The names of the files whose edits were not compared. Git shows their lines. If an environment has a table of changes, the

@@ -45,13 +45,17 @@ impl ExistingServer {
         endpoint
     }
 
+    /// Whether it may have any settings and users besides those that were read.
+    pub fn hides_settings(&self) -> bool {
+        let mut scopes = self.unknowns.iter().map(|unknown| &unknown.scope);
+        scopes.any(|scope| matches!(scope, UnknownScope::AnySetting | UnknownScope::AnyLine))
+    }
+
     /// Whether something that could not be read may set this directive or option.
     pub fn may_set_unseen(&self, name: &str) -> bool {
-        self.unknowns.iter().any(|unknown| match &unknown.scope {
-            UnknownScope::AnySetting | UnknownScope::AnyLine => true,
-            UnknownScope::Setting(other) => other == name,
-            _ => false,
-        })
+        let mut scopes = self.unknowns.iter().map(|unknown| &unknown.scope);
+        self.hides_settings()
+            || scopes.any(|scope| matches!(scope, UnknownScope::Setting(other) if other == name))
     }
 
     /// The plain and TLS ports that the server listens on. `None` if they are unknown.
