@@ -115,7 +115,9 @@ pub(in crate::readers) fn render(chart: &'static Chart, release: &mut Release) -
     let documents = text.ok().and_then(|text| Yaml::parse(&MappedText::derived(text, span)).ok());
     let documents: Vec<_> = documents.iter().flatten().map(|document| rendering.fill_in(document)).collect();
     release.unknowns = std::mem::take(&mut rendering.release().unknowns);
-    if let Some(stated) = release.version.as_ref().filter(|_| version > chart.last_known) {
+    if version > chart.last_known
+        && let Some(stated) = &release.version
+    {
         let reason = format!("cachewright only knows its chart up to version {}", chart.last_known);
         release.unknowns.push(Unknown::new(UnknownScope::Version, stated.span(), reason).help(RENDER_HELP));
     }
