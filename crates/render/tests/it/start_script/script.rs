@@ -123,7 +123,9 @@ impl StartScript {
     #[track_caller]
     pub(crate) fn follow_advice(&self, word: &str) {
         let printed = String::from_utf8(self.run().stderr).unwrap();
-        let command = printed.split('`').skip(1).step_by(2).find(|command| command.contains(word));
+        // Only whole words count, because the random name of a temporary directory can contain `mv`.
+        let has_word = |command: &&str| command.split([' ', '=']).any(|part| part == word);
+        let command = printed.split('`').skip(1).step_by(2).find(has_word);
         let mut shell = Command::new("sh");
         shell.args(["-c", command.expect(&printed)]).envs(&self.environment).env("CACHE_CLI", "none");
         run_successfully(&mut shell);
