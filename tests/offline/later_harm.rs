@@ -161,6 +161,8 @@ s/"zone"/"host"/ <=> `check` then accepts
 s/, zone = "y"// <=> can no longer test
 s/zone = "z"/zone = "x"/;/survives/d => all nodes of `pair` run there
 /exporter/d => alerts
+/valkey.pair/,/PAIR_PASSWORD/d => no remaining server has
+/valkey.feed/,$d => no remaining server has
 s/^port = 7000/&\nplatform = "files"/ => no start script
 $a purpose = "store"\nconfig.appendonly = true
 $a config.cluster-slot-stats-enabled = true

@@ -493,6 +493,15 @@ fn a_values_file_neither_starts_nor_stops_a_server() {
 }
 
 #[test]
+fn a_removed_service_is_not_taken_for_a_renamed_one() {
+    let services =
+        "services:\n  a: {image: redis:7.2}\n  b: {image: redis:7.2, command: --replicaof a 6379}\n";
+    let edit = "echo 'services: {c: {image: redis:7.2}}' >compose.yaml";
+    let comment = comment_for(&[("compose.yaml", services)], edit);
+    assert!(comment.contains("**removal**") && !comment.contains("data-loss"), "{comment}");
+}
+
+#[test]
 fn no_cost_is_claimed_that_the_files_rule_out() {
     let renamed = comment_for(&[("redis.conf", "rename-command CONFIG \"\"\n")], "echo hz 20 >>redis.conf");
     assert!(renamed.contains("| restart |") && !renamed.contains("live"), "{renamed}");

@@ -59,7 +59,7 @@ pub(super) fn changes(old: &Stack, new: &Stack, new_servers: &mut Vec<NewServers
 
     // The old caches that are left have been removed.
     for (cache, deployment) in unmatched.iter().filter(|(cache, _)| cache.is_server) {
-        let changes = changes_of_all_nodes(deployment, |node| nodes::removed(node).changes);
+        let changes = changes_of_all_nodes(deployment, |node| nodes::removed(node, false).changes);
         all.extend(changes.into_iter().map(|change| (cache.name.value.clone(), change)));
     }
     all.sort_by(|a, b| (&a.0, &a.1.subject).cmp(&(&b.0, &b.1.subject)));

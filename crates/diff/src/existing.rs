@@ -59,8 +59,7 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
         .iter()
         .map(|(old_node, node)| (old.member(old_node).server, new.member(node).server))
         .collect();
-    let kept_deployments: BTreeSet<String> =
-        matched.iter().map(|(old_node, _)| old_node.group_dir()).collect();
+    let kept_deployments = pairs.remaining_groups();
     let mut diff = Diff::from_pairs(pairs, &|old_node, node| {
         // A replica keeps its primary if its old primary and its new one were paired with each other.
         let upstreams = old.member(old_node).upstream.zip(new.member(node).upstream);
@@ -133,13 +132,13 @@ fn adapt_removals<'m>(old: &'m Fleet, nodes: &mut [NodeDiff<'m>], kept_deploymen
         else {
             continue;
         };
-        // Files do not say which nodes own slots, and no tool moves the slots off a removed node.
-        if node.deployment.in_cluster() && kept_deployments.contains(&node.group_dir()) {
-            removal.hazard = Some(Harm::PossiblyLostShard.hazard());
-        }
-        // The files of a single server outlive its declaration, on its host or in its volume.
-        if node.deployment.is_server() && node.deployment.is_standalone() {
+        let is_kept = kept_deployments.contains(&node.group_dir());
+        if node.deployment.is_server() && (node.deployment.is_standalone() || !is_kept) {
+            // The files of a server outlive its declaration, on its host or in its volume.
             removal.hazard = Some(Harm::UndeclaredServer.hazard());
+        } else if node.deployment.in_cluster() {
+            // Files do not say which nodes own slots, and no tool moves the slots off a removed node.
+            removal.hazard = Some(Harm::PossiblyLostShard.hazard());
         }
         limit_data_risks(removal, Side::new(old, node).keeps_data());
     }

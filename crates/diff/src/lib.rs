@@ -129,17 +129,10 @@ impl<'m> Diff<'m> {
         let mut diff = Diff::default();
         diff.nodes.extend(pairs.matched.iter().map(|(old_node, new_node)| compare(old_node, new_node)));
         diff.nodes.retain(|entry| !entry.changes.is_empty());
-        // A deployment that disappears while a new one appears may only have been renamed, which gets another
-        // warning.
-        let renamed = pairs.possibly_renamed();
+        let remaining = pairs.remaining_groups();
         diff.nodes.extend(pairs.added.into_iter().map(nodes::added));
         for node in pairs.removed {
-            let is_renamed = renamed.contains(&node.group_dir());
-            diff.nodes.push(if is_renamed {
-                nodes::removed_for_new_name(node)
-            } else {
-                nodes::removed(node)
-            });
+            diff.nodes.push(nodes::removed(node, remaining.contains(&node.group_dir())));
         }
         diff.nodes.sort_by_key(|entry| (entry.node.group_dir(), entry.node.id().clone()));
         diff

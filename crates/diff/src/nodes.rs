@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_change::risks::{Harm, removal_hazard};
-use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use cachewright_model::{AnyNode, Model};
 use cachewright_servers::names::DIR;
 
@@ -57,20 +57,9 @@ impl<'m> NodePairs<'m> {
         pairs
     }
 
-    /// The deployments that disappear completely, provided that another one is completely new. That is how a rename
-    /// looks on platforms that name nodes and volumes after their deployment.
-    pub(super) fn possibly_renamed(&self) -> BTreeSet<String> {
-        let (matched_old, matched_new): (Vec<_>, Vec<_>) = self.matched.iter().copied().unzip();
-        let with_removed_nodes = server_groups(&self.removed);
-        let with_added_nodes = server_groups(&self.added);
-
-        // A deployment is on both sides if it has a matched node, or if it both loses and gains nodes.
-        let mut continuing = server_groups(&matched_old);
-        continuing.extend(server_groups(&matched_new));
-        continuing.extend(with_removed_nodes.intersection(&with_added_nodes).cloned());
-
-        let has_new_deployment = !with_added_nodes.is_subset(&continuing);
-        if has_new_deployment { &with_removed_nodes - &continuing } else { BTreeSet::new() }
+    /// The groups of the old input that still have a node after the edit.
+    pub(super) fn remaining_groups(&self) -> BTreeSet<String> {
+        self.matched.iter().map(|(old_node, _)| old_node).chain(&self.added).map(AnyNode::group_dir).collect()
     }
 
     /// Pairs the unmatched nodes that have the same key, if both specs have the same number and kind of them.
@@ -96,11 +85,6 @@ impl<'m> NodePairs<'m> {
 
 fn nodes_except<'m>(model: &'m Model, skipped_groups: &[String]) -> Vec<AnyNode<'m>> {
     AnyNode::all(model).filter(|node| !skipped_groups.contains(&node.group_dir())).collect()
-}
-
-/// The names of the Redis and Valkey deployments that these nodes belong to.
-fn server_groups(nodes: &[AnyNode<'_>]) -> BTreeSet<String> {
-    nodes.iter().filter(|node| node.deployment.is_server()).map(AnyNode::group_dir).collect()
 }
 
 fn group_by_key<'m>(
@@ -201,18 +185,9 @@ pub(super) fn added(node: AnyNode<'_>) -> NodeDiff<'_> {
     NodeDiff { node, changes, is_alone: false }
 }
 
-/// Like [`removed`], for a node of a deployment that may go on under another name.
-pub(super) fn removed_for_new_name(node: AnyNode<'_>) -> NodeDiff<'_> {
-    let mut diff = removed(node);
-    // A loss of data is the more important warning, so it stays.
-    for change in diff.changes.iter_mut().filter(|change| change.risk() != Some(Risk::DataLoss)) {
-        change.hazard = Some(Harm::PossibleRename.hazard());
-    }
-    diff
-}
-
-pub(super) fn removed(node: AnyNode<'_>) -> NodeDiff<'_> {
+/// `has_successors` is true if the group of the node still has nodes after the edit.
+pub(super) fn removed(node: AnyNode<'_>, has_successors: bool) -> NodeDiff<'_> {
     let change = Change::new(Subject::Server, ChangeClass::Changed, ComparedValue::Absent, present());
-    let change = Change { hazard: Some(removal_hazard(node.deployment)), ..change };
+    let change = Change { hazard: Some(removal_hazard(node.deployment, has_successors)), ..change };
     NodeDiff { node, changes: vec![change], is_alone: false }
 }

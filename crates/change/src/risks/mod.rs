@@ -50,7 +50,6 @@ pub enum Harm {
     OtherTemplate,
     // Servers and their data.
     Replacement,
-    PossibleRename,
     LostInstance,
     UndeclaredServer,
     LostShard,
@@ -124,7 +123,6 @@ impl Harm {
     fn risk(self) -> Option<Risk> {
         match self {
             Self::Replacement
-            | Self::PossibleRename
             | Self::LostShard
             | Self::PossiblyLostShard
             | Self::LostModule
@@ -153,7 +151,6 @@ impl Harm {
             | Self::LostPassword
             | Self::LostPermissions
             | Self::LostUser
-            | Self::OtherSecret
             | Self::LostPort
             | Self::LostName => Some(Risk::Lockout),
             Self::EmptyPrimary
@@ -167,6 +164,7 @@ impl Harm {
             | Self::OtherSystemUser
             | Self::SharedData
             | Self::OtherMount
+            | Self::OtherSecret
             | Self::WritableRoot
             | Self::LeftNetwork
             | Self::MovedKeys
@@ -252,10 +250,6 @@ impl Harm {
             Self::Replacement => {
                 "the new servers start without data, at another address; create them under another name, copy the data, \
                  and move the clients"
-            }
-            Self::PossibleRename => {
-                "if this is a rename, the deployment with the new name starts empty and at another address; copy the \
-                 data, and move the clients"
             }
             Self::LostInstance => {
                 "not assessed: any cache instance that this key no longer creates is deleted with its data; read the plan of Terraform"
@@ -412,8 +406,9 @@ pub(super) fn property_hazard(
     Some(Hazard::new(risks.iter().copied(), warning))
 }
 
-/// The risk of removing a node from this deployment. The loss of a whole shard is [`Harm::LostShard`].
-pub fn removal_hazard(deployment: &Deployment) -> Hazard {
+/// The risk of removing a node from this deployment, which still has nodes afterwards if `has_successors`. The loss of a
+/// whole shard is [`Harm::LostShard`].
+pub fn removal_hazard(deployment: &Deployment, has_successors: bool) -> Hazard {
     if deployment.managed.is_some() {
         return Hazard::new(
             [Risk::DataLoss],
@@ -421,9 +416,9 @@ pub fn removal_hazard(deployment: &Deployment) -> Hazard {
         );
     }
     let warning = match deployment.kind {
-        NodeKind::Server if deployment.is_standalone() => {
-            let warning =
-                "no other server has this server's data; make sure that no client still uses the server";
+        NodeKind::Server if deployment.is_standalone() || !has_successors => {
+            let warning = "no remaining server has this server's data, and any new one starts empty; make sure that no \
+                           client still uses the server";
             return Hazard::new([Risk::DataLoss, Risk::Removal], warning);
         }
         NodeKind::Server if deployment.platform().has_plain_files() => {
