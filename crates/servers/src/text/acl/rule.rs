@@ -123,6 +123,10 @@ impl AclRule {
             }
             [b'%', rest @ ..] => read_key_permission(rest),
             [b'&', pattern @ ..] => read_pattern(pattern).map(Self::Channel),
+            // A password without the space before it. As the name of a command or category, messages would show it.
+            [b'+' | b'-', name @ ..] if name.contains(&b'>') && !name.contains(&b'|') => {
+                Err(SyntaxErrorKind::AclUnknownRule)
+            }
             [sign @ (b'+' | b'-'), b'@', name @ ..] => {
                 Ok(Self::Category { allow: *sign == b'+', name: read_name(name)? })
             }
