@@ -326,6 +326,7 @@ fn a_password_in_an_odd_place_is_not_shown() {
     assert_named(&[
         ("sed -i 's#redis:7.2.4#me:swordfish@example.com/&#' compose.yaml", &["image: different code"]),
         ("printf 'port 6379\\nrequirepass\\nswordfish\\n' >redis.conf", &["**error** in `redis.conf`"]),
+        ("echo 'user app on +@all>swordfish' >redis.conf", &["this is not an ACL rule"]),
         ("sed -i 's/mem_limit: 1g/&\\n    user: swordfish/' compose.yaml", &["`user` set"]),
     ]);
 }
@@ -360,9 +361,10 @@ fn the_restart_of_a_cache_without_a_volume_is_no_risk() {
     </details>
     ");
     // There is no data that the older version could fail to load, or that goes with the server.
-    for edit in ["sed -i s/7.2.4/6.2.6/ queue.yaml", "rm queue.yaml"] {
+    for edit in ["sed -i s/7.2.4/6.2.6/ queue.yaml", "sed -i s/7.2.4/8.2.1/ queue.yaml", "rm queue.yaml"] {
         let comment = comment_for(&files, edit);
-        assert!(comment.contains("queue.yaml") && !comment.contains("data-loss"), "{comment}");
+        assert!(comment.contains("queue.yaml"), "{comment}");
+        assert!(!comment.contains("data-loss") && !comment.contains("data files"), "{comment}");
     }
     assert!(
         comment_for(&files, "sed -i s/7.2.4/6.2.6/ compose.yaml").starts_with("### Risks\n\n- **data-loss**")

@@ -242,7 +242,8 @@ fn replacement_reason(old: &Side<'_>, new: &Side<'_>) -> Option<String> {
 ///
 /// `keeps_primary` is true if both sides replicate from the same server, even if its address changes.
 fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Option<Release>) -> Vec<Change> {
-    let servers = ServerPair::new([&old.node, &new.node], [old.config.clone(), new.config.clone()]);
+    let mut servers = ServerPair::new([&old.node, &new.node], [old.config.clone(), new.config.clone()]);
+    servers.has_data_files &= !old.has_no_volume();
     let mut changes = servers.changes();
     // An ACL file on its own says nothing about settings or versions.
     if new.server.kind == ConfigKind::Acl {

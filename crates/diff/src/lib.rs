@@ -76,7 +76,7 @@ use cachewright_change::{Change, ChangeClass, Subject, backup, config, order, sa
 use cachewright_diagnostic::Tag;
 use cachewright_model::sizing::footprint::container_memory;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Backup, Model, NoSecrets, ServerConfig};
+use cachewright_model::{AnyNode, Backup, Model, NoSecrets, ReadConfig, ServerConfig};
 pub use cachewright_plan::DiffSide;
 use cachewright_plan::same_servers;
 use cachewright_servers::catalog::Target;
@@ -256,6 +256,8 @@ struct ServerPair<'a, 'm> {
     targets: [Target; 2],
     /// The configurations as the last version of each range reads them.
     configs: [ServerConfig; 2],
+    /// Whether the new server may find files that the old one has saved.
+    has_data_files: bool,
 }
 
 impl<'a, 'm> ServerPair<'a, 'm> {
@@ -264,7 +266,8 @@ impl<'a, 'm> ServerPair<'a, 'm> {
         let mut configs = configs.map(ServerConfig::on_last_version);
         // The configuration of one server does not show whether sentinels monitor it.
         configs[1].users.is_monitored = nodes[1].deployment.is_monitored();
-        ServerPair { nodes, targets, configs }
+        let has_data_files = configs[0].persists() != Some(false);
+        ServerPair { nodes, targets, configs, has_data_files }
     }
 
     /// The changes of its version, settings, modules and users.
@@ -289,7 +292,7 @@ impl<'a, 'm> ServerPair<'a, 'm> {
                 change.action = versions::keep_default(name, self.targets.each_ref());
             }
         }
-        changes.extend(versions::version_change(self.targets.each_ref(), self.nodes[1], &self.configs));
+        changes.extend(versions::version_change(self));
         changes
     }
 

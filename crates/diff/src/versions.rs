@@ -6,18 +6,17 @@ use cachewright_change::risks::{
 };
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 use cachewright_diagnostic::{Help, Literal, Suggestion, Syntax};
-use cachewright_model::{AnyNode, ConfigValue, NodeKind, ReadConfig, ServerConfig, SettingKey};
+use cachewright_model::{ConfigValue, NodeKind, SettingKey};
 use cachewright_servers::catalog::{Engine, MinorVersion, Target, directive, minor, supported_minors};
 use cachewright_servers::names::APPENDDIRNAME;
 use cachewright_servers::value::{Defaults, Value};
 
+use super::ServerPair;
+
 /// The change to another engine or version, with its risk for the data and notes on how to roll it out. `None` if both
-/// stay the same. `running` and `wanted` are the node's configuration before and after.
-pub(super) fn version_change(
-    [old, new]: [&Target; 2],
-    new_node: &AnyNode<'_>,
-    [running, wanted]: &[ServerConfig; 2],
-) -> Option<Change> {
+/// stay the same.
+pub(super) fn version_change(servers: &ServerPair<'_, '_>) -> Option<Change> {
+    let ServerPair { nodes: [_, new_node], targets: [old, new], configs: [running, wanted], .. } = servers;
     if (old.engine, old.versions) == (new.engine, new.versions) {
         return None;
     }
@@ -41,8 +40,7 @@ pub(super) fn version_change(
     }
 
     // First the cases in which the new version cannot take over.
-    // If it is unknown whether the server persists its data, assume that it does.
-    let has_data_files = running.persists() != Some(false);
+    let has_data_files = servers.has_data_files;
     if new_node.deployment.in_cluster() && !can_share_cluster(old.release(), new.release()) {
         return Some(change.risky(mixed_cluster(&old_name, &new_name)));
     }
