@@ -119,7 +119,8 @@ impl Setting {
 /// Clones share their entries, so a profile is stored once however many deployments use it.
 #[derive(Debug, Clone, Default)]
 pub struct Settings {
-    valid: Vec<Arc<Setting>>,
+    /// Each with the [`name_prefix`] of its name.
+    valid: Vec<(u128, Arc<Setting>)>,
     /// The name of each setting that was dropped for an error, and where the error is.
     dropped: Vec<(String, Span)>,
 }
@@ -133,17 +134,17 @@ impl Settings {
     /// Like [`Settings::set`], without copying the setting.
     pub fn set_shared(&mut self, setting: Arc<Setting>) {
         match self.search(&setting.name) {
-            Ok(index) => self.valid[index] = setting,
-            Err(index) => self.valid.insert(index, setting),
+            Ok(index) => self.valid[index].1 = setting,
+            Err(index) => self.valid.insert(index, (name_prefix(&setting.name), setting)),
         }
     }
 
     pub fn remove(&mut self, name: &str) -> Option<Arc<Setting>> {
-        Some(self.valid.remove(self.search(name).ok()?))
+        Some(self.valid.remove(self.search(name).ok()?).1)
     }
 
     pub fn get(&self, name: &str) -> Option<&Setting> {
-        Some(&self.valid[self.search(name).ok()?])
+        Some(&self.valid[self.search(name).ok()?].1)
     }
 
     pub(crate) fn record_dropped(&mut self, name: &str, span: Span) {
@@ -156,12 +157,15 @@ impl Settings {
     }
 
     fn search(&self, name: &str) -> Result<usize, usize> {
-        self.valid.binary_search_by(|setting| setting.name.as_str().cmp(name))
+        let wanted = name_prefix(name);
+        self.valid.binary_search_by(|(prefix, setting)| {
+            prefix.cmp(&wanted).then_with(|| setting.name.as_str().cmp(name))
+        })
     }
 
     /// Iterates in name order.
     pub fn list(&self) -> impl Iterator<Item = &Setting> {
-        self.valid.iter().map(AsRef::as_ref)
+        self.valid.iter().map(|(_, setting)| setting.as_ref())
     }
 
     /// The name and first argument of each untyped line, such as the options on a memcached command line.
@@ -185,17 +189,26 @@ impl Settings {
         // Both are sorted, and a node has few overrides.
         let mut all = Vec::with_capacity(self.len() + overrides.len());
         let mut next = 0;
-        for setting in &overrides.valid {
-            let found = self.search(&setting.name);
+        for entry in &overrides.valid {
+            let found = self.search(&entry.1.name);
             let (Ok(index) | Err(index)) = found;
             all.extend(&self.valid[next..index]);
-            all.push(setting);
+            all.push(entry);
             // Skip the shared setting if the override replaces it.
             next = index + usize::from(found.is_ok());
         }
         all.extend(&self.valid[next..]);
-        all.into_iter().map(AsRef::as_ref)
+        all.into_iter().map(|(_, setting)| setting.as_ref())
     }
+}
+
+/// The first bytes of a name, as a number that sorts like them. Rules look up settings millions of times in a large fleet,
+/// and this spares most of the comparisons of text.
+fn name_prefix(name: &str) -> u128 {
+    let mut bytes = [0; size_of::<u128>()];
+    let length = name.len().min(bytes.len());
+    bytes[..length].copy_from_slice(&name.as_bytes()[..length]);
+    u128::from_be_bytes(bytes)
 }
 
 #[cfg(test)]
@@ -223,9 +236,12 @@ mod tests {
         settings
     }
 
+    /// Some of them are longer than their prefix.
+    const NAMES: &str = "(cluster-announce|cluster-announc)?[a-c]{1,2}";
+
     proptest! {
         #[test]
-        fn overrides_win_and_names_stay_sorted(a in btree_set("[a-h]", 0..6), b in btree_set("[a-h]", 0..6)) {
+        fn overrides_win_and_names_stay_sorted(a in btree_set(NAMES, 0..12), b in btree_set(NAMES, 0..12)) {
             let shared = settings(&a);
             let overrides = settings(&b);
             let expected = a.union(&b).filter_map(|name| overrides.get(name).or(shared.get(name)));

@@ -5,6 +5,8 @@
 use std::collections::HashMap;
 use std::sync::OnceLock;
 
+use foldhash::fast::FixedState;
+
 use super::directive::Directive;
 use super::reader::{CatalogError, DataFile, DataReader, LearnedOverlay, data_file, expect_valid};
 use super::version::{Engine, Version};
@@ -25,7 +27,7 @@ pub(super) struct DirectiveTable {
     entries: Vec<OnceLock<Option<Directive>>>,
     /// Positions in `entries`, by lower-case name or alias. A name can have several, because it may belong to one entry
     /// on Redis and to another on Valkey.
-    positions: HashMap<&'static str, Vec<usize>>,
+    positions: HashMap<&'static str, Vec<usize>, FixedState>,
     sorted_by_name: OnceLock<Vec<&'static Directive>>,
 }
 
@@ -39,7 +41,7 @@ impl DirectiveTable {
             engine,
             first_version,
             entries: Vec::new(),
-            positions: HashMap::with_capacity(2 * INDEX.len()),
+            positions: HashMap::with_capacity_and_hasher(2 * INDEX.len(), FixedState::default()),
             sorted_by_name: OnceLock::new(),
         };
         if overlay.is_some() {

@@ -1,7 +1,6 @@
 //! The servers' default values.
 
-use std::collections::HashMap;
-use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use super::config_get::parse_config_get;
 use super::value::Value;
@@ -19,15 +18,20 @@ pub struct Defaults {
 impl Defaults {
     /// Cached for the lifetime of the process, because many deployments have the same versions.
     pub fn for_versions(catalog: impl Into<Catalog>, versions: VersionRange) -> &'static Self {
-        static CACHE: LazyLock<Mutex<HashMap<(Catalog, VersionRange), &'static Defaults>>> =
-            LazyLock::new(Mutex::default);
+        // A spec has few versions, so a list is faster than a map.
+        static CACHE: Mutex<Vec<&'static Defaults>> = Mutex::new(Vec::new());
         let catalog = catalog.into();
-        // The map is valid even if another thread panicked.
+        // The list is valid even if another thread panicked.
         let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
-        cache.entry((catalog, versions)).or_insert_with(|| {
-            let values = vec![OnceLock::new(); catalog.directive_capacity()];
-            Box::leak(Box::new(Defaults { catalog, versions, values }))
-        })
+        if let Some(cached) =
+            cache.iter().find(|cached| cached.catalog == catalog && cached.versions == versions)
+        {
+            return cached;
+        }
+        let values = vec![OnceLock::new(); catalog.directive_capacity()];
+        let defaults = Box::leak(Box::new(Defaults { catalog, versions, values }));
+        cache.push(defaults);
+        defaults
     }
 
     /// The default of one of the engine's directives. `None` if there is none, or if it differs between the versions.
