@@ -56,7 +56,7 @@ struct Punctuation {
 }
 
 const CONF: Punctuation = Punctuation { separators: "", prefixes: "-#" };
-const ACL: Punctuation = Punctuation { separators: "()|~.", prefixes: "+-@&%><#!" };
+const ACL: Punctuation = Punctuation { separators: "()|~.>", prefixes: "+-@&%><#!" };
 const MEMCACHED: Punctuation = Punctuation { separators: ",=:", prefixes: "-" };
 
 /// The pieces in order. Placeholders for unknown values are not among them.
