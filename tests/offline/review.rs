@@ -380,6 +380,14 @@ fn an_eviction_policy_is_no_risk_without_a_memory_limit() {
 }
 
 #[test]
+fn appendfsync_is_no_risk_without_an_append_only_file() {
+    let comment = |conf| comment_for(&[("redis.conf", conf)], "echo appendfsync no >>redis.conf");
+    assert!(comment("port 6379\nappendonly yes\n").contains("data-loss"));
+    assert!(!comment("port 6379\n").contains("data-loss"));
+    assert!(comment("port 6379\ninclude /etc/unseen.conf\n").contains("not assessed"));
+}
+
+#[test]
 fn a_new_server_has_its_own_findings_and_address() {
     let edit =
         "sed s/queue/pages/ queue.yaml >pages.yaml; printf 'port 0\\nunixsocket /run/a.sock\\n' >redis.conf";

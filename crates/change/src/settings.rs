@@ -10,9 +10,10 @@ use cachewright_model::{
     ValueOrigin,
 };
 use cachewright_servers::names::{
-    ACLFILE, AOF_TIMESTAMP_ENABLED, AOF_USE_RDB_PREAMBLE, APPENDFILENAME, APPENDONLY,
+    ACLFILE, AOF_TIMESTAMP_ENABLED, AOF_USE_RDB_PREAMBLE, APPENDFILENAME, APPENDFSYNC, APPENDONLY,
     AUTO_AOF_REWRITE_MIN_SIZE, AUTO_AOF_REWRITE_PERCENTAGE, CLUSTER_CONFIG_FILE, DBFILENAME, DIR, MAXCLIENTS,
-    MONITOR, REPLICAOF, REQUIREPASS, STOP_WRITES_ON_BGSAVE_ERROR, TLS_AUTH_CLIENTS, TLS_PORT,
+    MONITOR, NO_APPENDFSYNC_ON_REWRITE, REPLICAOF, REQUIREPASS, STOP_WRITES_ON_BGSAVE_ERROR,
+    TLS_AUTH_CLIENTS, TLS_PORT,
 };
 use cachewright_servers::value::Value;
 
@@ -153,6 +154,8 @@ impl SettingComparison<'_> {
             REQUIREPASS => self.requirepass_change(change),
             // TLS was off, so there are no TLS clients that the new value could affect.
             TLS_AUTH_CLIENTS if self.old.number_as::<u16>(TLS_PORT) == Some(0) => Change { hazard: None, ..change },
+            // There is no append-only file to sync.
+            APPENDFSYNC | NO_APPENDFSYNC_ON_REWRITE if self.new.bool_equals(APPENDONLY, false) => Change { hazard: None, ..change },
             // The users in the file are usually compared instead. But a spec does not read a sentinel's file, so the
             // effect is unknown.
             ACLFILE if self.new.users.origin == UsersOrigin::NoAcl => change.risky(Harm::NotAssessed.hazard()),

@@ -23,8 +23,8 @@ use cachewright_scan::existing::{Fleet, FleetMember, stated_release, substitute}
 use cachewright_scan::{ConfigKind, ExistingServer};
 use cachewright_servers::catalog::Release;
 use cachewright_servers::names::{
-    APPENDONLY, DIR, LOADMODULE, MAXMEMORY, MAXMEMORY_POLICY, PORT, RENAME_COMMAND, REPLICAOF, UNIX_SOCKET,
-    USER,
+    APPENDFSYNC, APPENDONLY, DIR, LOADMODULE, MAXMEMORY, MAXMEMORY_POLICY, NO_APPENDFSYNC_ON_REWRITE, PORT,
+    RENAME_COMMAND, REPLICAOF, UNIX_SOCKET, USER,
 };
 
 use super::new_servers::{self, RequiredLogin};
@@ -266,6 +266,12 @@ fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Opti
             && new.config.bytes(MAXMEMORY) == Some(0);
         if evicts_nothing || (keeps_primary && change.is_setting(REPLICAOF)) {
             change.hazard = None;
+        }
+        // Their risks depend on `appendonly`.
+        if (change.is_setting(APPENDFSYNC) || change.is_setting(NO_APPENDFSYNC_ON_REWRITE))
+            && new.assumes_default(&Subject::Setting(APPENDONLY.to_owned()))
+        {
+            change.hazard = Some(Harm::NotAssessed.hazard());
         }
     }
 

@@ -62,6 +62,11 @@ impl Edit {
         let Edit { setting: name, old, new } = self;
         let mut fleet = fleet.clone();
         fleet.settings.retain(|line| !line.starts_with(name));
+        // Without an append-only file, this edit has no risk to compare.
+        if name == "appendfsync" {
+            fleet.settings.retain(|line| !line.starts_with("appendonly"));
+            fleet.settings.push("appendonly = true");
+        }
         let mut spec = fleet.spec(platform)?;
         // Every generated spec has this line, which is not among `fleet.settings`.
         if name == "maxmemory" {
