@@ -350,11 +350,14 @@ pub(super) fn require_key<'s, T>(
     name: &Spanned<String>,
     topology: Spanned<TopologyKind>,
 ) -> Option<&'s Spanned<T>> {
-    if field.is_none() && !lowering.may_be_written(name, key) {
+    // A default topology has the span of the name.
+    let is_default_topology = topology.span == name.span;
+    // With neither a topology nor a version, the name is more likely misspelled. One error is enough for that.
+    let is_stray = is_default_topology && !lowering.may_be_written(name, "version");
+    if field.is_none() && !lowering.may_be_written(name, key) && !is_stray {
         let title = format!("`{}` needs `{key}` with `topology = \"{}\"`", name.value, topology.value.name());
         let mut diagnostic = Diagnostic::new(builtin::MISSING_KEY, name.span, title);
-        // A default topology has the span of the name.
-        if topology.span != name.span {
+        if !is_default_topology {
             diagnostic = diagnostic.related(topology.span, "the topology is set here");
         }
         lowering.diagnostics.push(
