@@ -22,9 +22,9 @@ use cachewright_servers::catalog::{Engine, Release, directive, memcached};
 use cachewright_test_servers::corpus::Corpus;
 use cachewright_test_servers::corpus_tests;
 
-use super::assert_partial_law;
 use super::checked_renders::unrenderable_specs;
 use super::inputs::{Input, corpus_files, existing_files, generated_files, sample, specs};
+use super::{Exception, assert_partial_law};
 
 /// What `check` reports about an input.
 struct Verdict {
@@ -193,7 +193,8 @@ const BROKEN_DEPLOYMENT: &str =
 fn an_error_in_another_deployment_hides_nothing() {
     let mut inputs = sample(single_file_specs(), 2);
     inputs.extend(unrenderable_specs());
-    assert_partial_law(80, &inputs, &[], |input| {
+    let why = "it has no hosts, and beside a deployment in containers they no longer default to this machine";
+    assert_partial_law(80, &inputs, &[Exception { input: "examples/shop/base.toml", why }], |input| {
         let spec = FaultySpec::new(input).filter(|spec| !spec.before.tables.is_empty())?;
         Some(spec.before.lost_in(&spec.with_layer(BROKEN_DEPLOYMENT), "a broken deployment"))
     });

@@ -133,6 +133,10 @@ fn the_laws_hold_for_examples_and_cases() {
     const ON_HOST: &str =
         "it moves to a host so as not to widen `bind`, and there local clients can reach it";
     let exceptions = [
+        Exception {
+            input: "cases/app-connects-to-its-own-localhost/compose.yaml",
+            why: "the findings are about the URLs of applications, which a spec does not have",
+        },
         Exception { input: "cases/loopback-bind-beside-exporter/redis.yaml", why: ON_HOST },
         Exception { input: "cases/primary-on-empty-dir/redis.yaml", why: "each pod of a spec has a volume" },
         Exception {

@@ -5,7 +5,7 @@
 //! `sample(items, n)` keeps one item in `n`, except in a long run (`scripts/test --long`).
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use cachewright::{Artifact, Model, RenderOptions, compile_file, render_all};
 use cachewright_check::{CheckOptions, check_inputs};
@@ -62,21 +62,23 @@ fn check_output(files: &[Artifact]) -> Option<BTreeSet<&'static Rule>> {
     // that starts servers is passed by name.
     let mut paths: Vec<PathBuf> = Vec::new();
     for file in files.iter().filter(|file| file.path != MANIFEST) {
-        write(&dir.path().join(&file.path), &file.bytes, 0o644);
-        let extension = Path::new(&file.path).extension().and_then(|extension| extension.to_str());
-        let declares_containers =
-            ["compose.yaml", "kubernetes.yaml"].iter().any(|name| file.path.ends_with(name));
-        if declares_containers || matches!(extension, Some("service" | "tf")) {
-            paths.push(dir.path().join(&file.path));
+        // `check` only connects the manifests of one directory, and sentinels have another one than their servers.
+        let flatten = |text: &str| text.replace("/kubernetes.yaml", ".kubernetes.yaml");
+        let path = dir.path().join(flatten(&file.path));
+        if file.path == "kustomization.yaml" {
+            write(&path, flatten(&String::from_utf8_lossy(&file.bytes)).as_bytes(), 0o644);
+            // The manifests need the files that it lists, so they are checked as a directory.
+            paths.push(dir.path().to_owned());
+            continue;
+        }
+        write(&path, &file.bytes, 0o644);
+        let extension = path.extension().and_then(|extension| extension.to_str());
+        if file.path.ends_with("compose.yaml") || matches!(extension, Some("service" | "tf")) {
+            paths.push(path);
         }
     }
     if paths.is_empty() {
         return None;
-    }
-    // Kubernetes manifests need the files that their kustomization lists, so they are checked as a directory.
-    if dir.path().join("kustomization.yaml").exists() {
-        paths.retain(|path| !path.ends_with("kubernetes.yaml"));
-        paths.push(dir.path().to_owned());
     }
     let root = [dir.path().to_owned()];
     let reader = ConfinedReader::for_inputs(&paths, AccessPolicy::Repository { allowed: &root });
@@ -130,7 +132,8 @@ fn with_finding(spec: Input) -> Input {
 fn the_output_of_a_spec_has_its_findings() {
     // Most specs have no finding that their output could lose, so each gets one.
     let inputs: Vec<Input> = sample(specs(), 3).into_iter().map(with_finding).collect();
-    assert_partial_law(60, &inputs, &[], violations);
+    let why = "`-@write` adjusts `library = \"client\"`, but in a file it looks like a mistake";
+    assert_partial_law(60, &inputs, &[Exception { input: "examples/shop/production.toml", why }], violations);
 }
 
 /// The usual specs trigger few rules. The failing examples on the rules' pages trigger each of them.
