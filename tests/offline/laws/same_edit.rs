@@ -62,17 +62,17 @@ impl Edit {
         let Edit { setting: name, old, new } = self;
         let mut fleet = fleet.clone();
         fleet.settings.retain(|line| !line.starts_with(name));
-        // Without an append-only file, this edit has no risk to compare.
-        if name == "appendfsync" {
-            fleet.settings.retain(|line| !line.starts_with("appendonly"));
-            fleet.settings.push("appendonly = true");
-        }
         let mut spec = fleet.spec(platform)?;
         // Every generated spec has this line, which is not among `fleet.settings`.
         if name == "maxmemory" {
             spec = spec.replace("maxmemory = \"256mb\"\n", "");
         }
         let header = ".cache.config]\n";
+        // Without an append-only file, this edit has no risk to compare.
+        if name == "appendfsync" {
+            spec = spec.replace("appendonly = true\n", "");
+            spec = spec.replace(header, &format!("{header}appendonly = true\n"));
+        }
         Some([old, new].map(|value| {
             let line = if value.is_empty() { String::new() } else { format!("{name} = {value}\n") };
             Input::generated(String::new(), "spec.toml", &spec.replace(header, &format!("{header}{line}")))
