@@ -192,15 +192,22 @@ fn heavy_the_old_spec_takes_an_open_slot_back_from_a_full_new_shard() {
 
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
-fn heavy_slots_move_by_keys_if_the_servers_refuse_to_migrate_them() {
+fn heavy_slots_move_by_keys_if_the_servers_fail_to_migrate_them() {
     let mut site = Site::local(four_shards(newest(Engine::Valkey)));
     site.pin();
     site.fill(2, 100);
     let keys = site.key_count();
-    // `apply` changes no setting of a server that leaves. The target refuses this login.
-    let () = site.query("h4-7000", "CONFIG SET primaryauth wrong");
+    // `apply` changes no setting of a server that leaves, so the snapshot of its migration takes minutes.
+    let () = site.query("h4-7000", "CONFIG SET rdb-key-save-delay 10000000");
+    let mut source = site.connect("h4-7000");
     set_shards(&mut site, 3);
-    let run = site.run(&["apply", "--yes", "--accept=removal"]);
+    let run = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let cancel = || redis::cmd("CLUSTER").arg("CANCELSLOTMIGRATIONS").exec(&mut source).is_ok();
+            until("the source has given up its migration", cancel);
+        });
+        site.run(&["apply", "--yes", "--accept=removal"])
+    });
     let output = run.combined_output();
     assert!(output.contains("moving the slots of h4-7000 key by key"), "{output}");
     assert_eq!((run.code, site.key_count()), (Some(0), keys), "{output}");
