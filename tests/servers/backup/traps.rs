@@ -170,7 +170,9 @@ fn heavy_drift_and_analyze_see_stopped_backups_without_the_repository() {
     };
     run(&["render", "-o", "out"]);
     let files = dir.path().join("out/jobs/here");
-    std::fs::copy(dir.path().join("out/scripts/backup.sh"), files.join("backup.sh")).unwrap();
+    for script in ["backup.sh", "tools.sh"] {
+        std::fs::copy(dir.path().join("out/scripts").join(script), files.join(script)).unwrap();
+    }
     let job = Job { script: files.join("backup.sh"), client: server.client.clone().unwrap() };
     let rules = rendered_rules(&std::fs::read_to_string(files.join("users.acl")).unwrap(), "ci");
     running.command(&format!("ACL SETUSER ci {rules} >observes").split(' ').collect::<Vec<_>>());
