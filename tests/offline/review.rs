@@ -380,11 +380,18 @@ fn an_eviction_policy_is_no_risk_without_a_memory_limit() {
 }
 
 #[test]
-fn appendfsync_is_no_risk_without_an_append_only_file() {
+fn a_setting_is_no_risk_while_its_feature_is_off() {
     let comment = |conf| comment_for(&[("redis.conf", conf)], "echo appendfsync no >>redis.conf");
     assert!(comment("port 6379\nappendonly yes\n").contains("data-loss"));
     assert!(!comment("port 6379\n").contains("data-loss"));
     assert!(comment("port 6379\ninclude /etc/unseen.conf\n").contains("not assessed"));
+
+    let turns_aof_on = "echo appendonly yes >>redis.conf; echo appendfsync no >>redis.conf";
+    assert!(!comment_for(&[("redis.conf", "port 6379\n")], turns_aof_on).contains("data-loss"));
+    let partly_read = [("redis.conf", "include /etc/unseen.conf\ntls-auth-clients no\n")];
+    assert!(
+        comment_for(&partly_read, "sed -i 's/clients no/clients yes/' redis.conf").contains("not assessed")
+    );
 }
 
 #[test]

@@ -46,6 +46,7 @@ use cachewright_servers::names::{MASTERAUTH, MASTERUSER, PRIMARYAUTH, PRIMARYUSE
 pub use self::cost::is_accepted_live;
 pub use self::order::apply_rank;
 pub(crate) use self::secrets::SecretCache;
+pub use self::settings::enabling_setting;
 pub use self::state::State;
 pub(crate) use self::types::Cost;
 pub use self::types::{

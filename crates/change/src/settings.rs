@@ -24,6 +24,16 @@ use super::wording::{setting_name, setting_values};
 use super::{REPLICATION_LOGIN, State, cost};
 use crate::risks::{Harm, later_hazard, setting_hazard};
 
+/// The setting that turns on the feature that `name` configures, if a change to `name` can only harm those who already
+/// use that feature. The feature is off while that setting is `no` or 0.
+pub fn enabling_setting(name: &str) -> Option<&'static str> {
+    match name {
+        TLS_AUTH_CLIENTS => Some(TLS_PORT),
+        APPENDFSYNC | NO_APPENDFSYNC_ON_REWRITE => Some(APPENDONLY),
+        _ => None,
+    }
+}
+
 /// The lowest default open file limit (macOS).
 const MIN_USUAL_FILE_LIMIT: u64 = 256;
 
@@ -147,15 +157,22 @@ impl SettingComparison<'_> {
         later_hazard(self.new.kind, key, &old.value, &new.value)
     }
 
+    /// Whether the setting belongs to a feature that is off on one side. If the edit turns the feature on or off, that
+    /// change has the risk.
+    fn configures_disabled_feature(&self) -> bool {
+        enabling_setting(self.difference.key.name()).is_some_and(|switch| {
+            [self.old, self.new]
+                .iter()
+                .any(|side| side.bool_equals(switch, false) || side.number(switch) == Some(0))
+        })
+    }
+
     /// Corrects the risk, the action or the note for the settings that need more than their two values to be judged.
     fn adjust_special_setting(&self, change: Change) -> Change {
         let SettingDifference { key, old, new, .. } = self.difference;
         match key.name() {
             REQUIREPASS => self.requirepass_change(change),
-            // TLS was off, so there are no TLS clients that the new value could affect.
-            TLS_AUTH_CLIENTS if self.old.number_as::<u16>(TLS_PORT) == Some(0) => Change { hazard: None, ..change },
-            // There is no append-only file to sync.
-            APPENDFSYNC | NO_APPENDFSYNC_ON_REWRITE if self.new.bool_equals(APPENDONLY, false) => Change { hazard: None, ..change },
+            _ if self.configures_disabled_feature() => Change { hazard: None, ..change },
             // The users in the file are usually compared instead. But a spec does not read a sentinel's file, so the
             // effect is unknown.
             ACLFILE if self.new.users.origin == UsersOrigin::NoAcl => change.risky(Harm::NotAssessed.hazard()),

@@ -15,7 +15,7 @@ use cachewright_change::managed::replacement;
 use cachewright_change::order::restarts_empty;
 use cachewright_change::risks::{ENABLE_AOF_FIRST, Harm};
 use cachewright_change::wording::HIDDEN_NAME;
-use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject, enabling_setting};
 use cachewright_diagnostic::{MappedText, Provenance, Sources, Span, Syntax, Tag};
 use cachewright_model::runtime::{NetworkMode, PublishedPort, Runtime, Storage, Values, Workload};
 use cachewright_model::{AnyNode, Model, ReadConfig, ServerConfig, ValueOrigin};
@@ -23,8 +23,8 @@ use cachewright_scan::existing::{Fleet, FleetMember, stated_release, substitute}
 use cachewright_scan::{ConfigKind, ExistingServer};
 use cachewright_servers::catalog::Release;
 use cachewright_servers::names::{
-    APPENDFSYNC, APPENDONLY, DIR, LOADMODULE, MAXMEMORY, MAXMEMORY_POLICY, NO_APPENDFSYNC_ON_REWRITE, PORT,
-    RENAME_COMMAND, REPLICAOF, UNIX_SOCKET, USER,
+    APPENDONLY, DIR, LOADMODULE, MAXMEMORY, MAXMEMORY_POLICY, PORT, RENAME_COMMAND, REPLICAOF, UNIX_SOCKET,
+    USER,
 };
 
 use super::new_servers::{self, RequiredLogin};
@@ -267,9 +267,10 @@ fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Opti
         if evicts_nothing || (keeps_primary && change.is_setting(REPLICAOF)) {
             change.hazard = None;
         }
-        // Their risks depend on `appendonly`.
-        if (change.is_setting(APPENDFSYNC) || change.is_setting(NO_APPENDFSYNC_ON_REWRITE))
-            && new.assumes_default(&Subject::Setting(APPENDONLY.to_owned()))
+        // What could not be read may turn the setting's feature on.
+        if let Subject::Setting(name) = &change.subject
+            && let Some(switch) = enabling_setting(name)
+            && [old, new].iter().any(|side| side.assumes_default(&Subject::Setting(switch.to_owned())))
         {
             change.hazard = Some(Harm::NotAssessed.hazard());
         }
