@@ -64,6 +64,19 @@ impl Printed<'_> {
     }
 }
 
+/// Waits for two good rounds in a row, or returns the last error.
+///
+/// A busy machine can fail any round: GLIDE gives up after 250 ms, and redis-rb after a second. The retries hide no
+/// refused command, because that stays in the ACL log.
+fn wait_until_working(client: &mut StockClient) -> Result<(), String> {
+    let mut result = Ok(());
+    try_until(TIMEOUT, || {
+        result = client.round().and_then(|()| client.round());
+        result.is_ok().then_some(())
+    });
+    result
+}
+
 fn assert_libraries_work((starter, topology, deployment, key_prefix): Starter, scripts: &[&'static str]) {
     let server = if starter == "valkey" {
         Servers::get(Engine::Valkey, "9.0")
@@ -83,9 +96,7 @@ fn assert_libraries_work((starter, topology, deployment, key_prefix): Starter, s
         scripts.iter().filter(|script| topology != Topology::Sentinel || !WITHOUT_SENTINEL.contains(script));
     let mut clients: Vec<_> = scripts.map(|script| StockClient::start(script, &target)).collect();
     for client in &mut clients {
-        // GLIDE gives up after 250 ms, which a busy machine can exceed. A refusal stays in the ACL log.
-        try_until(TIMEOUT, || client.round().ok());
-        assert_eq!(client.round(), Ok(()), "{} with {starter}", client.script);
+        assert_eq!(wait_until_working(client), Ok(()), "{} with {starter}", client.script);
     }
     printed.assert_nothing_refused(deployment);
 
@@ -96,8 +107,8 @@ fn assert_libraries_work((starter, topology, deployment, key_prefix): Starter, s
         if client.script == "phpredis.php" && topology == Topology::Cluster {
             client = StockClient::start(client.script, &target);
         }
-        try_until(TIMEOUT, || client.round().ok());
-        assert_eq!(client.round(), Ok(()), "{} with {starter}, after the restart", client.script);
+        let result = wait_until_working(&mut client);
+        assert_eq!(result, Ok(()), "{} with {starter}, after the restart", client.script);
     }
     printed.assert_nothing_refused(deployment);
 }

@@ -38,13 +38,16 @@ def exercise(client, key):
 
 # GLIDE logs to stdout, where the test expects one line for each round.
 glide.Logger.set_logger_config(glide.LogLevel.OFF)
-client = connect()
+client = None
 for _ in sys.stdin:
     try:
+        # Creating a client fails if one node is silent for two seconds. The next round then tries again.
+        client = client or connect()
         # In a cluster of three shards, these tags reach all of them.
         for tag in ["{a}", "{b}", "{c}"]:
             exercise(client, os.environ["PREFIX"] + tag + "glide")
         print("ok", flush=True)
     except Exception as error:
         print(f"error: {type(error).__name__}: {error}".replace("\n", " "), flush=True)
-client.close()
+if client:
+    client.close()
