@@ -14,6 +14,10 @@ use super::config::{ConfigContext, MergedConfig};
 use super::resolve::{ResolvedName, check_available, report_unknown};
 use super::setting::RawSetting;
 
+/// In the single argument `-o modern`, the value starts with a space, which only newer versions skip. No version skips
+/// one after a comma.
+const SPACE_HELP: &str = "write the flag and its value as two arguments, with no space in the value";
+
 /// Looks up an option. If it cannot be used, reports why and returns the name to mark as invalid in `Err`.
 pub(super) fn resolve(
     name: &Spanned<String>,
@@ -28,6 +32,10 @@ pub(super) fn resolve(
             Ok(_) => return Ok(ResolvedName::MemcachedOption(definition)),
             Err(diagnostic) => *diagnostic,
         },
+        None if memcached::option(name.trim_start()).is_some() => {
+            let title = format!("memcached refuses the space before `{}`", name.trim_start());
+            Diagnostic::new(builtin::UNKNOWN_DIRECTIVE, name.span, title).help(SPACE_HELP)
+        }
         None => {
             let Some(definition) = option_meant(name) else {
                 let similar = memcached::suggest(context.target.versions, name);
@@ -45,7 +53,7 @@ pub(super) fn resolve(
 
 /// The option in `memory-limit`, `--memory-limit` or `-m`.
 fn option_meant(name: &str) -> Option<&'static MemcachedOption> {
-    let without_dashes = name.trim_start_matches('-');
+    let without_dashes = name.trim_start().trim_start_matches('-');
     let mut letters = without_dashes.chars();
     let short = match (letters.next(), letters.next()) {
         (Some(letter), None) => memcached::option_by_short_flag(letter),
@@ -94,6 +102,15 @@ pub(super) fn lines(
     for text in arguments(raw, option, written, diagnostics)? {
         let validation = validate_option(option, text.as_deref(), raw.context.target);
         let span = raw.span;
+        let trimmed = text.as_deref().map(str::trim_start);
+        if validation.rejection().is_some()
+            && validate_option(option, trimmed, raw.context.target).rejection().is_none()
+        {
+            let title = format!("memcached refuses the space before the value of `{}`", raw.name.value);
+            let diagnostic = Diagnostic::new(builtin::INVALID_VALUE, span, title).help(SPACE_HELP);
+            diagnostics.push(diagnostic.owned_by(raw.context.owner));
+            return None;
+        }
         if raw.report_rejection(&validation, span, None, diagnostics) {
             return None;
         }

@@ -102,7 +102,10 @@ pub fn read_server(
     match node_kind {
         NodeKind::Server => syntax_errors = acl_file_errors(server, target),
         NodeKind::Sentinel => {}
-        NodeKind::Memcached => (input.options, syntax_errors) = written_options(start.source, server.text()),
+        NodeKind::Memcached => {
+            (input.options, syntax_errors) =
+                written_options(start.source, server.text(), target.versions.last);
+        }
     }
     let LoweredServer { mut model, mut config, mut lines } =
         lower_server(&input, sources, &mut reference, &mut diagnostics);

@@ -2,8 +2,8 @@
 
 use cachewright_diagnostic::{SourceId, Span, Spanned};
 use cachewright_model::WrittenOption;
-use cachewright_servers::catalog::memcached;
 use cachewright_servers::catalog::memcached::{MemcachedOption, OptionFacts, OptionSyntax};
+use cachewright_servers::catalog::{Version, memcached};
 use cachewright_servers::names::EXTENDED;
 use cachewright_servers::text::argv::{
     ArgLocation, ArgvItem, OptionSpec, TakesValue, read_argv, read_sub_options,
@@ -11,6 +11,7 @@ use cachewright_servers::text::argv::{
 use cachewright_servers::text::env_file::EnvFile;
 use cachewright_servers::text::memcached_conf::MemcachedConfFile;
 use cachewright_servers::text::{ByteRange, SyntaxErrorKind, Word};
+use cachewright_servers::value::TRIMS_VALUES_SINCE;
 
 use crate::server::source_span;
 
@@ -22,6 +23,7 @@ const VARIABLES: [(&str, &str); 4] =
 pub(crate) fn written_options(
     source: SourceId,
     text: &[u8],
+    version: Version,
 ) -> (Vec<WrittenOption>, Vec<(Span, SyntaxErrorKind)>) {
     let (words, mut errors) = read_arguments(text);
     let specs: Vec<OptionSpec<'_>> = memcached::options().iter().filter_map(option_spec).collect();
@@ -36,7 +38,9 @@ pub(crate) fn written_options(
                 let (list, location) =
                     value.map_or((Vec::new(), location), |value| (value.bytes, value.location));
                 let span = span_at(location);
-                for sub_option in read_sub_options(&list) {
+                // In the single argument `-o modern`, the list starts with a space.
+                let list = if version >= TRIMS_VALUES_SINCE { list.trim_ascii_start() } else { &list };
+                for sub_option in read_sub_options(list) {
                     let text = sub_option.value.map(|value| value.to_string_lossy().into_owned());
                     options.push(WrittenOption {
                         name: Spanned::new(sub_option.name.to_string_lossy().into_owned(), span),

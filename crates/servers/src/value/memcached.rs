@@ -18,7 +18,7 @@ use crate::catalog::{NumericRange, Target, Version};
 use crate::names::LISTEN;
 
 /// The first version that skips whitespace before the value of a flag (`main` of memcached.c).
-const TRIMS_VALUES_SINCE: Version = Version::new(1, 6, 32);
+pub const TRIMS_VALUES_SINCE: Version = Version::new(1, 6, 32);
 
 /// The first version that checks the sizes of storage files (storage.c).
 pub(super) const CHECKS_EXTSTORE_SIZE_SINCE: Version = Version::new(1, 6, 21);

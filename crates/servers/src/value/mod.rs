@@ -51,7 +51,7 @@ pub use self::file_rules::{
 };
 pub use self::integer::convert_to_unit;
 pub use self::lines::combine_lines;
-pub use self::memcached::validate_option;
+pub use self::memcached::{TRIMS_VALUES_SINCE, validate_option};
 pub use self::memcached_rules::{NO_TLS_PREFIX, option_conflicts};
 pub use self::memcached_stats::{option_value, option_value_from_stat, option_value_to_stat};
 pub use self::output_limits::{BufferLimit, OutputLimits};
