@@ -20,6 +20,7 @@ snapshots! {
     one_version: ["explain", "activedefrag", "--engine", "valkey", "--version", "8.1"];
     a_secret: ["explain", "requirepass", "--version", "7.4"];
     derived: ["explain", "port"];
+    a_setting_of_a_module: ["explain", "search-on-oom"];
     clamped: ["explain", "hz", "--engine", "redis"];
     a_sentinel_directive: ["explain", "down-after-milliseconds", "--engine", "redis"];
     a_renamed_sentinel_directive: ["explain", "sentinel master-reboot-down-after-period"];

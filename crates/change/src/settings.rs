@@ -9,6 +9,7 @@ use cachewright_model::{
     ConfigEntry, ConfigValue, ReadConfig, ServerConfig, Service, SettingDifference, SettingKey, UnknownValue,
     ValueOrigin,
 };
+use cachewright_servers::catalog::{directive, module};
 use cachewright_servers::names::{
     ACLFILE, AOF_TIMESTAMP_ENABLED, AOF_USE_RDB_PREAMBLE, APPENDFILENAME, APPENDFSYNC, APPENDONLY,
     AUTO_AOF_REWRITE_MIN_SIZE, AUTO_AOF_REWRITE_PERCENTAGE, CLUSTER_CONFIG_FILE, DBFILENAME, DIR, MAXCLIENTS,
@@ -49,6 +50,8 @@ pub(super) fn changes(difference: &SettingDifference, old: &ServerConfig, new: &
         Some(primary) if !(monitors(old, primary) && monitors(new, primary)) => Vec::new(),
         // A failover changes `replicaof`, so it only counts if someone has edited it.
         None if key.name() == REPLICAOF && !comparison.is_edit_of_role() => Vec::new(),
+        // If that default is wrong, no command can remove the drift.
+        _ if comparison.is_running() && comparison.wants_unconfirmed_default() => Vec::new(),
         // One of the values is unknown, so the two may be equal.
         _ if comparison.is_running() && !difference.is_certain => {
             comparison.not_compared().into_iter().collect()
@@ -75,6 +78,14 @@ impl SettingComparison<'_> {
     /// Whether the old value is what a server has now.
     fn is_running(&self) -> bool {
         self.difference.old.origin == ValueOrigin::Reported
+    }
+
+    /// Whether the new value is the default of a module's setting that no running server has shown.
+    fn wants_unconfirmed_default(&self) -> bool {
+        let SettingDifference { key, new, .. } = self.difference;
+        let Some(directive) = directive(self.new.target, key.name()) else { return false };
+        let owner = module::owner_of(self.new.target.engine, directive);
+        new.origin == ValueOrigin::Default && owner.is_some_and(|module| !module.has_shown_default(directive))
     }
 
     /// Whether the difference in `replicaof` or `sentinel monitor` is an edit of a line that a person wrote. Running

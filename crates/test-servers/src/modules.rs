@@ -13,8 +13,21 @@ pub fn search() -> PathBuf {
 
 /// Compiles `notes.c` into a directory, and returns its file. It loads on Redis 7.4 and Valkey 8.0, and later.
 pub fn notes(dir: &Path) -> PathBuf {
-    let source = repo_path("crates/test-servers/src/notes.c");
-    let file = dir.join("notes.so");
-    run_successfully(Command::new("cc").args(["-shared", "-fPIC", "-nostdlib", "-o"]).arg(&file).arg(source));
+    compile("notes.c", dir.join("notes.so"), &[])
+}
+
+/// Compiles a stand-in for the module `name`, which only has these settings with their defaults. It loads on Redis 8.
+pub fn with_settings(dir: &Path, name: &str, settings: &[(&str, &str)]) -> PathBuf {
+    let rows: Vec<String> =
+        settings.iter().map(|(name, default)| format!("{{{name:?}, {default:?}}}")).collect();
+    let macros = [format!("-DNAME={name:?}"), format!("-DSETTINGS={}", rows.join(","))];
+    compile("settings.c", dir.join(format!("{name}.so")), &macros)
+}
+
+fn compile(source: &str, file: PathBuf, macros: &[String]) -> PathBuf {
+    let source = repo_path("crates/test-servers/src").join(source);
+    run_successfully(
+        Command::new("cc").args(macros).args(["-shared", "-fPIC", "-nostdlib", "-o"]).arg(&file).arg(source),
+    );
     file
 }

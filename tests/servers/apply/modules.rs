@@ -117,3 +117,39 @@ fn up_loads_no_module_that_only_the_spec_names() {
     let refused = site.run(&["up"]);
     assert!(refused.code == Some(2) && refused.err.contains("CACHEWRIGHT_MODULES"), "{refused:?}");
 }
+
+/// `CONFIG GET ts-*` on Redis 8.8.0 with the time series module v8.8.0, and nothing set.
+const TIME_SERIES_SETTINGS: [(&str, &str); 9] = [
+    ("ts-chunk-size-bytes", "4096"),
+    ("ts-compaction-policy", ""),
+    ("ts-duplicate-policy", "block"),
+    ("ts-encoding", "compressed"),
+    ("ts-ignore-max-time-diff", "0"),
+    ("ts-ignore-max-val-diff", "0.000000"),
+    ("ts-libmr-protocol", "INTERNAL"),
+    ("ts-num-threads", "3"),
+    ("ts-retention-policy", "0"),
+];
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn only_real_changes_of_module_settings_are_drift() {
+    let dir = temp_dir_with(&[]);
+    let modules = vec![
+        modules::with_settings(dir.path(), "timeseries", &TIME_SERIES_SETTINGS),
+        // The catalog has another default, which was only read from the module's source.
+        modules::with_settings(dir.path(), "search", &[("search-workers", "2")]),
+    ];
+    let spec = Spec { modules, ..Spec::new(Servers::get(Engine::Redis, "8.8"), Topology::Standalone) };
+    let mut site = Site::local(spec);
+    site.succeed(&["drift"]);
+
+    site.query::<()>("h1", "CONFIG SET ts-ignore-max-val-diff 0.123457");
+    assert!(site.run(&["drift"]).out.contains("ts-ignore-max-val-diff"));
+    // The real module rounds this value to the one above.
+    site.spec.set("ts-ignore-max-val-diff", "\"0.1234567\"");
+    site.succeed(&["drift"]);
+
+    site.spec.set("search-workers", 4);
+    assert!(site.run(&["drift"]).out.contains("search-workers"));
+}

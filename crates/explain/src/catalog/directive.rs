@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use cachewright_servers::catalog::{
     ConfigGetVisibility, Directive, DirectiveFacts, DirectiveGroup, MissingFeatureBehavior, NumericRange,
-    RepeatBehavior, SettingOwner, SpecialSyntax, ValueKind,
+    RepeatBehavior, SettingOwner, SpecialSyntax, ValueKind, module,
 };
 
 use super::page::{self, Page, inline_code};
@@ -39,6 +39,8 @@ pub(crate) fn directive_page(
         page.row("secret", "yes: the spec refers to it, and never contains the value");
     }
     page.row("part of", group_title(directive.group));
+    // The releases were tried without modules.
+    page.other_source = module::owner_of(scope.engine, directive).map(|module| module.source.as_str());
     let mut text = page.render(directive.name, width);
     if let Some((spec, conf)) = facts.last().and_then(|facts| example(directive, facts)) {
         let _ = write!(text, "\n  in a spec        {spec}\n  in {:<13} {conf}\n", file_name(scope));

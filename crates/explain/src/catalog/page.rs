@@ -12,11 +12,13 @@ pub(super) struct Page<D: 'static, F: 'static> {
     entry: &'static Versioned<D, F>,
     scope: VersionScope,
     table: TextTable,
+    /// Where the facts come from, if not from the releases of the server that were tried.
+    pub(super) other_source: Option<&'static str>,
 }
 
 impl<D, F> Page<D, F> {
     pub(super) fn new(entry: &'static Versioned<D, F>, scope: VersionScope) -> Self {
-        Page { entry, scope, table: TextTable::new() }
+        Page { entry, scope, table: TextTable::new(), other_source: None }
     }
 
     /// Adds a row, unless `text` is empty.
@@ -34,7 +36,7 @@ impl<D, F> Page<D, F> {
 
     /// The page for a terminal of `width` columns.
     pub(super) fn render(mut self, name: &str, width: Option<usize>) -> String {
-        self.row("sources", self.sources());
+        self.row("sources", self.other_source.map_or_else(|| self.sources(), str::to_owned));
         format!("{name}  {}\n{}\n{}", self.entry.about, self.scope.title(), self.table.render(width))
     }
 

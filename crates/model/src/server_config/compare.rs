@@ -4,8 +4,10 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use cachewright_servers::catalog::{Target, directives, memcached, sentinel};
-use cachewright_servers::names::{ACLFILE, CLUSTER_ENABLED, DATABASES, DIR, LOADMODULE};
+use cachewright_servers::catalog::{StringValidator, Target, ValueKind, directives, memcached, sentinel};
+use cachewright_servers::names::{
+    ACLFILE, CLUSTER_ENABLED, DATABASES, DIR, LOADMODULE, TS_COMPACTION_POLICY,
+};
 use cachewright_servers::value::{Value, option_value_to_stat, parse_size};
 
 use super::defaults::{DETAIL_ENABLED, is_shorthand};
@@ -162,6 +164,11 @@ impl ServerConfig {
             (ConfigValue::Secret { .. }, ConfigValue::Secret { .. })
             | (ConfigValue::Unknown(_), _)
             | (_, ConfigValue::Unknown(_)) => Outcome::MayDiffer,
+            (ConfigValue::Known(a), ConfigValue::Known(b))
+                if let Some(a) = canonical_text(a, &old_key, &self.target) =>
+            {
+                Outcome::same_if(canonical_text(b, key, &new.target) == Some(a))
+            }
             (ConfigValue::Known(a), ConfigValue::Known(b)) => {
                 // Servers report some values with less detail than they have, and versions read the same text into
                 // different types. What they report is then all that can be compared.
@@ -218,6 +225,45 @@ impl Outcome {
     fn same_if(is_same: bool) -> Self {
         if is_same { Outcome::Same } else { Outcome::Different }
     }
+}
+
+/// One spelling for each value, for the settings that a module registers as text but reports in its own form.
+fn canonical_text(value: &Value, key: &SettingKey, target: &Target) -> Option<String> {
+    if key.name() == TS_COMPACTION_POLICY {
+        return canonical_compaction_policy(value.as_text()?);
+    }
+    let Definition::Directive(directive) = key.definition(target) else { return None };
+    let ValueKind::Text { rule: Some(rule), .. } = directive.at(target.versions.last)?.kind else {
+        return None;
+    };
+    let number: f64 = value.as_text()?.parse().ok()?;
+    match rule {
+        StringValidator::Probability => Some(number.to_string()),
+        // The time series module only reports six decimal places.
+        StringValidator::NonNegativeDecimal => Some(format!("{number:.6}")),
+        _ => None,
+    }
+}
+
+/// Rules such as `avg:60s:24h;max:1M:0`, with each duration in milliseconds. `None` if a rule is invalid.
+fn canonical_compaction_policy(policy: &str) -> Option<String> {
+    // `lookup_intervals` in the module's parse_policies.c.
+    const UNITS: [(&str, u64); 6] =
+        [("m", 1), ("s", 1000), ("M", 60_000), ("h", 3_600_000), ("d", 86_400_000), ("", 1)];
+    let mut rules = Vec::new();
+    for rule in policy.split_terminator(';') {
+        let mut parts = rule.split(':');
+        let mut words = vec![parts.next()?.to_ascii_lowercase()];
+        for duration in parts {
+            let (number, factor) =
+                UNITS.iter().find_map(|(unit, factor)| Some((duration.strip_suffix(unit)?, *factor)))?;
+            words.push(number.parse::<u64>().ok()?.checked_mul(factor)?.to_string());
+        }
+        // The fourth part is the alignment, which is 0 by default.
+        words.resize(4, "0".to_owned());
+        rules.push(words.join(":"));
+    }
+    Some(rules.join(";"))
 }
 
 /// What a server reports for a value.

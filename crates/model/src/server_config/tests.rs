@@ -178,6 +178,20 @@ fn a_running_module_that_no_line_loads_is_lost() {
 }
 
 #[test]
+fn a_value_of_a_module_is_the_same_in_any_spelling() {
+    let target = target(Engine::Redis, "8.8.0");
+    for (name, reported, same, other) in [
+        ("bf-error-rate", "0.0000001", "1e-7", "0.0000002"),
+        ("ts-ignore-max-val-diff", "0.500000", "0.5", "0.51"),
+        ("ts-compaction-policy", "avg:1M:1d;max:1s:0m", "AVG:60s:24h:0;max:1000m:0;", "avg:1m:1d;max:1s:0m"),
+    ] {
+        let server = ServerConfig::from_config_get(target, &BTreeMap::from([(name.into(), reported.into())]));
+        assert_eq!(certain_differences(&server, &written(target, &[(name, same)])), [""; 0]);
+        assert_eq!(certain_differences(&server, &written(target, &[(name, other)])), [name]);
+    }
+}
+
+#[test]
 fn debug_output_has_no_passwords() {
     let names = ["requirepass", "ldap.password", "logfile"];
     let rows = names.into_iter().map(|name| (name.to_owned(), b"hunter2".to_vec())).collect();

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use serde::Deserialize;
 
-use super::{Engine, Feature, Modules, Target, Version};
+use super::{Directive, Engine, Feature, Modules, Target, Version};
 
 /// Modules that Redis 8 and Valkey 9.1 show in `MODULE LIST`, although they are part of the binary.
 pub const BUILT_IN: [&str; 2] = ["lua", "vectorset"];
@@ -23,7 +23,10 @@ pub struct KnownModule {
     pub name: String,
     pub engine: Engine,
     pub title: String,
+    /// Where the facts come from. `explain` shows it for the module's settings.
     pub source: String,
+    /// The version of the server that has shown the defaults of the module's settings, if one has.
+    defaults_seen_on: Option<Version>,
     /// The module's name in `MODULE LIST`, and its file names without `.so`.
     aliases: Vec<String>,
     /// Where the engine's own packages put it, if they have it.
@@ -73,6 +76,14 @@ pub fn known(engine: Engine, name: &str) -> Option<&'static KnownModule> {
     all().iter().find(|module| module.engine == engine && module.name == name)
 }
 
+/// The module that a directive belongs to. `None` for the server's own directives.
+pub fn owner_of(engine: Engine, directive: &Directive) -> Option<&'static KnownModule> {
+    let feature = directive.revisions.last()?.needs?;
+    all()
+        .iter()
+        .find(|module| module.engine == engine && Feature::from_module_name(&module.name) == Some(feature))
+}
+
 /// The known modules that a target loads.
 pub fn loaded(target: &Target) -> impl Iterator<Item = &'static KnownModule> {
     // Most servers load no modules, so avoid parsing the module catalog for them.
@@ -94,6 +105,11 @@ impl KnownModule {
     pub fn has_command(&self, name: &str) -> bool {
         let name = name.to_ascii_lowercase();
         self.commands.iter().any(|prefix| name.starts_with(prefix)) && !self.missing_commands.contains(&name)
+    }
+
+    /// Whether a running server has shown the default of one of the module's settings.
+    pub fn has_shown_default(&self, directive: &Directive) -> bool {
+        self.defaults_seen_on.is_some_and(|version| directive.at(version).is_some())
     }
 
     pub fn has_category(&self, name: &str) -> bool {
