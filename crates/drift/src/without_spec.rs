@@ -244,6 +244,9 @@ fn changes_from_file(found: &FoundServer, running: &ServerConfig, file: &FleetMe
     if wanted.target.engine == running.target.engine {
         wanted.target.versions = running.target.versions;
     }
+    if server.runtime.is_none() {
+        wanted.assume_image_of(running);
+    }
     let mut differences = compare(running, &wanted);
 
     // If a part of the input could not be read, it may set anything that the rest leaves out.

@@ -25,7 +25,10 @@ pub(super) fn compare(
     if identity.engine == deployment.target.engine {
         // The spec may declare a range of versions. Its settings are read for the exact one that runs.
         let target = Target { versions: VersionRange::exactly(identity.version), ..deployment.target };
-        let wanted = ServerConfig::from_node(model, node, target, secrets);
+        let mut wanted = ServerConfig::from_node(model, node, target, secrets);
+        if node.platform().has_plain_files() {
+            wanted.assume_image_of(running);
+        }
         changes.extend(config::changes(running, &wanted));
         changes.extend(hidden_settings(running, &wanted));
         if node.platform().has_plain_files() {

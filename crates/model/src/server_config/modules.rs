@@ -5,10 +5,11 @@
 //! itself, and the list that a running server reports.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use cachewright_diagnostic::Span;
 use cachewright_servers::catalog::module::canonical_name;
-use cachewright_servers::catalog::{Feature, Modules};
+use cachewright_servers::catalog::{Feature, Modules, image};
 use cachewright_servers::names::{INCLUDE, LOADMODULE};
 use cachewright_servers::value::Value;
 
@@ -49,6 +50,27 @@ impl Module {
 }
 
 impl ServerConfig {
+    /// For a file whose command line we have not seen. If the running server has all modules of an image from that
+    /// image's paths, and the file loads none of them, the image's script loads them, also at the next start.
+    pub fn assume_image_of(&mut self, running: &ServerConfig) {
+        let Some(loaded) = running.modules_from_lines() else { return };
+        let declared = self.known_modules().unwrap_or_default();
+        for image in image::all() {
+            let from_image = image.modules(Some(running.target.versions.first)).map(|own| {
+                let module = loaded.get(own.name())?;
+                // The script of the official image puts two slashes before the file name, which `Path` ignores.
+                let path = Path::new(str::from_utf8(module.line.first()?).ok()?);
+                let is_bundled = path == Path::new(&own.path) && !declared.contains_key(own.name());
+                is_bundled.then(|| (own.name().to_owned(), Module { is_bundled, ..module.clone() }))
+            });
+            if let Some(modules) = from_image.collect::<Option<Vec<_>>>()
+                && let Some(bundled) = &mut self.bundled_modules
+            {
+                bundled.extend(modules);
+            }
+        }
+    }
+
     /// Records the modules of a running server: the names that they give themselves, and if the server shows them, the
     /// path and the arguments of each.
     pub fn set_running_modules(&mut self, names: &[String], lines: Option<Vec<Vec<Vec<u8>>>>) {

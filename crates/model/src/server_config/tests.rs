@@ -178,6 +178,30 @@ fn a_running_module_that_no_line_loads_is_lost() {
 }
 
 #[test]
+fn the_modules_that_an_image_loads_need_no_line() {
+    let target = target(Engine::Redis, "8.0.2");
+    let all = ["redisbloom", "redisearch", "redistimeseries", "rejson"];
+    let lost = |dir: &str, files: &[&str], lines: &[(&str, &str)]| {
+        let mut server = ServerConfig::from_config_get(target, &BTreeMap::new());
+        let paths: Vec<String> = files.iter().map(|file| format!("{dir}/{file}.so")).collect();
+        server
+            .set_running_modules(&paths, Some(paths.iter().map(|path| vec![path.clone().into()]).collect()));
+        let mut file = written(target, lines);
+        file.assume_image_of(&server);
+        modules(&server, &file).into_iter().map(|(name, ..)| name).collect::<Vec<_>>()
+    };
+    let image = "/usr/local/lib/redis/modules/";
+    assert_eq!(lost(image, &all, &[]), [""; 0]);
+    assert_eq!(lost(image, &[all.as_slice(), &["graph"]].concat(), &[]), ["graph"]);
+    // The packages have the same modules, but only load them with a line.
+    assert_eq!(lost("/usr/lib/redis/modules", &all, &[]).len(), 4);
+    // The script would have loaded all four, and a server does not start if it loads a module twice.
+    assert_eq!(lost(image, &["rejson"], &[]), ["json"]);
+    let json = [("loadmodule", "/usr/local/lib/redis/modules//rejson.so")];
+    assert_eq!(lost(image, &all, &json), ["bloom", "search", "timeseries"]);
+}
+
+#[test]
 fn a_value_of_a_module_is_the_same_in_any_spelling() {
     let target = target(Engine::Redis, "8.8.0");
     for (name, reported, same, other) in [

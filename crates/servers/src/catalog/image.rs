@@ -194,6 +194,10 @@ fn parse_catalog(text: &str) -> ImageCatalog {
     toml::from_str(text).unwrap_or_else(|error| panic!("invalid built-in catalog: {error}"))
 }
 
+pub fn all() -> &'static [Image] {
+    &CATALOG.image
+}
+
 /// The steps of a script in the catalog.
 ///
 /// # Panics
