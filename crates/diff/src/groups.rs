@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::mem::discriminant;
 
 use cachewright_change::memcached::PoolChange;
+use cachewright_change::risks::Harm;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 use cachewright_diagnostic::pluralize;
 use cachewright_model::{AnyNode, Deployment, Model, Node, SLOT_COUNT, Slots, Topology, ValueOrigin};
@@ -27,7 +28,13 @@ pub(super) fn add_changes(old: &Model, new: &Model, skipped: &[String], diff: &m
         let moved = if stays_cluster && !is_unchanged { moved_slots(old, new, name) } else { 0 };
         diff.moved_slots += moved;
         if moved > 0 {
-            changes.push(slots_change(previous, [old_shards.len(), new_shards.len()], moved));
+            let mut change = slots_change(previous, [old_shards.len(), new_shards.len()], moved);
+            let has_time_series =
+                |node| declared_config(old, &AnyNode::new(previous, node)).has_time_series();
+            if previous.nodes.first().is_some_and(has_time_series) {
+                change = change.risky(Harm::LostCompactionRules.hazard());
+            }
+            changes.push(change);
         } else {
             changes.extend(membership_change(&old_shards, &new_shards));
         }

@@ -111,6 +111,8 @@ pub struct Member {
     pub has_former_sentinels: bool,
     /// Whether it has the `FAILOVER` command.
     pub has_failover_command: bool,
+    /// Whether it has loaded the time series module.
+    pub has_time_series: bool,
     pub data: Data,
     /// Whether this run has kept a snapshot of its data. One from an earlier run may be of any age.
     pub has_snapshot: bool,

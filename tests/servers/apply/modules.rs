@@ -153,3 +153,17 @@ fn only_real_changes_of_module_settings_are_drift() {
     site.spec.set("search-workers", 4);
     assert!(site.run(&["drift"]).out.contains("search-workers"));
 }
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn moving_the_slots_of_time_series_needs_an_accept() {
+    let dir = temp_dir_with(&[]);
+    let modules = vec![modules::with_settings(dir.path(), "timeseries", &TIME_SERIES_SETTINGS)];
+    let spec = Spec { modules, ..Spec::new(Servers::get(Engine::Redis, "8.8"), Topology::Cluster) };
+    let mut site = Site::local(spec);
+    site.pin();
+    site.fill(1, 10_000);
+    site.spec.shards += 1;
+    let refused = site.run(&["apply", "--yes"]);
+    assert!(refused.code == Some(1) && refused.out.contains("compaction rules"), "{refused:?}");
+}

@@ -55,6 +55,7 @@ pub enum Harm {
     LostShard,
     PossiblyLostShard,
     LostModule,
+    LostCompactionRules,
     EmptyStore,
     EmptyPrimary,
     Unmonitored,
@@ -126,6 +127,7 @@ impl Harm {
             | Self::LostShard
             | Self::PossiblyLostShard
             | Self::LostModule
+            | Self::LostCompactionRules
             | Self::EmptyStore
             | Self::OtherVolume
             | Self::OtherProject => Some(Risk::DataLoss),
@@ -266,6 +268,11 @@ impl Harm {
             Self::LostModule => {
                 "a server does not start if its data files have keys of a module that it lacks, and the module's \
                  commands fail; make sure that nothing uses the module"
+            }
+            // Seen with v8.8.0 of the module, both in an atomic move and key by key.
+            Self::LostCompactionRules => {
+                "time series lose their compaction rules when their slot moves, so downsampling stops: list the rules \
+                 with `TS.INFO` first, and create them again afterwards"
             }
             Self::EmptyStore => "this store or queue saves nothing, so its data is lost in the restart",
             Self::EmptyPrimary => {

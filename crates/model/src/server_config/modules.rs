@@ -111,6 +111,12 @@ impl ServerConfig {
         Some(modules)
     }
 
+    /// Whether it is known to load the time series module.
+    pub fn has_time_series(&self) -> bool {
+        let modules = self.modules().or_else(|| self.known_modules()).unwrap_or_default();
+        modules.keys().any(|name| Feature::from_module_name(name) == Some(Feature::Timeseries))
+    }
+
     /// Whether this is a setting of a module that is loaded with arguments. Arguments can set the same values under
     /// other names.
     pub(super) fn may_be_module_argument(&self, definition: &Definition) -> bool {

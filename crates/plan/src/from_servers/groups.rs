@@ -14,7 +14,7 @@ use cachewright_live::{
     Role,
 };
 use cachewright_model::peers::Endpoint;
-use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT, Topology};
+use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT, ServerConfig, Topology};
 use cachewright_render::NodeLayout;
 use cachewright_servers::names::{
     CLUSTER_DATABASES, DIR, MIN_REPLICAS_TO_WRITE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCED, REPLICA_PRIORITY,
@@ -189,6 +189,7 @@ impl<'a, 'm> Servers<'a, 'm> {
             // it.
             has_failover_command: replication.is_some_and(|state| state.is_running_failover.is_some())
                 || server.server().is_none(),
+            has_time_series: server.config().is_some_and(ServerConfig::has_time_series),
             data: server.data(),
             status,
             ..server.node.as_ref().map(Member::declared).unwrap_or_default()

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::AddAssign;
 
 use cachewright_change::Risk;
+use cachewright_change::risks::Harm;
 use cachewright_live::Observed;
 use cachewright_model::{ReadConfig, Slots};
 use cachewright_servers::names::{IMPORT_MODE, MAXMEMORY, MAXMEMORY_POLICY};
@@ -379,6 +380,9 @@ impl Planner<'_> {
             let reason = "Redis 6.0 cannot pause writes, so if the target stalls during the move, a key that a client \
                           deletes can come back. To avoid that, upgrade first";
             risks.push(Warning::new(Risk::DataLoss, reason));
+        }
+        if source.has_time_series && source.data.has_keys {
+            risks.push(Warning::new(Risk::DataLoss, Harm::LostCompactionRules.hazard().warning));
         }
         let unevictable = size - target.evictable.share_of(keys);
         if unevictable > target.room_after_evicting(self.group().evictable_bytes(target), source) {
