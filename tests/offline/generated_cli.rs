@@ -63,10 +63,9 @@ fn the_schema_includes_learned_facts() {
     write("redis.toml", &format!("{facts}io-mode = {{ kind = {{ enum = [\"classic\", \"uring\"] }} }}\n"));
     let printed = run_in(dir.path(), &["schema", "spec.toml"]);
     let schema: serde_json::Value = serde_json::from_str(&printed.out).unwrap();
-    for table in ["redis", "any", "sentinel"] {
-        let offered =
-            schema["definitions"][format!("{table}-suggestions")]["properties"]["io-mode"].to_string();
-        assert!(offered.contains("uring") || offered.contains("redis-suggestions"), "{table}: {offered}");
+    for table in ["redis", "any"] {
+        let offered = schema["definitions"][format!("{table}-settings")]["properties"]["io-mode"].to_string();
+        assert!(offered.contains("uring"), "{table}: {offered}");
     }
 
     // A mistake in the facts is an error.

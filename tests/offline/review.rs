@@ -559,8 +559,6 @@ fn each_key_of_a_spec_declares_its_risks() {
     let declared = SpecRisks::read();
     let mut keys = BTreeSet::new();
     add_keys(&schema, &schema, "", &mut keys);
-    // The options of Sentinel for one primary, which the schema lists in another place.
-    keys.insert("redis.name.sentinel.parallel-syncs".to_owned());
 
     // Each key has an entry, and each entry is used by a key.
     let used = keys

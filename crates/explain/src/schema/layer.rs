@@ -3,6 +3,9 @@
 //! It validates one file, which may be one of several layers, so no key is required. Everything that depends on
 //! versions or other layers is left to `check`.
 //!
+//! Each table has plain `properties` and `additionalProperties`. With `if`, `not` or `patternProperties`, tombi warns
+//! about valid keys, or does not name an unknown one.
+//!
 //! The schema is generated from the spec's own description: a [`Record`] is a table with fixed keys, each a [`Field`], and
 //! a [`Shape`] is the type of a value. A [`Dialect`] says which server's settings a `config` table takes. Keys under
 //! `x-taplo` are hints for taplo, the TOML language server.
@@ -12,40 +15,25 @@ use std::fmt::Write as _;
 
 use cachewright_diagnostic::{Rule, RuleGroup};
 use cachewright_model::spec::shape::{Field, Presence, Record, ScalarSyntax, Shape, join_doc_lines};
-use cachewright_model::spec::{EXTENDS, MonitorSpec, NAME_PATTERN, Spec, UNSET};
+use cachewright_model::spec::{EXTENDS, NAME_PATTERN, Spec, UNSET};
 use cachewright_servers::catalog::Catalog;
 use serde_json::{Map, Value, json};
 
-use super::modules;
 use super::settings::Dialect;
+use super::value_hint::Form;
 
-/// The name of the definition of a secret reference.
-const SECRET_REF: &str = "reference-to-a-secret";
-pub(super) const SCALAR_SETTING: &str = "scalar-setting";
-pub(super) const SECRET_SETTING: &str = "secret-setting";
-/// The name of a definition that nothing satisfies. `false` would mean the same, but editors based on taplo would
-/// then mark the whole table. This marks only the entry, and they show its description.
-pub(super) const NO_SUCH_KEY: &str = "no-such-key";
 const TITLE: &str = "A layer of a cachewright spec";
 const KERNEL_SETTINGS: &str = "kernel-settings";
 
 /// The schema of one layer as JSON, with the built-in settings and those in `learned`.
 pub fn schema(learned: &[Catalog]) -> String {
-    let mut builder = SchemaBuilder::default();
-    for dialect in Dialect::ALL {
-        builder.definitions.extend(dialect.definitions(&sibling_keys(dialect), learned));
-    }
-    builder.definitions.extend(value_definitions());
-    let no_such_key = json!({ "not": { "description": "the table has no such key" } });
-    builder.definitions.insert(NO_SUCH_KEY.to_owned(), no_such_key);
+    let mut builder = SchemaBuilder { learned, definitions: BTreeMap::new() };
+    builder.definitions.extend(Form::ALL.map(|form| (form.definition_name().to_owned(), form.definition())));
     let mut root = json!({
         "$schema": "http://json-schema.org/draft-07/schema#",
         "title": TITLE,
     });
-    let table = builder.table(Spec::RECORD, SchemaContext::default(), &[&EXTENDS]);
-    for part in [table, modules::profiles_condition()] {
-        merge(&mut root, part);
-    }
+    merge(&mut root, builder.table(Spec::RECORD, SchemaContext::default(), &[&EXTENDS]));
     root["definitions"] = Value::Object(builder.definitions.into_iter().collect());
     format!("{root:#}\n")
 }
@@ -54,22 +42,13 @@ pub(super) fn definition_ref(name: &str) -> Value {
     json!({ "$ref": format!("#/definitions/{name}") })
 }
 
-/// The value schemas that many settings share. Secrets must be references, so editors flag a plain-text password.
-fn value_definitions() -> [(String, Value); 2] {
-    // `{ override = VALUE }`, which replaces a value that the spec would derive.
-    let overridden = json!({ "type": "object", "required": ["override"], "maxProperties": 1 });
-    let scalar = json!({ "anyOf": [{ "type": ["string", "number", "boolean"] }, overridden] });
-    let secret = json!({ "anyOf": [definition_ref(SECRET_REF), { "enum": [""] }, overridden] });
-    [(SCALAR_SETTING.to_owned(), scalar), (SECRET_SETTING.to_owned(), secret)]
-}
-
 /// Whether a string is a schema from any version of cachewright.
 pub fn is_schema(text: &[u8]) -> bool {
     serde_json::from_slice::<Value>(text).is_ok_and(|schema| schema["title"] == TITLE)
 }
 
 /// Adds the entries of one object to another.
-pub(super) fn merge(object: &mut Value, extra: Value) {
+fn merge(object: &mut Value, extra: Value) {
     if let (Value::Object(object), Value::Object(extra)) = (object, extra) {
         object.extend(extra);
     }
@@ -84,12 +63,12 @@ struct SchemaContext {
     in_list: bool,
 }
 
-#[derive(Default)]
-struct SchemaBuilder {
+struct SchemaBuilder<'a> {
+    learned: &'a [Catalog],
     definitions: BTreeMap<String, Value>,
 }
 
-impl SchemaBuilder {
+impl SchemaBuilder<'_> {
     fn shape(&mut self, shape: &Shape, context: SchemaContext) -> Value {
         match shape {
             Shape::Scalar(scalar) => any_of(&scalar.forms.iter().map(form).collect::<Vec<_>>()),
@@ -107,9 +86,7 @@ impl SchemaBuilder {
             }
             Shape::NameMap(item) => self.named_entries_table(item, context),
             Shape::Lints(item) => self.lints(item, context),
-            Shape::Config => {
-                definition_ref(&context.dialect.unwrap_or(Dialect::Any).settings_definition_name())
-            }
+            Shape::Config => self.settings(context.dialect.unwrap_or(Dialect::Any)),
             Shape::KernelSettings => self.kernel_settings(),
             Shape::AnyOf(shapes) => {
                 any_of(&shapes.iter().map(|shape| self.shape(shape, context)).collect::<Vec<_>>())
@@ -125,31 +102,35 @@ impl SchemaBuilder {
         let name = definition_name(record, context);
         if !self.definitions.contains_key(&name) {
             let mut table = self.table(record, context, &[]);
-            match shape {
-                // This shape is a secret reference, which has either `env` or `file`.
-                Shape::ExactlyOneKey(_) if context.in_list => {
-                    merge(
-                        &mut table,
-                        json!({ "oneOf": [{ "required": ["env"] }, { "required": ["file"] }] }),
-                    );
-                }
-                // Outside a list, the key may come from another layer, so only having both is wrong.
-                Shape::ExactlyOneKey(_) => {
-                    merge(&mut table, json!({ "not": { "required": ["env", "file"] } }));
-                }
-                // Sentinel's settings share this table with the record's keys, so the dialect limits the names.
-                Shape::WithSentinelSettings(_) => {
-                    if let Value::Object(table) = &mut table {
-                        table.remove("additionalProperties");
-                    }
-                    Dialect::Monitor.add_settings_to(&mut table);
-                }
-                _ => {}
+            // Sentinel's settings share this table with the record's keys.
+            if let Shape::WithSentinelSettings(_) = shape {
+                self.add_settings(&mut table, Dialect::Monitor);
             }
-            merge(&mut table, modules::deployment_condition(record, context.dialect));
             self.definitions.insert(name.clone(), table);
         }
         definition_ref(&name)
+    }
+
+    /// A reference to the definition of a `config` table. Creates the definition if needed.
+    fn settings(&mut self, dialect: Dialect) -> Value {
+        let name = format!("{}-settings", dialect.prefix());
+        if !self.definitions.contains_key(&name) {
+            let properties = json!({ UNSET.key: self.unset() });
+            let mut table =
+                json!({ "type": "object", "properties": properties, "additionalProperties": false });
+            self.add_settings(&mut table, dialect);
+            self.definitions.insert(name.clone(), table);
+        }
+        definition_ref(&name)
+    }
+
+    /// Adds the settings of a dialect to the schema of a table. The table's own keys take precedence.
+    fn add_settings(&self, table: &mut Value, dialect: Dialect) {
+        for (name, setting) in dialect.all_settings(self.learned) {
+            if table["properties"].get(name).is_none() {
+                table["properties"][name] = with_description(&setting.hover_text, setting.hint.schema());
+            }
+        }
     }
 
     /// A table with the keys of a record.
@@ -157,7 +138,7 @@ impl SchemaBuilder {
         let mut properties = Map::new();
         for field in record.fields.iter().chain(extra.iter().copied()) {
             // The name of a table of deployments decides which settings they have.
-            let dialect = context.dialect.or_else(|| dialect_for_key(field.key));
+            let dialect = context.dialect.or_else(|| field.key.parse().ok().map(Dialect::Engine));
             properties.insert(field.key.to_owned(), self.field(field, SchemaContext { dialect, ..context }));
         }
         if !context.in_list {
@@ -167,7 +148,7 @@ impl SchemaBuilder {
             "type": "object",
             "description": join_doc_lines(record.doc),
             "properties": properties,
-            "additionalProperties": definition_ref(NO_SUCH_KEY),
+            "additionalProperties": false,
         });
         let required = record.fields.iter().filter(|field| field.presence == Presence::Required);
         let required: Vec<&str> = required.map(|field| field.key).collect();
@@ -229,7 +210,7 @@ impl SchemaBuilder {
                 properties.insert(rule.name.to_owned(), lint);
             }
             properties.insert(UNSET.key.to_owned(), self.unset());
-            let table = json!({ "type": "object", "properties": properties, "additionalProperties": definition_ref(NO_SUCH_KEY) });
+            let table = json!({ "type": "object", "properties": properties, "additionalProperties": false });
             self.definitions.insert(LINTS.to_owned(), table);
         }
         definition_ref(LINTS)
@@ -248,14 +229,6 @@ impl SchemaBuilder {
     }
 }
 
-/// The spec's own keys, such as `quorum`, that appear in the same table as this dialect's server settings.
-fn sibling_keys(dialect: Dialect) -> Vec<&'static str> {
-    match dialect {
-        Dialect::Monitor => MonitorSpec::RECORD.fields.iter().map(|field| field.key).collect(),
-        _ => Vec::new(),
-    }
-}
-
 /// Adds a description. For `anyOf`, it goes into the first alternative, where editors look for it.
 fn with_description(about: &str, mut schema: Value) -> Value {
     let mut described = json!({ "description": about });
@@ -268,12 +241,6 @@ fn with_description(about: &str, mut schema: Value) -> Value {
     }
     merge(&mut described, schema);
     described
-}
-
-/// The dialect of the deployments under a top-level key.
-pub(super) fn dialect_for_key(key: &str) -> Option<Dialect> {
-    let engine = key.parse().ok().map(Dialect::Engine);
-    engine.or_else(|| (key == "sentinels").then_some(Dialect::Sentinel))
 }
 
 /// Derives a name from the record's description in messages: "a reference to a secret" becomes `reference-to-a-secret`.

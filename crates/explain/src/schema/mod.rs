@@ -2,7 +2,6 @@
 //! catalog, so no key or setting is listed here.
 
 mod layer;
-mod modules;
 mod settings;
 mod value_hint;
 

@@ -1,118 +1,129 @@
-//! What editors know about a setting's value: its JSON types and enum values. The value grammar is left to `check`.
+//! What editors know about a setting's value: its keywords, and whether it may be a list. The value grammar is left to
+//! `check`.
 
 use std::collections::BTreeSet;
 
 use cachewright_servers::catalog::memcached::{MemcachedOption, OptionValue};
-use cachewright_servers::catalog::sentinel::{SentinelArgKind, SentinelDirective, SentinelRepeat};
+use cachewright_servers::catalog::sentinel::{SentinelDirective, SentinelRepeat};
 use cachewright_servers::catalog::{Directive, SpecialSyntax, ValueKind};
 use cachewright_servers::value::takes_list;
 use serde_json::{Value, json};
 
-use super::layer::{SCALAR_SETTING, SECRET_SETTING, definition_ref};
+use super::layer::definition_ref;
+
+/// The name of the definition of a secret reference.
+const SECRET_REF: &str = "reference-to-a-secret";
+
+/// The forms of a value. Where versions differ, the greatest one counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Form {
+    /// Only the hint's keywords. Redis ignores case, so a string with capitals is not checked.
+    Keyword,
+    /// Scalar types are interchangeable, because a spec may write `"yes"` or `"10"`.
+    Scalar,
+    List,
+    /// A reference, so that editors flag a plain-text password.
+    Secret,
+}
+
+impl Form {
+    pub(super) const ALL: [Form; 4] = [Form::Keyword, Form::Scalar, Form::List, Form::Secret];
+
+    pub(super) fn definition_name(self) -> &'static str {
+        match self {
+            Form::Keyword => "keyword-setting",
+            Form::Scalar => "scalar-setting",
+            Form::List => "list-setting",
+            Form::Secret => "secret-setting",
+        }
+    }
+
+    /// Each form also accepts `{ override = VALUE }`, which replaces a value that the spec would derive.
+    pub(super) fn definition(self) -> Value {
+        // Without this keyword, tombi would warn about the keys of a secret reference.
+        let any_value = json!({ "additionalProperties": true });
+        let with_types = |types: &[&str]| json!({ "type": types, "properties": { "override": any_value }, "additionalProperties": false });
+        match self {
+            Form::Keyword => {
+                json!({ "anyOf": [{ "type": "string", "pattern": "[A-Z]" }, with_types(&["object"])] })
+            }
+            Form::Scalar => with_types(&["string", "number", "boolean", "object"]),
+            Form::List => with_types(&["string", "number", "boolean", "array", "object"]),
+            Form::Secret => {
+                json!({ "anyOf": [definition_ref(SECRET_REF), { "enum": [""] }, with_types(&["object"])] })
+            }
+        }
+    }
+}
 
 /// The values that a setting takes in any version. Constructors return `None` for entries that a spec cannot set.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub(super) struct ValueHint {
-    /// Empty if only `enum_values` are valid.
-    types: BTreeSet<&'static str>,
-    enum_values: BTreeSet<&'static str>,
-    is_secret: bool,
+    form: Form,
+    keywords: BTreeSet<&'static str>,
 }
 
 impl ValueHint {
     pub(super) fn for_directive(directive: &Directive) -> Option<Self> {
-        let mut hint = ValueHint { is_secret: directive.secret, ..ValueHint::default() };
+        let mut keywords = BTreeSet::new();
+        let mut forms = Vec::new();
         for facts in directive.revisions {
             if let ValueKind::Enum(words) | ValueKind::Flags(words) = facts.kind {
-                hint.enum_values.extend(words.iter().map(|word| word.word));
+                keywords.extend(words.iter().map(|word| word.word));
             }
-            hint.add_types(match facts.kind {
-                // An enum has only its `enum_values`, and a setting that files cannot have gets no value at all.
-                ValueKind::Enum(_) | ValueKind::Special(SpecialSyntax::NotInFiles) => &[],
-                ValueKind::Bool => &["boolean"],
-                ValueKind::Integer(_) => &["integer"],
-                _ if takes_list(facts) => &["string", "array"],
-                _ => &["string"],
+            forms.push(match facts.kind {
+                ValueKind::Special(SpecialSyntax::NotInFiles) => continue,
+                ValueKind::Enum(_) => Form::Keyword,
+                _ if directive.secret => Form::Secret,
+                _ if takes_list(facts) => Form::List,
+                _ => Form::Scalar,
             });
         }
-        hint.non_empty()
+        Some(ValueHint { form: forms.into_iter().max()?, keywords })
     }
 
     pub(super) fn for_sentinel(directives: impl Iterator<Item = &'static SentinelDirective>) -> Option<Self> {
-        let mut hint = ValueHint::default();
+        let mut forms = Vec::new();
         for directive in directives {
-            hint.is_secret |= directive.secret;
-            for facts in directive.revisions {
-                hint.add_types(match facts.args {
-                    [arg] if facts.repeat != SentinelRepeat::Accumulate => match arg.kind {
-                        SentinelArgKind::Atoi(_) => &["integer"],
-                        SentinelArgKind::Bool => &["boolean"],
-                        _ => &["string"],
-                    },
-                    _ => &["string", "array"],
-                });
-            }
+            forms.extend(directive.revisions.iter().map(|facts| match facts.args {
+                _ if directive.secret => Form::Secret,
+                [_] if facts.repeat != SentinelRepeat::Accumulate => Form::Scalar,
+                _ => Form::List,
+            }));
         }
-        hint.non_empty()
+        Some(ValueHint { form: forms.into_iter().max()?, keywords: BTreeSet::new() })
     }
 
     pub(super) fn for_option(option: &MemcachedOption) -> Option<Self> {
-        let mut hint = ValueHint::default();
+        let mut keywords = BTreeSet::new();
+        let mut forms = Vec::new();
         for facts in option.revisions {
-            if let OptionValue::Word(words) = facts.value {
-                hint.enum_values.extend(words);
-            }
-            hint.add_types(match facts.value {
-                OptionValue::Action { .. } | OptionValue::Word(_) => &[],
-                OptionValue::Switch | OptionValue::Ignored { takes_value: false } => &["boolean"],
-                OptionValue::List { .. } => &["string", "array"],
-                _ if option.accumulates => &["string", "array"],
-                OptionValue::Atoi(_)
-                | OptionValue::Strtol(_)
-                | OptionValue::Strtoul(_)
-                | OptionValue::Counter => &["integer"],
-                OptionValue::Atof { .. } | OptionValue::Strtod { .. } => &["number"],
-                _ => &["string"],
+            forms.push(match facts.value {
+                OptionValue::Action { .. } => continue,
+                OptionValue::Word(words) => {
+                    keywords.extend(words);
+                    Form::Keyword
+                }
+                OptionValue::List { .. } => Form::List,
+                _ if option.accumulates => Form::List,
+                _ => Form::Scalar,
             });
         }
-        hint.non_empty()
-    }
-
-    fn add_types(&mut self, types: &[&'static str]) {
-        self.types.extend(types);
-    }
-
-    fn non_empty(self) -> Option<Self> {
-        (self != ValueHint::default()).then_some(self)
+        Some(ValueHint { form: forms.into_iter().max()?, keywords })
     }
 
     pub(super) fn merge(&mut self, other: ValueHint) {
-        self.types.extend(other.types);
-        self.enum_values.extend(other.enum_values);
-        self.is_secret |= other.is_secret;
+        self.form = self.form.max(other.form);
+        self.keywords.extend(other.keywords);
     }
 
-    /// The schema for completion and hover.
-    pub(super) fn suggestion(&self, description: &str) -> Value {
-        let (keyword, value) = match self.types.first() {
-            _ if self.is_secret => ("type", json!("object")),
-            _ if !self.enum_values.is_empty() => ("enum", json!(self.enum_values)),
-            Some(only) if self.types.len() == 1 => ("type", json!(only)),
-            _ => ("type", json!(self.types)),
-        };
-        json!({ "description": description, keyword: value })
-    }
-
-    /// The schema for validation. Scalar types are interchangeable, because a spec may write `"yes"` or `"10"`.
-    pub(super) fn constraint(&self) -> Option<Value> {
-        if self.is_secret {
-            Some(definition_ref(SECRET_SETTING))
-        } else if self.types.is_empty() {
-            // Redis ignores case, so only lowercase strings are checked. `pattern` accepts all other JSON types.
-            Some(json!({ "anyOf": [{ "enum": self.enum_values }, { "pattern": "[A-Z]" }] }))
+    pub(super) fn schema(&self) -> Value {
+        let form = definition_ref(self.form.definition_name());
+        if self.keywords.is_empty() {
+            // JSON Schema draft 7 ignores a description next to `$ref`.
+            json!({ "allOf": [form] })
         } else {
-            // A setting that takes lists is not validated. Any other must be a scalar.
-            (!self.types.contains("array")).then(|| definition_ref(SCALAR_SETTING))
+            json!({ "anyOf": [{ "type": "string", "enum": self.keywords }, form] })
         }
     }
 }

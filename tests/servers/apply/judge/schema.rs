@@ -122,6 +122,10 @@ fn collect(schema: &'static Value, value: &Value, path: &[String], nodes: &[Stri
             continue;
         }
         let (table, definition) = resolve(child);
+        // Sentinel's settings share a table with keys of the spec, but the schema does not know their values.
+        if definition.ends_with("-setting") {
+            continue;
+        }
         let is_table = table["type"] == "object" && !is_secret(definition);
         // Only the type of the sample matters here, so any seed will do.
         let has_table_sample = samples(&key, &mut Random::new(0)).is_some_and(|sample| sample.is_object());

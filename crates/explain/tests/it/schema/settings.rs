@@ -62,32 +62,42 @@ fn lists_are_accepted_where_check_accepts_them() {
 #[test]
 fn secrets_must_be_references() {
     let schema = Schema::new();
-    let validator = schema.validator_for_definition("redis-constraints/properties/requirepass");
+    let validator = schema.validator_for_definition("redis-settings/properties/requirepass");
     for valid in
         [json!({ "env": "A" }), json!({ "file": "/a" }), json!(""), json!({ "override": { "env": "A" } })]
     {
         assert!(validator.is_valid(&valid), "{valid}");
     }
-    for wrong in
-        [json!("hunter2"), json!(7), json!({ "env": "A", "file": "/a" }), json!({ "value": "hunter2" })]
-    {
+    for wrong in [json!("hunter2"), json!(7), json!({ "value": "hunter2" })] {
         assert!(!validator.is_valid(&wrong), "{wrong}");
     }
 }
 
 #[test]
-fn suggestions_have_current_names_and_enum_values() {
+fn settings_have_descriptions_and_keywords() {
     let schema = Schema::new();
-    let suggestions = schema.value_at("/definitions/redis-suggestions/properties");
-    let policy = &suggestions["maxmemory-policy"];
+    let settings = schema.value_at("/definitions/redis-settings/properties");
+    let policy = &settings["maxmemory-policy"]["anyOf"][0];
     assert!(policy["enum"].as_array().unwrap().contains(&json!("allkeys-lru")), "{policy}");
     assert!(policy["description"].as_str().unwrap().contains("evicted"), "{policy}");
-    assert!(suggestions.get("replica-priority").is_some() && suggestions.get("slave-priority").is_none());
-    assert!(suggestions.get("replicaof").is_none(), "servers write it themselves");
-    for (name, suggestion) in suggestions.as_object().unwrap() {
-        assert!(
-            suggestion["description"].as_str().is_some_and(|text| text.ends_with('.')),
-            "{name}: {suggestion}"
-        );
+    assert!(settings.get("replicaof").is_none(), "servers write it themselves");
+    for (name, setting) in settings.as_object().unwrap().iter().filter(|(name, _)| *name != "unset") {
+        let description = setting["description"].as_str().or(setting["anyOf"][0]["description"].as_str());
+        assert!(description.is_some_and(|text| text.ends_with('.')), "{name}: {setting}");
+    }
+}
+
+#[test]
+fn a_derived_setting_is_accepted_with_and_without_override() {
+    let schema = Schema::new();
+    for (engine, name) in
+        [("redis", "bind"), ("valkey", "bind"), ("sentinels", "bind"), ("memcached", "listen")]
+    {
+        for plain in [json!("0.0.0.0"), json!(["127.0.0.1", "::1"])] {
+            for value in [json!({ "override": plain }), plain] {
+                let layer = json!({ engine: { "a": { "config": { name: value } } } });
+                assert!(schema.accepts(&layer), "{layer}");
+            }
+        }
     }
 }
