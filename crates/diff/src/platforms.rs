@@ -110,7 +110,7 @@ pub(super) fn group_changes(
     GroupChanges { changes, covers_nodes: false }
 }
 
-/// Other platforms use the initial primary only for the first start.
+/// Only files with roles use the initial primary after the first start.
 fn initial_primary_change(before: &Deployment, after: &Deployment) -> Option<Change> {
     let old = &before.initial_primary()?.id;
     let new = &after.initial_primary()?.id;
@@ -164,6 +164,16 @@ pub(super) fn adjust_for_container(
 pub(super) fn adjust_for_host(node: &AnyNode<'_>, changes: &mut [Change]) {
     let platform = node.platform();
     let has_aof = node.config().is_some_and(|config| config.bool_equals(APPENDONLY, true));
+    if node.deployment.has_roles_in_files()
+        && let Some(change) = changes.iter_mut().rfind(|change| change.note.is_none())
+    {
+        let note = if node.deployment.is_sentinel() {
+            "do not replace sentinel.conf, which has the current roles: `drift` shows how to make the change"
+        } else {
+            "the new file has the first roles. After a failover, installing it loses writes: first run `drift`"
+        };
+        change.note = Some(note.to_owned());
+    }
     for change in changes {
         // `apply` restarts a sentinel for every change, because a sentinel reports only some of its settings.
         if platform.has_units()

@@ -17,7 +17,7 @@ const GUIDES: &[(&str, &str)] = pages! { "":
 
 /// Words that people look up, and the sections that cover them.
 const ALIASES: [(&str, &str); 4] = [
-    ("ansible", "files#ansible"),
+    ("ansible", "files"),
     ("spec", "language"),
     ("topology", "language#hosts-and-topologies"),
     ("vault", "secrets#from-a-vault"),

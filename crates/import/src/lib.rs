@@ -56,6 +56,9 @@ use self::rendered::rendered_nodes;
 pub use self::switch::Paths;
 use crate::to_spec::{ImportedInstance, build_skeleton};
 
+const PLAIN_FILES_STEP: &str = "The spec renders plain files, for your own tool to install.\n\
+    To let `apply` install and restart the servers, change its `platform` line to `platform = \"hosts\"`.\n";
+
 /// Why no spec can be generated for the server in a file.
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
@@ -75,7 +78,8 @@ pub struct ImportedSpec {
     pub lines: Vec<LineReport>,
     /// What was guessed, changed, lost or unreadable, the most severe last. The spec begins with the same notes.
     pub notes: Vec<Note>,
-    /// How to replace the imported containers with those of the spec, as text to print. Empty for other servers.
+    /// How to replace the imported containers with those of the spec, as text to print. For imported files, how to
+    /// get to `apply`. Empty for other servers.
     pub switch_steps: String,
     /// The result of compiling and checking the spec.
     pub compiled: Compiled,
@@ -217,6 +221,9 @@ fn generate(
     notes.extend(notes::differences(&lines).chain(notes::from_check(&compiled)));
 
     let (switch_steps, switch_notes) = match &compiled.model {
+        _ if instances.iter().all(|instance| instance.platform.has_plain_files()) => {
+            (PLAIN_FILES_STEP.to_owned(), Vec::new())
+        }
         Some(model) => switch::steps(model, &instances, &nodes, &secrets, paths),
         None => Default::default(),
     };

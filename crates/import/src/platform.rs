@@ -117,6 +117,15 @@ pub(super) fn choose(
     resolver: &Resolver,
     mut obstacles: Obstacles,
 ) -> Vec<(usize, String)> {
+    // Whoever only has configuration files also has a tool that installs them.
+    let is_file = |server: &ExistingServer| server.runtime.is_none() && server.live.is_none();
+    if obstacles.is_empty() && instances.iter().all(|instance| is_file(instance.server)) {
+        for instance in instances {
+            instance.platform = Platform::plain_files();
+        }
+        return Vec::new();
+    }
+
     for (index, instance) in instances.iter().enumerate() {
         if let Some(reason) = network_obstacle(instance.server, &instance.endpoint) {
             obstacles.insert(index, reason.to_owned());

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::Span;
 use cachewright_model::peers::Network;
 use cachewright_model::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
-use cachewright_model::{Derivation, LineKey, UnknownScope};
+use cachewright_model::{LineKey, UnknownScope};
 use cachewright_scan::ConfigKind;
 use cachewright_servers::names::{
     ACLFILE, CLUSTER_ENABLED, DIR, INCLUDE, MASTERAUTH, MASTERUSER, PRIMARYAUTH, PRIMARYUSER, REPLICAOF,
@@ -126,9 +126,9 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
             }
             _ => {}
         }
-        // A spec can only change a derived setting with `{ override = … }`. Values from the platform are only
-        // defaults, and need no override.
-        let is_derived = node.derivation(key).is_some_and(|from| from != Derivation::Platform);
+        // A spec can only change a derived setting with `{ override = … }`. Some are only defaults, and
+        // need no override.
+        let is_derived = node.derivation(key).is_some_and(|from| !from.is_replaceable());
         // The topology decides `cluster-enabled`, even where the skeleton has no line for it.
         if is_derived || key.name() == CLUSTER_ENABLED {
             value = overriding(value, span);

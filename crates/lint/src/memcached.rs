@@ -2,12 +2,11 @@
 
 use cachewright_diagnostic::Span;
 use cachewright_model::access::{Reachability, address_reachability};
-use cachewright_model::{Deployment, HostId, Model, Node, Setting};
+use cachewright_model::{AnyNode, Deployment, HostId, ListenAddress, Model, Node, Setting, is_wildcard};
 use cachewright_servers::catalog::memcached::{OptionFacts, option};
 use cachewright_servers::names::{
     AUTH_FILE, ENABLE_SASL, ENABLE_SSL, LISTEN, PORT, SSL_VERIFY_MODE, UNIX_SOCKET,
 };
-use cachewright_servers::value::NO_TLS_PREFIX;
 
 /// A server of a memcached deployment.
 #[derive(Debug, Clone, Copy)]
@@ -106,7 +105,7 @@ impl<'m> MemcachedServer<'m> {
     pub(super) fn only_tcp_port(&self) -> Option<u16> {
         let has_one_port = self.listens_on_tcp()
             && !self.is_unknown(&[PORT])
-            && self.listen_entries().all(|entry| strip_port(entry) == entry);
+            && self.listen_entries().all(|entry| entry.port.is_none());
         has_one_port.then_some(self.node.port)
     }
 
@@ -125,53 +124,20 @@ impl<'m> MemcachedServer<'m> {
 
     /// Whether other hosts can reach an address without TLS.
     fn is_reachable_without_tls(&self) -> bool {
-        let mut plain = self.listen_entries().filter_map(|address| address.strip_prefix(NO_TLS_PREFIX));
-        plain.any(|address| address_reachability(strip_port(address)) > Reachability::Host)
+        self.listen_entries()
+            .any(|entry| entry.is_without_tls && address_reachability(entry.host) > Reachability::Host)
     }
 
     /// The addresses that it listens on, without ports and brackets.
     pub(super) fn addresses(&self) -> impl Iterator<Item = &'m str> {
         let default = if self.lacks(LISTEN) { Some("*") } else { None };
-        self.listen_entries()
-            .map(|address| strip_port(address.strip_prefix(NO_TLS_PREFIX).unwrap_or(address)))
-            .chain(default)
+        self.listen_entries().map(|entry| entry.host).chain(default)
     }
 
-    /// The addresses that it listens on, as written.
-    fn listen_entries(&self) -> impl Iterator<Item = &'m str> {
-        let listen = self.option(LISTEN).into_iter().flat_map(Setting::lines);
-        let lists = listen.flatten();
-        lists.flat_map(|list| list.split([',', ';'])).map(str::trim)
-    }
-}
-
-fn is_wildcard(address: &str) -> bool {
-    matches!(address, "0.0.0.0" | "::" | "*")
-}
-
-/// `10.0.0.1:11211` becomes `10.0.0.1`, and `[::1]:11211` becomes `::1`.
-fn strip_port(address: &str) -> &str {
-    if let Some(inner) = address.strip_prefix('[') {
-        return inner.split(']').next().unwrap_or(inner);
-    }
-    match address.split_once(':') {
-        Some((host, port)) if !port.contains(':') => host,
-        _ => address,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::strip_port;
-
-    #[test]
-    fn ports_and_brackets_are_removed() {
-        for address in ["10.0.0.1", "10.0.0.1:11211"] {
-            assert_eq!(strip_port(address), "10.0.0.1");
-        }
-        for address in ["::1", "[::1]", "[::1]:11211"] {
-            assert_eq!(strip_port(address), "::1");
-        }
-        assert_eq!(strip_port("cache-a"), "cache-a");
+    /// Empty if `listen` is not set, or is unknown.
+    fn listen_entries(&self) -> impl Iterator<Item = ListenAddress<'m>> {
+        let entries =
+            self.option(LISTEN).map(|_| AnyNode::new(self.deployment, self.node).listen_addresses());
+        entries.into_iter().flatten()
     }
 }

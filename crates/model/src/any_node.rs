@@ -5,7 +5,7 @@
 use cachewright_diagnostic::{Owner, Spanned, closest_match};
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{
-    AUTH_FILE, ENABLE_SASL, PORT, RENAME_COMMAND, TLS_PORT, UNIX_SOCKET, UNIXSOCKET,
+    AUTH_FILE, ENABLE_SASL, ENABLE_SSL, PORT, RENAME_COMMAND, TLS_PORT, UNIX_SOCKET, UNIXSOCKET,
 };
 
 use super::effective_config::EffectiveConfig;
@@ -186,7 +186,22 @@ impl<'m> AnyNode<'m> {
 
     /// The port to connect to: the one for TLS, if it has one.
     pub fn client_port(&self) -> u16 {
-        self.tls().and(self.setting(TLS_PORT)).and_then(Setting::port).unwrap_or(self.node.port)
+        // An address of memcached can have a port of its own.
+        let address = self.listen_addresses().into_iter().find(|address| !address.is_without_tls);
+        let listen_port = address.and_then(|address| address.port);
+        let tls_port = self.tls().and(self.setting(TLS_PORT)).and_then(Setting::port);
+        listen_port.or(tls_port).unwrap_or_else(|| self.first_port())
+    }
+
+    /// Whether [`Self::client_port`] is a TLS port.
+    pub fn client_uses_tls(&self) -> bool {
+        match self.config() {
+            None => self.setting(ENABLE_SSL).is_some(),
+            // A standalone server can have its TLS settings under `config`.
+            Some(config) => {
+                self.tls().is_some() || (config.number(PORT) == Some(0) && self.only_socket().is_none())
+            }
+        }
     }
 
     /// The TLS table of its deployment or sentinel set, if it uses TLS.

@@ -133,7 +133,7 @@ pub use self::fingerprint::{Fingerprint, Fingerprints, KeyEdit};
 pub use self::keyspace::{Application, Grant, Keyspace, Tag, identifier, url_variable};
 pub use self::knowledge::Knowledge;
 pub use self::library::{ClientNeed, Library, LibraryData};
-pub use self::listeners::Listeners;
+pub use self::listeners::{BIND_SOURCE_ADDR_SINCE, ListenAddress, Listeners, is_wildcard};
 pub use self::lower::{
     Assumption, DecidingLines, FoundPassword, LineKey, LoweredServer, ReadLines, ReferencePassword, Refusal,
     ReportedServer, ServerInput, SkipReason, SkippedLine, WrittenOption, lower, lower_cache, lower_layers,

@@ -1,8 +1,108 @@
-//! The ports of a server, and which of its connections use TLS.
+//! The addresses and ports on which a server listens, and which of its connections use TLS.
 
-use cachewright_servers::names::{PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION};
+use std::net::IpAddr;
 
-use crate::ReadConfig;
+use cachewright_servers::catalog::Version;
+use cachewright_servers::names::{BIND, LISTEN, PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION};
+use cachewright_servers::value::{NO_TLS_PREFIX, Value};
+
+use crate::peers::same_host;
+use crate::{AnyNode, Model, ReadConfig, Setting, SettingValue, is_loopback};
+
+/// Since this version, `bind` no longer sets the source address of connections (`bind-source-addr` does).
+pub const BIND_SOURCE_ADDR_SINCE: Version = Version::new(7, 0, 0);
+
+/// One entry of `bind`, or of memcached's `listen`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ListenAddress<'m> {
+    /// An IP address, a name or a wildcard, without brackets.
+    pub host: &'m str,
+    /// Only memcached takes a port here.
+    pub port: Option<u16>,
+    /// Whether the server also starts if its host lacks the address.
+    pub is_optional: bool,
+    /// Whether it is a `notls:` address of memcached.
+    pub is_without_tls: bool,
+}
+
+impl<'m> ListenAddress<'m> {
+    /// Reads `10.0.0.1` or `-::1`.
+    fn from_bind(entry: &'m str) -> Self {
+        let host = entry.trim_start_matches('-');
+        ListenAddress { host, port: None, is_optional: host != entry, is_without_tls: false }
+    }
+
+    /// Reads `10.0.0.1:11211`, `[::1]:11211` or `notls:127.0.0.1`.
+    fn from_listen(entry: &'m str) -> Self {
+        let address = entry.strip_prefix(NO_TLS_PREFIX).unwrap_or(entry);
+        let (host, port) = match address.rsplit_once(':') {
+            Some((host, port)) if !host.contains(':') || host.ends_with(']') => (host, port.parse().ok()),
+            _ => (address, None),
+        };
+        let host = host.trim_matches(['[', ']']);
+        ListenAddress { host, port, is_optional: false, is_without_tls: address != entry }
+    }
+
+    pub fn is_wildcard(&self) -> bool {
+        is_wildcard(self.host)
+    }
+
+    /// Whether only DNS knows which address it is.
+    pub fn is_name(&self) -> bool {
+        self.host.parse::<IpAddr>().is_err() && !self.is_wildcard() && !is_loopback(self.host)
+    }
+}
+
+/// Whether an address in `bind` or `listen` stands for all addresses.
+pub fn is_wildcard(address: &str) -> bool {
+    matches!(address, "*" | "0.0.0.0" | "::" | "::*")
+}
+
+impl<'m> AnyNode<'m> {
+    /// Its `bind`, or memcached's `listen`.
+    pub fn listen_setting(&self) -> Option<&'m Setting> {
+        self.setting(if self.deployment.is_memcached() { LISTEN } else { BIND })
+    }
+
+    /// The entries of [`Self::listen_setting`]. Without any, it listens on all addresses.
+    pub fn listen_addresses(&self) -> Vec<ListenAddress<'m>> {
+        let Some(setting) = self.listen_setting() else { return Vec::new() };
+        if let SettingValue::Value(Value::Addresses(entries)) = &setting.value {
+            return entries
+                .iter()
+                .filter_map(|entry| str::from_utf8(entry).ok())
+                .map(ListenAddress::from_bind)
+                .collect();
+        }
+        let entries = setting.lines().iter().flatten().flat_map(|list| list.split([',', ';']));
+        entries.map(|entry| ListenAddress::from_listen(entry.trim())).collect()
+    }
+
+    /// Where a client on its own host connects, if it does not listen on the address of that host: an IP address, or
+    /// the path of its socket. Others may still reach it at the host's address, through NAT or by its name.
+    pub fn local_address(&self, model: &Model) -> Option<&'m str> {
+        if let Some(path) = self.only_socket() {
+            return Some(path);
+        }
+        let declared = model.machine_address(self.host());
+        let mut addresses = self.listen_addresses();
+        addresses.retain(|address| !address.is_without_tls);
+        if addresses
+            .iter()
+            .any(|address| address.is_wildcard() || address.is_name() || same_host(address.host, declared))
+        {
+            return None;
+        }
+        Some(addresses.first()?.host)
+    }
+
+    /// Whether no other machine can connect, because it only has a socket or loopback addresses.
+    pub fn listens_only_locally(&self) -> bool {
+        let addresses = self.listen_addresses();
+        self.only_socket().is_some()
+            || (!addresses.is_empty() && addresses.iter().all(|address| is_loopback(address.host)))
+    }
+}
 
 /// The settings that the peers and clients of a server must agree with. A closed port is `None`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -38,5 +138,26 @@ impl Listeners {
     /// Whether it accepts or opens any connection with TLS.
     pub fn uses_tls(self) -> bool {
         self.tls_port.is_some() || self.tls_replication || self.tls_cluster
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ListenAddress;
+
+    #[test]
+    fn an_address_of_memcached_may_have_brackets_and_a_port() {
+        for (entry, host, port) in [
+            ("10.0.0.1", "10.0.0.1", None),
+            ("10.0.0.1:11212", "10.0.0.1", Some(11212)),
+            ("notls:10.0.0.1:11212", "10.0.0.1", Some(11212)),
+            ("::1", "::1", None),
+            ("[::1]", "::1", None),
+            ("[::1]:11212", "::1", Some(11212)),
+            ("cache-a", "cache-a", None),
+        ] {
+            let address = ListenAddress::from_listen(entry);
+            assert_eq!((address.host, address.port), (host, port), "{entry}");
+        }
     }
 }

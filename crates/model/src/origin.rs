@@ -33,6 +33,9 @@ impl Origin {
 pub enum Derivation {
     #[strum(to_string = "the host's address")]
     HostAddress,
+    /// Where a server listens. Unlike the address that it announces, this need not be the one that others dial.
+    #[strum(to_string = "the host's address")]
+    ListenAddress,
     /// The deployment's base port plus the node's index on its host.
     #[strum(to_string = "the deployment's port")]
     Port,
@@ -58,4 +61,14 @@ pub enum Derivation {
     Modules,
     #[strum(to_string = "the platform")]
     Platform,
+}
+
+impl Derivation {
+    /// Whether a setting from this source is only a default, which a plain value under `config` replaces.
+    pub fn is_replaceable(self) -> bool {
+        matches!(
+            self,
+            Derivation::ListenAddress | Derivation::NodeName | Derivation::Backup | Derivation::Platform
+        )
+    }
 }

@@ -108,8 +108,8 @@ impl Platform {
         Self::all().find(|platform| platform.name() == name)
     }
 
-    /// The platform of a spec that has neither `platform` nor a `[hosts]` table.
-    pub(crate) fn without_declared_hosts() -> Platform {
+    /// The platform with plain files. A spec has it if it has neither `platform` nor a `[hosts]` table.
+    pub fn plain_files() -> Platform {
         Self::all().find(|platform| platform.has_plain_files()).expect("the table has such a row")
     }
 

@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 
 use cachewright_diagnostic::{Owner, Span, Spanned};
 use cachewright_servers::catalog::{Target, acl};
-use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, REPLICAOF, REQUIREPASS, TLS_PORT};
+use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, PORT, REPLICAOF, REQUIREPASS, TLS_PORT};
 use cachewright_servers::text::acl::AclRule;
 use cachewright_servers::value::Value;
 
@@ -187,6 +187,16 @@ impl Host {
 
     pub fn is_loopback(&self) -> bool {
         is_loopback(&self.address)
+    }
+
+    /// The IP address that its servers listen on by default. `None` if it only has a name. A name is never bound, because
+    /// Debian and Ubuntu resolve a host's own name to 127.0.1.1.
+    pub(crate) fn listen_ip(&self) -> Option<&str> {
+        match self.ip() {
+            Some(_) => Some(&self.address),
+            None if self.is_loopback() => Some("127.0.0.1"),
+            None => None,
+        }
     }
 }
 
@@ -457,7 +467,10 @@ impl Deployment {
 
     /// The plain port of a node if that is open, and otherwise its TLS port.
     pub fn first_port(&self, node: &Node) -> u16 {
-        if self.tls.is_some_and(|tls| !tls.has_plain_port) { self.tls_port(node) } else { node.port }
+        match self.setting(node, PORT) {
+            Some(port) => port.port().unwrap_or_else(|| self.tls_port(node)),
+            None => node.port,
+        }
     }
 
     /// The port that replicas and sentinels connect to: the TLS port if replication uses TLS.
@@ -501,9 +514,11 @@ impl Deployment {
         }
     }
 
-    /// Whether its rendered files say who the primary is, so that a failover makes them out of date.
+    /// Whether its rendered files say who the primary is, so that a failover makes them out of date. Behind Sentinel, only
+    /// the files of the sentinels do.
     pub fn has_roles_in_files(&self) -> bool {
-        self.platform().has_plain_files() && (self.is_sentinel() || self.initial_primary().is_some())
+        let has_roles = self.is_sentinel() || matches!(self.topology, Topology::Replicated { .. });
+        self.platform().has_plain_files() && has_roles
     }
 
     pub fn has_replicas(&self) -> bool {

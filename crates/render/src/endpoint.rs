@@ -1,10 +1,11 @@
 //! Addresses and ports at which nodes are reached: by clients, by each other, on the cluster bus.
 
-use cachewright_model::{Deployment, Node, SettingValue};
+use cachewright_model::peers::Address;
+use cachewright_model::{Deployment, Model, Node, SettingValue};
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::names::{
     CLUSTER_ANNOUNCE_BUS_PORT, CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT, CLUSTER_ANNOUNCE_TLS_PORT,
-    CLUSTER_PORT, TLS_PORT,
+    CLUSTER_PORT, REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT, TLS_PORT,
 };
 use cachewright_servers::value::BUS_PORT_OFFSET;
 
@@ -32,6 +33,16 @@ pub(super) fn first_arg_text(value: &SettingValue) -> Option<String> {
     let args = value.to_args();
     let text = String::from_utf8(args.first()?.clone()).ok()?;
     (!text.is_empty()).then_some(text)
+}
+
+/// The address under which its primary and its sentinels know a replica.
+pub fn replica_address(model: &Model, deployment: &Deployment, node: &Node) -> Address {
+    let host = text_setting(deployment, node, REPLICA_ANNOUNCE_IP);
+    let port = port_setting(deployment, node, REPLICA_ANNOUNCE_PORT);
+    Address {
+        host: host.unwrap_or_else(|| model.host(node.host).address.value.clone()),
+        port: port.unwrap_or_else(|| deployment.replication_port(node)),
+    }
 }
 
 /// On a node with a plaintext and a TLS port, the one that replication does not use.

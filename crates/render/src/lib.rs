@@ -73,7 +73,7 @@ pub use self::backup_units::BackupUnits;
 pub use self::bytes::{Bytes, sha256_hex};
 pub use self::clients::{PYTHON_DIR, URLS_FILE, local_clients};
 pub use self::data::{RECORDS, RecordDoc};
-pub use self::endpoint::{client_binary, meet_address, port_setting, text_setting};
+pub use self::endpoint::{client_binary, meet_address, port_setting, replica_address, text_setting};
 pub use self::error::{RenderError, RenderErrorKind};
 pub use self::incomplete::START_GUARD;
 pub use self::manifest::render_manifest;

@@ -3,7 +3,7 @@
 use cachewright_model::{Deployment, Node};
 use cachewright_servers::catalog::memcached as catalog;
 use cachewright_servers::catalog::memcached::{OptionSyntax, OptionValue};
-use cachewright_servers::names::{EXTENDED, NO_MODERN};
+use cachewright_servers::names::{DAEMON, EXTENDED, NO_MODERN};
 use cachewright_servers::text::argv::{write_lines, write_option, write_sub_options};
 
 use super::artifact::{InstallPolicy, WORLD_READABLE_MODE};
@@ -49,6 +49,8 @@ pub fn arguments(node: &Node) -> Result<Vec<String>, RenderErrorKind> {
             Some(OptionSyntax::Flag { short, long: None }) => {
                 args.push(format!("-{short}{}", value.unwrap_or_default()));
             }
+            // Debian's unit drops `-d` from memcached.conf, because it needs a server in the foreground. It would pass on `--daemon`.
+            Some(OptionSyntax::Flag { short, .. }) if name == DAEMON => args.push(format!("-{short}")),
             // `verbose = 2` becomes `--verbose --verbose`.
             Some(OptionSyntax::Flag { long: Some(long), .. }) if option.is_some_and(is_counter) => {
                 let count = value.and_then(|value| value.parse().ok()).unwrap_or(1);

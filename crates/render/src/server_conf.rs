@@ -84,21 +84,31 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
     });
 }
 
-/// Adds `replicaof`, if the node starts as a replica.
+/// Adds `replicaof`, if the node starts as a replica and no sentinels can tell it so.
 fn add_first_role(
     block: &mut ConfBlock<'_>,
     model: &Model,
     deployment: &Deployment,
     node: &Node,
 ) -> Result<(), RenderErrorKind> {
-    let Some(primary) = deployment.initial_primary().filter(|primary| primary.id != node.id) else {
-        return Ok(());
-    };
-    let address =
-        [model.host(primary.host).address.value.clone(), deployment.replication_port(primary).to_string()];
+    let Some(primary) = deployment.initial_primary() else { return Ok(()) };
     let mut text = String::new();
-    push_comment(&mut text, "The role at the first start. A failover changes it.");
-    push_line(&mut text, REPLICAOF, &address).map_err(|cause| unrepresentable(REPLICAOF, None, cause))?;
+    if deployment.is_monitored() {
+        // After a failover, a file with the first role would make the primary drop its data for that of a replica.
+        push_comment(
+            &mut text,
+            "No role: the sentinels make this server a replica, unless it is the primary.",
+        );
+    } else if primary.id == node.id {
+        return Ok(());
+    } else {
+        let address = [
+            model.host(primary.host).address.value.clone(),
+            deployment.replication_port(primary).to_string(),
+        ];
+        push_comment(&mut text, "The role at the first start. A failover changes it.");
+        push_line(&mut text, REPLICAOF, &address).map_err(|cause| unrepresentable(REPLICAOF, None, cause))?;
+    }
     block.add(ConfSection::Known(DirectiveGroup::Replication), REPLICAOF, text, Vec::new());
     Ok(())
 }

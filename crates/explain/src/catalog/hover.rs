@@ -45,8 +45,7 @@ fn value(facts: &'static DirectiveFacts) -> String {
 fn owner_note(owner: SettingOwner, from: Option<&str>) -> String {
     match owner {
         SettingOwner::Ours => {
-            let from = from.unwrap_or("the spec");
-            format!("Set by cachewright, from {from}; `{{ override = … }}` sets another value")
+            format!("Set by cachewright, from {}", from.unwrap_or("the spec"))
         }
         SettingOwner::Operator | SettingOwner::Server => String::new(),
     }

@@ -177,11 +177,8 @@ mod tests {
             assert_eq!(check_server(version, "10.0.0.1", "config.protected-mode = true\n"), REFUSED);
             assert_eq!(check_server(version, "127.0.0.1", ""), NONE);
             assert_eq!(check_server(version, "localhost", ""), NONE);
-            assert_eq!(check_server(version, "127.0.0.1", "config.bind = { override = \"*\" }\n"), REFUSED);
-            assert_eq!(
-                check_server(version, "10.0.0.1", "config.bind = { override = \"127.0.0.1\" }\n"),
-                NONE
-            );
+            assert_eq!(check_server(version, "127.0.0.1", "config.bind = \"*\"\n"), REFUSED);
+            assert_eq!(check_server(version, "10.0.0.1", "config.bind = \"127.0.0.1\"\n"), NONE);
         }
         // Before 7.0, `bind` turns protected mode off: the server is open.
         assert_eq!(check_server("6.2", "10.0.0.1", ""), ["open-server"]);
@@ -209,7 +206,7 @@ mod tests {
                  topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"a\"]\nsurvives = \"nothing\"\n{bind}"
             ))
         };
-        let everywhere = "config.bind = { override = \"0.0.0.0\" }\n";
+        let everywhere = "config.bind = \"0.0.0.0\"\n";
         assert_eq!(pair("", "127.0.0.1"), NONE);
         assert_eq!(pair(everywhere, "127.0.0.1"), REFUSED);
         assert_eq!(pair(everywhere, "10.0.0.1"), ["peers-locked-out"]);
@@ -223,9 +220,7 @@ mod tests {
 
     #[test]
     fn invalid_values_are_reported_once() {
-        for broken in
-            ["config = 3\n", "users = 3\n", "config.bind = { override = 3 }\n", "config.protected-mode = 3\n"]
-        {
+        for broken in ["config = 3\n", "users = 3\n", "config.bind = 3\n", "config.protected-mode = 3\n"] {
             assert_eq!(check_server("7.2", "10.0.0.1", broken).len(), 1, "{broken}");
         }
     }

@@ -1,9 +1,7 @@
 //! Detects a `bind` with a wildcard address.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Model, Setting, SettingValue};
-use cachewright_servers::names::BIND;
-use cachewright_servers::value::Value;
+use cachewright_model::{AnyNode, ListenAddress, Model};
 
 use crate::rule;
 
@@ -11,26 +9,17 @@ rule!("listens-on-all-interfaces", group: Opinion, level: Warning, enabled: OptI
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
-        let mut nodes = deployment.nodes.iter();
-        let bind = nodes.find_map(|node| deployment.setting(node, BIND).filter(|bind| has_wildcard(bind)));
-        let Some(span) = bind.and_then(|setting| setting.origin.span()) else { continue };
+        let mut nodes = deployment.nodes.iter().map(|node| AnyNode::new(deployment, node));
+        let node = nodes.find(|node| node.listen_addresses().iter().any(ListenAddress::is_wildcard));
+        let Some(span) = node.and_then(|node| node.listen_setting()?.origin.span()) else { continue };
         let name = &deployment.name.value;
         let title = format!("`{name}` listens on all addresses of its hosts");
         diagnostics.push(
             Diagnostic::new(RULE, span, title)
-                .help("remove `bind`: cachewright sets it to the host's address")
+                .help("set `bind` to the IP addresses that clients connect to")
                 .owned_by(name),
         );
     }
-}
-
-fn has_wildcard(bind: &Setting) -> bool {
-    let SettingValue::Value(Value::Addresses(addresses)) = &bind.value else { return false };
-    addresses.iter().any(|address| {
-        // A leading `-` only makes an address optional.
-        let address = address.strip_prefix(b"-").unwrap_or(address);
-        matches!(address, b"*" | b"0.0.0.0" | b"::" | b"::*")
-    })
 }
 
 #[cfg(test)]

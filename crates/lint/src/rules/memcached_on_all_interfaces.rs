@@ -23,13 +23,20 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             server.deployment_name()
         );
         let span = server.option(LISTEN).map_or(server.node.span, |listen| server.span(listen));
+        let (label, help) = match host.ip() {
+            Some(_) => (
+                "without `listen`, it only listens on this address and on loopback",
+                "remove `listen`, or list the addresses you need",
+            ),
+            None => (
+                "a name does not say which address to listen on",
+                "set `listen` to the IP address that its clients connect to",
+            ),
+        };
         diagnostics.push(
             Diagnostic::new(RULE, span, title)
-                .related(
-                    host.address.span,
-                    "without `listen`, it only listens on this address and on loopback",
-                )
-                .help_for_spec("remove `listen`, or list the addresses you need")
+                .related(host.address.span, label)
+                .help_for_spec(help)
                 .help_for_files("list the addresses that its clients connect to with `-l`")
                 .owned_by(server.deployment_name()),
         );
@@ -50,7 +57,7 @@ mod tests {
     #[test]
     fn wildcard_addresses_need_authentication() {
         for everywhere in ["0.0.0.0", "[::]", "0.0.0.0:11211", "10.0.0.1,0.0.0.0"] {
-            let listen = format!("listen = {{ override = \"{everywhere}\" }}");
+            let listen = format!("listen = \"{everywhere}\"");
             assert_eq!(
                 check_on_address("10.0.0.1", &listen),
                 ["memcached-on-all-interfaces"],
@@ -63,6 +70,6 @@ mod tests {
                 "{everywhere}"
             );
         }
-        assert_eq!(check_on_address("10.0.0.1", "listen = { override = \"10.0.0.2\" }"), [""; 0]);
+        assert_eq!(check_on_address("10.0.0.1", "listen = \"10.0.0.2\""), [""; 0]);
     }
 }

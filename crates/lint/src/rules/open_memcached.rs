@@ -58,7 +58,7 @@ mod tests {
     fn client_certificates_do_not_protect_notls_listeners() {
         let check = |listen: &str| {
             let config = format!(
-                "listen = {{ override = \"10.0.1.11,{listen}\" }}\nenable-ssl = true\nssl_verify_mode = 2\n\
+                "listen = \"10.0.1.11,{listen}\"\nenable-ssl = true\nssl_verify_mode = 2\n\
                  ssl_chain_cert = \"/c\"\nssl_key = \"/k\""
             );
             let spec =

@@ -13,17 +13,7 @@ const AUTH_DIRECTIVES: [&str; 3] = [REQUIREPASS, USER, ACLFILE];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for sentinel_set in model.sentinel_sets() {
-        if sentinel_set.tls.is_some()
-            || AUTH_DIRECTIVES.iter().any(|name| sentinel_set.invalid_settings.contains(*name))
-        {
-            continue;
-        }
-        let open = sentinel_set.nodes.iter().find(|node| {
-            node_reachability(model, &sentinel_set.shared_settings, node)
-                .is_some_and(|reach| reach > Reachability::Host)
-                && !requires_auth(sentinel_set, node)
-        });
-        let Some(node) = open else { continue };
+        let Some(node) = open_sentinels(model, sentinel_set).next() else { continue };
         let name = &sentinel_set.name.value;
         let title = format!("anyone who can reach the sentinels `{name}` can control them");
         diagnostics.push(
@@ -34,6 +24,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 .owned_by(Owner::Sentinels(name.as_str())),
         );
     }
+}
+
+/// The sentinels of a set that are known to let other hosts in without a login.
+pub(super) fn open_sentinels<'m>(model: &'m Model, set: &'m Deployment) -> impl Iterator<Item = &'m Node> {
+    let may_be_closed = set.tls.is_some() || set.has_invalid(&AUTH_DIRECTIVES);
+    set.nodes.iter().filter(move |node| {
+        let reach = node_reachability(model, &set.shared_settings, node);
+        !may_be_closed && reach > Some(Reachability::Host) && !requires_auth(set, node)
+    })
 }
 
 fn requires_auth(sentinel_set: &Deployment, node: &Node) -> bool {

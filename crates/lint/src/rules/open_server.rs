@@ -13,11 +13,12 @@ use cachewright_model::access::{
 };
 use cachewright_model::runtime::{NetworkMode, PortScope, Runtime};
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{Deployment, Model, Node, ReadConfig, SettingValue};
-use cachewright_servers::names::{PORT, PROTECTED_MODE, TLS_AUTH_CLIENTS, TLS_PORT};
+use cachewright_model::{AnyNode, Deployment, ListenAddress, Model, Node, Origin, ReadConfig, SettingValue};
+use cachewright_servers::names::{BIND, PORT, PROTECTED_MODE, TLS_AUTH_CLIENTS, TLS_PORT};
 use cachewright_servers::value::Value;
 
 use super::ignored_variable::{ignored_password, password_help};
+use super::open_sentinels::open_sentinels;
 use crate::access::{has_invalid_auth_settings, has_written_nopass, password_step};
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -38,11 +39,31 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             diagnostics.extend(check_published(deployment, auth_help(deployment)));
         }
     }
+    diagnostics.extend(model.sentinel_sets().filter_map(|set| check_named_sentinels(model, set)));
     // Other rules report a memcached on a host: `open-memcached` and `public-plaintext`.
     for server in MemcachedServer::all(model).filter(|server| server.requires_authentication() == Some(false))
     {
         diagnostics.extend(check_published(server.deployment, "set `auth-file`"));
     }
+}
+
+/// Reports sentinels that need no login, and that listen on all addresses although nobody has asked for that.
+fn check_named_sentinels(model: &Model, set: &Deployment) -> Option<Diagnostic> {
+    let is_on_all_by_default = |node: &Node| {
+        let is_derived =
+            set.setting(node, BIND).is_some_and(|bind| matches!(bind.origin, Origin::Derived(..)));
+        is_derived && AnyNode::new(set, node).listen_addresses().iter().any(ListenAddress::is_wildcard)
+    };
+    let node = open_sentinels(model, set).find(|node| is_on_all_by_default(node))?;
+    let title = format!("{set} need no password, and listen on every network of their hosts");
+    Some(
+        Diagnostic::new(RULE, set.name.span, title)
+            .related(model.host(node.host).address.span, "a name does not say which address to listen on")
+            .help(
+                "set `requirepass = { env = \"…\" }` under their `config`, or `bind` to a private IP address",
+            )
+            .owned_by(set.owner()),
+    )
 }
 
 /// Reports a container of a spec that needs no login. Like any container, it is only open if its port is published.
@@ -287,9 +308,9 @@ mod tests {
             assert_eq!(check_on_address(version, "127.0.0.1", OFF), NONE);
             assert_eq!(check_on_address(version, "localhost", OFF), NONE);
         }
-        let everywhere = format!("{OFF}config.bind = {{ override = \"*\" }}\n");
+        let everywhere = format!("{OFF}config.bind = \"*\"\n");
         assert_eq!(check_on_address("7.2", "127.0.0.1", &everywhere), OPEN);
-        let loopback = format!("{OFF}config.bind = {{ override = \"127.0.0.1 -::1\" }}\n");
+        let loopback = format!("{OFF}config.bind = \"127.0.0.1 -::1\"\n");
         assert_eq!(check_on_address("7.2", "10.0.0.1", &loopback), NONE);
     }
 

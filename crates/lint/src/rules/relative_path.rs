@@ -1,10 +1,10 @@
 //! Detects relative paths in `include`, `loadmodule` and (before 7.0) `logfile`, which resolve against an unexpected
-//! directory.
+//! directory, and plain files that leave their data directory to whoever starts the server.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, SettingValue};
+use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, SettingValue};
 use cachewright_servers::catalog::Version;
-use cachewright_servers::names::{INCLUDE, LOADMODULE, LOGFILE};
+use cachewright_servers::names::{DIR, INCLUDE, LOADMODULE, LOGFILE};
 use cachewright_servers::value::Value;
 
 use super::log_file_called_stdout::stream_logfile_span;
@@ -17,6 +17,7 @@ rule!("relative-path", group: Operations, level: Warning, enabled: ByDefault, ne
 const LOG_IN_DATA_DIR_SINCE: Version = Version::new(7, 0, 0);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(model.servers().filter_map(|servers| check_data_dir(model, servers)));
     // With plain files, the user chooses where a server starts.
     for servers in model.servers_and_sentinels().filter(|servers| !servers.platform().has_plain_files()) {
         // `unchecked-include` does not report relative paths, because this rule does.
@@ -34,6 +35,28 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             }
         }
     }
+}
+
+/// Reports servers on other machines that write files, but have no absolute `dir`. Only plain files can lack one. On
+/// loopback, someone starts the server by hand, in a directory of their choice.
+fn check_data_dir(model: &Model, servers: &Deployment) -> Option<Diagnostic> {
+    if !servers.platform().has_plain_files() || servers.has_invalid(&["config", "profiles", "data-dir", DIR])
+    {
+        return None;
+    }
+    let server = servers.configs().find(|server| {
+        // A replica saves what it gets in a full sync, and a cluster node its peers.
+        let writes_files = server.persists() == Some(true) || servers.has_peers();
+        let is_absolute = server.text(DIR).is_some_and(|dir| dir.starts_with('/'));
+        writes_files && !is_absolute && !model.host(server.node.host).is_loopback()
+    })?;
+    let title = format!("{servers} saves its data in the directory where it is started");
+    Some(
+        Diagnostic::new(RULE, server.span(DIR).unwrap_or(servers.name.span), title)
+            .help(format!("set `data-dir = \"/var/lib/{}\"`, or wherever its data is now", servers.target.engine))
+            .note("Debian's unit starts it in a read-only `/`: it refuses all writes once a snapshot has failed")
+            .owned_by(servers.owner()),
+    )
 }
 
 /// The span of the directive `name`, if it has a relative path.
@@ -98,6 +121,23 @@ mod tests {
         assert_eq!(check_with("include = [\"/etc/redis/base.conf\", \"more.conf\"]"), ["relative-path"]);
         assert_eq!(check_with("include = \"/etc/redis/base.conf\""), ["unchecked-include"]);
     }
+
+    #[test]
+    fn a_plain_file_for_another_machine_needs_a_data_directory() {
+        let check_with = |host: &str, keys: &str| {
+            rule_names(&format!(
+                "[redis.a]\nversion = '7.0'\nhosts = ['{host}']\nconfig.requirepass.env = 'P'\n{keys}"
+            ))
+        };
+        for keys in ["", "data-dir = './'", "config.dir = 'data'"] {
+            assert_eq!(check_with("10.0.0.1", keys), ["relative-path"], "{keys}");
+            assert_eq!(check_with("127.0.0.1", keys), [""; 0], "{keys}");
+        }
+        for keys in ["data-dir = '/var/lib/redis'", "config.dir = '/var/lib/redis'", "config.save = []"] {
+            assert_eq!(check_with("10.0.0.1", keys), [""; 0], "{keys}");
+        }
+    }
+
     #[test]
     fn redis_6_opens_its_log_before_it_enters_the_data_directory() {
         let check_with = |version: &str, file: &str| {

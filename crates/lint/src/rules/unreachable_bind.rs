@@ -9,10 +9,9 @@ use std::mem::discriminant;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
-use cachewright_model::peers::{Link, LinkEnd, LinkKind, Peer, Route};
-use cachewright_model::{EffectiveConfig, Model, Origin, ReadConfig};
-use cachewright_servers::catalog::Version;
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Span};
+use cachewright_model::peers::{Link, LinkEnd, LinkKind, Peer, Route, same_host};
+use cachewright_model::{AnyNode, BIND_SOURCE_ADDR_SINCE, EffectiveConfig, Model, Origin, ReadConfig};
 use cachewright_servers::names::{
     ANNOUNCE_IP, ANNOUNCE_PORT, BIND, CLUSTER_ANNOUNCE_IP, LISTEN, REPLICA_ANNOUNCE_IP, UNIXSOCKET,
 };
@@ -24,13 +23,15 @@ use crate::runtime::HostedServer;
 
 rule!("unreachable-bind", group: Topology, level: Error, enabled: ByDefault, needs: Runtime | Links);
 
-/// Since this version, `bind` no longer sets the source address of connections (`bind-source-addr` does).
-const BIND_SOURCE_ADDR_SINCE: Version = Version::new(7, 0, 0);
-
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
     // Many links lead to the same server, and its faulty line should be reported once.
     let mut reported = BTreeSet::new();
+    for found in AnyNode::all(model).filter_map(|node| check_own_host(model, &node)) {
+        if reported.insert((found.owner.clone(), found.span())) {
+            diagnostics.push(found);
+        }
+    }
     // `check_bind` and `check_announced` do not read the client, so one link of each sort stands for the others.
     let mut seen = HashSet::new();
     for link in &model.links() {
@@ -54,13 +55,50 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(of_sentinels.filter(|found| reported.iter().all(|(_, span)| *span != found.span())));
 }
 
+/// Reports a `bind` or `listen` of a spec that cannot work on the node's host: the host's own name, or the address of
+/// another host. The latter happens if one value is written for all nodes.
+fn check_own_host(model: &Model, node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let setting = node.listen_setting()?;
+    if matches!(setting.origin, Origin::Derived(..)) || !model.knowledge.known.has(Fact::Rendered) {
+        return None;
+    }
+    let span = setting.origin.span()?;
+    let own = &model.host(node.host()).address;
+    let key = &setting.name;
+    for address in node.listen_addresses() {
+        if same_host(address.host, own) {
+            if address.is_name() {
+                let title = format!(
+                    "`{}` may only listen on loopback: `{key}` has the name of its host",
+                    node.name()
+                );
+                let diagnostic = Diagnostic::new(RULE, span, title)
+                    .help("write the IP address that its clients connect to")
+                    .note("Debian and Ubuntu resolve a host's own name to 127.0.1.1");
+                return Some(Diagnostic { level: Level::Warning, ..diagnostic.owned_by(node.owner()) });
+            }
+        } else if !address.is_optional
+            && let Some(other) = model.hosts.iter().find(|host| same_host(&host.address, address.host))
+            && other.ip().is_some_and(|ip| !ip.is_loopback())
+            && model.host(node.host()).ip().is_some()
+        {
+            let title = format!("`{}` does not start: `{key}` has the address of another host", node.name());
+            let diagnostic = Diagnostic::new(RULE, span, title)
+                .related(other.address.span, "the other host")
+                .help(format!("remove the line, so that each node listens on its own host's address, or set `{key}` under `nodes`"));
+            return Some(diagnostic.owned_by(node.owner()));
+        }
+    }
+    None
+}
+
 /// Whether an address is a loopback one, with or without the dash that makes it optional.
 fn is_loopback(address: &[u8]) -> bool {
     cachewright_model::is_loopback(String::from_utf8_lossy(address).trim_start_matches('-'))
 }
 
-/// The addresses and the span of a `bind` that was written by hand. A derived `bind` needs no check: it always has the
-/// host's address first.
+/// The addresses and the span of a `bind` that was written by hand. A derived `bind` needs no check: it always covers the
+/// host's address.
 fn written_bind(config: EffectiveConfig<'_>) -> Option<(&[Vec<u8>], Span)> {
     let origin = config.setting(BIND)?.origin;
     if matches!(origin, Origin::Derived(..)) {
@@ -101,7 +139,7 @@ fn check_bind(link: &Link<'_>) -> Option<Diagnostic> {
     let title = format!("{client} cannot reach {server}: `bind` only has loopback addresses");
     let mut diagnostic = Diagnostic::new(RULE, span, title)
         .help_for_files("make sure that it has a password, then add an address that its peers can reach")
-        .help_for_spec("remove the line: cachewright sets `bind` to the host's address");
+        .help_for_spec("remove the line, so that the server listens on its host's address");
     if let Some(host) = server.host() {
         let label = format!("other hosts reach `{}` at this address", host.name.value);
         diagnostic = diagnostic.related(host.address.span, label);
@@ -317,7 +355,7 @@ mod tests {
             rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\nb = {{ address = \"10.0.0.2\" }}\n\
                  c = {{ address = \"10.0.0.3\" }}\n[sentinels.m]\nversion = \"{version}\"\nhosts = [\"a\", \"b\", \"c\"]\n\
-                 auth = {{ password = {{ env = \"P\" }} }}\nconfig.bind = {{ override = {bind} }}\n\
+                 auth = {{ password = {{ env = \"P\" }} }}\nconfig.bind = {bind}\n\
                  [redis.s]\nversion = \"{version}\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\n\
                  sentinel = {{ set = \"m\", quorum = 2 }}\nreplication = {{ password = {{ env = \"P\" }} }}\n"
             ))

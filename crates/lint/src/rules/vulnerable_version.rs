@@ -3,11 +3,11 @@
 //! [`check`] judges the version that an input declares. [`check_running_release`] judges the one that running servers
 //! report.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, pluralize};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::runtime::Runtime;
 use cachewright_model::spec::Date;
 use cachewright_model::{AnyNode, Deployment, Model};
-use cachewright_servers::catalog::vulnerability::known_vulnerabilities;
+use cachewright_servers::catalog::vulnerability::{KnownVulnerabilities, known_vulnerabilities};
 use cachewright_servers::catalog::{Engine, Version};
 
 use crate::{lint_level, rule};
@@ -37,11 +37,18 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
             uses_feature(deployment, name)
         })?;
     let title = format!("{pinned} has serious known vulnerabilities");
-    let mut diagnostic = Diagnostic::new(RULE, deployment.version_span, title)
-        .help(known.upgrade_advice())
-        .note(format!("{}: {}", known.worst.label(), known.worst.impact));
-    diagnostic.notes.extend(known.other_names().map(|names| format!("also {names}")));
+    let diagnostic = describe(&known, deployment.version_span, title);
     Some(if is_image { diagnostic } else { diagnostic.note(known.backport_note()) })
+}
+
+fn describe(known: &KnownVulnerabilities, span: Span, title: String) -> Diagnostic {
+    let mut diagnostic = Diagnostic::new(RULE, span, title).help(known.upgrade_advice()).note(format!(
+        "{}: {}",
+        known.worst.label(),
+        known.worst.impact
+    ));
+    diagnostic.notes.extend(known.other_names().map(|names| format!("also {names}")));
+    diagnostic
 }
 
 /// Whether a deployment has the module or the setting `name`.
@@ -69,14 +76,9 @@ pub fn check_running_release(
     let are_sentinels = reported.iter().all(|index| nodes[*index].deployment.is_sentinel());
     let any_uses = |name: &str| reported.iter().any(|index| uses(*index, name));
     let known = known_vulnerabilities(engine, version, are_sentinels, any_uses)?;
-    let others = known.other_names().map(|names| format!(", {names}")).unwrap_or_default();
     let title = format!(
-        "{} {version} on {} has serious known vulnerabilities ({}{others}): {}; {}",
-        engine.title(),
-        pluralize(reported.len(), "node"),
-        known.worst.label(),
-        known.upgrade_advice(),
-        known.backport_note()
+        "{} {version} has known vulnerabilities, unless your distribution has fixed them",
+        engine.title()
     );
-    Some(Diagnostic::new(RULE, first.group_name().span, title))
+    Some(describe(&known, first.group_name().span, title))
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use cachewright_servers::names::{BIND, PORT, TLS_PORT};
 use cachewright_servers::value::Value;
 
-use crate::{Model, Node, Setting, SettingValue, Settings};
+use crate::{Model, Node, Setting, SettingValue, Settings, is_wildcard};
 
 /// How widely a server is reachable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,7 +40,7 @@ fn bind_reachability(entry: &str, host: &str) -> Reachability {
     // A leading dash makes the address optional.
     match entry.strip_prefix('-').unwrap_or(entry) {
         // Listening on all addresses includes the declared one, and possibly others.
-        "*" | "0.0.0.0" | "::" | "::*" => address_reachability(host).max(Reachability::Network),
+        address if is_wildcard(address) => address_reachability(host).max(Reachability::Network),
         address => address_reachability(address),
     }
 }

@@ -44,7 +44,7 @@ pub(super) fn apply(
 ) -> BTreeSet<Assumption> {
     let mut defaults = Defaults { layers, diagnostics, assumptions: BTreeSet::new() };
     if spec.hosts.is_empty() && defaults.lacks("hosts") {
-        spec.platform.get_or_insert(Spanned::new(Platform::without_declared_hosts(), span));
+        spec.platform.get_or_insert(Spanned::new(Platform::plain_files(), span));
     }
     defaults.name(spec, span);
     defaults.topologies(spec);
@@ -87,7 +87,7 @@ impl Defaults<'_> {
                     .help(format!("add `name = \"{name}\"` at the top of the file"))
                     .note("units, containers and backups carry the name, so it must not change when the file is renamed");
             if spec.platform.is_none() {
-                let plain = Platform::without_declared_hosts().name();
+                let plain = Platform::plain_files().name();
                 diagnostic = diagnostic.help(format!(
                     "or add `platform = \"{plain}\"` there, for plain files without systemd units"
                 ));

@@ -7,7 +7,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 use cachewright_servers::catalog::memcached;
 use cachewright_servers::catalog::memcached::{MemcachedOption, OptionValue};
-use cachewright_servers::names::EXTENDED;
+use cachewright_servers::names::{EXTENDED, LOGFILE};
 use cachewright_servers::value::{Misread, SpecValue, option_conflicts, validate_option};
 
 use super::config::{ConfigContext, MergedConfig};
@@ -32,6 +32,14 @@ pub(super) fn resolve(
             Ok(_) => return Ok(ResolvedName::MemcachedOption(definition)),
             Err(diagnostic) => *diagnostic,
         },
+        // Debian's memcached.conf has this line for its old init script. Under systemd, it has no effect there either.
+        None if name.value == LOGFILE && context.uses_spec_syntax() => Diagnostic::new(
+            builtin::IGNORED_DIRECTIVE,
+            name.span,
+            "`logfile` has no effect: memcached logs to standard error",
+        )
+        .help("remove it")
+        .fix_by_removing(name.span),
         None if memcached::option(name.trim_start()).is_some() => {
             let title = format!("memcached refuses the space before `{}`", name.trim_start());
             Diagnostic::new(builtin::UNKNOWN_DIRECTIVE, name.span, title).help(SPACE_HELP)

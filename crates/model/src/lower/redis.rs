@@ -514,7 +514,13 @@ fn node(
             name.span,
         ));
     }
-    let inputs = derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_deref()), data_dir };
+    let inputs = derived::NodeInputs {
+        bare,
+        host,
+        tls: tls.zip(spec.tls.as_deref()),
+        target: context.target,
+        data_dir,
+    };
 
     let mut merged = node_explicit.clone();
     // A managed service chooses its own ports and paths.
@@ -534,11 +540,7 @@ fn node(
         };
         let has_own_dir = spec.nodes.get(&bare.id.0).is_some_and(|node| node.data_dir.is_some());
         if platform.has_plain_files() && !has_own_dir && bare_nodes.iter().any(is_neighbor) {
-            derived_settings.extend(derived::data_file_names(
-                bare,
-                topology.value,
-                &[&node_explicit, explicit],
-            ));
+            derived_settings.extend(derived::data_file_names(bare, topology.value));
         }
         derived::add(lowering, &mut merged, &[&node_explicit, explicit], derived_settings, context);
     }

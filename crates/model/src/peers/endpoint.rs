@@ -20,7 +20,7 @@ use cachewright_servers::names::{
 
 use super::{Address, is_host, same_host};
 use crate::runtime::{NetworkMode, PortScope, PublishedPort, Runtime, ServiceAddress};
-use crate::{AnyNode, Model, NodeKind, Setting, SettingValue, is_loopback};
+use crate::{AnyNode, Model, NodeKind, Setting, SettingValue, is_loopback, is_wildcard};
 
 /// How containers reach the machine that runs them: the value in `extra_hosts`, the names of Docker and Podman, and the
 /// address of Docker's default bridge.
@@ -498,7 +498,6 @@ impl Endpoint {
 
     /// Whether it listens on this loopback address, as far as `bind` shows.
     fn binds(&self, host: &str) -> bool {
-        let is_wildcard = |bound: &str| matches!(bound, "*" | "::*" | "0.0.0.0" | "::");
         self.bind.is_empty() || self.bind.iter().any(|bound| is_wildcard(bound) || same_machine(bound, host))
     }
 

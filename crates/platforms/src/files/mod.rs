@@ -1,5 +1,5 @@
 //! Plain files: only what the servers themselves read, and the script that forms a cluster. The user's own tools install and
-//! start them. `cachewright-render` writes the configuration, with its users and first roles.
+//! start them. `cachewright-render` writes the configuration, with its users.
 
 mod limits;
 mod next_step;

@@ -1,6 +1,7 @@
 //! The commands that start servers on plain files.
 
 use std::collections::BTreeSet;
+use std::fmt::Write as _;
 use std::path::Path;
 
 use cachewright_model::spec::{SecretRef, command_line};
@@ -17,6 +18,22 @@ use crate::cluster_script;
 const MAX_LISTED_NODES: usize = 12;
 
 pub(super) fn text(output: &RenderedDir<'_>, deployments: &[&Deployment]) -> String {
+    let mut text = how_to_start(output, deployments);
+    if deployments.iter().any(|deployment| deployment.is_sentinel()) {
+        text += "The sentinels assign the roles, which takes about 10 seconds. Install sentinel.conf only once: see `cachewright explain files`.\n";
+    }
+    for set in
+        deployments.iter().filter(|deployment| deployment.is_server() && deployment.has_roles_in_files())
+    {
+        let _ = writeln!(
+            text,
+            "The files of {set} have its first roles. After a failover, installing them loses writes: first run `drift`."
+        );
+    }
+    text
+}
+
+fn how_to_start(output: &RenderedDir<'_>, deployments: &[&Deployment]) -> String {
     let missing = missing_secrets(output, deployments);
     if !missing.is_empty() {
         return format!(
@@ -42,9 +59,6 @@ pub(super) fn text(output: &RenderedDir<'_>, deployments: &[&Deployment]) -> Str
     );
     for cluster in deployments.iter().filter(|deployment| deployment.in_cluster()) {
         lines.push(format!("  {}", bootstrap_command(output, cluster)));
-    }
-    if deployments.iter().any(|deployment| deployment.has_roles_in_files()) {
-        lines.push("These files have the first roles, and the servers save later ones in them. In production, run copies: see `cachewright explain files`.".to_owned());
     }
     lines.join("\n") + "\n"
 }

@@ -61,7 +61,8 @@ fn render_conf(
 /// The options as Debian's memcached.conf has them, one option per line.
 fn debian_lines(args: &[String]) -> Result<String, RenderErrorKind> {
     let mut text = String::new();
-    for arg in args {
+    // The unit needs a server in the foreground, so it would drop `-d`.
+    for arg in args.iter().filter(|arg| *arg != "-d") {
         let line = write_line(std::slice::from_ref(arg))
             .map_err(|cause| RenderErrorKind::unrepresentable(option_name(arg), cause))?;
         text.push_str(&line);

@@ -22,6 +22,7 @@ use super::Lowering;
 use super::config::{ConfigContext, MergedConfig};
 use super::directive::{check_derived_available, newest_facts};
 use super::nodes::BareNode;
+use crate::listeners::BIND_SOURCE_ADDR_SINCE;
 use crate::origin::{Derivation, Origin};
 use crate::settings::{Setting, SettingValue};
 use crate::spec::{AuthClients, DeploymentSpec, SecretRef, TlsSpec, TopologyKind};
@@ -155,7 +156,6 @@ pub(super) fn defaults(
         }
         _ => {}
     }
-    settings.retain(|setting| explicit.settings.get(setting.name).is_none());
     settings
 }
 
@@ -203,17 +203,23 @@ pub(super) struct NodeInputs<'a> {
     pub(super) bare: &'a BareNode,
     pub(super) host: &'a Host,
     pub(super) tls: Option<(&'a Tls, &'a TlsSpec)>,
+    pub(super) target: &'a Target,
     /// `None` if the node uses the directory that it is started in.
     pub(super) data_dir: Option<Spanned<String>>,
 }
 
 /// `bind`, `dir` and the ports of a server or sentinel.
 pub(super) fn listen_and_dir_settings(inputs: &NodeInputs<'_>) -> Vec<DerivedSetting> {
-    let NodeInputs { bare, host, tls, data_dir } = inputs;
+    let NodeInputs { bare, host, tls, target, data_dir } = inputs;
     let mut settings = Vec::new();
     // A container listens on all its addresses, because they change and its name may not resolve yet.
     if !host.platform.has_containers() {
-        settings.push(setting_from_args(BIND, bind(host), Derivation::HostAddress, host.address.span));
+        settings.push(setting_from_args(
+            BIND,
+            bind(host, target),
+            Derivation::ListenAddress,
+            host.address.span,
+        ));
     }
     if let Some(dir) = data_dir {
         settings.push(setting_from_args(DIR, [dir.value.as_str()], Derivation::DataDir, dir.span));
@@ -246,9 +252,14 @@ fn port_setting(name: &'static str, port: u32, span: Span) -> DerivedSetting {
 
 /// The addresses for `bind`. The host's address comes first, because it is also the source address of outgoing
 /// connections. Loopback follows, for local tools.
-fn bind(host: &Host) -> Vec<String> {
-    let address = host.address.value.clone();
-    if host.is_loopback() { vec![address] } else { vec![address, "127.0.0.1".to_owned()] }
+fn bind<'h>(host: &'h Host, target: &Target) -> Vec<&'h str> {
+    match host.listen_ip() {
+        Some(ip) if host.is_loopback() => vec![ip],
+        Some(ip) => vec![ip, "127.0.0.1"],
+        // Older servers connect from the first address in `bind`, so it must be a real IP address.
+        None if target.versions.first < BIND_SOURCE_ADDR_SINCE => vec!["0.0.0.0"],
+        None => vec!["*", "-::*"],
+    }
 }
 
 /// The address that a Redis or Valkey node announces to its peers.
@@ -263,11 +274,7 @@ pub(super) fn announced_address(host: &Host, kind: TopologyKind) -> Option<Deriv
 }
 
 /// File names for a node that may share its directory with others, unless the spec has its own.
-pub(super) fn data_file_names(
-    bare: &BareNode,
-    kind: TopologyKind,
-    explicit: &[&MergedConfig],
-) -> Vec<DerivedSetting> {
+pub(super) fn data_file_names(bare: &BareNode, kind: TopologyKind) -> Vec<DerivedSetting> {
     let id = &bare.id;
     // Also without `appendonly`, because that can be turned on live, and the name cannot change then.
     let mut files =
@@ -275,7 +282,6 @@ pub(super) fn data_file_names(
     if kind == TopologyKind::Cluster {
         files.push((CLUSTER_CONFIG_FILE, format!("nodes-{id}.conf")));
     }
-    files.retain(|(name, _)| explicit.iter().all(|config| config.settings.get(name).is_none()));
     files
         .into_iter()
         .map(|(name, file)| setting_from_args(name, [file], Derivation::NodeName, bare.span))
@@ -325,8 +331,8 @@ impl DerivedCache {
     }
 }
 
-/// Adds derived settings. An explicit value for the same directive must be equal or use `{ override = … }`.
-/// `explicit` is ordered by precedence, highest first.
+/// Adds derived settings. An explicit value for the same directive must be equal or use `{ override = … }`, unless the
+/// derived one [is only a default](Derivation::is_replaceable). `explicit` is ordered by precedence, highest first.
 pub(super) fn add(
     lowering: &mut Lowering<'_>,
     merged: &mut MergedConfig,
@@ -373,10 +379,10 @@ fn check_against_explicit(
     if explicit.iter().any(|layer| layer.invalid_settings.contains(name)) {
         return false;
     }
-    let forced = explicit.iter().any(|layer| layer.forced_settings.contains(name));
+    let is_replaceable = matches!(setting.origin, Origin::Derived(source, _) if source.is_replaceable());
+    let wins = is_replaceable || explicit.iter().any(|layer| layer.forced_settings.contains(name));
     match explicit.iter().find_map(|layer| layer.settings.get(name)) {
-        // The explicit setting stays: it is forced, or says the same.
-        Some(written) if forced || written.value == setting.value => false,
+        Some(written) if wins || written.value == setting.value => false,
         Some(written) => {
             diagnostics.extend(conflict(written, setting, context));
             // Keep the derived value, so that nothing else is reported about the manual one.

@@ -144,16 +144,13 @@ fn no_data_dir(span: Span, context: ConfigContext<'_>) -> Diagnostic {
         .owned_by(context.owner)
 }
 
-/// The options derived from the host's address and the node's port. A container gets no `listen`, so memcached listens
-/// on all of its interfaces.
+/// The options derived from the host's address and the node's port. In a container, or on a host that only has a name,
+/// memcached gets no `listen`, and so listens on all addresses.
 fn derived_options(bare: &BareNode, host: &Host) -> Vec<Setting> {
-    // Without brackets, memcached reads an IPv6 address as a host and a port.
-    let address = match host.ip() {
-        Some(std::net::IpAddr::V6(ip)) => format!("[{ip}]"),
-        _ => host.address.value.clone(),
-    };
-    let listen = if host.is_loopback() { address } else { format!("{address},127.0.0.1") };
-    let listen = derived::setting_from_text(LISTEN, listen, Derivation::HostAddress, host.address.span);
     let port = derived::setting_from_text(PORT, bare.port.to_string(), Derivation::Port, bare.port_span);
-    if host.platform.has_containers() { vec![port] } else { vec![listen, port] }
+    let Some(ip) = host.listen_ip() else { return vec![port] };
+    // Without brackets, memcached reads an IPv6 address as a host and a port.
+    let address = if ip.contains(':') { format!("[{ip}]") } else { ip.to_owned() };
+    let listen = if host.is_loopback() { address } else { format!("{address},127.0.0.1") };
+    vec![derived::setting_from_text(LISTEN, listen, Derivation::ListenAddress, host.address.span), port]
 }

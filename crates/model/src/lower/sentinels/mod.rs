@@ -351,7 +351,13 @@ fn lower_sentinel(
         data_dir =
             Some(Spanned::new(format!("/var/lib/{engine}/sentinel-{}-{}", name.value, bare.port), name.span));
     }
-    let inputs = derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_deref()), data_dir };
+    let inputs = derived::NodeInputs {
+        bare,
+        host,
+        tls: tls.zip(spec.tls.as_deref()),
+        target: context.target,
+        data_dir,
+    };
     // Derived settings are checked against what the spec writes, for the node and for the set.
     let node_explicit = overrides.clone();
     let mut derived_settings = derived::listen_and_dir_settings(&inputs);
@@ -374,10 +380,11 @@ fn lower_sentinel(
 /// by hand, for example because of NAT, takes precedence.
 fn derive_announce_ip(host: &Host, overrides: &mut Settings, global: &Settings, invalid: &BTreeSet<String>) {
     let is_set_explicitly = overrides.get(ANNOUNCE_IP).is_some() || global.get(ANNOUNCE_IP).is_some();
-    if (host.ip().is_some() || host.platform.has_containers())
-        && !is_set_explicitly
-        && !invalid.contains(ANNOUNCE_IP)
-    {
+    // Its peers only understand a name if they resolve names.
+    let resolves_names =
+        global.get(RESOLVE_HOSTNAMES).is_some_and(|setting| setting.first_arg() == Some("yes"));
+    let can_announce = host.ip().is_some() || host.platform.has_containers() || resolves_names;
+    if can_announce && !is_set_explicitly && !invalid.contains(ANNOUNCE_IP) {
         let address = &host.address;
         overrides.set(derived::setting_from_text(
             ANNOUNCE_IP,

@@ -6,12 +6,10 @@
 
 mod rewrite;
 
-use std::net::IpAddr;
-
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Tag};
 use cachewright_servers::names::{
-    AUTH_PASS, AUTH_USER, BIND, CLUSTER_ENABLED, DIR, LISTEN, LOADMODULE, MASTERAUTH, MASTERUSER, MONITOR,
-    PORT, PRIMARYAUTH, PRIMARYUSER, REPLICAOF, REQUIREPASS, SLAVEOF, TLS_AUTH_CLIENTS, TLS_CA_CERT_DIR,
+    AUTH_PASS, AUTH_USER, CLUSTER_ENABLED, DIR, LOADMODULE, MASTERAUTH, MASTERUSER, MONITOR, PORT,
+    PRIMARYAUTH, PRIMARYUSER, REPLICAOF, REQUIREPASS, SLAVEOF, TLS_AUTH_CLIENTS, TLS_CA_CERT_DIR,
     TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE, TLS_KEY_FILE_PASS, TLS_PORT, TLS_REPLICATION,
 };
 
@@ -169,7 +167,6 @@ impl<'a> Written<'a> {
         match name {
             PORT | TLS_PORT => self.ports_and_tls(),
             _ if TLS_KEYS.iter().any(|(setting, _)| *setting == name) => self.ports_and_tls(),
-            BIND | LISTEN => self.address(name, entry),
             DIR if self.has_hosts() => self.moved(name, entry, "data-dir"),
             DIR => Some(Advice::Text("remove the line: a container keeps its data in its volume".to_owned())),
             MASTERAUTH | PRIMARYAUTH | REQUIREPASS if is_server => {
@@ -297,27 +294,6 @@ impl<'a> Written<'a> {
         Some(())
     }
 
-    /// For `bind` or `listen`. In a deployment without hosts, the one address that other machines can use is its host.
-    fn address(&self, name: &str, entry: &'a RawEntry) -> Option<Advice<'a>> {
-        let words = words(entry);
-        let others: Vec<&str> = words.into_iter().filter(|word| *word != "127.0.0.1").collect();
-        let mut rewrite = Rewrite::new(self.table, self.sources);
-        if self.has_hosts()
-            && ["hosts", "initial-primary"].iter().all(|key| self.table.raw.get(key).is_none())
-            && let [address] = others[..]
-            && address.parse::<IpAddr>().is_ok_and(|ip| !ip.is_unspecified() && !ip.is_loopback())
-        {
-            rewrite.remove(name, entry);
-            rewrite.set("hosts", format!("[\"{address}\"]"));
-        } else if self.place == Place::Deployment {
-            let setting = if self.table.section == "memcached" { LISTEN } else { BIND };
-            rewrite.move_value(name, entry, vec!["config", setting, "override"])?;
-        } else {
-            return Some(Advice::Override);
-        }
-        Some(Advice::Rewrite(rewrite))
-    }
-
     /// For `auth-user` and `auth-pass`, in the table of the sentinels or in that of a deployment that they watch.
     fn sentinel_login(&self, name: &str, entry: &'a RawEntry) -> Option<Advice<'a>> {
         let set_of =
@@ -377,7 +353,7 @@ fn switch(entry: &RawEntry) -> Option<bool> {
     }
 }
 
-/// The words of a string, or of a list of strings. memcached separates its addresses with commas.
+/// The words of a string, or of a list of strings.
 fn words(entry: &RawEntry) -> Vec<&str> {
     let nodes = match &entry.value.value {
         RawValue::List(items) => items.as_slice(),
@@ -386,7 +362,7 @@ fn words(entry: &RawEntry) -> Vec<&str> {
     let mut words = Vec::new();
     for node in nodes {
         if let RawValue::Text(text) = &node.value {
-            words.extend(text.split([' ', ',']).filter(|word| !word.is_empty()));
+            words.extend(text.split_whitespace());
         }
     }
     words

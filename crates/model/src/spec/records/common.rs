@@ -279,6 +279,17 @@ choice! {
     }
 }
 
+impl Survives {
+    /// The kinds of failure that it covers: surviving a zone includes surviving a host.
+    pub fn domains(self) -> &'static [Survives] {
+        match self {
+            Survives::Nothing => &[],
+            Survives::Host => &[Survives::Host],
+            Survives::Zone => &[Survives::Host, Survives::Zone],
+        }
+    }
+}
+
 choice! {
     /// What the data are for.
     "a purpose"
