@@ -124,7 +124,6 @@ pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&LoadedSpec>, outpu
         duration: args.time,
         sample_keys: !args.watch,
         hot_keys: args.hot_keys,
-        without_napi_ids: args.access.without_napi_ids,
         timeouts: args.access.timeouts(),
         concurrency: args.access.parallel.into(),
     };

@@ -375,11 +375,6 @@ pub(super) struct ConnectionArgs {
     #[arg(long, value_name = "FILE")]
     pub(super) ssh_config: Option<PathBuf>,
 
-    /// Confirm that no memcached was started with -N (--napi-ids). Before memcached 1.6.40, reading all settings
-    /// crashes such a server, so without this option `drift` reads only a few settings
-    #[arg(long)]
-    pub(super) without_napi_ids: bool,
-
     /// How many servers to check at the same time
     #[arg(long, value_name = "NUMBER", default_value = "64", value_parser = clap::value_parser!(u16).range(1..=4096))]
     pub(super) parallel: u16,

@@ -51,7 +51,6 @@ pub(super) fn run(args: &GraphArgs, output: &mut Output) -> Exit {
         duration: Duration::from_secs(1),
         sample_keys: false,
         hot_keys: false,
-        without_napi_ids: args.access.without_napi_ids,
         timeouts: args.access.timeouts(),
         concurrency: args.access.parallel.into(),
     };

@@ -76,11 +76,6 @@ pub(super) struct ImportArgs {
     #[arg(long, value_name = "USER", requires = "url", help_heading = "Connections")]
     user: Option<String>,
 
-    /// Confirm that no memcached was started with -N (--napi-ids). Before memcached 1.6.40, reading its settings
-    /// crashes such a server
-    #[arg(long, requires = "url", help_heading = "Connections")]
-    without_napi_ids: bool,
-
     #[command(flatten)]
     tls: TlsArgs,
 }
@@ -261,7 +256,6 @@ fn find_servers(args: &ImportArgs) -> anyhow::Result<Discovery> {
     }
     let options = DiscoverOptions {
         peers: if args.follow { PeerSearch::Follow } else { PeerSearch::List },
-        without_napi_ids: args.without_napi_ids,
         timeouts: Timeouts::default(),
         concurrency: CONCURRENCY,
     };

@@ -61,12 +61,7 @@ pub(super) fn discover(
 }
 
 pub(super) fn discover_from(seeds: &[Seed], args: &ConnectionArgs, peers: PeerSearch) -> Discovery {
-    let options = DiscoverOptions {
-        peers,
-        without_napi_ids: args.without_napi_ids,
-        timeouts: args.timeouts(),
-        concurrency: args.parallel.into(),
-    };
+    let options = DiscoverOptions { peers, timeouts: args.timeouts(), concurrency: args.parallel.into() };
     cachewright_live::discover(seeds, options)
 }
 

@@ -24,14 +24,9 @@ fn run_cli(dir: &Path, args: &[&str]) -> Output {
     command.output().unwrap()
 }
 
-/// Runs a command with the options that this kind of server needs. Returns whether it has succeeded, and its output.
-fn run_for_scheme(dir: &Path, scheme: &str, args: &[&str]) -> (bool, String) {
-    let mut args = args.to_vec();
-    // Debian's stable releases have a memcached before 1.6.40, whose settings are only read with this confirmation.
-    if scheme == "memcached" && matches!(args[0], "import" | "drift") {
-        args.push("--without-napi-ids");
-    }
-    let output = run_cli(dir, &args);
+/// Returns whether the command has succeeded, and its output.
+fn run_with_status(dir: &Path, args: &[&str]) -> (bool, String) {
+    let output = run_cli(dir, args);
     let text = [output.stdout, output.stderr].concat();
     (output.status.success(), String::from_utf8(text).unwrap())
 }
@@ -43,7 +38,7 @@ fn import(scheme: &str, first: &RunningServer) -> String {
     let dir = tempfile::tempdir().unwrap();
     let address = format!("{scheme}://127.0.0.1:{}", first.port());
     let (succeeded, printed) =
-        run_for_scheme(dir.path(), scheme, &["import", "--url", &address, "--follow", "-o", "shop.toml"]);
+        run_with_status(dir.path(), &["import", "--url", &address, "--follow", "-o", "shop.toml"]);
     let spec = std::fs::read_to_string(dir.path().join("shop.toml")).unwrap_or_default();
     // The only thing that these servers hide is a sentinel's `bind`.
     let mut serious =
@@ -54,7 +49,7 @@ fn import(scheme: &str, first: &RunningServer) -> String {
     for command in
         ["check shop.toml", "render shop.toml -o out", "diff shop.toml shop.toml", "drift shop.toml"]
     {
-        let (clean, printed) = run_for_scheme(dir.path(), scheme, &command.split(' ').collect::<Vec<_>>());
+        let (clean, printed) = run_with_status(dir.path(), &command.split(' ').collect::<Vec<_>>());
         assert!(clean, "{command}: {printed}\n{spec}");
     }
     spec

@@ -4,8 +4,8 @@
 use cachewright_diagnostic::output::messages::list_nodes;
 use cachewright_live::{Discovery, FoundServer, NodeState};
 
-use crate::Place;
 use crate::measure::MeasureTarget;
+use cachewright_live::Place;
 
 /// One target for each discovered server. Each set becomes a deployment, named after the address of its first server.
 pub fn targets(discovery: &Discovery) -> Vec<MeasureTarget<'static>> {

@@ -38,7 +38,6 @@ pub fn propose(spec: &str, servers: &Discovery) -> (String, Vec<String>) {
         duration: Duration::ZERO,
         sample_keys: true,
         hot_keys: false,
-        without_napi_ids: false,
         timeouts: Timeouts::default(),
         concurrency: 8,
     };

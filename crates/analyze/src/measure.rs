@@ -12,8 +12,8 @@ use cachewright_lint::failover::PeerTask;
 use cachewright_live::memcached::observe_memcached;
 use cachewright_live::{
     Address, BackupStatus, ConnectOptions, ConnectionDetails, Error, FleetAccess, Instance, NodeState,
-    PeerAccess, Protocol, Reading, SampledKey, ServerState, Timeouts, is_listening, read_backup_status,
-    read_peer_access, run_concurrently, start_hot_key_tracking,
+    PeerAccess, Place, Protocol, Reading, SampledKey, ServerState, Timeouts, is_listening,
+    read_backup_status, read_peer_access, run_concurrently, start_hot_key_tracking,
 };
 use cachewright_model::peers::{Endpoint, is_host};
 use cachewright_model::{AnyNode, Keyspace, Model, ReadConfig};
@@ -23,7 +23,7 @@ use crate::established::hands_out_loopback;
 use crate::node::AnnouncedAddress;
 use crate::set::synced_replicas;
 use crate::usage::Coverage;
-use crate::{KeyCounter, MeasuredNode, Place, sampling};
+use crate::{KeyCounter, MeasuredNode, sampling};
 
 /// About a fifth of the rate of an unlimited scan over loopback.
 pub const DEFAULT_KEYS_PER_SECOND: u32 = 20_000;
@@ -87,8 +87,6 @@ pub struct MeasureOptions {
     pub sample_keys: bool,
     /// Whether to track hot keys on the primaries with the `HOTKEYS` command.
     pub hot_keys: bool,
-    /// The user guarantees that no memcached runs with `-N`, so its settings can be read.
-    pub without_napi_ids: bool,
     pub timeouts: Timeouts,
     pub concurrency: usize,
 }
@@ -358,10 +356,9 @@ impl<'r, 'm> Measurement<'r, 'm> {
 
     /// Adds the settings to the last reading of each memcached, which only has counters.
     fn read_memcached_settings(&mut self) {
-        let MeasureOptions { without_napi_ids, timeouts, .. } = self.options;
-        let states = self.query(MeasuredNode::is_memcached, async |server, _| {
-            observe_memcached(server, without_napi_ids, timeouts).await
-        });
+        let timeouts = self.options.timeouts;
+        let states = self
+            .query(MeasuredNode::is_memcached, async |server, _| observe_memcached(server, timeouts).await);
         for (index, state) in states {
             if let (NodeState::Memcached(reading), Ok(state)) =
                 (&mut self.nodes[index].last_reading.state, state)

@@ -8,7 +8,7 @@ use cachewright_lint::failover::Doubt;
 use cachewright_live::shell::{CommandLogin, renamed};
 use cachewright_live::{
     Address, BackupStatus, CertificateProblem, ClusterNode, ClusterNodes, ConnectionDetails, Error,
-    KeySample, ListedReplica, Monitored, NodeState, Observed, PasswordSource, PeerAccess, Reading,
+    KeySample, ListedReplica, Monitored, NodeState, Observed, PasswordSource, PeerAccess, Place, Reading,
     RequestError, SampledKey, ServerState, Usage,
 };
 use cachewright_model::peers::Endpoint;
@@ -18,7 +18,7 @@ use cachewright_servers::names::{MAXCLIENTS, TLS_AUTH_CLIENTS, TLS_CLIENT_CERT_F
 use cachewright_servers::text::shell::quote;
 use time::OffsetDateTime;
 
-use super::{KeyUsage, Place};
+use super::KeyUsage;
 
 /// With a smaller share of expiring keys, a `volatile-*` policy frees too little memory.
 const MIN_EVICTABLE_FRACTION: f64 = 0.1;
@@ -250,6 +250,12 @@ impl MeasuredNode<'_> {
     /// Advice that ends with a command of cachewright for this run's spec and options. Only for a node of a spec.
     pub(super) fn help_to_run(&self, text: impl Into<String>, command: &str) -> Help {
         Help::with_commands(text, [self.connection.shell.cachewright(command, &[])])
+    }
+
+    /// Help with the `apply` command that fixes the roles, members and slots of its deployment.
+    pub(super) fn help_to_apply(&self, text: impl Into<String>) -> Help {
+        let command = self.spec_node.map(|node| self.connection.shell.apply_roles(node.deployment));
+        Help::with_commands(text, command)
     }
 
     /// A line for a shell that sends this node a command, or runs the client with these arguments.

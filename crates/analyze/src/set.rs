@@ -10,7 +10,10 @@ use std::net::IpAddr;
 use cachewright_diagnostic::Help;
 use cachewright_diagnostic::output::messages::list_nodes;
 use cachewright_lint::failover::{Obstacle, ObstacleKind};
-use cachewright_live::{ClusterNode, ClusterNodes, Instance, Link, Monitored, ObservedSet, Role, SetMember};
+use cachewright_live::{
+    ClusterNode, ClusterNodes, Instance, Link, Monitored, ObservedSet, PlacedServer, Placement, Role,
+    SetMember, SetProblem,
+};
 use cachewright_model::peers::{Address, Endpoint};
 use cachewright_model::{NodeKind, Topology, sentinels_dir};
 
@@ -162,6 +165,46 @@ impl<'a> MeasuredSet<'a> {
         help: impl Into<Help>,
     ) -> Obstacle {
         Obstacle::new(self.index_of(node), ObstacleKind::Broken, reason, help)
+    }
+
+    /// Where the nodes of a cluster are. `None` if the role or the `domain` of one is unknown.
+    pub(crate) fn placement<'s>(
+        &'s self,
+        domain: impl Fn(&'a MeasuredNode<'a>) -> Option<&'s str>,
+    ) -> Option<Placement<'s>> {
+        Placement::from_set(&self.observed, |name| domain(self.named(name)?), |_| true)
+    }
+
+    /// How to arrange the nodes of a cluster so that `primary` is replaced if its host or zone fails. `None` if no other
+    /// roles would help.
+    pub(crate) fn help_to_spread(
+        &self,
+        placement: &Placement<'_>,
+        primary: &PlacedServer<'_>,
+    ) -> Option<Help> {
+        if placement.problem(primary)? == SetProblem::NoSuccessor {
+            let node = self.named(primary.name)?;
+            return Some(match node.spec_node {
+                Some(declared) if declared.platform().has_hosts() => {
+                    node.help_to_apply("move each replica back to its shard")
+                }
+                _ => "send `CLUSTER REPLICATE` with this primary's ID to a replica on another host".into(),
+            });
+        }
+        let replica = self.named(placement.better_primary(primary.domain)?.name)?;
+        let command = match replica.spec_node {
+            Some(_) => Some(
+                replica
+                    .connection
+                    .shell
+                    .cachewright("failover", &[&replica.group_name, "--to", &replica.name]),
+            ),
+            None => replica.command(&["CLUSTER", "FAILOVER"]),
+        };
+        Some(Help::with_commands(
+            "spread the primaries: promote a replica elsewhere, and then check again",
+            command,
+        ))
     }
 
     fn named(&self, name: &str) -> Option<&'a MeasuredNode<'a>> {

@@ -370,6 +370,8 @@ pub enum Action {
     Restart,
     /// Instructions for a person.
     Manual(String),
+    /// A line for a shell that runs another command of cachewright, and what it is for.
+    Run { purpose: String, command: String },
     /// How a managed service makes the change once it is asked to, such as `in place`.
     ByService(String),
     /// A suggested edit of the input file, and the syntax in which to print it.
@@ -499,7 +501,9 @@ impl Change {
             (Subject::Replacement, _) | (_, None) => None,
             (_, Some(Action::Commands(_))) => Some(Cost::Live),
             (_, Some(Action::Restart)) => Some(Cost::Restart),
-            (_, Some(Action::Manual(_) | Action::ByService(_) | Action::Edit(..))) => Some(Cost::ByHand),
+            (_, Some(Action::Manual(_) | Action::Run { .. } | Action::ByService(_) | Action::Edit(..))) => {
+                Some(Cost::ByHand)
+            }
         }
     }
 

@@ -93,6 +93,7 @@ pub fn warnings(change: &Change) -> impl Iterator<Item = String> {
 pub(crate) fn instructions(change: &Change) -> Option<String> {
     match change.action.as_ref()? {
         Action::Manual(text) | Action::ByService(text) => Some(text.clone()),
+        Action::Run { purpose, command } => Some(format!("{purpose}: {command}")),
         Action::Edit(help, syntax) => Some(help::render(help, *syntax)),
         Action::Commands(_) | Action::Restart => None,
     }

@@ -10,10 +10,12 @@
 //! | the reports; the commands that fix a difference | `report/`; `report/fix.rs` |
 //! | the comparison of a server with its own file, or with its peers | `without_spec.rs` |
 //! | whether backups fail, or are overdue | `backups.rs` |
+//! | whether the current roles break `survives` | `placement.rs` |
 //! | the warnings about running versions | `versions.rs` |
 
 mod backups;
 pub mod baseline;
+mod placement;
 pub mod report;
 mod rules;
 mod totals;
@@ -79,6 +81,7 @@ pub fn detect<'m>(
     let context =
         DriftContext { secrets: access.secrets, certificates: None, now: time::OffsetDateTime::now_utc() };
     let mut nodes = cachewright_change::running::compare(model, &states, &context);
+    placement::add_changes(model, access, &states, &mut nodes);
     // This must come before the managed caches are added, because it pairs each report with one of `states`.
     let steps = cachewright_plan::for_drift(model, &states, &nodes);
 
@@ -90,7 +93,7 @@ pub fn detect<'m>(
     for node in reported {
         let Some(report) = service(&node) else { continue };
         let outcome = compare_reported(node.deployment, report).map_err(Error::Service);
-        nodes.push(NodeReport { node, outcome, accepted: Vec::new() });
+        nodes.push(NodeReport::new(node, None, outcome));
     }
     backups::add_changes(model, access, &states, &mut nodes);
 

@@ -5,7 +5,7 @@
 //! sources than a spec. In each `compare(running, wanted)`, `old` is the running server's value and `new` the reference's.
 
 use cachewright_change::running::{
-    NodeReport, compare_version, expect_options_of_units, hidden_settings, serving, skip_working_dir,
+    NodeReport, check_working_dir, compare_version, expect_options_of_units, hidden_settings, serving,
 };
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Subject, config};
 use cachewright_diagnostic::quoted_list;
@@ -25,7 +25,7 @@ use cachewright_servers::names::{
     AVAILABILITY_ZONE, BIND, BIND_SOURCE_ADDR, CLUSTER_ANNOUNCE_BUS_PORT, CLUSTER_ANNOUNCE_CLIENT_IPV4,
     CLUSTER_ANNOUNCE_CLIENT_IPV6, CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_HUMAN_NODENAME,
     CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT, CLUSTER_ANNOUNCE_TLS_PORT, CLUSTER_CONFIG_FILE, CLUSTER_PORT,
-    DBFILENAME, DIR, LISTEN, LOGFILE, PIDFILE, PORT, RENAME_COMMAND, REPLICA_ANNOUNCE_IP,
+    DBFILENAME, DIR, LISTEN, LOGFILE, NAPI_IDS, PIDFILE, PORT, RENAME_COMMAND, REPLICA_ANNOUNCE_IP,
     REPLICA_ANNOUNCE_PORT, REPLICA_PRIORITY, REPLICAOF, REQUIREPASS, SYSLOG_IDENT, TLS_CERT_FILE,
     TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE, TLS_PORT, UNIX_SOCKET, UNIXSOCKET,
 };
@@ -99,7 +99,7 @@ impl<'m> Comparison<'m> {
             changes.sort_by_key(|change| (!change.allows_anonymous_access, change.subject.clone()));
             changes
         });
-        self.nodes.push(NodeReport { node, outcome: outcome.map_err(Clone::clone), accepted: Vec::new() });
+        self.nodes.push(NodeReport::new(node, Some(&server.state), outcome.map_err(Clone::clone)));
         self.connections.push(server.details.clone());
         self.labels.push(label);
     }
@@ -127,11 +127,12 @@ pub struct NoMatch {
     names: Vec<String>,
 }
 
-/// Makes a connection use what `files` say about its server: the new names of commands, and `requirepass` unless the user
-/// has given a login.
+/// Makes a connection use what `files` say about its server: the new names of commands, memcached's `-N`, and
+/// `requirepass` unless the user has given a login.
 pub fn connect_as_files_say(files: &Fleet, names: &[String], seed: &mut Seed) {
     let Ok(node) = describing_node(files, names, &seed.options.address, None) else { return };
     seed.options.renamed_commands = renamed_commands(node.setting(RENAME_COMMAND));
+    seed.options.has_napi_ids = node.option(NAPI_IDS).is_some();
     let requirepass = files.member(&node).config.setting(REQUIREPASS);
     if let ConfigValue::Secret { value: Some(password), .. } = requirepass.value
         && !requirepass.is_placeholder
@@ -273,8 +274,8 @@ fn changes_from_file(found: &FoundServer, running: &ServerConfig, file: &FleetMe
         !is_unknown
     });
     changes.extend(config::from_differences(differences, running, &wanted));
-    changes.extend(hidden_settings(running, &wanted));
-    skip_working_dir(&mut changes, &wanted);
+    changes.extend(hidden_settings(running));
+    check_working_dir(&mut changes, running, &wanted);
     // Without a runtime, the input is a bare config file.
     if server.runtime.is_none() {
         expect_options_of_units(&mut changes);
@@ -297,7 +298,7 @@ fn role_change(found: &FoundServer, file: &ServerConfig) -> Option<Change> {
     let role = |is_replica| ComparedValue::Text(if is_replica { "replica" } else { "primary" }.to_owned());
     let change =
         Change::new(Subject::Role, ChangeClass::Expected, role(is_replica_in_file), role(is_replica_now));
-    let advice = "a restart would bring back the role in the file: update `replicaof` there, unless another tool sets the role at each start";
+    let advice = "a restart would bring back the role in the file: update `replicaof` there, unless sentinels or another tool set the role";
     Some(change.action(Action::Manual(advice.to_owned())))
 }
 

@@ -115,7 +115,7 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
 /// How to replace the certificate of a server. No server notices by itself that its files have changed.
 pub fn renewal_advice(connection: &ConnectionDetails) -> String {
     let reload = match (connection.origin, connection.address.protocol) {
-        (AddressOrigin::Spec, _) => "`apply` does that on hosts, and a container needs a restart",
+        (AddressOrigin::Spec, _) => "`apply` does that for our units, and any other server needs a restart",
         (_, Protocol::Memcached) => "the command `refresh_certs` does that, and so does SIGHUP",
         (_, Protocol::Redis) => {
             "`CONFIG SET tls-cert-file PATH` with the same path does that, and a sentinel needs a restart"

@@ -123,9 +123,6 @@ pub(super) fn memcached_config(
         }
     }
     let mut config = ServerConfig::from_stats_settings(identity.target(), &rows);
-    config.hide_rest(
-        "before 1.6.40, `stats settings` crashes a memcached \
-         that was started with -N. If no memcached runs with -N, pass --without-napi-ids",
-    );
+    config.hide_rest("this memcached runs with -N, so before 1.6.40, reading its settings would crash it");
     config
 }

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use cachewright_diagnostic::Spanned;
 use cachewright_model::{
     AnyNode, Model, NodeKind, ReadConfig, SecretSource, ServerConfig, Setting, SettingValue,
 };
 use cachewright_servers::names::{
-    ENABLE_SSL, RENAME_COMMAND, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, TLS_CLIENT_CERT_FILE,
-    TLS_CLIENT_KEY_FILE, TLS_CLIENT_KEY_FILE_PASS, TLS_KEY_FILE_PASS,
+    NAPI_IDS, RENAME_COMMAND, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, TLS_CA_CERT_FILE, TLS_CERT_FILE,
+    TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_CLIENT_KEY_FILE_PASS, TLS_KEY_FILE, TLS_KEY_FILE_PASS,
 };
 use cachewright_servers::secret::Secret;
 use cachewright_servers::value::Value;
@@ -23,7 +22,7 @@ use super::connection::Timeouts;
 use super::memcached::{MemcachedState, observe_memcached};
 use super::observed::Observed;
 use super::query::ConnectOptions;
-use super::route::ConnectionDetails;
+use super::route::{ConnectionDetails, local_address};
 use super::sentinel::{SentinelState, observe_sentinel};
 use super::server_state::{ServerState, observe_server};
 use super::shell::UserShell;
@@ -98,8 +97,6 @@ pub struct FleetAccess<'a> {
     pub kubectl: Option<Arc<Kubectl>>,
     /// With `--via ssh`: the tunnels for nodes without an address override, by the address of their host.
     pub ssh: BTreeMap<String, Arc<dyn Forwarder>>,
-    /// The user guarantees that no memcached runs with `-N`; see `observe_memcached`.
-    pub without_napi_ids: bool,
     /// Resolves the spec's secret references.
     pub secrets: &'a dyn SecretSource,
     /// Reads a local file.
@@ -151,7 +148,7 @@ pub fn observe<'m>(
     let targets = nodes.iter().zip(connect_options(model, nodes, access));
     let states = run_concurrently(targets, access.concurrency, async |(node, server)| {
         let state = match server {
-            Ok(server) => observe_node(model, node, &server, access.timeouts, access.without_napi_ids).await,
+            Ok(server) => observe_node(model, node, &server, access.timeouts).await,
             Err(error) => Err(error),
         };
         on_done();
@@ -181,12 +178,6 @@ fn node_connect_options(
         return Err(Error::NoEndpoint(node.platform()));
     }
     let details = ConnectionDetails::new(model, node, access);
-    if let (Some(path), None) = (node.only_socket(), &details.address_override) {
-        return Err(Error::Unsupported(format!(
-            "it only listens on the socket {path}, so run cachewright on its host"
-        )));
-    }
-
     let tunnel = if details.address_override.is_some() {
         None
     } else if let Some(kubectl) = access.kubectl_for(node) {
@@ -194,13 +185,27 @@ fn node_connect_options(
     } else {
         access.ssh.get(&details.address.host).cloned().map(Tunnel::Ssh)
     };
+    let mut address = details.connect_address();
+    if details.address_override.is_none()
+        && let Some(local) = local_address(model, node)
+    {
+        if matches!(tunnel, Some(Tunnel::Ssh(_))) {
+            address = local;
+        } else if node.listens_only_locally() {
+            return Err(Error::Unsupported(format!(
+                "it only listens on {}, so run cachewright on its host, or add `--via ssh`",
+                local.host
+            )));
+        }
+    }
     Ok(ConnectOptions {
-        address: details.connect_address(),
+        address,
         tunnel,
         login: details.login.as_ref().and_then(|source| source.resolve_credentials(access)),
         // Verify the certificate against the server's address, not the tunnel's.
         tls: tls_clients.get(node)?.map(|client| client.with_default_name(&details.address.host)),
         renamed_commands: renamed_commands(node.setting(RENAME_COMMAND)),
+        has_napi_ids: node.option(NAPI_IDS).is_some(),
         known_secrets: KnownSecrets::default(),
     })
 }
@@ -231,7 +236,6 @@ pub async fn observe_node(
     node: &AnyNode<'_>,
     server: &ConnectOptions,
     timeouts: Timeouts,
-    without_napi_ids: bool,
 ) -> Result<NodeState, Error> {
     let deployment = node.deployment;
     match deployment.kind {
@@ -248,7 +252,7 @@ pub async fn observe_node(
             Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, timeouts).await?)))
         }
         NodeKind::Memcached => {
-            let state = observe_memcached(server, without_napi_ids, timeouts).await?;
+            let state = observe_memcached(server, timeouts).await?;
             Ok(NodeState::Memcached(Box::new(state)))
         }
     }
@@ -342,9 +346,11 @@ pub struct ServerTls<'m> {
 
 /// `None` if the node does not use TLS.
 fn declared_tls<'m>(node: &AnyNode<'m>) -> Option<ServerTls<'m>> {
+    if !node.client_uses_tls() {
+        return None;
+    }
     let Some(config) = node.config() else {
         // memcached has command-line options instead of a configuration file.
-        node.setting(ENABLE_SSL)?;
         return Some(ServerTls {
             server_name: None,
             ca_cert_file: node.option(SSL_CA_CERT),
@@ -352,16 +358,16 @@ fn declared_tls<'m>(node: &AnyNode<'m>) -> Option<ServerTls<'m>> {
             key: node.option(SSL_KEY),
         });
     };
-    let spec = &node.tls()?.value;
-    let text = |value: &'m Option<Spanned<String>>| value.as_ref().map(|value| value.as_str());
+    // A managed service has no such settings, but its spec can name the authority.
+    let declared_authority = node.tls().and_then(|tls| Some(tls.value.ca_cert_file.as_ref()?.as_str()));
     // A server connects to others with its client certificate if it has one, and otherwise with its server certificate.
     let (certificate, key) = match (config.text(TLS_CLIENT_CERT_FILE), config.text(TLS_CLIENT_KEY_FILE)) {
         (Some(certificate), Some(key)) => (Some(certificate), Some(key)),
-        _ => (text(&spec.cert_file), text(&spec.key_file)),
+        _ => (config.text(TLS_CERT_FILE), config.text(TLS_KEY_FILE)),
     };
     Some(ServerTls {
-        server_name: text(&spec.server_name),
-        ca_cert_file: text(&spec.ca_cert_file),
+        server_name: node.tls().and_then(|tls| Some(tls.value.server_name.as_ref()?.as_str())),
+        ca_cert_file: config.text(TLS_CA_CERT_FILE).or(declared_authority),
         certificate,
         key,
     })

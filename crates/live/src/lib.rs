@@ -72,6 +72,7 @@ mod masking;
 pub mod memcached;
 mod observed;
 mod peer_access;
+mod place;
 mod query;
 mod reading;
 pub mod redis;
@@ -121,14 +122,16 @@ pub(crate) use self::memcached::observe_memcached;
 pub use self::observed::{
     ClusterHealth, ClusterNode, ClusterNodes, ClusterView, CommandStats, Contender, Count, Counters,
     DataJobs, Instance, Link, ListedReplica, Monitored, MonitoredPeers, Observed, ObservedSet, OpenSlot,
-    Replication, Role, SetMember, SlabClass, Upstream, choose_primary, choose_seed, healthy_states,
+    PlacedServer, Placement, Replication, Role, SetMember, SetProblem, SlabClass, Upstream, choose_primary,
+    choose_seed, healthy_states,
 };
 pub use self::peer_access::{PeerAccess, is_listening, read_peer_access};
+pub use self::place::Place;
 pub use self::query::{ConnectOptions, Credentials, Forwarded, Forwarder, RequestError, Tunnel};
 pub use self::reading::{Reading, read};
 pub use self::refusals::{out_of_memory_advice, refused_writes, refused_writes_once_promoted};
 pub use self::request::{HELLO_CHANNEL, Request};
-pub use self::route::{AddressOrigin, ConnectionDetails};
+pub use self::route::{AddressOrigin, ConnectionDetails, local_address};
 pub use self::sentinel::SentinelState;
 pub(crate) use self::sentinel::observe_sentinel;
 pub use self::server_state::{ServerState, observe_server};
@@ -159,11 +162,6 @@ pub enum Protocol {
 }
 
 impl Address {
-    /// The address of a memcached that listens on a Unix socket.
-    pub fn memcached_socket(path: &str) -> Self {
-        Address { protocol: Protocol::Memcached, host: path.to_owned(), port: 0 }
-    }
-
     /// The path of the Unix socket. `None` for a network address.
     pub fn socket_path(&self) -> Option<&Path> {
         (self.port == 0 && self.host.starts_with('/')).then(|| Path::new(&self.host))

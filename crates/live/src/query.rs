@@ -64,6 +64,8 @@ pub struct ConnectOptions {
     pub tls: Option<TlsClient>,
     /// The `rename-command` map, keyed by the lowercase original name. An empty value means disabled.
     pub renamed_commands: BTreeMap<String, String>,
+    /// Whether the spec or the file starts this memcached with `-N`, so that old versions must not get `stats settings`.
+    pub has_napi_ids: bool,
     /// What to mask in its errors. A connection adds the password of `login`.
     pub known_secrets: KnownSecrets,
 }
@@ -190,6 +192,7 @@ impl ConnectOptions {
             login: None,
             tls: None,
             renamed_commands: BTreeMap::new(),
+            has_napi_ids: false,
             known_secrets: KnownSecrets::default(),
         }
     }

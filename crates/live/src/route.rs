@@ -1,8 +1,8 @@
 //! The address, login and TLS options that are used to connect to a node.
 
-use std::net::UdpSocket;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
 
-use cachewright_model::{AnyNode, Model};
+use cachewright_model::{AnyNode, Model, is_loopback};
 
 use super::Address;
 use super::fleet::{FleetAccess, declared_address, tls_options};
@@ -14,7 +14,7 @@ use super::shell::UserShell;
 pub struct ConnectionDetails {
     pub address: Address,
     pub origin: AddressOrigin,
-    /// The `--via` override, or the socket of a server on this machine.
+    /// The `--via` override, or the [`local_address`] of a server on this machine.
     pub address_override: Option<Address>,
     pub login: Option<LoginSource>,
     /// The options that make redis-cli and valkey-cli use TLS as we do.
@@ -38,7 +38,8 @@ impl ConnectionDetails {
         let via = access.address_overrides.get(&address.to_string()).cloned();
         ConnectionDetails {
             origin: AddressOrigin::Spec,
-            address_override: via.or_else(|| local_socket(node, &address)),
+            address_override: via
+                .or_else(|| local_address(model, node).filter(|local| is_here(&address, local))),
             login: login(node, access),
             tls_cli_args: tls_options(node, access),
             shell: access.shell.clone(),
@@ -71,10 +72,26 @@ impl ConnectionDetails {
     }
 }
 
-/// The socket of a server without a port, if its host is this machine. On any other, the path would lead to another server.
-fn local_socket(node: &AnyNode<'_>, declared: &Address) -> Option<Address> {
-    let path = node.only_socket()?;
-    // Binding only succeeds for an address of this machine.
-    UdpSocket::bind((declared.host.as_str(), 0)).ok()?;
-    Some(Address { protocol: declared.protocol, host: path.to_owned(), port: 0 })
+/// Where a client on its own host connects to a node that does not listen on the address of that host.
+pub fn local_address(model: &Model, node: &AnyNode<'_>) -> Option<Address> {
+    let declared = declared_address(model, node);
+    let port = if node.only_socket().is_some() { 0 } else { declared.port };
+    Some(Address { host: node.local_address(model)?.to_owned(), port, ..declared })
+}
+
+/// Whether a node runs on this machine. On any other, its `local` address may lead to another server.
+fn is_here(declared: &Address, local: &Address) -> bool {
+    // Looking up each name of a fleet would take too long. The IP address that a named host binds is its own.
+    let is_named = declared.host.parse::<IpAddr>().is_err();
+    let is_routable = local.socket_path().is_none() && !is_loopback(&local.host);
+    let host = if is_named && is_routable { &local.host } else { &declared.host };
+    let Ok(mut peers) = (host.as_str(), declared.port).to_socket_addrs() else { return false };
+    peers.any(|peer| peer.ip().is_loopback() || source_address(peer) == Some(peer.ip()))
+}
+
+/// The address from which this machine would connect. This only asks the routing table, and sends nothing.
+fn source_address(peer: SocketAddr) -> Option<IpAddr> {
+    let socket = UdpSocket::bind(if peer.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).ok()?;
+    socket.connect(peer).ok()?;
+    Some(socket.local_addr().ok()?.ip())
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use cachewright_model::spec::{SecretRef, command_line};
 use cachewright_model::users::{DEFAULT_USER, evaluate_rules};
-use cachewright_model::{AnyNode, User};
+use cachewright_model::{AnyNode, Deployment, User};
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{RENAME_COMMAND, REQUIREPASS};
 use cachewright_servers::text::shell::quote;
@@ -33,6 +33,16 @@ impl UserShell {
     pub fn cachewright(&self, command: &str, arguments: &[&str]) -> String {
         let options = self.options.iter().map(String::as_str);
         command_line(command, &self.spec, arguments.iter().copied().chain(options))
+    }
+
+    /// The command that gives a deployment its roles, members and slots. Without our units, it cannot use ssh.
+    pub fn apply_roles(&self, deployment: &Deployment) -> String {
+        let name = deployment.dir_name();
+        if deployment.platform().has_units() {
+            self.cachewright("apply", &[&name])
+        } else {
+            self.cachewright("apply", &[&name, "--no-ssh"])
+        }
     }
 
     /// The client to run for a node, given its name: `redis-cli` or `valkey-cli`.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_live::{Link, Role};
+use cachewright_live::{Link, SetProblem};
 use cachewright_model::Slots;
 
 use super::ResyncCause;
@@ -55,16 +55,10 @@ pub enum Problem {
     Busy(Activity),
     #[error("cannot be read: {0}")]
     Unresponsive(String),
-    #[error("is copying the data of its primary")]
-    Syncing,
+    #[error("{0}")]
+    Set(SetProblem),
     #[error("copies the data of its primary again and again{0}")]
     ResyncLoop(ResyncCause),
-    #[error("lags behind its primary")]
-    Lagging,
-    #[error("is not connected to the primary")]
-    LinkDown,
-    #[error("is a second primary")]
-    SecondPrimary,
     #[error("is not the primary")]
     NotPrimary,
     #[error("has no primary, and has not been promoted")]
@@ -94,9 +88,8 @@ impl Problem {
         matches!(
             self,
             Problem::Busy(Loading | StartingOrStopping)
-                | Problem::Syncing
+                | Problem::Set(SetProblem::Syncing | SetProblem::Lagging)
                 | Problem::ResyncLoop(_)
-                | Problem::Lagging
                 | Problem::RewritingAof
         )
     }
@@ -157,8 +150,8 @@ impl Group {
     pub fn check_selected_replicas(&self) -> Outcome {
         for member in self.declared().filter(|member| member.is_selected && member.is_running()) {
             if self.primary_of(member).is_some_and(Member::is_running) {
-                ensure(!member.has_link(Link::Syncing), &member.name, Problem::Syncing)?;
-                ensure(!member.has_link(Link::Down), &member.name, Problem::LinkDown)?;
+                ensure(!member.has_link(Link::Syncing), &member.name, Problem::Set(SetProblem::Syncing))?;
+                ensure(!member.has_link(Link::Down), &member.name, Problem::Set(SetProblem::LinkDown))?;
             }
         }
         Ok(())
@@ -170,22 +163,16 @@ impl Group {
 
     fn synchronized(&self) -> Outcome {
         self.all_respond()?;
-        let only_primary = self.primary().map(|primary| &primary.name);
+        let only_primary = self.primary().map(|primary| primary.name.as_str());
         self.declared().try_for_each(|member| {
             let name = &member.name;
             ensure(!member.data.cannot_save, name, Problem::CannotSave)?;
-            match &member.role {
-                Role::Primary => {
-                    ensure(only_primary.is_none_or(|only| only == name), name, Problem::SecondPrimary)?;
-                }
-                Role::Replica { link, .. } => {
-                    ensure(*link != Link::Syncing, name, Problem::Syncing)?;
-                    ensure(*link != Link::Lagging, name, Problem::Lagging)?;
-                    let is_connected =
-                        *link == Link::Up && self.primary_of(member).is_some_and(Member::is_primary);
-                    ensure(is_connected, name, Problem::LinkDown)?;
-                }
+            if let Some(problem) = SetProblem::from_role(name, &member.role, only_primary) {
+                return ensure(false, name, Problem::Set(problem));
             }
+            // A cluster has no only primary to compare with.
+            let has_primary = member.is_primary() || self.primary_of(member).is_some_and(Member::is_primary);
+            ensure(has_primary, name, Problem::Set(SetProblem::WrongPrimary))?;
             ensure(!member.data.is_rewriting_aof, name, Problem::RewritingAof)
         })
     }

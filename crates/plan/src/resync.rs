@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_live::SetProblem;
+
 use crate::{Group, Problem, Unmet};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
@@ -26,7 +28,10 @@ struct Counts {
 impl ResyncWatch {
     /// Turns `reason` into [`Problem::ResyncLoop`] if its replica keeps starting full syncs. Otherwise `None`.
     pub fn find_loop(&mut self, group: &Group, reason: &Unmet) -> Option<Unmet> {
-        if !matches!(reason.problem, Problem::Syncing | Problem::LinkDown | Problem::Lagging) {
+        if !matches!(
+            reason.problem,
+            Problem::Set(SetProblem::Syncing | SetProblem::LinkDown | SetProblem::Lagging)
+        ) {
             return None;
         }
         let primary = group.primary_of(group.member(&reason.node)?)?;

@@ -20,7 +20,7 @@ mod untrusted;
 use std::collections::BTreeMap;
 
 use cachewright_change::Risk;
-use cachewright_live::{Link, Role};
+use cachewright_live::{Link, Role, SetProblem};
 use cachewright_model::peers::Address;
 use cachewright_model::{SLOT_COUNT, Slots};
 
@@ -298,7 +298,7 @@ fn disruptive_steps_need_a_healthy_group() {
             |group| {
                 group.members[2].role = Role::Replica { primary: Some("a".to_owned()), link: Link::Syncing }
             },
-            Problem::Syncing,
+            Problem::Set(SetProblem::Syncing),
         ),
         (|group| group.watchers[1].status = Status::Stopped, Problem::Stopped),
         (|group| group.watchers[2].view.as_mut().unwrap().has_quorum = false, Problem::NoQuorum),

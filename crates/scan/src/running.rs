@@ -33,10 +33,7 @@ pub enum LiveImportError {
     PasswordWithheld,
     #[error("SENTINEL MASTERS: {0}")]
     SentinelMasters(RequestError),
-    #[error(
-        "before 1.6.40, reading the settings crashes a memcached that was started with -N. If this one was \
-         started without -N, add `--without-napi-ids`"
-    )]
+    #[error("this memcached runs with -N, so before 1.6.40, reading its settings would crash it")]
     MayCrashMemcached,
 }
 

@@ -75,8 +75,6 @@ pub(in crate::cli) fn access<'s>(
         address_overrides: via::address_overrides(&args.via, &spec.model)?,
         ssh,
         kubectl: spec.model.namespace.as_ref().and_then(|namespace| Kubectl::find(namespace)),
-        // `up` never starts memcached with -N.
-        without_napi_ids: args.without_napi_ids || spec.local.is_some(),
         // All passwords of the servers of `up` are on this machine, including the admin's.
         as_admin: spec.local.is_some(),
         secrets,

@@ -20,7 +20,6 @@ use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, Model};
 use cachewright_scan::input::{Input, read_stack};
 use cachewright_scan::{Stack, stack_from_api};
-use cachewright_servers::names::ENABLE_SSL;
 
 use self::baseline::Abort;
 use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs, NO_DEFAULT_SPEC, Via};
@@ -53,7 +52,8 @@ pub(super) struct DriftArgs {
     #[arg(long, value_name = "FORMAT", default_value = "human")]
     format: LiveFormat,
 
-    /// Also list expected changes that need no action, such as a new primary after a failover
+    /// Also list expected changes that need no action, such as a new primary after a failover, what was not compared,
+    /// and the vulnerabilities of a version
     #[arg(long)]
     all: bool,
 
@@ -140,9 +140,8 @@ fn nodes_at_urls<'m>(
             "several URLs are for the node `{name}`: pass one at a time"
         );
         // The spec decides about TLS, but a password must not travel in clear text against the user's wish.
-        let has_tls = node.tls().is_some() || node.setting(ENABLE_SSL).is_some();
         anyhow::ensure!(
-            has_tls || !url.has_tls,
+            node.client_uses_tls() || !url.has_tls,
             "the URL asks for TLS, but `{name}` has no `tls` table in the spec"
         );
         if !select::listens_at(model, &node, &url.address) {
@@ -217,7 +216,7 @@ fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<E
 
 fn print_report(args: &DriftArgs, report: &DriftReport<'_>, output: &mut Output) -> Exit {
     // The warnings come first, so that the verdict is the last line.
-    output.eprint(report::warnings(report));
+    output.eprint(report::warnings(report, args.format, args.all));
     let text =
         report::emit(report, args.format, HumanOptions { verbose: args.all, ..output.human_options() });
     match args.format {

@@ -117,7 +117,7 @@ fn memory_is_unused_after_a_week() {
 
     // Only the readings matter for this rule. The other fields are placeholders.
     let nodes = [MeasuredNode {
-        place: cachewright_analyze::Place::default(),
+        place: cachewright_live::Place::default(),
         group_name: String::new(),
         is_linked: false,
         name: String::new(),

@@ -45,9 +45,6 @@ pub(crate) struct DriftOptions {
     pub(crate) login: Option<(Option<String>, String)>,
     /// Like `--via`: where to connect instead of each `HOST:PORT` in the spec.
     pub(crate) via: BTreeMap<String, Address>,
-    /// Like `--without-napi-ids`: confirms that memcached runs without `-N`, with which `stats settings` crashes old
-    /// versions.
-    pub(crate) without_napi_ids: bool,
     pub(crate) tls: TlsSettings,
     pub(crate) now: Option<OffsetDateTime>,
     pub(crate) timeouts: Timeouts,
@@ -72,7 +69,6 @@ pub(crate) fn drift(
         tls_cli_args: Vec::new(),
         shell: cachewright_live::shell::UserShell::default(),
         address_overrides: options.via.clone(),
-        without_napi_ids: options.without_napi_ids,
         as_admin: false,
         secrets: &secrets,
         read_file: &|path: &Path| std::fs::read(path).ok(),

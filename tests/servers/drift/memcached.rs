@@ -39,18 +39,13 @@ pub(crate) fn start(server: &'static Server, config: &str) -> (LocalFleet, Runni
     (fleet, instance, port)
 }
 
-/// Options that declare that memcached runs without `-N`, so that `drift` may send `stats settings` to old versions.
-pub(crate) fn without_napi_ids() -> DriftOptions {
-    DriftOptions { without_napi_ids: true, ..DriftOptions::default() }
-}
-
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_fresh_memcached_shows_no_drift() {
     for server in Servers::by_engine(Engine::Memcached) {
         for config in CONFIGS {
             let (fleet, _instance, _port) = start(server, config);
-            assert_eq!(differences(&fleet, &without_napi_ids()), [""; 0], "{server}: {config}");
+            assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}: {config}");
         }
         println!("{server}: {} sets of options, no drift", CONFIGS.len());
     }
@@ -112,7 +107,7 @@ fn every_changed_setting_is_reported_alone() {
 
             // The crawler stops some time after the command.
             let reported = wait::try_until(wait::TIMEOUT, || {
-                let reported = differences(&fleet, &without_napi_ids());
+                let reported = differences(&fleet, &DriftOptions::default());
                 (!reported.is_empty()).then_some(reported)
             });
             let reported = reported.unwrap_or_default();
@@ -122,7 +117,7 @@ fn every_changed_setting_is_reported_alone() {
                 "{server}: {change}: {reported:?}"
             );
 
-            match fixes::suggested(&fleet, &["--without-napi-ids"]).as_slice() {
+            match fixes::suggested(&fleet, &[]).as_slice() {
                 [line] => fixes::run(server, line),
                 // No command is suggested for `memory-limit`, because lowering it could evict items.
                 _ => {
@@ -130,7 +125,7 @@ fn every_changed_setting_is_reported_alone() {
                     instance.memcached_command(&revert);
                 }
             }
-            assert_eq!(differences(&fleet, &without_napi_ids()), [""; 0], "{server}: {revert}");
+            assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}: {revert}");
             tried += 1;
         }
         println!(
@@ -152,10 +147,10 @@ fn declared_settings_can_be_changed() {
             ("lru tune 24 40 0.2 2.0", " changed hot_lru_pct: 25 -> 24", "lru tune 25 40 0.2 2.0"),
         ] {
             instance.memcached_command(change);
-            let reported = differences(&fleet, &without_napi_ids());
+            let reported = differences(&fleet, &DriftOptions::default());
             assert!(reported.len() == 1 && reported[0].contains(wanted), "{server}: {change}: {reported:?}");
             instance.memcached_command(revert);
-            assert_eq!(differences(&fleet, &without_napi_ids()), [""; 0], "{server}: {revert}");
+            assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}: {revert}");
         }
     }
 }
@@ -178,12 +173,11 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
         let reported = differences(&fleet, &DriftOptions::default());
         let can_crash = server.catalog_version() < cachewright_live::memcached::SETTINGS_SAFE_SINCE;
         if can_crash {
-            // The spec sets nothing that stays unread.
-            assert_eq!(reported, [""; 0], "{server}");
+            assert!(reported.len() == 1 && reported[0].contains("all settings"), "{server}: {reported:?}");
             instance.memcached_command("cache_memlimit 100");
             let reported = differences(&fleet, &DriftOptions::default());
             assert!(
-                reported.len() == 1 && reported[0].contains("memory-limit: 64 -> 100"),
+                reported.len() == 2 && reported[1].contains("memory-limit: 64 -> 100"),
                 "{server}: {reported:?}"
             );
         } else {
@@ -212,7 +206,7 @@ fn a_memcached_with_logins_is_reported() {
         let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
         let _instance =
             launch.only_args(arguments).listening_at(socket_addr).ready_on_log("server listening").start();
-        let reported = differences(&fleet, &without_napi_ids());
+        let reported = differences(&fleet, &DriftOptions::default());
         assert!(reported.len() == 1 && reported[0].contains("it requires a login"), "{server}: {reported:?}");
     }
 }

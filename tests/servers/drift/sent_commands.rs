@@ -149,7 +149,7 @@ fn memcached_only_gets_its_commands() {
             format!("127.0.0.1:{}", port.number()),
             format!("memcached://127.0.0.1:{proxy_port}").parse().unwrap(),
         )];
-        let reported = drift(&fleet, &DriftOptions { via: via.into(), ..memcached::without_napi_ids() });
+        let reported = drift(&fleet, &DriftOptions { via: via.into(), ..DriftOptions::default() });
         assert!(reported.values().all(Result::is_ok), "{server}: {reported:?}");
         let sent = String::from_utf8(recorded.lock().unwrap().clone()).unwrap();
         // `version` is padded on purpose: a server that only speaks the binary protocol waits for a whole header.

@@ -96,7 +96,7 @@ fn exception_reason(exceptions: &[(&[&str], &'static str)], rule: &Rule) -> Opti
     exceptions.iter().find(|(names, _)| names.contains(&rule.name)).map(|(_, why)| *why)
 }
 
-const ANALYZE: &str = "analyze --format=json --for=100ms --without-napi-ids";
+const ANALYZE: &str = "analyze --format=json --for=100ms";
 
 /// This line is left out of an example. All URLs share one login, so `analyze` could not read its sentinels.
 const SENTINEL_PASSWORD: &str = "config.requirepass.env = \"SENTINEL_CLIENT_PASSWORD\"\n";
@@ -138,7 +138,7 @@ fn analyze_by_url(dir: &LocalDir, spec: &str, up_output: &str) -> Command {
         "redis"
     };
     // `drift` only serves to list the addresses.
-    let drift = capture(&mut command(dir, "drift shop.toml --local --format=json --without-napi-ids"));
+    let drift = capture(&mut command(dir, "drift shop.toml --local --format=json"));
     for node in list(&serde_json::from_str::<Value>(&drift.out).unwrap()["nodes"]) {
         analyze.arg(format!("--url={scheme}://{}", node["address"].as_str().unwrap()));
     }

@@ -75,17 +75,16 @@ impl Feature {
 /// and a command with its options.
 #[track_caller]
 pub(crate) fn expect_drift_and_analyze(spec: &str, features: &[Feature], run: impl Fn(&str, &[&str]) -> Run) {
-    let clean = run(spec, &["drift", "--without-napi-ids"]);
+    let clean = run(spec, &["drift"]);
     assert_eq!(clean.code, Some(0), "{}", clean.combined_output());
 
-    let changed =
-        run(&spec.replace("threads = 2", "threads = 3"), &["drift", "--without-napi-ids", "--format=json"]);
+    let changed = run(&spec.replace("threads = 2", "threads = 3"), &["drift", "--format=json"]);
     let report: Value = serde_json::from_str(&changed.out).unwrap();
     let nodes = report["nodes"].as_array().unwrap();
     let found = nodes.iter().filter(|node| node["differences"].to_string().contains("threads"));
     assert_eq!((changed.code, found.count()), (Some(1), features.len()), "{report:#}");
 
-    let analysis = run(spec, &["analyze", "--without-napi-ids", "--for=200ms", "--format=json"]);
+    let analysis = run(spec, &["analyze", "--for=200ms", "--format=json"]);
     assert_eq!(analysis.code, Some(0), "{}", analysis.combined_output());
     assert!(!analysis.out.contains("has no effect"), "{}", analysis.out);
     let report: Value = serde_json::from_str(&analysis.out).unwrap();

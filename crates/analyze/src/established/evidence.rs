@@ -189,7 +189,7 @@ impl<'a> MeasuredShard<'_, 'a> {
             }
             None => {
                 let help = match node.spec_node {
-                    Some(_) => node.help_to_run("make all sentinels monitor the primary again", "apply"),
+                    Some(_) => node.help_to_apply("make all sentinels monitor the primary again"),
                     None => Help::from(
                         "add the primary with `SENTINEL MONITOR`, using the settings and the password that the other sentinels have",
                     ),

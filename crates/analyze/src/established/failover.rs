@@ -84,7 +84,7 @@ fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>, hosts: &Host
     if failover.answer().is_ok()
         && !is_on_one_host
         && let Some(host) = hosts.name(set.index_of(primary))
-        && let Some(failed) = failure_without_host(&MeasuredShard { set, primary, lost }, host)
+        && let Some(failed) = failure_without_host(&MeasuredShard { set, primary, lost }, host, hosts)
     {
         failover = failed;
     }
@@ -118,18 +118,32 @@ fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>, hosts: &Host
 }
 
 /// The failover after the loss of the primary's whole host. `None` if that works.
-fn failure_without_host(shard: &MeasuredShard<'_, '_>, host: &str) -> Option<Failover> {
-    let mut failover = would_fail_over(shard, shard.set.index_of(shard.primary));
+fn failure_without_host(shard: &MeasuredShard<'_, '_>, host: &str, hosts: &Hosts) -> Option<Failover> {
+    let set = shard.set;
+    let mut failover = would_fail_over(shard, set.index_of(shard.primary));
+    if failover.answer().is_ok() {
+        return None;
+    }
+    // A cluster may have enough hosts, and only need other roles.
+    let placement =
+        if set.is_cluster() { set.placement(|node| hosts.name(set.index_of(node))) } else { None };
+    let help = placement.and_then(|placement| {
+        let primary = placement.primaries().find(|primary| primary.name == shard.primary.name)?;
+        set.help_to_spread(&placement, primary)
+    });
     for step in [&mut failover.election, &mut failover.takeover] {
         if let Err(Doubt::No(obstacle) | Doubt::Maybe(obstacle)) = step {
             obstacle.reason = format!("with its whole host {host} down, {}", obstacle.reason);
+            if let Some(help) = &help {
+                obstacle.help = help.clone();
+            }
             // The replicas do work, so a set that is only expected to have them gets no finding.
             if obstacle.kind == ObstacleKind::NoReplica {
                 obstacle.kind = ObstacleKind::Broken;
             }
         }
     }
-    failover.answer().is_err().then_some(failover)
+    Some(failover)
 }
 
 /// The obstacle if another node has the cluster ID of the primary.

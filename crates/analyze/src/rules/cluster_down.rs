@@ -17,11 +17,11 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
     if node.is_outside_cluster() {
         let title =
             "this node is not part of a cluster and serves no keys: it has no slots, and knows no other node";
-        let tool = if node.spec_node.is_some() { "apply" } else { "redis-cli --cluster" };
-        return Some(
-            node.diagnostic(RULE, title)
-                .help(format!("the node is new or was reset: add it to the cluster with `{tool}`")),
-        );
+        let help = match node.spec_node {
+            Some(_) => node.help_to_apply("the node is new or was reset: add it to the cluster"),
+            None => "the node is new or was reset: add it to the cluster with `redis-cli --cluster`".into(),
+        };
+        return Some(node.diagnostic(RULE, title).help(help));
     }
     let title = match (health.is_ok, health.unserved_slots) {
         (true, None | Some(0)) => return None,

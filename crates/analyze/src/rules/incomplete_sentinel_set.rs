@@ -33,7 +33,7 @@ fn check_monitored(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Dia
         None => return None,
     };
     let help = match node.spec_node {
-        Some(_) => node.help_to_run("make the sentinel monitor the primaries in the spec", "apply"),
+        Some(_) => node.help_to_apply("make the sentinel monitor the primaries in the spec"),
         None => Help::from(
             "add the primary with `SENTINEL MONITOR`. If this sentinel is no longer needed, see `cachewright explain peer-down`",
         ),

@@ -38,7 +38,7 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
             "the sentinels have not noticed yet: wait for `down-after-milliseconds`, then run `analyze` again"
         }
         Some(declared) if declared.platform().has_plain_files() => {
-            "promote a replica with `cachewright failover`, and update `initial-primary`. Do not start the primary on its old file: the replicas would copy what data it has left"
+            "promote a replica with `cachewright failover`. Do not start the primary before that: the replicas would copy what data it has left"
         }
         Some(_) => "start the primary through its `start.sh`, which protects the data of the replicas",
         None => {

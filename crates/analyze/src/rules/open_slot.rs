@@ -21,7 +21,7 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
         "slot {slot} is half migrated {direction} this node: commands for the slot are redirected, and multi-key commands can fail"
     );
     let help = match node.spec_node {
-        Some(_) => node.help_to_run("if no resharding is running, finish the migration", "apply"),
+        Some(_) => node.help_to_apply("if no resharding is running, finish the migration"),
         // `redis-cli --cluster` sends the password to every node that the cluster lists.
         None if set.nodes.iter().any(MeasuredNode::is_password_withheld) => Help::from(
             "if no resharding is running, `redis-cli --cluster fix` finishes the migration. It sends your password to every node that the cluster lists, so first check that all nodes are yours",

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::output::messages::list_nodes;
 use cachewright_diagnostic::{Diagnostic, Help};
-use cachewright_live::{Address, ClusterNode, ClusterNodes, Instance};
+use cachewright_live::{Address, ClusterNode, ClusterNodes, Instance, SetProblem};
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
@@ -61,7 +61,7 @@ fn check_sentinel(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diag
         down.extend(monitored.replicas().map(|replica| ("replica", replica)));
         down.extend(monitored.sentinels().map(|sentinel| ("sentinel", sentinel)));
     }
-    down.retain(|(_, peer)| peer.is_down);
+    down.retain(|(_, peer)| SetProblem::from_instance(peer).is_some_and(|problem| !problem.is_transient()));
     let title = title(
         down.iter().map(|(role, peer)| format!("the {role} {}", Address::from(peer.address()))).collect(),
     )?;

@@ -1,6 +1,7 @@
 //! Detects a cluster whose current primaries are so close together that one failure leaves no majority for a failover.
 
-use cachewright_diagnostic::{Diagnostic, Help};
+use cachewright_diagnostic::Diagnostic;
+use cachewright_live::SetProblem;
 use cachewright_model::failover::MIN_PRIMARIES;
 use cachewright_model::spec::Survives;
 
@@ -10,12 +11,7 @@ use crate::{MeasuredNode, MeasuredSet};
 rule!("primaries-concentrated", group: Health, level: Warning, category: "availability", check: check_with_peers);
 
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
-    // The failures that the spec's `survives` promises to outlast.
-    let kinds: &[Survives] = match node.deployment()?.spec.survives?.value {
-        Survives::Zone => &[Survives::Host, Survives::Zone],
-        Survives::Host => &[Survives::Host],
-        Survives::Nothing => return None,
-    };
+    let kinds = node.deployment()?.spec.survives?.domains();
     if !set.is_complete() || set.nodes.iter().any(|peer| peer.observed().is_none()) {
         return None;
     }
@@ -48,35 +44,19 @@ fn check_places(
         return Some(node.diagnostic(RULE, title).help(help));
     }
 
-    let places: Vec<Option<&str>> =
-        primaries.iter().map(|primary| primary.place.failure_domain(kind)).collect();
-    let primaries_in = |place: Option<&str>| places.iter().filter(|other| **other == place).count();
-    let fullest = places.iter().copied().max_by_key(|place| primaries_in(*place))?;
-    let count = primaries_in(fullest);
-    let total = primaries.len();
-    let majority_survives = total - count > total / 2;
-    if majority_survives {
-        return None;
-    }
-
+    let placement = set.placement(|server| server.place.failure_domain(kind))?;
+    let (primary, lost, total) =
+        placement.primaries().find_map(|primary| match placement.problem(primary)? {
+            SetProblem::TooFewVotes { lost, total } => Some((primary, lost, total)),
+            _ => None,
+        })?;
     let title = format!(
-        "{count} of {total} primaries are in the {name} `{}`: if that {name} fails, too few primaries are left to vote, and no replica is promoted",
-        fullest?.escape_debug()
+        "{lost} of {total} primaries are in the {name} `{}`: if that {name} fails, too few primaries are left to vote, and no replica is promoted",
+        primary.domain.escape_debug()
     );
-    // A switchover to one of these replicas moves a primary out of the fullest place.
-    let candidates = set.nodes.iter().filter(|replica| {
-        replica.place.failure_domain(kind) != fullest
-            && set.primary_of(replica).is_some_and(|primary| primary.place.failure_domain(kind) == fullest)
+    let help = set.help_to_spread(&placement, primary).unwrap_or_else(|| {
+        format!("move one of their replicas to another {name}, and promote it with the `failover` command")
+            .into()
     });
-    let help = match candidates.min_by_key(|replica| primaries_in(replica.place.failure_domain(kind))) {
-        Some(replica) => Help::with_commands(
-            format!("promote a replica in another {name}, and then check again"),
-            [node.connection.shell.cachewright("failover", &[&node.group_name, "--to", &replica.name])],
-        ),
-        None => format!(
-            "move one of their replicas to another {name}, and promote it with the `failover` command"
-        )
-        .into(),
-    };
     Some(node.diagnostic(RULE, title).help(help))
 }

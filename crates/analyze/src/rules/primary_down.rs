@@ -1,7 +1,7 @@
 //! Detects a primary that a sentinel has marked as down (`s_down`), or that is a replica now.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_live::Instance;
+use cachewright_live::{Instance, SetProblem};
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
@@ -11,8 +11,10 @@ rule!("primary-down", group: Health, level: Error, category: "availability", che
 fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
     // A sentinel takes 20 seconds to mark a replica as down, and sends clients there all the while.
     let is_replica = |primary: &Instance| set.known_as(node, primary).is_some_and(MeasuredNode::is_replica);
-    let (name, monitored) =
-        node.monitors().find(|(_, monitored)| monitored.primary.is_down || is_replica(&monitored.primary))?;
+    let is_down = |primary: &Instance| SetProblem::from_instance(primary) == Some(SetProblem::Down);
+    let (name, monitored) = node
+        .monitors()
+        .find(|(_, monitored)| is_down(&monitored.primary) || is_replica(&monitored.primary))?;
     let Instance { host, port, .. } = &monitored.primary;
     let problem =
         if is_replica(&monitored.primary) { "takes no writes" } else { "does not answer this sentinel" };

@@ -1,7 +1,7 @@
 //! Detects a replica that is disconnected from its primary or in a full sync.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_live::{Address, Error, Instance, Link};
+use cachewright_live::{Address, Error, Instance, SetProblem};
 
 use super::rule;
 use crate::{MeasuredNode, MeasuredSet};
@@ -14,13 +14,14 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
         return Some(node.diagnostic(RULE, title).help("look in the replica's log for the reason"));
     }
 
-    let link = set.link(node);
-    if link == Some(Link::Syncing) {
+    let problem = set.link(node).and_then(SetProblem::from_link);
+    if problem == Some(SetProblem::Syncing) {
         let title = "this replica is in a full sync with its primary, and is out of date until the sync ends";
         let help = "wait; if this repeats, look for `output buffer limits` in the primary's log";
         return Some(node.diagnostic(RULE, title).help(help));
     }
-    let is_down = link == Some(Link::Down) || node.error().and_then(Error::code) == Some("MASTERDOWN");
+    let is_down =
+        problem == Some(SetProblem::LinkDown) || node.error().and_then(Error::code) == Some("MASTERDOWN");
     if !is_down {
         return None;
     }

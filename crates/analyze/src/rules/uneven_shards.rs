@@ -33,7 +33,7 @@ fn check_slots(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnos
         primaries.count()
     );
     let help = match node.spec_node {
-        Some(_) => node.help_to_run("give each node its slots or its primary", "apply"),
+        Some(_) => node.help_to_apply("give each node its slots or its primary"),
         None => Help::from(
             "if the node is meant to hold keys, rebalance with `--cluster rebalance --cluster-use-empty-masters`; if it is meant as a replica, use `CLUSTER REPLICATE`",
         ),

@@ -8,11 +8,12 @@ use std::path::Path;
 
 use cachewright_live::{
     Address, ConnectOptions, Credentials, Error, FleetAccess, connect_options, declared_address,
+    local_address,
 };
 use cachewright_model::peers::{LinkKind, PeerCredentials};
 use cachewright_model::users::{Account, DEFAULT_USER};
 use cachewright_model::{Secret, SecretSource, ServerConfig};
-use cachewright_servers::names::{AUTH_FILE, MASTERAUTH, PRIMARYAUTH, UNIX_SOCKET};
+use cachewright_servers::names::{AUTH_FILE, MASTERAUTH, PRIMARYAUTH};
 
 use super::Fleet;
 use super::error::Client;
@@ -33,12 +34,12 @@ pub(crate) fn logins_for(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Result<V
     // TLS files are read from the node's host, or else from this machine.
     let read_file = |path: &Path| node.read(path.to_str()?).or_else(|| (fleet.access.read_file)(path));
     let mut address_overrides = fleet.access.address_overrides.clone();
-    if let Some(path) = node.node.option(UNIX_SOCKET)
+    if let Some(local) = local_address(fleet.model, &node.node)
         && node.host.is_some()
     {
-        // The host forwards it, like a port.
+        // The host forwards the connection, so its socket or loopback address is in reach.
         let declared = declared_address(fleet.model, &node.node).to_string();
-        address_overrides.entry(declared).or_insert_with(|| Address::memcached_socket(path));
+        address_overrides.entry(declared).or_insert(local);
     }
     // The settings of this run, but as the admin and with the secrets of this node.
     let access = |login| FleetAccess {

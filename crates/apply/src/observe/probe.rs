@@ -12,8 +12,7 @@ use cachewright_model::peers::Endpoint;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, ReadConfig, SecretSource, is_loopback};
 use cachewright_plan::{ObservedNode, OnHost, UnitState};
-use cachewright_servers::catalog::Engine;
-use cachewright_servers::names::{DBFILENAME, DIR, ENABLE_SSL, NAPI_IDS, REQUIREPASS};
+use cachewright_servers::names::{DBFILENAME, DIR, ENABLE_SSL, REQUIREPASS};
 
 use crate::fleet::fence::has_same_process_and_role;
 use crate::fleet::{Fleet, KeptConnection};
@@ -31,9 +30,6 @@ type Ways = Result<Vec<ConnectOptions>, cachewright_live::Error>;
 pub(super) struct Probe<'a> {
     pub(super) model: &'a Model,
     pub(super) timeouts: Timeouts,
-    /// Whether the server is known not to be a memcached with `-N` (`--napi-ids`). Old versions with that option
-    /// crash on `stats settings`, so they are only asked for their settings if this is set.
-    without_napi_ids: bool,
     /// A certificate that the server is known to have, and that the run is going to replace.
     outdated_certificate: Option<&'a Certificate>,
 }
@@ -136,8 +132,7 @@ impl Probe<'_> {
         node: &AnyNode<'_>,
         options: &ConnectOptions,
     ) -> Result<NodeState, cachewright_live::Error> {
-        let read =
-            async |()| observe_node(self.model, node, options, self.timeouts, self.without_napi_ids).await;
+        let read = async |()| observe_node(self.model, node, options, self.timeouts).await;
         // A single job, only to run the async code from this thread.
         run_concurrently([()].into_iter(), 1, read).pop().unwrap_or(Err(cachewright_live::Error::Timeout))
     }
@@ -187,17 +182,11 @@ impl Probe<'_> {
             ways.sort_by_key(|way| !way.fits(listeners));
         }
 
-        // The stamp covers `napi-ids`, so a server with a current stamp only has that option if the spec does.
-        let without_napi_ids =
-            self.without_napi_ids || (runs_as_declared && node.node.node.overrides.get(NAPI_IDS).is_none());
-        let outdated_certificate = node.certificates.outdated();
-        let probe = Probe { without_napi_ids, outdated_certificate, ..self };
-        let reading = probe.read(&node.node, &ways, tunnel_host)?;
-        // Read again with the settings if that turns out to be safe: unread settings would hide the risks of a restart.
-        if !without_napi_ids && lacks_napi_ids(node, &reading.0) {
-            return Probe { without_napi_ids: true, ..probe }.read(&node.node, &ways, tunnel_host);
-        }
-        Ok(reading)
+        Probe { outdated_certificate: node.certificates.outdated(), ..self }.read(
+            &node.node,
+            &ways,
+            tunnel_host,
+        )
     }
 
     /// Reads a declared node in full: its server, and its host if we have access to that. `is_direct` is whether `--via`
@@ -269,21 +258,6 @@ fn open_tunnel(way: &ConnectOptions, host: Option<&dyn Host>) -> Result<Option<T
     }
 }
 
-/// Whether the node is a memcached whose command line is known to have no `-N` (`--napi-ids`).
-fn lacks_napi_ids(node: &DeclaredNode<'_>, state: &NodeState) -> bool {
-    let NodeState::Memcached(state) = state else { return false };
-    let command_line = state.observed.process_id.and_then(|pid| node.read(&format!("/proc/{pid}/cmdline")));
-    let Some(command_line) = command_line else { return false };
-    let words = String::from_utf8_lossy(&command_line);
-    // Short options can be joined, and long ones abbreviated.
-    let may_have_option = words.split('\0').any(|word| match word.strip_prefix("--") {
-        Some(long) => long.starts_with('n'),
-        None => word.starts_with('-') && word.contains('N'),
-    });
-    // In a container, the server has another process ID than on its host, so this may be some other process.
-    words.contains(Engine::Memcached.name()) && !may_have_option
-}
-
 /// Runs `query` on the kept connection, or on a new one. Drops the connection after an error, because a late reply
 /// may still arrive on it.
 fn with_connection<T>(
@@ -314,12 +288,7 @@ pub(super) fn is_monitored(options: &ConnectOptions, timeouts: Timeouts) -> bool
 pub(super) fn probe<'a>(fleet: &Fleet<'a>) -> Probe<'a> {
     // A closed port is a normal state here, and `Run` observes again anyway.
     let timeouts = Timeouts { retries: 0, ..fleet.access.timeouts };
-    Probe {
-        model: fleet.model,
-        timeouts,
-        without_napi_ids: fleet.access.without_napi_ids,
-        outdated_certificate: None,
-    }
+    Probe { model: fleet.model, timeouts, outdated_certificate: None }
 }
 
 /// The `INFO` of a server, which is not recorded. `None` if it does not answer.

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use cachewright_live::SetProblem;
 use cachewright_plan::{Activity, Condition, Group, GroupKind, Member, Operation, Problem, Step, Unmet};
 
 /// How much of a server is read.
@@ -80,7 +81,8 @@ impl Scope {
             | Problem::RewritingAof
             | Problem::CannotSave
             | Problem::ClusterDown => {}
-            Problem::Syncing | Problem::ResyncLoop(_) | Problem::Lagging | Problem::LinkDown => {
+            Problem::Set(SetProblem::Syncing | SetProblem::Lagging | SetProblem::LinkDown)
+            | Problem::ResyncLoop(_) => {
                 names = shard(group, &reason.node);
             }
             Problem::Disagrees(_) | Problem::Unreachable(_) if group.is_cluster() => {

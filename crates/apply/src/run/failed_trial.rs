@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use cachewright_live::Link;
+use cachewright_live::{Link, SetProblem};
 use cachewright_plan::{Condition, Group, Member, Operation, Problem, Unmet};
 
 use super::Run;
@@ -122,10 +122,10 @@ impl Run<'_, Fleet<'_>> {
             let link = members.member(name).and_then(|member| member.role.link());
             let problem = match (members.check(&[Condition::Responds], &[name.to_owned()]), link) {
                 (Err(reason), _) => reason.problem,
-                (Ok(()), Some(Link::Up)) => return Ok(()),
-                (Ok(()), Some(Link::Syncing)) => Problem::Syncing,
-                (Ok(()), Some(Link::Lagging)) => Problem::Lagging,
-                (Ok(()), Some(Link::Down) | None) => Problem::LinkDown,
+                (Ok(()), link) => match SetProblem::from_link(link.unwrap_or(Link::Down)) {
+                    Some(problem) => Problem::Set(problem),
+                    None => return Ok(()),
+                },
             };
             match self.pause(group, Unmet { node: name.to_owned(), problem }) {
                 Ok(()) => {}

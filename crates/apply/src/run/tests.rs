@@ -12,7 +12,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 
 use cachewright_change::Risk;
-use cachewright_live::{ClientError, Link, Role};
+use cachewright_live::{ClientError, Link, Role, SetProblem};
 use cachewright_plan::{Activity, GroupKind, Member, RestartReason, Status, Warning};
 
 use super::rollback::Rollback;
@@ -322,7 +322,9 @@ fn running(gauge: Gauge, value: u64) -> Sample {
 fn assert_gives_up_at(second: u64, samples: impl Fn(u64) -> Sample + 'static) {
     let stage = Stage::new();
     let result = sync_until(&stage, u64::MAX, samples);
-    assert!(matches!(result, Err(Error::TimedOut { reason, .. }) if reason.problem == Problem::Syncing));
+    assert!(
+        matches!(result, Err(Error::TimedOut { reason, .. }) if reason.problem == Problem::Set(SetProblem::Syncing))
+    );
     // The clock is scripted. The slack is for the time between two polls.
     assert!(stage.seconds().abs_diff(second) <= second / 50 + 1, "it gave up at {}s", stage.seconds());
     assert_eq!(stage.events(&["execute"]), ["execute restart a2"]);

@@ -213,9 +213,9 @@ pub(super) fn compare(
         return Some(Change { wanted, ..change }.action(reload(node, path, served, files)).note(note));
     }
 
-    let renew = Action::Manual(
-        "renew the certificate files, and then run `apply` or restart the container".to_owned(),
-    );
+    let reload =
+        if node.platform().has_units() { "run `apply`" } else { "restart the servers, one at a time" };
+    let renew = Action::Manual(format!("renew the certificate files, and then {reload}"));
     if until < now {
         return Some(change.action(renew).note("the certificate has expired"));
     }

@@ -7,13 +7,13 @@ pub mod serving;
 
 use std::collections::BTreeMap;
 
-use cachewright_live::{Error, Identity, NodeState};
+use cachewright_live::{Counters, Error, Identity, NodeState};
 use cachewright_model::spec::Date;
 use cachewright_model::{AnyNode, Checked, Model, NodeKind, SecretSource};
 
 use self::certificate::HostCertificates;
 pub use self::group::monitor::monitor_commands;
-pub use self::server::{compare_version, expect_options_of_units, hidden_settings, skip_working_dir};
+pub use self::server::{check_working_dir, compare_version, expect_options_of_units, hidden_settings};
 use crate::{Change, SecretCache, Subject, managed};
 
 /// The result of the comparison for one node.
@@ -24,9 +24,17 @@ pub struct NodeReport<'m> {
     pub outcome: Result<Vec<Change>, Error>,
     /// Differences that a baseline accepts: `Baseline::apply` moves them here.
     pub accepted: Vec<AcceptedChange>,
+    /// What the node has just reported, such as the memory in use. That shows whether a risk applies now.
+    pub counters: Counters,
 }
 
-impl NodeReport<'_> {
+impl<'m> NodeReport<'m> {
+    /// `state` is `None` if the node was not queried.
+    pub fn new(node: AnyNode<'m>, state: Option<&NodeState>, outcome: Result<Vec<Change>, Error>) -> Self {
+        let counters = state.and_then(NodeState::observed).map(|observed| observed.counters.clone());
+        NodeReport { node, outcome, accepted: Vec::new(), counters: counters.unwrap_or_default() }
+    }
+
     /// Its differences; empty if it could not be checked.
     pub fn differences(&self) -> &[Change] {
         self.outcome.as_deref().unwrap_or_default()
@@ -66,7 +74,7 @@ pub fn compare<'m>(
     let mut reports = Vec::new();
     for (node, state) in states {
         let outcome = compare_node(model, node, state, &secrets);
-        reports.push(NodeReport { node: *node, outcome, accepted: Vec::new() });
+        reports.push(NodeReport::new(*node, Some(state), outcome));
     }
     group::compare(model, states, &mut reports);
     group::monitor::compare(model, states, &mut reports);
@@ -91,7 +99,7 @@ pub fn compare_alone(
 ) -> Result<Vec<Change>, Error> {
     let states = [(*node, state.clone())];
     let outcome = compare_node(model, node, state, &SecretCache::new(context.secrets));
-    let mut reports = [NodeReport { node: *node, outcome, accepted: Vec::new() }];
+    let mut reports = [NodeReport::new(*node, Some(state), outcome)];
     group::monitor::compare(model, &states, &mut reports);
     compare_certificates(model, &states, &mut reports, context);
     let [report] = reports;

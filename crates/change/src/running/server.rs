@@ -2,15 +2,16 @@
 
 use cachewright_diagnostic::Span;
 use cachewright_live::Identity;
-use cachewright_model::{
-    AnyNode, ConfigValue, Model, NodeKind, ReadConfig, ServerConfig, UnknownValue, ValueOrigin,
-};
+use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig, ServerConfig};
 use cachewright_servers::catalog::{Target, VersionRange};
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_IP, DAEMONIZE, DIR, PIDFILE, SUPERVISED};
 
 use crate::secrets::SecretCache;
 use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use crate::{config, tls_move};
+
+/// systemd starts a server in `/`, and the units of Debian make that read-only. The others are never writable.
+const READ_ONLY_DIRS: [&str; 3] = ["/", "/proc", "/sys"];
 
 /// The differences in version, settings, modules and users.
 pub(super) fn compare(
@@ -30,9 +31,9 @@ pub(super) fn compare(
             wanted.assume_image_of(running);
         }
         changes.extend(config::changes(running, &wanted));
-        changes.extend(hidden_settings(running, &wanted));
+        changes.extend(hidden_settings(running));
         if node.platform().has_plain_files() {
-            skip_working_dir(&mut changes, &wanted);
+            check_working_dir(&mut changes, running, &wanted);
             expect_options_of_units(&mut changes);
         }
     } else {
@@ -53,43 +54,40 @@ pub(super) fn compare(
 }
 
 /// Names the settings that the server did not show. `None` if it showed all.
-pub fn hidden_settings(running: &ServerConfig, wanted: &ServerConfig) -> Option<Change> {
+pub fn hidden_settings(running: &ServerConfig) -> Option<Change> {
     let reason = running.hidden_reason()?;
     let reason = match running.kind {
         NodeKind::Server => format!("CONFIG GET: {reason}; only what the server shows was compared"),
         NodeKind::Sentinel => format!("SENTINEL CONFIG GET: {reason}"),
-        NodeKind::Memcached => return Some(unread_memcached_options(running, wanted, reason)),
+        NodeKind::Memcached => reason.to_owned(),
     };
     Some(Change::unreadable(Subject::AllSettings, reason))
 }
 
-/// An older memcached is not asked for most of its options. That only fails the check if someone has set one of them.
-fn unread_memcached_options(running: &ServerConfig, wanted: &ServerConfig, reason: &str) -> Change {
-    let mut unread = Vec::new();
-    let mut class = ChangeClass::Skipped;
-    for (key, entry) in wanted.entries() {
-        if running.get(key).value == ConfigValue::Unknown(UnknownValue::Hidden) {
-            unread.push(key.name());
-            if matches!(entry.origin, ValueOrigin::Written(_)) {
-                class = ChangeClass::Unreadable;
-            }
+/// A server reports its directory as an absolute path, which cannot be compared with a relative one, or with none. It is
+/// only known to be wrong if no data can be saved there.
+pub fn check_working_dir(changes: &mut Vec<Change>, running: &ServerConfig, wanted: &ServerConfig) {
+    if wanted.kind != NodeKind::Server {
+        return;
+    }
+    let subject = Subject::Setting(DIR.to_owned());
+    let change = match running.text(DIR) {
+        Some(dir) if READ_ONLY_DIRS.contains(&dir.as_str()) && running.persists() != Some(false) => {
+            let wanted = ComparedValue::Text("a writable directory".to_owned());
+            let advice = "start the server with a `dir`, which is `data-dir` in a spec. It loses its keys when it stops, so \
+                          first copy them: see `cachewright explain files#the-data-directory`";
+            Change::new(subject, ChangeClass::Changed, wanted, ComparedValue::Text(dir))
+                .note("under a package's unit, the server cannot save here, and refuses all writes once a snapshot has failed")
+                .action(Action::Manual(advice.to_owned()))
         }
-    }
-    unread.push("the options left at their defaults");
-    let note = format!("did not read {}; {reason}", unread.join(", "));
-    Change { class, ..Change::unreadable(Subject::AllSettings, note) }
-}
-
-/// A server reports its directory as an absolute path, which cannot be compared with a relative one, or with none.
-pub fn skip_working_dir(changes: &mut Vec<Change>, wanted: &ServerConfig) {
-    if wanted.kind == NodeKind::Server && !wanted.text(DIR).is_some_and(|dir| dir.starts_with('/')) {
-        changes.retain(|change| !change.is_setting(DIR));
-        let change = Change::unreadable(
-            Subject::Setting(DIR.to_owned()),
-            "it depends on where the server was started",
-        );
-        changes.push(Change { class: ChangeClass::Skipped, ..change });
-    }
+        _ if wanted.text(DIR).is_some_and(|dir| dir.starts_with('/')) => return,
+        _ => Change {
+            class: ChangeClass::Skipped,
+            ..Change::unreadable(subject, "it depends on where the server was started")
+        },
+    };
+    changes.retain(|change| !change.is_setting(DIR));
+    changes.push(change);
 }
 
 /// For a server whose command line we have not seen. The units of Debian and Red Hat pass `daemonize` and `supervised`
@@ -123,7 +121,7 @@ fn compare_across_engines(
     let mut differences = cachewright_model::compare(running, &wanted);
     differences.settings.retain(|difference| difference.key.is_known(&running.target));
     changes.extend(config::from_differences(differences, running, &wanted));
-    changes.extend(hidden_settings(running, &wanted));
+    changes.extend(hidden_settings(running));
     // A migration copies the data to the new directory.
     if node.deployment.has_replicas() {
         changes.retain(|change| !change.is_setting(DIR));

@@ -34,7 +34,7 @@ fn apply_baseline(
     let model = compile_example(SPEC, &[]).model.unwrap();
     let mut reports: Vec<NodeReport<'_>> = AnyNode::all(&model)
         .zip(outcomes)
-        .map(|(node, outcome)| NodeReport { node, outcome, accepted: Vec::new() })
+        .map(|(node, outcome)| NodeReport::new(node, None, outcome))
         .collect();
     let baseline = Baseline::read("b.toml", baseline).unwrap();
     let warnings = baseline.apply(&model, &mut reports, TODAY);
@@ -173,7 +173,7 @@ fn written_baseline_accepts_current_drift_and_keeps_reasons() {
         |live: ComparedValue| Ok(vec![changed("hz", live), changed("requirepass", ComparedValue::Secret)]);
     let reports = |outcomes: [Result<Vec<Change>, Error>; 2]| -> Vec<NodeReport<'_>> {
         let nodes = AnyNode::all(&model).zip(outcomes);
-        nodes.map(|(node, outcome)| NodeReport { node, outcome, accepted: Vec::new() }).collect()
+        nodes.map(|(node, outcome)| NodeReport::new(node, None, outcome)).collect()
     };
     let deny_expected = false;
 

@@ -14,13 +14,13 @@ use super::{DriftReport, format_wanted_value};
 use crate::rules::{ACCEPTED_DRIFT, DRIFTED, EXPECTED_CHANGE};
 
 /// One suite for each deployment, then one for the version warnings and one for the baseline.
-pub(super) fn render(report: &DriftReport<'_>, format: CiFormat) -> String {
+pub(super) fn render(report: &DriftReport<'_>, format: CiFormat, verbose: bool) -> String {
     let mut suites = Vec::new();
     for (name, indexes) in node_indexes_by_deployment(report.deployment_names()) {
         // GitHub shows only ten errors per step, so nodes share a diagnostic. A JUnit case needs its own node's fix.
         let nodes_per_diagnostic = if format == CiFormat::Junit { 1 } else { indexes.len() };
         let differences =
-            indexes.chunks(nodes_per_diagnostic).flat_map(|indexes| differences(report, indexes));
+            indexes.chunks(nodes_per_diagnostic).flat_map(|indexes| differences(report, indexes, verbose));
         let others = indexes
             .iter()
             .flat_map(|index| unchecked(report, *index).into_iter().chain(accepted(&report.nodes[*index])));
@@ -38,9 +38,10 @@ pub(super) fn render(report: &DriftReport<'_>, format: CiFormat) -> String {
 }
 
 /// One diagnostic for each difference of the nodes at `indexes`. Nodes with the same difference share it.
-fn differences(report: &DriftReport<'_>, indexes: &[usize]) -> Vec<Diagnostic> {
+fn differences(report: &DriftReport<'_>, indexes: &[usize], verbose: bool) -> Vec<Diagnostic> {
+    let is_listed = |change: &Change| verbose || change.class != ChangeClass::Skipped;
     let mut diagnostics = Vec::new();
-    for group in shared_changes(|index| report.nodes[index].differences(), indexes, |_| true) {
+    for group in shared_changes(|index| report.nodes[index].differences(), indexes, is_listed) {
         for change in group.differences {
             let rule = match change.class {
                 ChangeClass::Changed | ChangeClass::NotInSpec => DRIFTED,

@@ -7,13 +7,15 @@ use cachewright_change::{
 };
 use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_diagnostic::output::help;
-use cachewright_live::ConnectionDetails;
 use cachewright_live::shell::{CommandLogin, renamed};
-use cachewright_model::{NodeKind, User};
+use cachewright_live::{AddressOrigin, ConnectionDetails};
+use cachewright_model::{Model, NodeKind, User};
 use cachewright_render::client_binary;
+use cachewright_servers::names::TIMEOUT;
 use cachewright_servers::text::shell::quote;
 
 use super::DriftReport;
+use super::usage::Usage;
 
 /// How to fix a difference.
 pub(super) struct DriftFix {
@@ -27,32 +29,36 @@ impl DriftFix {
     /// The fix for a difference that some nodes of one deployment share. `nodes` are indexes in `report.nodes`.
     /// `None` if the difference has no action.
     ///
-    /// A difference with a hazard is always fixed `by-hand`, so that a person checks the risk first.
+    /// A difference with a hazard is always fixed `by-hand`, so that a person reads the risk first.
     pub(super) fn new(report: &DriftReport<'_>, nodes: &[usize], difference: &Change) -> Option<Self> {
         let by_hand = |text: String| DriftFix { kind: "by-hand", steps: vec![FixStep::Text(text)] };
+        let has_units = report.has_spec() && report.nodes[*nodes.first()?].node.platform().has_units();
         Some(match (difference.action.as_ref()?, &difference.hazard) {
             (Action::Manual(text) | Action::ByService(text), _) => by_hand(text.clone()),
+            (Action::Run { purpose, command }, _) => DriftFix {
+                kind: "by-hand",
+                steps: vec![FixStep::Text(format!("{purpose}:")), FixStep::Commands(vec![command.clone()])],
+            },
             // Part of a move to or from TLS, which cannot be fixed one setting at a time.
-            _ if tls_move::needs_order(difference) => by_hand(
-                "run `apply`, because the order of these changes matters: see `cachewright explain tls`"
-                    .to_owned(),
-            ),
+            _ if tls_move::needs_order(difference) => {
+                let start = if has_units { "run `apply`, because " } else { "" };
+                by_hand(format!("{start}the order of these changes matters: see `cachewright explain tls`"))
+            }
             (Action::Edit(help, syntax), _) => by_hand(help::render(help, *syntax)),
             (Action::Restart, None) => DriftFix { kind: "restart", steps: restart_steps(report, nodes) },
-            (Action::Restart, Some(_)) => by_hand("check the risk, then restart the server".to_owned()),
+            (Action::Restart, Some(_)) => {
+                let check = FixStep::Text("check the risk first".to_owned());
+                DriftFix { kind: "by-hand", steps: [vec![check], restart_steps(report, nodes)].concat() }
+            }
             (Action::Commands(commands), None) => match shell_commands(report, nodes, commands) {
                 Ok(lines) => DriftFix { kind: "command", steps: vec![FixStep::Commands(lines)] },
                 Err(advice) => by_hand(advice),
             },
-            (Action::Commands(commands), Some(Hazard { user: Some(user), .. })) => {
-                match risky_user_change_steps(report, nodes, user, commands) {
+            (Action::Commands(commands), Some(hazard)) => {
+                match risky_steps(report, nodes, difference, hazard, commands) {
                     Ok(steps) => DriftFix { kind: "by-hand", steps },
                     Err(advice) => by_hand(format!("check the risk first; {advice}")),
                 }
-            }
-            // A command that may do harm is not printed, so that it cannot be pasted by mistake.
-            (Action::Commands(commands), Some(_)) => {
-                by_hand(format!("check the risk, then use {}", commands.first()?.name()))
             }
         })
     }
@@ -67,27 +73,51 @@ impl DriftFix {
     }
 }
 
-/// The steps for a risky change to an ACL user: first list its connected clients, then run the commands that may
-/// disconnect them.
-fn risky_user_change_steps(
+/// The steps for commands that have a hazard. A command that would lose data or open a server is not printed, so that it
+/// cannot be pasted by mistake.
+fn risky_steps(
     report: &DriftReport<'_>,
     nodes: &[usize],
-    user: &str,
+    difference: &Change,
+    hazard: &Hazard,
     commands: &[ServerCommand],
 ) -> Result<Vec<FixStep>, String> {
-    let words = ["CLIENT", "LIST"].map(str::to_owned).to_vec();
+    let name = commands.first().map(ServerCommand::name).unwrap_or_default();
+    let mut steps = Vec::new();
+    if let Some(usage) = Usage::highest(nodes.iter().map(|index| &report.nodes[*index]), difference) {
+        if usage.is_near_limit() {
+            return Ok(vec![FixStep::Text(format!(
+                "{usage}, so the risk applies now. To accept it, use {name}"
+            ))]);
+        }
+        steps.push(FixStep::Text(format!("{usage}, so you can run:")));
+    } else if hazard.user.is_some() || difference.is_setting(TIMEOUT) {
+        steps.push(FixStep::Text("first see which clients are at risk:".to_owned()));
+        steps.push(FixStep::Commands(list_clients(report, nodes, hazard.user.as_deref(), commands)?));
+        steps.push(FixStep::Text("then run:".to_owned()));
+    } else if hazard.risks.is_empty() {
+        steps.push(FixStep::Text("check the risk, then run:".to_owned()));
+    } else {
+        return Ok(vec![FixStep::Text(format!("check the risk, then use {name}"))]);
+    }
+    steps.push(FixStep::Commands(shell_commands(report, nodes, commands)?));
+    Ok(steps)
+}
+
+/// The lines that list the clients that `commands` may disconnect: those of `user`, or else all.
+fn list_clients(
+    report: &DriftReport<'_>,
+    nodes: &[usize],
+    user: Option<&str>,
+    commands: &[ServerCommand],
+) -> Result<Vec<String>, String> {
     // If a command must be sent without a login, the server has no password yet. That holds for `CLIENT LIST` too.
-    let without_login = commands.iter().any(|command| command.skip_auth);
-    let list = ServerCommand { args: words, skip_auth: without_login, ..ServerCommand::default() };
+    let skip_auth = commands.iter().any(|command| command.skip_auth);
+    let list = ServerCommand { skip_auth, ..ServerCommand::new(["CLIENT", "LIST"]) };
+    let lines = shell_commands(report, nodes, &[list])?;
+    let Some(user) = user else { return Ok(lines) };
     let pattern = quote(&format!("user={user}")).map_err(|_| "use ACL SETUSER".to_owned())?.into_owned();
-    let list_clients =
-        shell_commands(report, nodes, &[list])?.into_iter().map(|line| format!("{line} | grep -F {pattern}"));
-    Ok(vec![
-        FixStep::Text("first see which clients are at risk:".to_owned()),
-        FixStep::Commands(list_clients.collect()),
-        FixStep::Text("then run:".to_owned()),
-        FixStep::Commands(shell_commands(report, nodes, commands)?),
-    ])
+    Ok(lines.into_iter().map(|line| format!("{line} | grep -F {pattern}")).collect())
 }
 
 /// How to restart nodes of one deployment.
@@ -101,8 +131,12 @@ fn restart_steps(report: &DriftReport<'_>, nodes: &[usize]) -> Vec<FixStep> {
         Some((NodeReport { node, .. }, _)) if node.deployment.is_memcached() => {
             vec![FixStep::Text("restart the server with these flags. A restart loses its items".to_owned())]
         }
+        Some((NodeReport { node, .. }, _)) if node.deployment.is_sentinel() => vec![FixStep::Text(
+            "on one sentinel at a time: stop it, change this in its sentinel.conf, and start it. Do not replace the file, which has the current roles"
+                .to_owned(),
+        )],
         _ => vec![FixStep::Text(
-            "restart the server with these files. A restart loses all data that is not saved to disk, so if the server is a primary, fail over first"
+            "stop the server, install its new file, and start it. That loses all data that is not saved to disk, so if the server is a primary, fail over first"
                 .to_owned(),
         )],
     }
@@ -117,7 +151,12 @@ fn shell_commands(
     let mut lines = Vec::new();
     for &index in nodes {
         for command in commands {
-            lines.push(shell_command(&report.nodes[index], report.connections.get(index), command)?);
+            lines.push(shell_command(
+                report.model,
+                &report.nodes[index],
+                report.connections.get(index),
+                command,
+            )?);
         }
     }
     Ok(lines)
@@ -132,6 +171,7 @@ fn no_user_advice(command: &ServerCommand) -> String {
 
 /// The shell line that sends one command to one node. If there is none, the error says what to do instead.
 fn shell_command(
+    model: &Model,
     report: &NodeReport<'_>,
     connection: Option<&ConnectionDetails>,
     command: &ServerCommand,
@@ -144,17 +184,24 @@ fn shell_command(
         ));
     }
     let connection = connection.ok_or_else(|| no_user_advice(command))?;
+    let words = command.args.join(" ");
+    // Pasted here, a command for a loopback address would go to a server of this machine.
+    if connection.origin == AddressOrigin::Spec
+        && connection.address_override.is_none()
+        && node.local_address(model).is_some()
+        && node.listens_only_locally()
+    {
+        let rest = if command.password.is_some() { ", with the password as its last argument" } else { "" };
+        return Err(format!("on its host, send the server `{words}`{rest}"));
+    }
     let line = match node.kind() {
         NodeKind::Server | NodeKind::Sentinel => redis_cli_command(report, connection, command),
         NodeKind::Memcached if !connection.tls_cli_args.is_empty() => {
-            return Err(format!("run `apply`, or send the server `{}` over TLS", command.args.join(" ")));
+            return Err(format!("send the server `{words}` over TLS"));
         }
         // `nc` cannot log in without the password on its command line.
         NodeKind::Memcached if node.has_memcached_login() => {
-            return Err(format!(
-                "run `apply`, or log in to the server and send `{}`",
-                command.args.join(" ")
-            ));
+            return Err(format!("log in to the server and send `{words}`"));
         }
         NodeKind::Memcached => netcat_command(connection, command),
     };

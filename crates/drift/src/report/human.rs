@@ -31,7 +31,9 @@ pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String 
     write_unreadable_items(report, &mut page);
     write_unchecked_nodes(report, &mut page);
     page.blank_line();
-    write_skipped_items(report, &mut page);
+    if options.verbose {
+        write_skipped_items(report, &mut page);
+    }
     if report.nodes.iter().flat_map(NodeReport::differences).any(is_lost_at_restart) {
         let has_apply =
             report.has_spec() && !report.nodes.iter().all(|report| report.node.platform().has_plain_files());
@@ -81,7 +83,7 @@ fn is_lost_at_restart(difference: &Change) -> bool {
     let Some(Action::Commands(commands)) = &difference.action else {
         return false;
     };
-    commands.iter().any(|command| command.is(&["CONFIG"]) || command.is(&["ACL"]))
+    commands.iter().any(|command| command.is(&["CONFIG", "SET"]) || command.is(&["ACL"]))
 }
 
 pub(super) fn unchecked_only(report: &DriftReport<'_>, options: HumanOptions) -> String {
@@ -196,8 +198,7 @@ fn write_unreadable_items(report: &DriftReport<'_>, page: &mut TerminalText) {
     }
 }
 
-/// What is never compared, such as a password that no server shows. It is the same at every run, so it gets only one
-/// line for each reason.
+/// What is never compared, such as a password that no server shows, with a line for each reason.
 fn write_skipped_items(report: &DriftReport<'_>, page: &mut TerminalText) {
     let mut by_reason: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
     for change in report.nodes.iter().flat_map(NodeReport::differences) {
@@ -257,12 +258,21 @@ fn write_totals(report: &DriftReport<'_>, page: &mut TerminalText, verbose: bool
     let counts = report.totals();
     // What is worth a mention but is not drift. It goes at the end of either form of the line.
     let mut extras = new_primaries(report);
+    let mut differences = report.nodes.iter().flat_map(NodeReport::differences);
+    // Unlike what no server shows, these could be compared on another machine.
+    let lacks_secret = |change: &Change| change.class == ChangeClass::Skipped && change.is_unchecked();
     if counts.expected_changes > 0 {
-        let differences = report.nodes.iter().flat_map(NodeReport::differences);
-        let mut unlisted =
-            differences.filter(|change| is_expected(report, change) && change.action.is_none());
-        let hint = if !verbose && unlisted.next().is_some() { " (`--all` lists them)" } else { "" };
-        extras.push(format!("{}{hint}", pluralize(counts.expected_changes, "expected change")));
+        extras.push(pluralize(counts.expected_changes, "expected change"));
+    }
+    if differences.clone().any(lacks_secret) {
+        extras.push("some passwords not compared".to_owned());
+    }
+    if !verbose
+        && differences
+            .any(|change| lacks_secret(change) || (is_expected(report, change) && change.action.is_none()))
+        && let Some(last) = extras.last_mut()
+    {
+        *last += " (`--all` lists them)";
     }
     if counts.accepted_differences > 0
         && let Some(baseline) = report.baseline
@@ -277,7 +287,9 @@ fn write_totals(report: &DriftReport<'_>, page: &mut TerminalText, verbose: bool
     let compared = pluralize(counts.nodes - counts.unchecked_nodes, "node");
     if counts.differences + counts.unchecked_or_unreadable() == 0 {
         let line = std::iter::once(format!("no drift: {compared} compared")).chain(extras);
-        page.paragraph("", &line.collect::<Vec<_>>().join("; "), GREEN);
+        // A clean run prints one line, however narrow the terminal is.
+        let line = page.paint(GREEN, &line.collect::<Vec<_>>().join("; "));
+        page.line(&line);
         return;
     }
 
@@ -315,5 +327,7 @@ fn new_primaries(report: &DriftReport<'_>) -> Vec<String> {
             && change.live == ComparedValue::Primary
     };
     let nodes = report.nodes.iter().filter(|node| node.differences().iter().any(is_new_primary));
+    // A cluster can have too many to name.
+    let nodes = nodes.filter(|node| !node.node.deployment.in_cluster());
     nodes.map(|node| format!("{} is the primary now", node.node.name())).collect()
 }

@@ -50,7 +50,7 @@ pub(super) fn render(report: &DriftReport<'_>) -> String {
 }
 
 fn node<'a>(report: &DriftReport<'a>, index: usize) -> DriftNodeJson<'a> {
-    let NodeReport { node, outcome, accepted: accepted_changes } = &report.nodes[index];
+    let NodeReport { node, outcome, accepted: accepted_changes, .. } = &report.nodes[index];
     let connection = report.connections.get(index);
     let error = outcome.as_ref().err().map(|error| ErrorJson {
         kind: error.kind().name(),

@@ -7,6 +7,7 @@ mod json;
 mod prometheus;
 #[cfg(test)]
 mod tests;
+mod usage;
 
 use cachewright_change::running::NodeReport;
 use cachewright_change::{Change, ChangeClass, ComparedValue, Subject};
@@ -62,9 +63,11 @@ pub fn emit(report: &DriftReport<'_>, format: LiveFormat, options: HumanOptions)
     match format {
         LiveFormat::Human => human::render(report, options),
         LiveFormat::Json => json::render(report),
-        LiveFormat::Junit => diagnostics::render(report, CiFormat::Junit),
-        LiveFormat::Sarif => diagnostics::render(report, CiFormat::Sarif),
-        LiveFormat::Github => diagnostics::render(report, CiFormat::Github) + &human::totals_line(report),
+        LiveFormat::Junit => diagnostics::render(report, CiFormat::Junit, options.verbose),
+        LiveFormat::Sarif => diagnostics::render(report, CiFormat::Sarif, options.verbose),
+        LiveFormat::Github => {
+            diagnostics::render(report, CiFormat::Github, options.verbose) + &human::totals_line(report)
+        }
         LiveFormat::Prometheus => prometheus::render(report),
     }
 }
@@ -118,15 +121,28 @@ fn format_wanted_value(difference: &Change) -> String {
     }
 }
 
-/// A line for each warning about the baseline or a server version.
-pub fn warnings(report: &DriftReport<'_>) -> String {
+/// A line for each warning about the baseline or a server version. With `verbose`, a version also gets its details.
+///
+/// Metrics are written from cron, which mails whatever is printed. So they come without the warning about vulnerabilities,
+/// which would be the same at each run.
+pub fn warnings(report: &DriftReport<'_>, format: LiveFormat, verbose: bool) -> String {
     let baseline = report.baseline.iter().flat_map(|baseline| {
         baseline.diagnostics.iter().filter_map(|diagnostic| {
             let location = baseline.sources.locate(diagnostic.span()?);
             Some(format!("warning: {}:{}: {}\n", location.file, location.start.line, diagnostic.title))
         })
     });
-    baseline
-        .chain(report.version_warnings.iter().map(|diagnostic| format!("warning: {}\n", diagnostic.title)))
-        .collect()
+    let mut text: String = baseline.collect();
+    for warning in report.version_warnings {
+        if format == LiveFormat::Prometheus && warning.rule.is_lint() {
+            continue;
+        }
+        text.extend(["warning: ", &warning.title, "\n"]);
+        if verbose {
+            for detail in warning.notes.iter().chain(warning.help.iter().map(|help| &help.text)) {
+                text.extend(["  ", detail, "\n"]);
+            }
+        }
+    }
+    text
 }

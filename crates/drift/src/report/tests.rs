@@ -168,6 +168,7 @@ impl Fixture {
                 node,
                 outcome: self.outcomes.get(node.name().as_str()).cloned().unwrap_or_else(|| Ok(Vec::new())),
                 accepted: if node.group_dir() == "queue" { self.accepted.clone() } else { Vec::new() },
+                counters: cachewright_live::Counters::default(),
             })
             .collect();
         let password = PasswordSource::Spec(SecretRef::Env("CATALOG_PASSWORD".to_owned()));

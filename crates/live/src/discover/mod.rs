@@ -33,8 +33,6 @@ const MAX_SERVERS: usize = 1024;
 #[derive(Debug, Clone, Copy)]
 pub struct DiscoverOptions {
     pub peers: PeerSearch,
-    /// The user guarantees that no memcached runs with `-N`; see `observe_memcached`.
-    pub without_napi_ids: bool,
     pub timeouts: Timeouts,
     /// How many servers are queried at a time.
     pub concurrency: usize,
@@ -228,12 +226,12 @@ enum SeedState {
 
 impl Seed {
     async fn read(&self, options: DiscoverOptions) -> Result<SeedState, Error> {
-        let DiscoverOptions { without_napi_ids, timeouts, .. } = options;
-        let state = detect_and_observe(&self.options, without_napi_ids, timeouts).await;
+        let timeouts = options.timeouts;
+        let state = detect_and_observe(&self.options, timeouts).await;
         // A sentinel that requires no login refuses the user that its servers need, so try again without one.
         if matches!(state, Err(Error::WrongPass(_)))
             && let Ok(state @ NodeState::Sentinel(_)) =
-                detect_and_observe(&self.without_login().options, without_napi_ids, timeouts).await
+                detect_and_observe(&self.without_login().options, timeouts).await
         {
             return Ok(SeedState::WithoutLogin(state));
         }

@@ -25,11 +25,10 @@ const LISTEN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Detects the kind of server, then reads its full state.
 pub(super) async fn detect_and_observe(
     server: &ConnectOptions,
-    without_napi_ids: bool,
     timeouts: Timeouts,
 ) -> Result<NodeState, Error> {
     if server.address.protocol == Protocol::Memcached {
-        let state = observe_memcached(server, without_napi_ids, timeouts).await?;
+        let state = observe_memcached(server, timeouts).await?;
         return Ok(NodeState::Memcached(Box::new(state)));
     }
     // The version and the mode decide what the second query must ask for.

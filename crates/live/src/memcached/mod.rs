@@ -34,19 +34,18 @@ pub struct MemcachedState {
 
 /// Reads the state that `drift` compares.
 ///
-/// Before [`SETTINGS_SAFE_SINCE`], `stats settings` crashes a server that was started with `-N`. No counter shows whether
-/// it was, and the spec may differ from the running server. So old versions are asked for their settings only if the
-/// caller knows that they run without `-N` (`without_napi_ids`). `stats` is safe in all versions.
-pub async fn observe_memcached(
-    server: &ConnectOptions,
-    without_napi_ids: bool,
-    timeouts: Timeouts,
-) -> Result<MemcachedState, Error> {
+/// The settings stay unknown if reading them would crash the server: see [`SETTINGS_SAFE_SINCE`].
+pub async fn observe_memcached(server: &ConnectOptions, timeouts: Timeouts) -> Result<MemcachedState, Error> {
     let mut session = Session::open(server, timeouts).await?;
     let requests = async {
         let stats = session.stats("").await?;
-        let is_safe = session.identity.version >= SETTINGS_SAFE_SINCE || without_napi_ids;
-        let settings = if is_safe { Some(session.stats("settings").await?) } else { None };
+        // Only with `-N` does a server count the connections that have no NAPI ID, or an unexpected one. Those on
+        // loopback have none, but a network card may give each connection its ID (measured on 1.6.18 and 1.6.38).
+        let is_counted = |name| stats.get(name).is_some_and(|count| count != "0");
+        let has_napi_ids =
+            server.has_napi_ids || is_counted("round_robin_fallback") || is_counted("unexpected_napi_ids");
+        let would_crash = has_napi_ids && session.identity.version < SETTINGS_SAFE_SINCE;
+        let settings = if would_crash { None } else { Some(session.stats("settings").await?) };
         Ok(MemcachedState::new(session, stats, settings.as_ref()))
     };
     timeout(timeouts.reply, requests).await.unwrap_or(Err(Error::Timeout))

@@ -5,6 +5,7 @@
 
 mod cluster;
 mod counters;
+mod health;
 mod healthy;
 mod jobs;
 mod primary;
@@ -21,6 +22,7 @@ use cachewright_servers::catalog::module;
 
 pub use self::cluster::{ClusterHealth, ClusterNode, ClusterNodes, ClusterView, OpenSlot};
 pub use self::counters::{CommandStats, Counters, SlabClass};
+pub use self::health::{PlacedServer, Placement, SetProblem};
 pub use self::healthy::healthy_states;
 pub use self::jobs::{Count, DataJobs};
 pub use self::primary::{Contender, choose_primary, choose_seed};

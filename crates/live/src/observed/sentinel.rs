@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use cachewright_model::peers::Address;
 use cachewright_servers::names::{CONFIG_EPOCH, DOWN_AFTER_MILLISECONDS};
 
-use super::Rows;
+use super::{Rows, SetProblem};
 use crate::RequestError;
 
 /// Two periods of hello messages (`SENTINEL_PUBLISH_PERIOD`).
@@ -134,7 +134,7 @@ impl Instance {
     }
 
     pub fn is_reachable(&self) -> bool {
-        !(self.is_down || self.is_agreed_down || self.is_disconnected)
+        SetProblem::from_instance(self).is_none()
     }
 
     pub fn address(&self) -> Address {

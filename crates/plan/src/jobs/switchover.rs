@@ -5,7 +5,7 @@
 //! `migration.rs`.
 
 use cachewright_change::Risk;
-use cachewright_live::Link;
+use cachewright_live::SetProblem;
 
 use crate::group::{Group, GroupKind, Member};
 use crate::step::{Operation, Warning};
@@ -50,12 +50,11 @@ pub enum TargetError {
 impl Member {
     /// Why a replica would make a bad primary. Lag does not count: it comes and goes, and a switchover waits for it.
     pub fn replica_problem(&self) -> Option<Problem> {
-        match self.role.link()? {
-            _ if self.data.cannot_save => Some(Problem::CannotSave),
-            Link::Syncing => Some(Problem::Syncing),
-            Link::Down => Some(Problem::LinkDown),
-            Link::Up | Link::Lagging => None,
+        let link = self.role.link()?;
+        if self.data.cannot_save {
+            return Some(Problem::CannotSave);
         }
+        SetProblem::from_link(link).filter(|problem| *problem != SetProblem::Lagging).map(Problem::Set)
     }
 }
 

@@ -6,6 +6,7 @@
 
 use super::*;
 use crate::jobs::switchover::TargetError;
+use cachewright_live::SetProblem;
 
 fn new_node(name: &str) -> Member {
     Member { is_new: true, status: Status::Stopped, data: Data::default(), ..primary(name) }
@@ -220,7 +221,7 @@ fn sentinels_must_know_the_whole_set_before_it_is_healthy() {
 fn more_full_syncs_than_replicas_within_one_wait_are_a_loop() {
     let mut group = replicated();
     let mut watch = ResyncWatch::default();
-    let syncing = Unmet { node: "b".to_owned(), problem: Problem::Syncing };
+    let syncing = Unmet { node: "b".to_owned(), problem: Problem::Set(SetProblem::Syncing) };
     // The counters of the primary at each observation. The first row is the baseline, so earlier syncs do not count.
     // Two more syncs are normal for two replicas, and a third is a loop.
     for (syncs, overflows, cause) in [

@@ -150,7 +150,7 @@ fn advice_fits_an_acl_file_and_memcached() {
     let server = Servers::by_engine(Engine::Memcached).last().unwrap();
     let pool = ["-m64", "-m128"].map(|memory| server.launch().arg(memory).arg("-vv").start());
     let [first, second] = pool.each_ref().map(url_arg);
-    let run = |command| run_in(Path::new("."), &[command, "--without-napi-ids", &first, &second]).out;
+    let run = |command| run_in(Path::new("."), &[command, &first, &second]).out;
     assert!(run("analyze").contains("[logs-every-command]"), "{}", run("analyze"));
     assert!(run("drift").ends_with("2 nodes: 1 difference on 1 node\n"), "{}", run("drift"));
 }

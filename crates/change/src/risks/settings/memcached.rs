@@ -28,8 +28,7 @@ pub(super) const RISKY: &[RiskyChange] = &[
         settings: &[MEMORY_LIMIT],
         is_safe: limit_not_lowered,
         risks: &[Risk::Eviction],
-        warning: "if more memory than the new limit is in use, items are evicted; compare the limit with `bytes` in \
-             `stats`",
+        warning: "if `bytes` in `stats` is above the new limit, items are evicted",
     },
     RiskyChange {
         settings: &[PROTOCOL],

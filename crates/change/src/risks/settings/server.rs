@@ -67,8 +67,7 @@ pub(super) const RISKY: &[RiskyChange] = &[
         settings: &[MAXMEMORY],
         is_safe: limit_not_lowered,
         risks: &[Risk::Eviction],
-        warning: "if more memory than the new limit is in use, the server evicts keys or refuses writes at once; compare \
-             the limit with `used_memory` in INFO memory",
+        warning: "if `used_memory` is above the new limit, the server evicts keys or refuses writes at once",
     },
     RiskyChange {
         settings: &[MAXMEMORY],
@@ -80,22 +79,19 @@ pub(super) const RISKY: &[RiskyChange] = &[
         settings: &[MAXMEMORY_POLICY],
         is_safe: evicts_same_keys,
         risks: &[Risk::Eviction],
-        warning: "at its memory limit, the server would evict other keys than before, or refuse writes; compare \
-                  `used_memory` and `maxmemory` in INFO memory",
+        warning: "once `used_memory` reaches `maxmemory`, the server evicts other keys than before, or refuses writes",
     },
     RiskyChange {
         settings: &[REPLICA_IGNORE_MAXMEMORY],
         is_safe: changes_to_yes,
         risks: &[Risk::Eviction],
-        warning: "a replica above its memory limit evicts keys that its primary has; compare `used_memory` and \
-                  `maxmemory` in INFO memory",
+        warning: "once its `used_memory` reaches `maxmemory`, a replica evicts keys that its primary has",
     },
     RiskyChange {
         settings: &[MAXCLIENTS],
         is_safe: limit_not_lowered,
         risks: &[Risk::Lockout],
-        warning: "once the new limit is reached, new clients are refused; compare the limit with `connected_clients` in \
-             INFO clients",
+        warning: "once `connected_clients` reaches the new limit, new clients are refused",
     },
     RiskyChange {
         settings: &[MAXCLIENTS],

@@ -89,7 +89,7 @@ impl<'s> ClusterComparison<'s> {
                 let live = if member.known_nodes.len() > 1 { State::UnknownToOthers } else { State::Alone };
                 let reason = if is_formed { "adds the node to the cluster" } else { "forms the cluster" };
                 let difference = self.changed(Subject::Cluster, "a node of the cluster", live.into());
-                out.push((member.server.report_index, difference.action(apply_action(reason))));
+                out.push((member.server.report_index, difference.action(self.apply_action(reason))));
             }
         }
         let joined: Vec<&ObservedMember<'s>> =
@@ -113,6 +113,16 @@ impl<'s> ClusterComparison<'s> {
     fn changed(&self, subject: Subject, wanted: &str, live: ComparedValue) -> Change {
         Change::new(subject, ChangeClass::Changed, ComparedValue::Text(wanted.to_owned()), live)
             .with_span(Some(self.deployment.name.span))
+    }
+
+    /// `effect` says what `apply` does about a difference.
+    fn apply_action(&self, effect: &str) -> Action {
+        Action::Manual(format!("run `{}`, which {effect}", self.apply_command()))
+    }
+
+    /// Without our units, `apply` only changes roles, members and slots, and must be told so.
+    fn apply_command(&self) -> &'static str {
+        if self.deployment.platform().has_units() { "apply" } else { "apply --no-ssh" }
     }
 
     /// The nodes that answered, followed by the nodes that are only known from their replies.
@@ -155,7 +165,7 @@ impl<'s> ClusterComparison<'s> {
             .position(|shard| shard.nodes().any(|index| self.deployment.nodes[index].id == node.id))
     }
 
-    /// Reports nodes that are not in their declared shard.
+    /// Reports nodes that are not in their declared shard, and shards that have failed over.
     fn compare_shards(
         &self,
         joined: &[&ObservedMember<'s>],
@@ -165,6 +175,13 @@ impl<'s> ClusterComparison<'s> {
         for member in joined {
             let Some(index) = self.shard_of(member.server.node) else { continue };
             if primaries[index].as_deref() == Some(member.myself.shard_primary_id()) {
+                let initial = &self.deployment.nodes[self.shards[index].primary].id;
+                if !member.myself.slots.0.is_empty() && member.server.node.id != *initial {
+                    let change = self
+                        .changed(Subject::Role, &format!("replica of {initial}"), ComparedValue::Primary)
+                        .note("a failover or a command has changed the primary of this shard");
+                    out.push((member.server.report_index, Change { class: ChangeClass::Expected, ..change }));
+                }
                 continue;
             }
             let wanted = format!("shard {}", self.shards[index].id.0);
@@ -178,9 +195,9 @@ impl<'s> ClusterComparison<'s> {
                 None => State::ShardOf(self.node_name(member.myself.shard_primary_id())),
             };
             let action = if member.myself.slots.0.is_empty() || current.is_some() {
-                apply_action("moves the node to its shard")
+                self.apply_action("moves the node to its shard")
             } else {
-                apply_action("moves the node's slots to the shards that should have them")
+                self.apply_action("moves the node's slots to the shards that should have them")
             };
             let difference = self.changed(Subject::Cluster, &wanted, live.into()).action(action);
             // A replica in the wrong shard is expected if the cluster has moved it. The cluster only does that if the
@@ -261,14 +278,14 @@ impl<'s> ClusterComparison<'s> {
         let subject = Subject::Slots(slots.to_string());
         let wanted = format!("shard {}", shard.id.0);
         let Some(id) = owner else {
-            let action = apply_action("assigns the slots if the cluster has no keys yet");
+            let action = self.apply_action("assigns the slots if the cluster has no keys yet");
             return self.changed(subject, &wanted, State::NotServed.into()).action(action);
         };
         let live = match primaries.iter().position(|primary| primary.as_deref() == Some(id)) {
             Some(index) => State::Shard(self.shards[index].id.0).into(),
             None => ComparedValue::Text(self.node_name(id)),
         };
-        self.changed(subject, &wanted, live).action(apply_action("moves the slots"))
+        self.changed(subject, &wanted, live).action(self.apply_action("moves the slots"))
     }
 
     /// The slots that `apply` would give each shard. `owner` has the ID of the node that serves each slot.
@@ -311,6 +328,7 @@ impl<'s> ClusterComparison<'s> {
                     continue;
                 }
                 let address = format!("{}:{}", node.host, node.port);
+                let apply = self.apply_command();
                 let word = cachewright_live::Address::from(node.address()).shell_word();
                 let mut difference = Change::new(
                     Subject::UnknownNode(address),
@@ -320,12 +338,12 @@ impl<'s> ClusterComparison<'s> {
                 )
                 .with_span(Some(self.deployment.name.span))
                 .action(Action::Manual(format!(
-                    "if the node is yours, add it to the spec, or run `apply` with `--trust {word}`, which removes it \
+                    "if the node is yours, add it to the spec, or run `{apply}` with `--trust {word}`, which removes it \
                      from the cluster"
                 )));
                 if !node.slots.0.is_empty() {
                     difference = difference
-                        .action(apply_action("moves the node's slots away"))
+                        .action(self.apply_action("moves the node's slots away"))
                         .note("the node serves slots");
                 }
                 out.push((member.server.report_index, difference));
@@ -342,7 +360,7 @@ impl<'s> ClusterComparison<'s> {
         if node.slots.0.is_empty() {
             difference
                 .note("the node was reset or replaced")
-                .action(apply_action("makes the cluster forget the node"))
+                .action(self.apply_action("makes the cluster forget the node"))
         } else {
             difference.note(
                 "the node was reset or replaced, but the cluster still assigns slots to its old ID, so no server \
@@ -401,7 +419,7 @@ impl<'s> ClusterComparison<'s> {
         for open in &member.myself.open_slots {
             let other = self.node_name(&open.peer_id);
             let live = if open.is_migrating { State::MovingTo(other) } else { State::MovingFrom(other) };
-            let action = apply_action("finishes the move");
+            let action = self.apply_action("finishes the move");
             let subject = Subject::Slots(open.slot.to_string());
             out.push((
                 member.server.report_index,
@@ -498,11 +516,6 @@ pub(crate) fn check_stray_node(
 /// Whether replicas may migrate to other shards (on by default; always before 7.0).
 fn allows_migration(member: &ObservedMember<'_>) -> bool {
     member.server.reported.config.boolean(CLUSTER_ALLOW_REPLICA_MIGRATION) != Some(false)
-}
-
-/// `effect` says what `apply` does about a difference.
-fn apply_action(effect: &str) -> Action {
-    Action::Manual(format!("run `apply`, which {effect}"))
 }
 
 /// Whether cluster mode is off on a server.

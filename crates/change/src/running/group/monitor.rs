@@ -305,9 +305,12 @@ impl<'s> MonitorComparison<'s> {
         if check_failed {
             return None;
         }
-        let down = DownFlags::from_instance(instance)?;
-        let note = "this sentinel cannot reach that node";
-        Some(self.changed(part, "up", State::Down(down)).note(note))
+        let change = serving::unreachable_instance(self.subject(part), instance)?;
+        Some(
+            change
+                .note("this sentinel cannot reach that node")
+                .with_span(Some(self.monitor.sentinel_set.span)),
+        )
     }
 
     /// A replica or a sentinel that is not in the spec. Sentinels never forget these on their own.

@@ -1,17 +1,17 @@
 //! Compares the roles of a deployment's servers: which one is the primary, and whether the others replicate from it.
 //!
-//! The spec only names the initial primary. After a failover another server is the primary, which is reported as an
-//! expected change and not as drift.
+//! The spec only names the initial primary. After a failover another server is the primary, which is an
+//! expected change, unless the rendered files have the roles.
 
-use cachewright_live::{Link, ObservedSet, Role, ServerState};
+use cachewright_live::{Link, ObservedSet, Role, ServerState, SetProblem};
 use cachewright_model::peers::Address;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model, Node, Topology};
-use cachewright_render::{port_setting, text_setting};
-use cachewright_servers::names::{REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT, REQUIREPASS};
+use cachewright_render::{conf_file_name, replica_address};
+use cachewright_servers::names::REQUIREPASS;
 
 use crate::running::NodeReport;
-use crate::{Action, Change, ChangeClass, ComparedValue, State, Subject};
+use crate::{Action, Change, ChangeClass, ComparedValue, ServerCommand, State, Subject};
 
 /// A server that answered.
 #[derive(Clone, Copy)]
@@ -113,32 +113,9 @@ impl ReplicationComparison<'_> {
         let should_be_replica =
             role_change(self.deployment, &format!("replica of {address}"), server.live_role(role));
         let is_initial_primary = server.node.id == self.initial_primary.id;
-        match role {
-            // A second primary.
-            Role::Primary if server.node.id != primary.id => {
-                let note = "there are two primaries, or the real primary is down and this server is empty: compare their \
-                     data first";
-                let action = format!(
-                    "save the writes that only this server has, then send it `REPLICAOF {address}` and `CONFIG \
-                     REWRITE`"
-                );
-                Some(should_be_replica.action(Action::Manual(action)).note(note))
-            }
-            Role::Primary if is_initial_primary => None,
-            // The current primary, after a failover.
-            Role::Primary => {
-                let mut note = format!(
-                    "the initial primary was {}; a failover or a command has changed the primary",
-                    self.initial_primary.id
-                );
-                if self.deployment.has_roles_in_files() {
-                    note += ". Update `initial-primary` and `replicas` before you replace the servers' files";
-                }
-                let wanted = format!("replica of {}", self.address(self.initial_primary));
-                Some(self.expected_change(server, role, &wanted).note(note))
-            }
-            // It replicates from another server than the current primary.
-            Role::Replica { .. } if role.primary() != Some(primary.id.0.as_str()) => {
+        match SetProblem::from_role(&server.node.id.0, role, Some(&primary.id.0)) {
+            Some(SetProblem::SecondPrimary) => Some(self.second_primary(should_be_replica, server, primary)),
+            Some(SetProblem::WrongPrimary) => {
                 let action = format!(
                     "make sure that {} has all data, then run `REPLICAOF {address}` and `CONFIG REWRITE`: the replica \
                      drops its own data",
@@ -146,9 +123,9 @@ impl ReplicationComparison<'_> {
                 );
                 Some(should_be_replica.action(Action::Manual(action)))
             }
-            Role::Replica { .. } if role.is_disconnected() => {
+            Some(SetProblem::Syncing | SetProblem::LinkDown) => {
                 // If the primary is down, this explains the link, so report the link only if the primary answered.
-                let (primary, _) = self.roles.iter().find(|(other, _)| other.node.id == primary.id)?;
+                let primary = self.observed(primary)?;
                 Some(explain_link(
                     should_be_replica,
                     role,
@@ -159,13 +136,62 @@ impl ReplicationComparison<'_> {
                     self.reports,
                 ))
             }
-            // The former primary, after a failover.
-            Role::Replica { .. } if is_initial_primary => Some(
+            _ if primary.id == self.initial_primary.id => None,
+            _ if *role == Role::Primary => Some(self.new_primary(server)),
+            _ if is_initial_primary => Some(
                 self.expected_change(server, role, "primary")
                     .note(format!("{} is the primary now", primary.id)),
             ),
-            Role::Replica { .. } => None,
+            _ => None,
         }
+    }
+
+    /// `None` if the node did not answer.
+    fn observed(&self, node: &Node) -> Option<&ObservedServer<'_>> {
+        self.roles.iter().map(|(server, _)| server).find(|server| server.node.id == node.id)
+    }
+
+    /// Completes the difference of a server that acts as a primary, although `primary` is the real one.
+    fn second_primary(&self, change: Change, server: &ObservedServer<'_>, primary: &Node) -> Change {
+        let note = if self.deployment.is_monitored() && self.deployment.platform().has_plain_files() {
+            "a server starts as a primary on a new file. The sentinels make it a replica within about 10 seconds, unless \
+             they do not know it yet"
+        } else {
+            "there are two primaries, or the real primary is down and this server is empty: compare their data first"
+        };
+        let Address { host, port } = replica_address(self.model, self.deployment, primary);
+        let observed = &server.reported.observed;
+        let has_nothing_to_lose =
+            !observed.has_keys() && !observed.is_loading && observed.replicas().is_empty();
+        let action = if has_nothing_to_lose && self.observed(primary).is_some() {
+            let replicate = ServerCommand::new(["REPLICAOF", &host, &port.to_string()]);
+            Action::Commands(vec![replicate, ServerCommand::new(["CONFIG", "REWRITE"])])
+        } else {
+            Action::Manual(format!(
+                "save the writes that only this server has, then send it `REPLICAOF {host} {port}` and `CONFIG REWRITE`"
+            ))
+        };
+        change.action(action).note(note)
+    }
+
+    /// Reports the current primary after a failover. That is only drift if the rendered files would undo it.
+    fn new_primary(&self, server: &ObservedServer<'_>) -> Change {
+        let old = &self.initial_primary.id;
+        let wanted = format!("replica of {}", self.address(self.initial_primary));
+        let change = self.expected_change(server, &Role::Primary, &wanted);
+        if !self.deployment.has_roles_in_files() {
+            return change.note(format!(
+                "the initial primary was {old}; a failover or a command has changed the primary"
+            ));
+        }
+        let file = conf_file_name(self.deployment.target.engine).to_owned();
+        let action = format!(
+            "in the spec, make {} the `initial-primary` and list {old} under `replicas`. Then render the files again",
+            server.node.id
+        );
+        Change { subject: Subject::File(file), class: ChangeClass::Changed, ..change }
+            .note("the rendered files are outdated: installing them makes this primary a replica, which loses writes")
+            .action(Action::Manual(action))
     }
 
     /// A role that differs from the initial one after a failover, which is not drift.
@@ -194,10 +220,8 @@ impl ReplicationComparison<'_> {
 
     /// The address of a node as `REPLICAOF` takes it: `HOST PORT`.
     fn address(&self, node: &Node) -> String {
-        let announced = text_setting(self.deployment, node, REPLICA_ANNOUNCE_IP);
-        let host = announced.unwrap_or_else(|| self.model.host(node.host).address.value.clone());
-        let port = port_setting(self.deployment, node, REPLICA_ANNOUNCE_PORT);
-        format!("{host} {}", port.unwrap_or_else(|| self.deployment.replication_port(node)))
+        let Address { host, port } = replica_address(self.model, self.deployment, node);
+        format!("{host} {port}")
     }
 }
 

@@ -1,8 +1,9 @@
 //! The machine and the zone that a server runs in.
 
-use cachewright_live::FleetAccess;
 use cachewright_model::spec::Survives;
 use cachewright_model::{AnyNode, Model};
+
+use crate::FleetAccess;
 
 /// The machine and the zone of a server. Each is `None` if it is unknown.
 #[derive(Debug, Clone, Default)]
@@ -12,9 +13,9 @@ pub struct Place {
 }
 
 impl Place {
-    /// Takes the place from `[hosts]`, or from `kubectl` for the pods of a Redis Cluster. No rule needs it for other
-    /// pods.
-    pub(crate) fn new(model: &Model, node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Self {
+    /// Takes the place from `[hosts]`, or from `kubectl` for the pods of a Redis Cluster. Other pods have
+    /// no place here.
+    pub fn new(model: &Model, node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Self {
         if node.platform().has_hosts() {
             let host = model.machine_address(node.host());
             // As for `check`, a host without a zone is a zone of its own.
@@ -31,7 +32,7 @@ impl Place {
     }
 
     /// The zone for [`Survives::Zone`], and otherwise the host.
-    pub(crate) fn failure_domain(&self, kind: Survives) -> Option<&str> {
+    pub fn failure_domain(&self, kind: Survives) -> Option<&str> {
         match kind {
             Survives::Zone => self.zone.as_deref(),
             Survives::Host | Survives::Nothing => self.host.as_deref(),
