@@ -18,7 +18,7 @@ use tempfile::TempDir;
 
 /// The first command of a host. Docker mounts the cgroups read-only, but systemd needs to create its own.
 const BOOT: &str = "for user in redis valkey memcache; do useradd --system --user-group $user; done
-    useradd --create-home ops && echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops
+    useradd --create-home ops && echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops && systemctl disable memcached
     umount -R /sys/fs/cgroup && mount -t cgroup2 cgroup2 /sys/fs/cgroup && exec /lib/systemd/systemd";
 
 /// The options of `docker run` for a container in which systemd is the init process.
@@ -66,6 +66,7 @@ impl TestHosts {
     }
 
     /// Hosts as `apt install redis-server redis-sentinel` leaves them, with both running. They keep their data in a reboot.
+    /// memcached is installed too, but stopped.
     pub(crate) fn with_debian_packages(count: usize) -> Self {
         Self::boot(count, "debian-host", ["--volume=/var/lib", "--volume=/var/log"])
     }
@@ -116,6 +117,22 @@ impl TestHosts {
         let shared = "User ops\n  StrictHostKeyChecking no\n  UserKnownHostsFile /dev/null\n  BatchMode yes";
         let config = format!("{config}Host *\n  {shared}\n  IdentityFile {}\n", key.display());
         std::fs::write(self.ssh_config(), config).unwrap();
+    }
+
+    /// Lets root on `client` log in to all hosts, as this machine does.
+    pub(crate) fn allow_ssh_from(&self, client: &TestHost) {
+        let key = self.dir.path().join("key");
+        client.write(&key.to_string_lossy(), &std::fs::read_to_string(&key).unwrap());
+        client.run(&format!("chmod 600 {}", key.display()));
+        client.write("/root/.ssh/config", &std::fs::read_to_string(self.ssh_config()).unwrap());
+    }
+
+    /// Takes the address from a host while `action` runs.
+    pub(crate) fn without_address(&self, host: &TestHost, action: impl FnOnce()) {
+        docker(&["network", "disconnect", &self.network, &host.container]);
+        action();
+        docker(&["network", "connect", "--alias", &host.name, &self.network, &host.container]);
+        assert_eq!(address_of(&host.container), host.address);
     }
 
     /// Shuts the hosts with these indexes down at the same time, and boots them again.

@@ -1,38 +1,116 @@
-//! Runs `examples/ansible` with Debian's ansible-core, on a host with Debian's Redis and its unit.
+//! Runs `examples/ansible` with Debian's ansible-core, on hosts with Debian's packages and their units.
+
+use std::path::Path;
 
 use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::wait::until;
+use serde_json::json;
 
-use crate::support::hosts::TestHosts;
-use crate::support::team::Team;
+use super::sentinel_writer::SentinelWriter;
+use crate::support::cli::{BINARY, stdout_and_stderr};
+use crate::support::hosts::{TestHost, TestHosts};
+
+const PASSWORDS: &str = "export ADMIN_PASSWORD=admin-3v9Qw7Lr APP_PASSWORD=app-2Xp8Tn5K CACHE_PASSWORD=cache-Zk3v9Qw7 \
+    OBSERVER_PASSWORD=observer-Qw7Lr2Xp REPLICA_PASSWORD=replica-Lr2Xp8Tn SENTINEL_CLIENT_PASSWORD=client-9Qw7Lr2X \
+    SENTINEL_PASSWORD=sentinel-p8Tn5KZk";
+const PLAY: &str =
+    "LC_ALL=C.UTF-8 ANSIBLE_PIPELINING=1 ansible-playbook -i inventory.ini playbook.yml </dev/null";
+
+/// The first three hosts run the Sentinel set. The last has a cache and a memcached, and is Ansible's control node.
+struct Fleet(TestHosts);
+
+impl Fleet {
+    fn start() -> Self {
+        let fleet = Fleet(TestHosts::with_debian_packages(4));
+        let control = fleet.control();
+        for name in ["cachewright.toml", "inventory.ini", "playbook.yml"] {
+            let mut text = std::fs::read_to_string(repo_path("examples/ansible").join(name)).unwrap();
+            text = text.replace(r#", "10.0.2.21""#, "").replace("10.0.2.21\n", "");
+            for (example, host) in
+                ["10.0.1.11", "10.0.2.11", "10.0.3.11", "10.0.1.21"].iter().zip(&fleet.0.hosts)
+            {
+                text = text.replace(example, &host.address);
+            }
+            control.write(&format!("/root/{name}"), &text);
+        }
+        control.install_program(Path::new(BINARY));
+        fleet.0.allow_ssh_from(control);
+        fleet
+    }
+
+    fn control(&self) -> &TestHost {
+        &self.0.hosts[3]
+    }
+
+    #[track_caller]
+    fn run(&self, script: &str) -> String {
+        self.control().run(&format!("cd /root; {PASSWORDS}; {script}"))
+    }
+
+    /// Renders the spec and runs the playbook. Returns whether that has changed anything.
+    #[track_caller]
+    fn play(&self) -> bool {
+        let output = self.run(&format!("cachewright render -o out; {PLAY}"));
+        output.matches("changed=0").count() < self.0.hosts.len()
+    }
+
+    fn wait_for_no_drift(&self) {
+        self.run("for _ in $(seq 60); do cachewright drift >/dev/null 2>&1 && exit; sleep 1; done; cachewright drift");
+    }
+}
 
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults"]
-fn the_playbook_installs_plain_files_for_debians_unit_as_root() {
-    let hosts = TestHosts::with_debian_packages(1);
-    let host = &hosts.hosts[0];
-    let address = &host.address;
-    let example = |name| std::fs::read_to_string(repo_path("examples/ansible").join(name)).unwrap();
-    let spec = example("cachewright.toml").replace(r#"10.0.1.21", "10.0.2.21"#, address);
-    assert!(spec.contains(&format!("hosts = [\"{address}\"]")), "{spec}");
-    let team = Team::empty();
-    team.write("cachewright.toml", &spec);
-    let conf = format!("out/cache/{address}/redis.conf");
-    host.write(
-        &format!("/root/{conf}"),
-        &team.run(&format!("cachewright render -o out 2>/dev/null; cat {conf}"), 0),
+fn the_playbook_rolls_out_a_restart_after_a_failover_as_root() {
+    let fleet = Fleet::start();
+    let hosts = &fleet.0.hosts;
+    let refused = fleet.control().try_run(&format!("cd /root; cachewright render -o out; {PLAY}"));
+    assert!(stdout_and_stderr(&refused).contains("failed=1"), "it ran without the passwords");
+    assert_eq!(hosts[0].run("redis-cli PING"), "PONG", "the failed run has changed the server");
+    assert!(fleet.play());
+    fleet.wait_for_no_drift();
+
+    // The primary stops, and the sentinels replace it.
+    let primary = "REDISCLI_AUTH=$SENTINEL_CLIENT_PASSWORD redis-cli -h h2 -p 26379 SENTINEL get-master-addr-by-name sessions";
+    fleet.run("until REDISCLI_AUTH=$ADMIN_PASSWORD redis-cli -h h1 --user admin INFO | grep -c state=online | grep 2; do sleep 1; done");
+    hosts[0].run("systemctl stop redis-server");
+    until("the sentinels have failed over", || {
+        !fleet.run(primary).starts_with(&format!("{}\n", hosts[0].address))
+    });
+    hosts[0].run("systemctl start redis-server");
+    fleet.wait_for_no_drift();
+
+    let mut writer = SentinelWriter::start(&json!({
+        "sentinels": hosts[..3].iter().map(|host| (&host.address, 26379)).collect::<Vec<_>>(),
+        "name": "sessions",
+        "sentinel": { "password": fleet.run("echo $SENTINEL_CLIENT_PASSWORD") },
+        "server": { "username": "app", "password": fleet.run("echo $APP_PASSWORD") },
+    }));
+    fleet.run("sed -i -e '/^config.appendonly/a config.databases = 32' -e 's/= 256/= 128/' cachewright.toml");
+    assert!(fleet.play());
+    writer.assert_nothing_lost();
+    fleet.wait_for_no_drift();
+    assert!(!fleet.play(), "the files that the servers have rewritten count as changed");
+
+    // At a boot, the units start before their host has its address.
+    let late = fleet.control();
+    fleet.0.without_address(late, || {
+        late.run("systemctl restart --no-block redis-server memcached");
+        until("Redis has failed to start, twice", || {
+            late.run("systemctl show --value -p NRestarts redis-server").parse::<u32>().unwrap() >= 2
+        });
+    });
+    fleet.wait_for_no_drift();
+
+    // A server that only listens on loopback is reached through ssh.
+    let address = &hosts[0].address;
+    hosts[0].run("systemctl start memcached");
+    fleet.control().write(
+        "/root/local.toml",
+        &format!(
+            "[memcached.local]\nversion = '1.6'\nhosts = ['{address}']\nconfig.listen = '127.0.0.1'\nconfig.user = 'memcache'"
+        ),
     );
-    host.write("/root/playbook.yml", &example("playbook.yml"));
-
-    let play =
-        format!("LC_ALL=C.UTF-8 ansible-playbook -c local -i {address}, /root/playbook.yml </dev/null");
-    assert!(!host.try_run(&play).status.success(), "it ran without the password");
-    assert_eq!(host.run("redis-cli PING"), "PONG", "the failed run has changed the server");
-    let password = "CACHE_PASSWORD=Zk3v9Qw7Lr2Xp8Tn";
-    assert!(host.run(&format!("{password} {play}")).contains("changed=2"));
-    assert!(host.run(&format!("{password} {play}")).contains("changed=0"));
-
-    assert!(host.run("redis-cli PING || :").contains("NOAUTH"));
-    team.run(&format!("{password} cachewright drift"), 0);
-    host.run(&format!("{password}; REDISCLI_AUTH=$CACHE_PASSWORD redis-cli CONFIG SET timeout 77"));
-    assert!(team.run(&format!("{password} cachewright drift"), 1).contains("timeout  77"));
+    assert!(fleet.run("cachewright drift local.toml || :").contains("only listens on 127.0.0.1"));
+    fleet.run("cachewright drift local.toml --via ssh");
 }

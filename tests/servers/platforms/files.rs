@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use cachewright_model::{AnyNode, Topology};
 use cachewright_render::NodeLayout;
-use cachewright_servers::catalog::Version;
 use cachewright_test_fleets::local_fleet::{ADMIN, LocalFleet};
 use cachewright_test_fleets::passwords::Passwords;
 use cachewright_test_fleets::random_spec;
@@ -16,10 +15,12 @@ use cachewright_test_servers::port::Port;
 use cachewright_test_servers::sampling::is_exhaustive;
 use cachewright_test_servers::servers::{Engine, Server, Servers, in_parallel};
 use cachewright_test_servers::target::target;
-use cachewright_test_servers::tls::Certificates;
+use cachewright_test_servers::tls::{Certificates, Terms};
 use cachewright_test_servers::tools::Background;
 use cachewright_test_servers::{random, wait};
+use serde_json::json;
 
+use super::sentinel_writer::SentinelWriter;
 use crate::support::cli::capture;
 use crate::support::team::Team;
 
@@ -123,42 +124,184 @@ fn a_server_without_a_port_is_compared_through_its_socket() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn a_sentinel_set_has_its_roles_and_passwords_and_keeps_them_after_a_failover() {
+fn drift_connects_to_where_a_server_listens() {
+    let server = Servers::get(Engine::Redis, "7.4");
+    let certificates = Certificates::generate().issue(Terms::lasting());
+    let reserved = Port::reserve();
+    let port = reserved.number();
+    let only_tls = format!(
+        "[redis.cache.config]\nport.override = 0\ntls-port = {port}\ntls-cert-file = '{}'\ntls-key-file = '{}'\ntls-ca-cert-file = '{}'",
+        certificates.cert(),
+        certificates.key(),
+        certificates.ca_cert()
+    );
+    for keys in [
+        format!("hosts = ['127.0.0.9:{port}']\nconfig.bind = '127.0.0.1'"),
+        format!("config.port.override = {port}"),
+        only_tls,
+    ] {
+        Project::new(server, &keys).start();
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_server_that_cannot_save_in_its_directory_is_drift() {
+    let reserved = Port::reserve();
+    let mut project =
+        Project::new(Servers::get(Engine::Redis, "7.4"), &format!("port = {}", reserved.number()));
+    project.run("cachewright render -o out", 0);
+    // As systemd starts it. The test ends before the server would save.
+    project.spawn("cd / && redis-server ~/repo/out/cache/localhost/redis.conf");
+    project.wait_for("cachewright drift | grep writable");
+    project.assert_drift("", "/ → a writable directory");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_risky_change_gets_its_numbers_and_a_command_that_does_no_harm() {
+    let reserved = Port::reserve();
+    let port = reserved.number();
+    let keys = format!("port = {port}\nconfig = {{ maxmemory = '10mb', maxmemory-policy = 'allkeys-lru' }}");
+    let mut project = Project::new(Servers::get(Engine::Redis, "7.4"), &keys);
+    project.start();
+    assert_eq!(project.run("cachewright drift 2>/dev/null", 0), "no drift: 1 node compared\n");
+    assert_eq!(project.run("cachewright drift --format prometheus 2>&1 >/dev/null", 0), "");
+
+    let change = format!("cli -p {port} CONFIG SET maxmemory 100mb maxmemory-policy noeviction");
+    project.run(&change, 0);
+    assert!(project.run("cachewright drift", 1).contains("B of 10MB, so you can run"));
+    project.run("cachewright drift | grep '^ *redis-cli' | sh; cachewright drift", 0);
+
+    // Now the lower limit would evict the key.
+    project.run(&format!("{change}; cli -p {port} SETRANGE large 12000000 x"), 0);
+    project.run("cachewright drift | grep '^ *redis-cli' | sh", 0);
+    assert!(project.assert_drift("", "maxmemory").contains("so the risk applies now"));
+    assert_eq!(project.run(&format!("cli -p {port} EXISTS large"), 0), "1\n");
+}
+
+/// Installs new files as a configuration tool does that knows nothing of roles: on one server after the other, each as soon
+/// as the last one runs again.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_roll_out_after_a_failover_loses_no_write() {
+    let certificates = Certificates::generate().issue(Terms::lasting());
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let ports = Port::reserve_range(6, false);
-        let primary = ports[0].number();
+        let reserved = Port::reserve_range(6, false);
+        let ports: Vec<u16> = reserved.iter().map(Port::number).collect();
+        let [cert, key, authority] = [certificates.cert(), certificates.key(), certificates.ca_cert()];
+        let has_tls = server.engine == Engine::Valkey && server.has_tls();
+        let mut tls = String::new();
+        let mut login = json!({ "password": "first-secret" });
+        if has_tls {
+            tls =
+                format!("tls = {{ cert-file = '{cert}', key-file = '{key}', ca-cert-file = '{authority}' }}");
+            login = json!({
+                "password": "first-secret", "ssl": true, "ssl_certfile": cert, "ssl_keyfile": key, "ssl_ca_certs": authority,
+            });
+        }
         let keys = format!(
-            "topology = 'sentinel'\ninitial-primary = '127.0.0.1:{primary}'\nreplicas = {}\n\
-             sentinel = {{ set = 'main', quorum = 2, down-after-milliseconds = 5000, failover-timeout = 10000 }}\n\
-             replication = {{ user = 'replica', password.env = 'OTHER' }}\n\
-             config = {{ requirepass.env = 'PW', repl-diskless-sync-delay = 0 }}\n\
+            "topology = 'sentinel'\ninitial-primary = '127.0.0.1:{}'\nreplicas = {}\n{tls}\n\
+             sentinel = {{ set = 'main', quorum = 2 }}\nreplication = {{ user = 'replica', password.env = 'OTHER' }}\n\
+             config = {{ requirepass.env = 'PW', appendonly = true, repl-diskless-sync-delay = 0 }}\n\
              [sentinels.main]\nversion = '{}'\nhosts = {}\nauth = {{ user = 'sentinel', password.env = 'OTHER' }}\n\
-             config.requirepass.env = 'PW'",
-            host_list(&ports[1..3]),
+             config.requirepass.env = 'PW'\n{tls}",
+            ports[0],
+            host_list(&reserved[1..3]),
             server.minor(),
-            host_list(&ports[3..]),
+            host_list(&reserved[3..]),
         );
         let mut project = Project::new(server, &keys);
         project.start();
-        for port in &ports {
-            project.run(&format!("cli -p {} INFO 2>&1 | grep NOAUTH", port.number()), 0);
-        }
-        let cli = |index: usize| format!("REDISCLI_AUTH=$PW cli -p {}", ports[index].number());
-        project.wait_for(&format!("{} INFO | grep connected_slaves:2", cli(0)));
-        project.run(&format!("{} CONFIG SET timeout 77", cli(1)), 0);
-        project.assert_drift("", "timeout  77");
-        project.run(&format!("{} CONFIG SET timeout 0", cli(1)), 0);
+        // Redis 6.0 cannot hold writes during a switchover. Nobody writes yet.
+        let failover = format!("cachewright failover cache --to 127.0.0.1-{} --yes", ports[1]);
+        project.run(&format!("{failover} --accept data-loss"), 0);
+        let mut writer = SentinelWriter::start(&json!({
+            "sentinels": ports[3..].iter().map(|port| ("127.0.0.1", port)).collect::<Vec<_>>(),
+            "name": "cache",
+            "sentinel": login,
+            "server": login,
+        }));
 
-        // The failover rewrites every file. The servers must still start on those.
-        project.running.remove(0);
-        project.wait_for(&format!("{{ {} INFO; {} INFO; }} | grep connected_slaves:1", cli(1), cli(2)));
-        let is_second_primary = project.run(&format!("{} ROLE", cli(1)), 0).starts_with("master");
-        let replica = if is_second_primary { 2 } else { 1 };
-        project.running.remove(replica - 1);
+        project.run("sed -i 's/appendonly = true/&, databases = 32/' cachewright.toml", 0);
+        project.run("cachewright render -o new --with-secrets", 0);
         let engine = server.engine.name();
-        project.spawn(&format!("{engine}-server out/cache/*-{}/*.conf", ports[replica].number()));
-        project.wait_for(&format!("{} INFO | grep master_link_status:up", cli(replica)));
+        let options = if has_tls {
+            format!("--tls --cert {cert} --key {key} --cacert {authority}")
+        } else {
+            String::new()
+        };
+        for port in &ports[..3] {
+            let cli = format!("REDISCLI_AUTH=$PW cli -p {port} {options}");
+            let file = format!("cache/127.0.0.1-{port}/{engine}.conf");
+            project.run(&format!("{cli} SHUTDOWN"), 0);
+            project.running.remove(0);
+            project.run(&format!("cp new/{file} out/{file}"), 0);
+            project.spawn(&format!("{engine}-server out/{file}"));
+            project.wait_for(&format!("{cli} PING | grep PONG"));
+            writer.assert_nothing_lost();
+        }
+        project.wait_for("cachewright drift");
+        writer.assert_nothing_lost();
+
+        // The sentinels keep their files, and get a later change as commands.
+        project.run("sed -i 's/quorum = 2/&, down-after-milliseconds = 20000/' cachewright.toml", 0);
+        project.run(&format!("cachewright drift | grep '{engine}-cli' | sh; cachewright drift"), 0);
     });
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_failover_without_sentinels_outdates_the_files() {
+    let reserved = Port::reserve_range(2, false);
+    let [first, second] = [0, 1].map(|index| reserved[index].number());
+    let keys = format!(
+        "topology = 'replicated'\ninitial-primary = '127.0.0.1:{first}'\nreplicas = ['127.0.0.1:{second}']\n\
+         config.repl-diskless-sync-delay = 0"
+    );
+    let mut project = Project::new(Servers::get(Engine::Redis, "7.4"), &keys);
+    project.start();
+    project.run("cachewright failover cache --yes", 0);
+    assert!(project.run("cachewright drift", 1).contains("the rendered files are outdated"));
+    project.run(
+        &format!(
+            "sed -i -e '/^initial/s/{first}/{second}/' -e '/^replicas/s/{second}/{first}/' cachewright.toml"
+        ),
+        0,
+    );
+    project.run("cachewright drift", 0);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn roles_that_break_survives_are_drift_until_the_printed_command_has_run() {
+    let reserved = Port::reserve_range(2, true);
+    let [first, second] = [0, 1].map(|index| reserved[index].number());
+    let keys = format!(
+        "topology = 'cluster'\nhosts = ['127.0.0.2', '127.0.0.3', '127.0.0.4']\nport = {first}\nshards = 3\nreplicas = 1\n\
+         survives = 'host'\nconfig.repl-diskless-sync-delay = 0"
+    );
+    let mut project = Project::new(Servers::get(Engine::Redis, "7.4"), &keys);
+    project.start();
+    let assert_fix_works = |problem: &str, command: &str| {
+        project.wait_for(&format!("cachewright drift | tr -s ' \\n' ' ' | grep '{problem}'"));
+        project.wait_for(&format!("cachewright analyze --for 100ms | grep 'cachewright {command}'"));
+        project.run(&format!("cachewright drift | sed -n 's/^ *cachewright {command}.*/& --yes/p' | sh"), 0);
+        project.wait_for("cachewright drift");
+    };
+
+    // One host gets a second primary.
+    project.run(&format!("cachewright failover cache --to 127.0.0.3-{second} --yes"), 0);
+    project.run("sed /survives/d cachewright.toml >any.toml; cachewright drift any.toml", 0);
+    project.run("cachewright drift any.toml --deny expected", 1);
+    assert_fix_works("2 of 3 voters", "failover");
+
+    // Two replicas swap their primaries, so that one is on the host of its primary.
+    for (replica, primary) in [(2, 2), (3, 4)] {
+        let id = format!("$(cli -h 127.0.0.{primary} -p {first} CLUSTER MYID)");
+        project.run(&format!("cli -h 127.0.0.{replica} -p {second} CLUSTER REPLICATE {id} | grep OK"), 0);
+    }
+    assert_fix_works("together with its replicas", "apply");
 }
 
 #[test]
@@ -198,13 +341,11 @@ fn memcached_runs_on_its_flags() {
         );
         project.assert_drift("", "memory-limit  100");
 
-        // An option that was not read is never taken for a match.
-        project.run(
-            "sed -i s/128/100/ cachewright.toml; echo 'config.max-item-size = \"2m\"' >>cachewright.toml",
-            0,
-        );
-        let code = if server.catalog_version() < Version::new(1, 6, 40) { 3 } else { 1 };
-        assert!(project.run("cachewright drift", code).contains("max-item-size"));
+        // Also an old version shows the options that only `stats settings` has.
+        project.running.clear();
+        project.spawn("memcached $(cat out/cache/*/memcached.argv) --disable-evictions");
+        project.wait_for("cachewright drift | grep disable-evictions");
+        project.assert_drift("", "disable-evictions");
     }
 }
 
@@ -212,8 +353,7 @@ fn memcached_runs_on_its_flags() {
 #[ignore = "needs servers: run scripts/test"]
 fn drift_of_a_file_uses_its_password_and_its_names_of_commands() {
     let server = Servers::get(Engine::Redis, "7.4");
-    for (name, code, fix) in
-        [("settings", 1, "settings SET maxmemory 100mb"), ("\"\"", 3, "restart the server")]
+    for (name, code, fix) in [("settings", 1, "settings SET maxmemory 100mb"), ("\"\"", 3, "stop the server")]
     {
         let lines = ["maxmemory 100mb", "requirepass in-the-file", &format!("rename-command CONFIG {name}")];
         let running = server.launch().lines(lines).arg("--maxmemory").arg("50mb").start();
@@ -290,8 +430,10 @@ fn runs_as_declared(server: &Server, fleet: &LocalFleet, node: &AnyNode<'_>) -> 
         let passwords = fleet.passwords.as_ref().expect("it has started without its secrets");
         running.set_login(admin.and(Some(ADMIN)), &passwords.value(password));
     }
-    let has_primary = matches!(deployment.topology, Topology::Replicated { .. } | Topology::Sentinel { .. });
-    let is_replica = has_primary && !deployment.is_initial_primary(node.node);
+    // Behind Sentinel, a plain file has no role.
+    let has_role = matches!(deployment.topology, Topology::Replicated { .. })
+        || (deployment.is_monitored() && !is_plain);
+    let is_replica = has_role && !deployment.is_initial_primary(node.node);
     assert_eq!(running.info_field("role").as_deref() == Some("slave"), is_replica);
     true
 }

@@ -9,6 +9,7 @@ mod kubernetes;
 mod object_store;
 mod redis_cloud;
 mod redis_enterprise;
+mod sentinel_writer;
 mod switch;
 mod terraform;
 
