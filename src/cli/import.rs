@@ -29,7 +29,6 @@ const CONCURRENCY: usize = 64;
 const DEFAULT_SPEC: &str = "imported.toml";
 
 #[derive(Debug, clap::Args)]
-#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(super) struct ImportArgs {
     /// Configuration files (redis.conf, sentinel.conf, ACL files, memcached.conf), Kubernetes manifests, Compose files,
     /// Terraform, or the output of `aws elasticache describe-*`; `-` reads standard input

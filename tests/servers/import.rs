@@ -219,7 +219,14 @@ fn loaded_users(server: &Server, text: &[u8]) -> String {
 fn acl_files_give_the_same_users(corpus: &Corpus) {
     let server = Servers::get(Engine::Redis, "7.0");
     assert_lossless(&accepted_files(corpus, "acl"), corpus.min_file_count(3, 10), |path| {
-        let (file, spec) = import_and_render(path, "7.0", "users.acl")?;
+        let (conf, spec) = import_and_render(path, "7.0", "redis.conf")?;
+        // The `user` lines of a plain file also make an ACL file, once their quotes are gone.
+        let conf = ConfDoc::parse(conf.as_slice());
+        let mut file = Vec::new();
+        for (_, line) in conf.directives().filter(|(_, line)| line.has_name("user")) {
+            let rules: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
+            file.extend([b"user ", &rules.join(&b' ')[..], b"\n"].concat());
+        }
         let before = loaded_users(server, &std::fs::read(path).unwrap());
         let after = loaded_users(server, &file);
         Ok(if before == after { Vec::new() } else { vec![before, after, spec] })
@@ -412,6 +419,9 @@ fn running_servers_are_taken_over() {
         root,
         &["import", names[0], names[1], "-o", "shop.toml", "--secrets", "secrets.env", "--version", "7.0"],
     );
+    let spec = std::fs::read_to_string(root.join("shop.toml")).unwrap();
+    std::fs::write(root.join("shop.toml"), spec.replace(r#"platform = "files""#, r#"platform = "hosts""#))
+        .unwrap();
     succeed(root, &["check", "shop.toml"]);
     succeed(root, &["render", "shop.toml", "-o", "out"]);
 

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::Span;
 use cachewright_model::peers::Network;
 use cachewright_model::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
-use cachewright_model::{LineKey, UnknownScope};
+use cachewright_model::{Derivation, LineKey, ReadConfig, UnknownScope};
 use cachewright_scan::ConfigKind;
 use cachewright_servers::names::{
     ACLFILE, CLUSTER_ENABLED, DIR, INCLUDE, MASTERAUTH, MASTERUSER, PRIMARYAUTH, PRIMARYUSER, REPLICAOF,
@@ -90,6 +90,7 @@ pub(super) fn add_settings(
 /// The settings in which a server differs from its node in the skeleton, under their keys in a spec.
 fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> RawTable {
     let server = instance.server;
+    let is_plain = instance.platform.has_plain_files();
     let mut settings = RawTable::default();
     // The settings for a monitored primary are in the table of its deployment.
     for (key, _) in instance.config.entries().filter(|(key, _)| key.primary().is_none()) {
@@ -105,7 +106,7 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
             REPLICAOF => continue,
             // The content of a file that we could read is in the spec, so `aclfile` and `include` are not copied.
             ACLFILE if instance.config.users.incomplete_reason().is_none() => {
-                if let Some(path) = acl_file_to_keep(instance) {
+                if !is_plain && let Some(path) = acl_file_to_keep(instance) {
                     settings.set(ACLFILE, overriding(RawValue::Text(path), span), span);
                 }
                 continue;
@@ -113,6 +114,8 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
             INCLUDE if server.unknowns.iter().all(|unknown| unknown.scope != UnknownScope::AnySetting) => {
                 continue;
             }
+            // Plain files keep a relative `dir`, and that of a sentinel, under `config`.
+            DIR if is_plain && (server.kind == ConfigKind::Sentinel || instance.data_dir().is_none()) => {}
             DIR => {
                 // A sentinel has no data, and its usual `dir /tmp` is no place for its working file.
                 // Containers on the host's network become neighbors on one host, but each had a file system of its own.
@@ -134,6 +137,15 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
             value = overriding(value, span);
         }
         settings.set(key.name_in(&node.config.target), value, span);
+    }
+    // A spec gives new names to the data files of nodes that may share a directory. This server would then start empty.
+    for (key, _) in node.config.entries().filter(|(key, _)| instance.config.entry(key).is_none()) {
+        if is_plain
+            && node.derivation(key) == Some(Derivation::NodeName)
+            && let Some(default) = instance.config.text(key.name())
+        {
+            settings.set(key.name(), RawValue::Text(default), Span::default());
+        }
     }
     settings
 }

@@ -177,8 +177,11 @@ fn skipped_outcome(line: &SkippedLine, sources: &Sources) -> LineOutcome {
 fn line_outcome(key: &LineKey, instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> LineOutcome {
     let derivation = if let LineKey::Setting(key) = key { node.derivation(key) } else { None };
     let is_equal = match key.name() {
-        // A running server reports its `aclfile`, so another path in the spec will show as drift.
-        ACLFILE if instance.server.live.is_some() && !instance.agrees_with(&node.config, key) => {
+        // A running server reports its `aclfile`, so another path in the spec will show as drift. A plain file has none.
+        ACLFILE
+            if (instance.server.live.is_some() || instance.platform.has_plain_files())
+                && !instance.agrees_with(&node.config, key) =>
+        {
             return LineOutcome::Rederived(Derivation::Users);
         }
         // The lines of the files that they name are compared instead.

@@ -109,6 +109,9 @@ impl Platform {
     }
 
     /// The platform with plain files. A spec has it if it has neither `platform` nor a `[hosts]` table.
+    ///
+    /// # Panics
+    /// If the built-in table of platforms lacks it.
     pub fn plain_files() -> Platform {
         Self::all().find(|platform| platform.has_plain_files()).expect("the table has such a row")
     }

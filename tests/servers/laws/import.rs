@@ -37,7 +37,8 @@ fn count_nodes(drift_report: &str) -> usize {
 fn drifted_settings(drift_report: &Value) -> BTreeSet<&str> {
     let nodes = drift_report["nodes"].as_array().unwrap();
     let differences = nodes.iter().flat_map(|node| node["differences"].as_array().unwrap());
-    differences.filter_map(|difference| difference["name"].as_str()).collect()
+    let compared = differences.filter(|difference| difference["class"] != "skipped");
+    compared.filter_map(|difference| difference["name"].as_str()).collect()
 }
 
 #[test]
@@ -122,34 +123,32 @@ fn run_with_secrets(dir: &Path, line: &str) -> Run {
 const NO_DRIFT: Handwritten =
     Handwritten { lines: "", acl_file: None, only_on_replica: "", expected_drift: None };
 
+const NO_ACL_FILE: Option<(&[&str], &str)> =
+    Some((&["aclfile"], "a plain file has its users as `user` lines"));
+
 const HANDWRITTEN: [Handwritten; 8] = [
     Handwritten { lines: "dir DATA/\nrequirepass word\nmasterauth word", ..NO_DRIFT },
     Handwritten { lines: "dir DATA\ndir ./\nrequirepass word\nmasterauth word", ..NO_DRIFT },
     Handwritten {
         lines: "dir DATA\naclfile users.acl\nmasterauth word",
         acl_file: Some("DATA/users.acl"),
+        expected_drift: NO_ACL_FILE,
         ..NO_DRIFT
     },
     Handwritten {
         lines: "dir DATA\naclfile ./my.acl\nmasterauth word",
         acl_file: Some("DATA/my.acl"),
+        expected_drift: NO_ACL_FILE,
         ..NO_DRIFT
     },
     Handwritten {
         lines: "dir DATA\naclfile ETC/users.acl\nmasterauth word",
         acl_file: Some("ETC/users.acl"),
-        expected_drift: Some((
-            &["aclfile"],
-            "start.sh writes the ACL file, and this one may be read-only or shared",
-        )),
+        expected_drift: NO_ACL_FILE,
         ..NO_DRIFT
     },
     Handwritten {
         lines: "dir DATA\nuser default on >word ~* &* +@all\nuser app on >other ~* +get\nmasterauth word",
-        expected_drift: Some((
-            &["aclfile"],
-            "a server takes its users from lines or from a file, and a spec renders a file",
-        )),
         ..NO_DRIFT
     },
     Handwritten {
@@ -161,11 +160,7 @@ const HANDWRITTEN: [Handwritten; 8] = [
         )),
         ..NO_DRIFT
     },
-    Handwritten {
-        lines: "dir ./\nrequirepass word\nmasterauth word",
-        expected_drift: Some((&["dir"], "a file does not show where its server was started")),
-        ..NO_DRIFT
-    },
+    Handwritten { lines: "dir ./\nrequirepass word\nmasterauth word", ..NO_DRIFT },
 ];
 
 #[test]

@@ -86,7 +86,9 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>], resolver: &Resol
     }
     add_listed_nodes(instances, resolver, &mut groups);
     let clustered: BTreeSet<usize> = groups.iter().flat_map(|group| group.members.clone()).collect();
-    for set in resolver.sets() {
+    let mut sets = resolver.sets();
+    add_listed_replicas(instances, resolver, &mut sets);
+    for set in sets {
         let members: Vec<usize> = set.servers().filter(|index| !clustered.contains(index)).collect();
         // A primary that only sentinels mention still becomes a deployment, without members.
         let is_only_monitored = set.known_primary().is_none() && !set.sentinels.is_empty();
@@ -133,6 +135,28 @@ fn add_listed_nodes(instances: &[ImportedInstance<'_>], resolver: &Resolver, clu
             cluster.members.push(index);
         }
     }
+}
+
+/// Adds each server that has no role in its file to the set whose sentinels list it as a replica. They assign its role.
+fn add_listed_replicas(instances: &[ImportedInstance<'_>], resolver: &Resolver, sets: &mut Vec<ReplicaSet>) {
+    let is_alone = |set: &mut ReplicaSet| set.replicas.is_empty() && set.sentinels.is_empty();
+    let mut alone: Vec<ReplicaSet> = sets.extract_if(.., is_alone).collect();
+    for set in sets.iter_mut() {
+        for (index, name) in &set.sentinels {
+            let sentinel = &instances[*index];
+            for (host, port) in sentinel.monitor(name).replicas {
+                let listed = resolver.resolve(&sentinel.endpoint, &Address { host, port });
+                let Some(listed) = listed.filter(|index| instances[*index].server.live.is_none()) else {
+                    continue;
+                };
+                if alone.extract_if(.., |other| other.known_primary() == Some(listed)).count() > 0 {
+                    set.replicas.push(listed);
+                }
+            }
+        }
+    }
+    sets.extend(alone);
+    sets.sort_by(|a, b| a.primary.cmp(&b.primary));
 }
 
 /// The indexes of the sentinels of each set. Sentinels that monitor the same group are in the same set.

@@ -81,7 +81,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if let Some(((first, other), further_clashes)) = pairs.split_first() {
             diagnostics.push(if model.peers.declares(other.node) {
                 diagnostic_for_files(first, other)
-            } else if other.dir == WORKING_DIR {
+            } else if !other.dir.starts_with('/') {
                 diagnostic_for_working_dir(first, other)
             } else {
                 diagnostic(model, first, other, further_clashes)
@@ -221,7 +221,7 @@ fn diagnostic_for_files(first: &DataDirClaim<'_>, other: &DataDirClaim<'_>) -> D
     Diagnostic { level: Level::Warning, ..diagnostic }
 }
 
-/// The finding for plain files without `dir`. It is only a warning, because the servers may start in different directories.
+/// The finding for plain files without an absolute `dir`. It is only a warning, because the servers may start in different directories.
 fn diagnostic_for_working_dir(first: &DataDirClaim<'_>, other: &DataDirClaim<'_>) -> Diagnostic {
     let [first_name, other_name] =
         [first, other].map(|server| AnyNode::new(server.servers, server.node).name());
