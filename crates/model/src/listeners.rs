@@ -47,6 +47,15 @@ impl<'m> ListenAddress<'m> {
         is_wildcard(self.host)
     }
 
+    /// Whether this is a wildcard that includes the specific address `other`. Linux lets a server listen on only one of them.
+    pub fn covers(&self, other: &Self) -> bool {
+        let is_ipv6 = |address: &Self| address.host.contains(':');
+        self.is_wildcard()
+            && !other.is_wildcard()
+            && is_ipv6(self) == is_ipv6(other)
+            && self.port == other.port
+    }
+
     /// Whether only DNS knows which address it is.
     pub fn is_name(&self) -> bool {
         self.host.parse::<IpAddr>().is_err() && !self.is_wildcard() && !is_loopback(self.host)
@@ -86,7 +95,9 @@ impl<'m> AnyNode<'m> {
         }
         let declared = model.machine_address(self.host());
         let mut addresses = self.listen_addresses();
-        addresses.retain(|address| !address.is_without_tls);
+        addresses.retain(|address| {
+            !address.is_without_tls && address.port.is_none_or(|port| port == self.client_port())
+        });
         if addresses
             .iter()
             .any(|address| address.is_wildcard() || address.is_name() || same_host(address.host, declared))

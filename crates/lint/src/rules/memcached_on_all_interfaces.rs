@@ -56,7 +56,7 @@ mod tests {
 
     #[test]
     fn wildcard_addresses_need_authentication() {
-        for everywhere in ["0.0.0.0", "[::]", "0.0.0.0:11211", "10.0.0.1,0.0.0.0"] {
+        for everywhere in ["0.0.0.0", "[::]", "0.0.0.0:11211", "10.0.0.1,[::]"] {
             let listen = format!("listen = \"{everywhere}\"");
             assert_eq!(
                 check_on_address("10.0.0.1", &listen),

@@ -1,7 +1,7 @@
 //! Detects sentinels that other hosts can reach and control without authentication.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Owner};
-use cachewright_model::access::{Reachability, node_reachability};
+use cachewright_model::access::{Reachability, node_reachability, requires_client_certificate};
 use cachewright_model::{Deployment, Model, Node, Origin};
 use cachewright_servers::names::{ACLFILE, REQUIREPASS, USER};
 
@@ -28,10 +28,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The sentinels of a set that are known to let other hosts in without a login.
 pub(super) fn open_sentinels<'m>(model: &'m Model, set: &'m Deployment) -> impl Iterator<Item = &'m Node> {
-    let may_be_closed = set.tls.is_some() || set.has_invalid(&AUTH_DIRECTIVES);
+    let may_be_closed = set.has_invalid(&AUTH_DIRECTIVES);
     set.nodes.iter().filter(move |node| {
         let reach = node_reachability(model, &set.shared_settings, node);
-        !may_be_closed && reach > Some(Reachability::Host) && !requires_auth(set, node)
+        let is_closed = requires_auth(set, node) || requires_client_certificate(set, node);
+        !may_be_closed && !is_closed && reach > Some(Reachability::Host)
     })
 }
 
@@ -53,6 +54,12 @@ mod tests {
         let spec = &Example::failing(super::RULE).spec;
         assert_eq!(rule_names(&spec.replace("open-sentinels = \"warn\"", "")), [""; 0]);
         assert_eq!(rule_names(&spec.replace("10.0.", "127.0.")), [""; 0]);
+        let tls =
+            "[sentinels.main]\ntls.cert-file = \"/c\"\ntls.key-file = \"/k\"\ntls.ca-cert-file = \"/a\"\n";
+        for (keys, is_open) in [("", false), ("tls.auth-clients = \"no\"\n", true)] {
+            let found = rule_names(&spec.replace("[sentinels.main]\n", &format!("{tls}{keys}")));
+            assert_eq!(found.contains(&"open-sentinels"), is_open, "{found:?}");
+        }
         let observer = "[sentinels.main]\nobserver = { user = \"drift\", password = { env = \"O\" } }\n";
         assert_eq!(rule_names(&spec.replace("[sentinels.main]\n", observer)), ["open-sentinels"]);
     }

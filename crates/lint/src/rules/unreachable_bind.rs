@@ -55,8 +55,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(of_sentinels.filter(|found| reported.iter().all(|(_, span)| *span != found.span())));
 }
 
-/// Reports a `bind` or `listen` of a spec that cannot work on the node's host: the host's own name, or the address of
-/// another host. The latter happens if one value is written for all nodes.
+/// Reports a `bind` or `listen` of a spec that cannot work on the node's host: the host's own name, an address that a
+/// wildcard already covers, or the address of another host. The last happens if one value is written for all nodes.
 fn check_own_host(model: &Model, node: &AnyNode<'_>) -> Option<Diagnostic> {
     let setting = node.listen_setting()?;
     if matches!(setting.origin, Origin::Derived(..)) || !model.knowledge.known.has(Fact::Rendered) {
@@ -65,7 +65,24 @@ fn check_own_host(model: &Model, node: &AnyNode<'_>) -> Option<Diagnostic> {
     let span = setting.origin.span()?;
     let own = &model.host(node.host()).address;
     let key = &setting.name;
-    for address in node.listen_addresses() {
+    let addresses = node.listen_addresses();
+    for address in &addresses {
+        if address.host.contains(',') {
+            let title =
+                format!("`{}` does not start: it reads `{}` as one address", node.name(), address.host);
+            let diagnostic = Diagnostic::new(RULE, span, title).help("separate the addresses with spaces");
+            return Some(diagnostic.owned_by(node.owner()));
+        }
+        if let Some(wildcard) = addresses.iter().find(|other| other.covers(address)) {
+            let title = format!(
+                "`{}` does not start: `{}` in `{key}` includes `{}`",
+                node.name(),
+                wildcard.host,
+                address.host
+            );
+            let diagnostic = Diagnostic::new(RULE, span, title).help("remove one of them");
+            return Some(diagnostic.owned_by(node.owner()));
+        }
         if same_host(address.host, own) {
             if address.is_name() {
                 let title = format!(
@@ -330,6 +347,9 @@ mod tests {
         assert_eq!(bind("[\"127.0.0.1\", \"-::1\"]"), FOUND);
         assert_eq!(bind("[\"127.0.0.1\", \"10.9.9.9\"]"), NONE);
         assert_eq!(bind("[\"*\"]"), NONE);
+        assert_eq!(bind("[\"*\", \"::1\"]"), NONE);
+        assert_eq!(bind("\"10.9.9.9,127.0.0.1\""), FOUND);
+        assert_eq!(bind("[\"127.0.0.1\", \"0.0.0.0\"]"), FOUND);
         // A replica on the same machine also connects to the host's address.
         let local = Example::failing(super::RULE).spec.replace("10.0.2.11", "10.0.1.11");
         assert_eq!(rule_names(&local), ["port-clash", "replica-placement", "unreachable-bind"]);
@@ -360,10 +380,10 @@ mod tests {
                  sentinel = {{ set = \"m\", quorum = 2 }}\nreplication = {{ password = {{ env = \"P\" }} }}\n"
             ))
         };
-        let order = "[\"127.0.0.1\", \"0.0.0.0\"]";
+        let order = "[\"127.0.0.1\", \"10.9.9.9\"]";
         assert_eq!(spec("6.2", order), FOUND);
         assert_eq!(spec("7.0", order), NONE);
-        assert_eq!(spec("6.2", "[\"0.0.0.0\", \"127.0.0.1\"]"), NONE);
+        assert_eq!(spec("6.2", "[\"10.9.9.9\", \"127.0.0.1\"]"), NONE);
         assert_eq!(spec("7.2", "[\"127.0.0.1\"]"), FOUND);
     }
 }

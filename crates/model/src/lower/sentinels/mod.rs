@@ -8,13 +8,15 @@
 //! - `sentinel …` directives for one monitored primary, which are stored with the monitored deployment.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, Owner, Span, Spanned, builtin};
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::catalog::sentinel::{SentinelScope, behaviour, directive};
 use cachewright_servers::names::{
-    ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, AUTH_PASS, AUTH_USER, REQUIREPASS, RESOLVE_HOSTNAMES, USER,
+    ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, AUTH_PASS, AUTH_USER, REPLICA_ANNOUNCE_IP, REQUIREPASS,
+    RESOLVE_HOSTNAMES, USER,
 };
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
@@ -23,7 +25,9 @@ use super::redis::{login, observer};
 use super::service::service;
 use super::target::target;
 use super::{Lowering, derived, sentinel_setting};
+use crate::ReadConfig;
 use crate::origin::Derivation;
+use crate::peers::is_host;
 use crate::settings::Settings;
 use crate::spec::{ConfigTable, SentinelsSpec};
 use crate::topology::{Deployment, Host, Login, Node, NodeKind, Tls, Topology, User, sentinels_dir};
@@ -210,10 +214,20 @@ fn enable_hostnames(
     context: ConfigContext<'_>,
 ) {
     let monitored = deployments.iter().filter(|deployment| is_monitored_by(deployment, context.owner.name()));
-    let mut hosts =
-        monitored.flat_map(|deployment| &deployment.nodes).map(|node| &lowering.hosts[node.host.0]);
-    let Some(host) = hosts.find(|host| host.ip().is_none()) else { return };
-    let address = host.address.clone();
+    let mut nodes =
+        monitored.flat_map(|deployment| deployment.nodes.iter().map(move |node| (deployment, node)));
+    let name = nodes.find_map(|(deployment, node)| {
+        let host = &lowering.hosts[node.host.0];
+        if host.ip().is_none() {
+            return Some(host.address.clone());
+        }
+        let config = deployment.config_for(node);
+        let name = config
+            .text(REPLICA_ANNOUNCE_IP)
+            .filter(|name| is_host(name) && name.parse::<IpAddr>().is_err())?;
+        Some(Spanned::new(name.to_owned(), config.span(REPLICA_ANNOUNCE_IP)?))
+    });
+    let Some(address) = name else { return };
     let target = context.target;
     if !behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.host_names) {
         let title =

@@ -107,6 +107,10 @@ fn host_names_need_resolve_hostnames() {
         |version, set| lower_spec(&spec(version, set, "").replace("10.0.0.1", "cache-a.example"), &[]);
     let set = with_hostname("7.0", "").model.unwrap().deployments.pop().unwrap();
     assert_eq!(lines(set.global_directives.list()), ["announce-hostnames yes", "resolve-hostnames yes"]);
+    let announced = spec("7.0", "", "")
+        .replace("topology", "config.replica-announce-ip.override = \"b.example\"\ntopology");
+    let set = lower_spec(&announced, &[]).model.unwrap().deployments.pop().unwrap();
+    assert_eq!(lines(set.global_directives.list()), ["announce-hostnames yes", "resolve-hostnames yes"]);
     let explicit = with_hostname("7.0", "[sentinels.main.config]\nresolve-hostnames = false");
     assert_eq!(
         explicit.diagnostics.iter().map(|f| f.rule).collect::<Vec<_>>(),
