@@ -8,6 +8,7 @@
 # `cachewright explain files` has the reasons for these steps.
 - name: Prepare the hosts
   hosts: all
+  any_errors_fatal: true # new sentinels must not start without their primary: they would promote an empty server
   become: true
   gather_facts: false
   vars:

@@ -245,8 +245,18 @@ fn a_roll_out_after_a_failover_loses_no_write() {
         writer.assert_nothing_lost();
 
         // The sentinels keep their files, and get a later change as commands.
+        let paste_fixes =
+            format!("cachewright drift | sed -n '/{engine}-cli/{{s/fix://;p}}' | sh; cachewright drift");
         project.run("sed -i 's/quorum = 2/&, down-after-milliseconds = 20000/' cachewright.toml", 0);
-        project.run(&format!("cachewright drift | grep '{engine}-cli' | sh; cachewright drift"), 0);
+        project.run(&paste_fixes, 0);
+
+        // That includes a new password, although they do not show theirs.
+        project.run("sed -i '/^auth/s/OTHER/PW/' cachewright.toml", 0);
+        project.run(&paste_fixes, 0);
+        project.run(
+            "test $(grep -l 'auth-pass cache .*first-secret' out/sentinels-main/*/sentinel.conf | wc -l) = 3",
+            0,
+        );
     });
 }
 

@@ -20,7 +20,8 @@ const MAX_LISTED_NODES: usize = 12;
 pub(super) fn text(output: &RenderedDir<'_>, deployments: &[&Deployment]) -> String {
     let mut text = how_to_start(output, deployments);
     if deployments.iter().any(|deployment| deployment.is_sentinel()) {
-        text += "The sentinels assign the roles, which takes about 10 seconds. Install sentinel.conf only once: see `cachewright explain files`.\n";
+        text += "Start the sentinels only when the primary runs, or they promote an empty server. They assign the roles, which\n\
+                 takes 10 to 20 seconds. Install sentinel.conf only once: see `cachewright explain files`.\n";
     }
     for set in
         deployments.iter().filter(|deployment| deployment.is_server() && deployment.has_roles_in_files())

@@ -7,7 +7,8 @@
 
 use cachewright_live::{Instance, Monitored, MonitoredPeers, NodeState, ObservedSet, SetMember};
 use cachewright_model::peers::Endpoint;
-use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, SettingValue};
+use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, Setting, SettingValue};
 use cachewright_servers::catalog::sentinel::directive;
 use cachewright_servers::names::{
     AUTH_PASS, AUTH_USER, DENY_SCRIPTS_RECONFIG, PARALLEL_SYNCS, REPLICA_ANNOUNCED,
@@ -16,7 +17,7 @@ use cachewright_servers::text::conf::quote_conf;
 use cachewright_servers::value::Value;
 
 use super::instances::{InstanceMatches, match_instances};
-use super::roles::monitored_address;
+use super::roles::{may_break_login_of, monitored_address};
 use super::states::StateIndex;
 use crate::running::{NodeReport, serving};
 use crate::state::DownFlags;
@@ -25,11 +26,11 @@ use crate::{Action, Change, ChangeClass, ComparedValue, ServerCommand, State, Su
 /// Adds the differences for each deployment that a sentinel should monitor.
 pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], reports: &mut [NodeReport<'_>]) {
     let by_name = StateIndex::new(states);
-    for (report, (node, state)) in reports.iter_mut().zip(states) {
+    for (index, (node, state)) in states.iter().enumerate() {
         let AnyNode { deployment: set, node: sentinel } = *node;
         let NodeState::Sentinel(reported) = state else { continue };
         let Some(Ok(monitored)) = &reported.observed.monitored else { continue };
-        let Ok(differences) = &mut report.outcome else { continue };
+        let mut found = Vec::new();
         for (deployment, primary, monitor) in model.monitored_deployments(set) {
             let Some(initial_primary) = deployment.nodes.get(primary) else { continue };
             let comparison = MonitorComparison {
@@ -43,7 +44,12 @@ pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], report
                 states: &by_name,
                 servers: ObservedSet::from_spec(model, deployment, |node| by_name.observed(node)),
             };
-            comparison.compare(monitored.get(&monitor.master_name), differences);
+            let monitored = monitored.get(&monitor.master_name);
+            comparison.compare(monitored, &mut found);
+            found.extend(monitored.and_then(|_| comparison.password_change(reports)));
+        }
+        if let Ok(differences) = &mut reports[index].outcome {
+            differences.extend(found);
         }
     }
 }
@@ -86,6 +92,31 @@ impl<'s> MonitorComparison<'s> {
         }
         self.compare_sentinels(peers, out);
         out.extend(self.check_failover_quorum(monitored));
+    }
+
+    /// Sets the sentinel's password again if its user changes on the servers. A sentinel does not show its password, and its
+    /// open connections outlive the old one, so the mistake would only show at the next failover. On other platforms,
+    /// a restart gives it the new password.
+    fn password_change(&self, reports: &[NodeReport<'_>]) -> Option<Change> {
+        if !self.deployment.platform().has_plain_files() {
+            return None;
+        }
+        let (settings, login) = (&self.monitor.settings, self.sentinel_set.auth.as_ref());
+        let password =
+            settings.get(AUTH_PASS).and_then(Setting::secret).or(login.map(|login| &login.password.value))?;
+        let user = settings.get(AUTH_USER).and_then(Setting::first_arg);
+        let user =
+            user.or(login.and_then(|login| Some(login.user.as_ref()?.as_str()))).unwrap_or(DEFAULT_USER);
+        let servers = reports.iter().filter(|report| report.node.owner() == self.deployment.owner());
+        if !servers.flat_map(NodeReport::differences).any(|change| may_break_login_of(user, change)) {
+            return None;
+        }
+        let command = sentinel_set_command(&self.monitor.master_name, AUTH_PASS).password("", password);
+        let live = ComparedValue::Text("(not shown)".to_owned());
+        let change = Change::new(self.subject(AUTH_PASS), ChangeClass::Changed, ComparedValue::Secret, live)
+            .note(format!("the user `{user}` changes on the servers. Run this right after that change, or the next failover may fail"))
+            .with_span(Some(self.monitor.sentinel_set.span));
+        Some(change.action(Action::Commands(vec![command])))
     }
 
     /// The subject for a part of the monitored deployment.

@@ -154,7 +154,7 @@ impl ReplicationComparison<'_> {
     /// Completes the difference of a server that acts as a primary, although `primary` is the real one.
     fn second_primary(&self, change: Change, server: &ObservedServer<'_>, primary: &Node) -> Change {
         let note = if self.deployment.is_monitored() && self.deployment.platform().has_plain_files() {
-            "a server starts as a primary on a new file. The sentinels make it a replica within about 10 seconds, unless \
+            "a server starts as a primary on a new file. The sentinels make it a replica within 20 seconds, unless \
              they do not know it yet"
         } else {
             "there are two primaries, or the real primary is down and this server is empty: compare their data first"
@@ -286,7 +286,7 @@ fn changes_replication_login(change: &Change) -> bool {
 }
 
 /// Whether a difference on a primary can keep `user` from logging in. Additional users or passwords cannot.
-fn may_break_login_of(user: &str, change: &Change) -> bool {
+pub(super) fn may_break_login_of(user: &str, change: &Change) -> bool {
     match &change.subject {
         Subject::User(name) => change.class == ChangeClass::Changed && name == user,
         Subject::Setting(name) => change.class.is_drift() && name == REQUIREPASS && user == DEFAULT_USER,
