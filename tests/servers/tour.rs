@@ -19,7 +19,7 @@ use crate::support::team::Team;
 /// Printed after each command, because all commands of a page run in one shell.
 const SEPARATOR: &str = "--- next command";
 /// Matches the warnings that depend on which version of Redis is installed.
-const VERSION_WARNING: &str = r"(?m)^warning: Redis [0-9.]+ (is not installed|on) .*\n";
+const VERSION_WARNING: &str = r"(?m)^warning: Redis [0-9.]+ (is not installed|has known) .*\n";
 
 /// A shell command of a page, and the output that the page shows for it.
 struct Step {

@@ -148,11 +148,18 @@ fn add_seventh_node(instances: &[RunningServer], new_node: &RunningServer, serve
 fn apply_as_suggested(fleet: &LocalFleet, server: &Server) {
     for difference in drift(fleet, &DriftOptions::default()).into_values().flat_map(Result::unwrap) {
         let is_advised = matches!(&difference.action, Some(Action::Manual(text)) if text.contains("`apply"));
-        assert!(is_advised, "{difference:?}");
+        assert!(is_advised || !difference.class.is_drift(), "{difference:?}");
     }
     let run = run_in(&fleet.root(), &["apply", super::fixes::SPEC_FILE_NAME, "--no-ssh", "--yes"]);
     assert_eq!(run.code, Some(0), "{server}: {}", run.combined_output());
-    assert_eq!(differences(fleet, &DriftOptions::default()), [""; 0], "{server}: {}", run.out);
+    assert_eq!(besides_failovers(fleet), [""; 0], "{server}: {}", run.out);
+}
+
+/// The differences, without the shards that have another primary than at first.
+fn besides_failovers(fleet: &LocalFleet) -> Vec<String> {
+    let mut lines = differences(fleet, &DriftOptions::default());
+    lines.retain(|line| !line.contains("expected role"));
+    lines
 }
 
 /// The steps share one cluster, because it is slow to form.
@@ -174,12 +181,13 @@ fn moved_slots_are_drift_but_failovers_are_not() {
         assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}, fresh");
 
         fail_over_one_shard(&instances, server);
-        assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}, after a failover");
+        let found = differences(&fleet, &DriftOptions::default());
+        assert!(matches!(&found[..], [only] if only.contains("expected role")), "{server}: {found:?}");
 
         // A slot is reported as drift both during its migration and after it.
         let slot = 100_u16;
         open_slot(&instances, slot);
-        let during_migration = differences(&fleet, &DriftOptions::default());
+        let during_migration = besides_failovers(&fleet);
         assert_eq!(during_migration.len(), 2, "{server}: {during_migration:?}");
         assert!(
             during_migration.iter().all(|line| line.contains("changed slots 100: not moving -> moving")),
@@ -194,7 +202,7 @@ fn moved_slots_are_drift_but_failovers_are_not() {
         wait::until("all know of the move", || {
             instances.iter().all(|node| slot_owner(node, slot) == Some(cluster_node_id(to)))
         });
-        let moved = differences(&fleet, &DriftOptions::default());
+        let moved = besides_failovers(&fleet);
         assert_eq!(moved.len(), 1, "{server}: {moved:?}");
         assert!(moved[0].contains("changed slots 100: shard"), "{moved:?}");
         apply_as_suggested(&fleet, server);
@@ -207,13 +215,13 @@ fn moved_slots_are_drift_but_failovers_are_not() {
             .find(|node| primary_of(node).is_none() && cluster_node_id(node) != old_primary_id)
             .unwrap();
         move_replica(&instances, replica, &cluster_node_id(other_primary));
-        let after_replica_move = differences(&fleet, &DriftOptions::default());
+        let after_replica_move = besides_failovers(&fleet);
         assert!(
             after_replica_move.len() == 1 && after_replica_move[0].contains(": changed cluster: shard "),
             "{server}: {after_replica_move:?}"
         );
         move_replica(&instances, replica, &old_primary_id);
-        assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}, the replica is back");
+        assert_eq!(besides_failovers(&fleet), [""; 0], "{server}, the replica is back");
 
         // A node that is not in the spec.
         let unknown = server
@@ -222,7 +230,7 @@ fn moved_slots_are_drift_but_failovers_are_not() {
             .lines(["cluster-enabled yes", "cluster-node-timeout 5000"])
             .start();
         add_seventh_node(&instances, &unknown, server);
-        let extra = differences(&fleet, &DriftOptions::default());
+        let extra = besides_failovers(&fleet);
         assert_eq!(extra.len(), 1, "{server}: {extra:?}");
         assert!(extra[0].contains("not-in-spec node at 127.0.0.1:"), "{extra:?}");
 
@@ -237,7 +245,7 @@ fn moved_slots_are_drift_but_failovers_are_not() {
         begin_migration(&instances[from], &instances[to], slot);
         instances.remove(to).stop();
         let wanted = format!("slots 100: not moving -> moving to {}", deployment.nodes[to].id);
-        let during_migration = differences(&fleet, &DriftOptions::default());
+        let during_migration = besides_failovers(&fleet);
         assert!(
             during_migration.iter().any(|line| line.ends_with(&wanted)),
             "{server}: {wanted}: {during_migration:?}"

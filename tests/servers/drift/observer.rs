@@ -99,7 +99,7 @@ fn an_hourly_job_only_needs_the_password_of_the_observer() {
     let (fleet, instance, _port) = start_with_observer(Servers::get(Engine::Redis, "7.4"), "redis", toml);
     let drift = || {
         let mut command = cachewright();
-        command.args(["drift", fixes::SPEC_FILE_NAME]).current_dir(fleet.root());
+        command.args(["drift", fixes::SPEC_FILE_NAME, "--all"]).current_dir(fleet.root());
         capture(command.env("OBSERVER", "secret-of-env:OBSERVER"))
     };
     let clean = drift();

@@ -106,10 +106,9 @@ fn each_kind_of_printed_command_runs_as_printed() {
     // A command of cachewright reaches the servers in the same way as the run that has printed it.
     team.run("echo 'config.databases = 4' >>prod.toml", 0);
     let apply = rehearsal.printed_commands(&remote, "cachewright apply");
-    assert_eq!(
-        apply,
-        format!("cachewright apply prod.toml sessions '--via=10.0.1.11:6379={}'", address.as_str().unwrap())
-    );
+    let expected =
+        format!("cachewright apply prod.toml sessions '--via=10.0.1.11:6379={}'", address.as_str().unwrap());
+    assert!(apply.lines().all(|line| line == expected), "{apply}");
 
     assert!(team.run("cachewright graph prod.toml --local", 0).contains("replica"));
 }

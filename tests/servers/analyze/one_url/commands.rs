@@ -110,7 +110,9 @@ fn a_compose_service_is_chosen_by_its_port_or_its_name() {
         &["drift", "compose.yaml", "pages", &url],
         &["drift", "compose.yaml", "jobs", &url],
     ];
-    insta::assert_snapshot!(without_ports(&runs.map(|args| transcript(dir.path(), args)).concat(), &[&node]));
+    let output = without_ports(&runs.map(|args| transcript(dir.path(), args)).concat(), &[&node]);
+    let used_memory = regex::Regex::new(r"[0-9.]+[KM]B of").unwrap();
+    insta::assert_snapshot!(used_memory.replace(&output, "USED of"));
 }
 
 #[test]
@@ -168,7 +170,7 @@ fn drift_from_a_file_names_the_password_that_a_sentinel_does_not_show() {
     let sentinel = server.launch_sentinel().lines(lines).start();
     let copy = sentinel.dir().join("copy/sentinel.conf");
     write(&copy, &std::fs::read(sentinel.info_field("config_file").unwrap()).unwrap(), 0o644);
-    let drift = || run_in(sentinel.dir(), &["drift", "copy/sentinel.conf", &url_arg(&sentinel)]);
+    let drift = || run_in(sentinel.dir(), &["drift", "copy/sentinel.conf", &url_arg(&sentinel), "--all"]);
     wait::until("it has no drift", || drift().code == Some(0));
     assert!(drift().out.starts_with("not compared: ") && drift().out.contains("auth-pass"), "{:?}", drift());
 

@@ -122,7 +122,7 @@ fn exit_codes_distinguish_clean_drift_and_unchecked() {
     .unwrap();
     let run = fixture.drift(&[]);
     assert!(
-        run.code == Some(0) && run.err.contains("on 2 nodes has serious known vulnerabilities"),
+        run.code == Some(0) && run.err.contains("has known vulnerabilities, unless your distribution"),
         "{}",
         run.err
     );
@@ -174,14 +174,14 @@ fn no_dangerous_commands_are_suggested() {
 
     let run = fixture.drift(&[]);
     assert_eq!(run.code, Some(1), "{}", run.out);
-    assert_eq!(
-        run.out.matches("fix: check the risk, then use CONFIG SET\n").count(),
-        changes.len(),
-        "{}",
-        run.out
-    );
+    // The numbers show that the limits do no harm, and events are no data. The other commands are left out.
+    for (name, _) in changes {
+        let is_harmless = name.starts_with("max") || name == "notify-keyspace-events";
+        assert_eq!(run.out.contains(&format!("CONFIG SET {name} ")), is_harmless, "{name}: {}", run.out);
+    }
     // The only command before "then run:" is the one that lists the clients that would be disconnected.
-    let (before, after) = run.out.split_once("then run:").unwrap();
+    let (_, user) = run.out.split_once("fix: first see which clients").unwrap();
+    let (before, after) = user.split_once("then run:").unwrap();
     assert_eq!(before.matches("redis-cli").count(), 1, "{before}");
     assert!(
         before.contains("CLIENT LIST | grep -F 'user=app'") && after.contains("ACL DELUSER app"),
