@@ -95,6 +95,8 @@ pub enum LineOutcome {
     Rederived(Derivation),
     #[strum(to_string = "left out: only Debian's start script reads it")]
     WrapperOnly,
+    #[strum(to_string = "left out: a sentinel has no data, and only needs it for relative paths")]
+    SentinelDir,
     #[strum(
         to_string = "left out: in containers, cachewright decides how a server listens, announces itself, logs and where it writes"
     )]
@@ -127,7 +129,9 @@ impl LineOutcome {
             | Self::Redundant
             | Self::Replaced
             | Self::Generated => None,
-            Self::Added | Self::Rederived(_) | Self::WrapperOnly | Self::Provided => Some(Severity::Warning),
+            Self::Added | Self::Rederived(_) | Self::WrapperOnly | Self::SentinelDir | Self::Provided => {
+                Some(Severity::Warning)
+            }
             Self::Different
             | Self::Widened
             | Self::Unsupported

@@ -114,14 +114,12 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
             INCLUDE if server.unknowns.iter().all(|unknown| unknown.scope != UnknownScope::AnySetting) => {
                 continue;
             }
-            // Plain files keep a relative `dir`, and that of a sentinel, under `config`.
-            DIR if is_plain && (server.kind == ConfigKind::Sentinel || instance.data_dir().is_none()) => {}
             DIR => {
                 // A sentinel has no data, and its usual `dir /tmp` is no place for its working file.
                 // Containers on the host's network become neighbors on one host, but each had a file system of its own.
                 if server.kind != ConfigKind::Sentinel
                     && instance.endpoint.network != Network::DockerHost
-                    && instance.data_dir().is_some()
+                    && (instance.data_dir().is_some() || (is_plain && !instance.has_default_dir()))
                 {
                     settings.set("data-dir", value, span);
                 }

@@ -184,6 +184,10 @@ fn line_outcome(key: &LineKey, instance: &ImportedInstance<'_>, node: &Rendered<
         {
             return LineOutcome::Rederived(Derivation::Users);
         }
+        DIR if !node.has(key) && instance.has_default_dir() => return LineOutcome::Redundant,
+        DIR if !node.has(key) && instance.server.kind == ConfigKind::Sentinel => {
+            return LineOutcome::SentinelDir;
+        }
         // The lines of the files that they name are compared instead.
         INCLUDE | ACLFILE if !node.has(key) => return LineOutcome::Redundant,
         // If the spec declares users, the password belongs to the user `default`.

@@ -200,6 +200,7 @@ fn import_files(team: &Team) {
     }
     let import = format!("import {} --version=7.0 -o shop.toml --secrets=secrets.env", files.join(" "));
     assert_eq!(team.run(&import).code, Some(0));
+    team.edit_spec(|text| text.replace("platform = \"files\"\n", ""));
 }
 
 #[test]

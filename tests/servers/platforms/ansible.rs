@@ -111,6 +111,7 @@ fn the_playbook_rolls_out_a_restart_after_a_failover_as_root() {
             "[memcached.local]\nversion = '1.6'\nhosts = ['{address}']\nconfig.listen = '127.0.0.1'\nconfig.user = 'memcache'"
         ),
     );
-    assert!(fleet.run("cachewright drift local.toml || :").contains("only listens on 127.0.0.1"));
+    let report = fleet.run("cachewright drift local.toml | tr -s ' \\n' ' '");
+    assert!(report.contains("only listens on 127.0.0.1"), "{report}");
     fleet.run("cachewright drift local.toml --via ssh");
 }

@@ -3,6 +3,7 @@
 //! A setting or user is *withheld* if it must not be copied, for example because it is invalid or may be confidential.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use cachewright_diagnostic::{Provenance, Sources, Span};
 use cachewright_live::Monitored;
@@ -236,6 +237,11 @@ impl<'s> ImportedInstance<'s> {
         }
         let complete = tls.get("cert-file").is_some() && tls.get("key-file").is_some();
         complete.then_some(tls)
+    }
+
+    /// Whether its `dir` is the directory where it is started, as in the stock redis.conf.
+    pub(crate) fn has_default_dir(&self) -> bool {
+        self.value(DIR).is_some_and(|dir| Path::new(&dir.to_string()) == Path::new("."))
     }
 
     /// Its data directory, if a line has it as an absolute path.
