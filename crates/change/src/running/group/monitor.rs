@@ -101,7 +101,8 @@ impl<'s> MonitorComparison<'s> {
         if !self.deployment.platform().has_plain_files() {
             return None;
         }
-        let (settings, login) = (&self.monitor.settings, self.sentinel_set.auth.as_ref());
+        let settings = &self.monitor.settings;
+        let login = self.sentinel_set.auth.as_ref();
         let password =
             settings.get(AUTH_PASS).and_then(Setting::secret).or(login.map(|login| &login.password.value))?;
         let user = settings.get(AUTH_USER).and_then(Setting::first_arg);
