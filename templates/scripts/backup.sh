@@ -140,14 +140,16 @@ open_repository() {
     error=$(run_restic 30 init 2>&1 >/dev/null) || fail "cannot open or create $repository: $error"
 }
 
-# Sets the `last_…` variables from the tags of the newest backup, or to 0 if there is none.
+# Sets the `last_…` variables from the tags of the newest backup, or to 0 if there is none. Whoever can write to the
+# repository chooses them, and bash would run a command in a number. So a backup with other tags is ignored.
 read_last_backup() {
     list=$(run_restic 300 --no-lock snapshots --json --host "$name") || list=''
     [ -n "$list" ] || fail "cannot list the backups in $repository"
     read -r last_started last_keys last_smallest last_runner <<TAGS
 $(printf '%s' "$list" | grep -o '"tags":\[[^]]*' | awk -F '"' '
-    { for (i = 4; i <= NF; i += 2) if (split($i, pair, "=") == 2) tag[pair[1]] = pair[2] }
-    tag["started"] + 0 > newest { newest = tag["started"] + 0; line = tag["started"] " " tag["keys"] " " tag["smallest"] " " tag["by"] }
+    { split("", tag); for (i = 4; i <= NF; i += 2) if (split($i, pair, "=") == 2) tag[pair[1]] = pair[2] }
+    { found = tag["started"] " " tag["keys"] " " tag["smallest"] " " tag["by"] }
+    found ~ /^[1-9][0-9]* (0|[1-9][0-9]*) (0|[1-9][0-9]*) [!-~]*$/ && tag["started"] + 0 > newest { newest = tag["started"] + 0; line = found }
     END { print line ? line : "0 0 0 -" }
 ')
 TAGS

@@ -34,6 +34,14 @@ fn heavy_a_bad_backup_never_replaces_or_expires_a_good_one() {
     }
     let old = job.stored();
 
+    // Whoever can write to the repository chooses the tags, and bash would run a command in one that it calculates with.
+    let tags = r#"[{"tags":["started=1+password","keys=0","smallest=0","by=b"]}]"#;
+    let forged = format!(
+        r#"case $* in *' snapshots '*) echo '{tags}' ;; *' backup '*) exit 1 ;; *) exec "$REAL" "$@" ;; esac"#
+    );
+    let mut command = job.with_wrapper("CACHE_RESTIC", &forged);
+    job.expect_refusal(command.arg("--take-turn"), "cannot store");
+
     // A snapshot that is cut off, and one with overwritten bytes.
     let cut = after_transfer(r#"truncate -s 5000 "$file""#);
     job.expect_refusal(&mut job.with_wrapper("CACHE_CLI", &cut), "cannot load");
