@@ -12,7 +12,8 @@ use std::{env, fs};
 use serde_json::{Map, Value};
 
 /// The files in `schemas/` that are converted to JSON.
-const CATALOG_FILES: [&str; 6] = ["acl", "commands", "directives", "memcached", "sentinel", "versions"];
+const CATALOG_FILES: [&str; 7] =
+    ["acl", "commands", "directives", "memcached", "sentinel", "sentinel-commands", "versions"];
 
 /// The catalog files whose entries are settings.
 const SETTING_FILES: [&str; 3] = ["directives", "memcached", "sentinel"];

@@ -33,6 +33,20 @@ has() {
     printf '%s\n' "$1" | grep -q -e "$2"
 }
 
+# setting NAME DEFAULT FILE: prints the effective value in a configuration file, which is the last one.
+setting() {
+    awk -v name="$1" -v value="$2" '
+        { word = tolower($1); gsub(/["\047]/, "", word) }
+        word == name {
+            value = $0
+            sub(/^[ \t]*[^ \t]+[ \t]+/, "", value)
+            sub(/[ \t\r]+$/, "", value)
+            if (value ~ /^".*"$/ || value ~ /^\047.*\047$/) value = substr(value, 2, length(value) - 2)
+        }
+        END { print value }
+    ' "$3"
+}
+
 # for_each LIST COMMAND: runs a command with each line of a list, in this shell.
 for_each() {
     rows=$1$newline

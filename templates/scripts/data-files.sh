@@ -3,20 +3,6 @@
 
 : "${default_save?}" "${aof_is_one_file?}" # these depend on the server version
 
-# setting NAME DEFAULT FILE: prints the effective value in a configuration file, which is the last one.
-setting() {
-    awk -v name="$1" -v value="$2" '
-        { word = tolower($1); gsub(/["\047]/, "", word) }
-        word == name {
-            value = $0
-            sub(/^[ \t]*[^ \t]+[ \t]+/, "", value)
-            sub(/[ \t\r]+$/, "", value)
-            if (value ~ /^".*"$/ || value ~ /^\047.*\047$/) value = substr(value, 2, length(value) - 2)
-        }
-        END { print value }
-    ' "$3"
-}
-
 # follow_name OLD NEW: plans to rename a data file if it has its old name, and sets `name` to its current name.
 follow_name() {
     name=$2

@@ -2,14 +2,14 @@
 # With CACHE_CLI=none, nothing is asked, and all nodes count as stopped.
 
 : "${peers?}"      # a list of HOST PORT
-: "${peers_save?}" # whether any of them saves its data
+: "${peers_save=}" # whether any of them saves its data
 # How long the port of a restarting server is closed. It opens before the server loads its data.
 restart_seconds=3
 
 # Sets `client` to the client binary, preferably from the directory of the server binary. `no_client` is not empty if
 # it does not run.
 find_client() {
-    client=${CACHE_CLI-} no_client='' client_name=${file%.conf}-cli
+    client=${CACHE_CLI-} no_client='' client_name=${client_name:-${file%.conf}-cli}
     for path in "$program" "$server"; do
         [ -n "$client" ] || [ ! -x "${path%/*}/$client_name" ] || client=${path%/*}/$client_name
     done

@@ -43,10 +43,16 @@ add_line() {
 
 # add_password FORM USER SOURCE: adds the hash of a password to `hashes`.
 add_password() {
+    form=$1 missing_before=$missing
     secret "$3"
+    # `cachewright apply` installs only the hash of a password that nothing here logs in with.
+    if [ -z "$value" ] && [ "$form" = password ]; then
+        with_part host from_secrets_file "$3.sha256"
+        [ -z "$value" ] || form=hash missing=$missing_before
+    fi
     # `gather_secrets` reports all missing secrets at once.
     [ -n "$value" ] || return 0
-    [ "$1" = hash ] || { sum=$(printf '%s' "$value" | sha256); check_sum; value=$sum; }
+    [ "$form" = hash ] || { sum=$(printf '%s' "$value" | sha256); check_sum; value=$sum; }
     case $value in *[!0123456789abcdef]*) value='' ;; esac
     [ "${#value}" -eq 64 ] ||
         give_up "a secret with 'hashed = true' for user $2 is not a SHA-256: it must have 64 digits, 0 to 9 and a to f"

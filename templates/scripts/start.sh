@@ -110,6 +110,7 @@ prepare() {
     with_part roles consider_peers
     with_part cluster consider_shard
     with_part host check_destinations
+    with_part sentinel-login introduce_login
     if [ -z "$only_check" ]; then install; else with_part host finish_check; fi
 }
 

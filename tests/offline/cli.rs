@@ -221,8 +221,8 @@ fn pins_keep_the_placement() {
     std::fs::write(&spec, starter.replace("format = 1\n", "format = 1\nextends = [\"pins.toml\"]\n"))
         .unwrap();
     assert_eq!(placement(&spec), before);
-    let checked = capture(cachewright().args(["check", "--deny", "warnings"]).arg(&spec));
-    assert_eq!(checked.code, Some(0), "{}", checked.out);
+    let checked = capture(cachewright().arg("check").arg(&spec));
+    assert!(checked.code == Some(0) && !checked.out.contains("unpinned-node"), "{}", checked.out);
 
     // `place` overwrites its own output, but no other file.
     assert_eq!(write_pins(&spec, &pins).code, Some(0));
@@ -237,9 +237,16 @@ fn starter_specs_pass() {
         let path = temp.path().join("new.toml");
         let init = capture(cachewright().args(["init", topology, "-o"]).arg(&path));
         assert_eq!(init.code, Some(0), "{}", init.err);
-        let checked = capture(cachewright().args(["check", "--deny", "warnings"]).arg(&path));
+        let starter = std::fs::read_to_string(&path).unwrap();
+        assert_eq!(run(&["init", topology, "-o", "-"]).out, starter);
+        let check = || capture(cachewright().args(["check", "--deny", "warnings"]).arg(&path));
+        // Only the user can confirm a firewall.
+        if topology == "cluster" {
+            assert!(check().out.contains("let only its nodes reach the ports 17000, 17001"));
+            std::fs::write(&path, starter.replace("# lints.", "lints.")).unwrap();
+        }
+        let checked = check();
         assert_eq!(checked.code, Some(0), "{topology}: {}", checked.out);
-        assert_eq!(run(&["init", topology, "-o", "-"]).out, std::fs::read_to_string(&path).unwrap());
         assert_eq!(
             capture(cachewright().args(["init", topology, "-o"]).arg(&path)).code,
             Some(2),

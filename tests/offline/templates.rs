@@ -25,7 +25,7 @@ cache-b = { address = "10.0.2.11" }
 version = "6.0"
 hosts = ["cache-a"]
 auth = { password = { env = "SENTINEL_PASSWORD" } }
-
+lints.open-sentinels = "allow"
 [redis.sessions]
 version = "7.2"
 topology = "sentinel"

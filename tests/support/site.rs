@@ -67,6 +67,8 @@ pub(crate) struct Spec {
     pub(crate) down_after: u32,
     /// More keys of the inline `sentinel` table, each after a comma.
     pub(crate) sentinel_options: &'static str,
+    /// More keys of the set of sentinels.
+    pub(crate) sentinel_keys: &'static str,
     pub(crate) shards: usize,
     /// The number of replicas of each shard of a cluster.
     pub(crate) replicas: usize,
@@ -105,6 +107,7 @@ impl Spec {
             sentinels: vec![1, 2, 3],
             down_after: 15_000,
             sentinel_options: "",
+            sentinel_keys: "",
             shards: 3,
             replicas: 1,
             persists: false,
@@ -205,12 +208,13 @@ impl Spec {
             return String::new();
         }
         format!(
-            "[sentinels.main]\nengine = \"{}\"\nhosts = {}\nauth = {{ user = \"sentinel\", password = {} }}\n{}\n{}",
+            "[sentinels.main]\nengine = \"{}\"\nhosts = {}\nauth = {{ user = \"sentinel\", password = {} }}\n{}\n{}\n{}",
             self.server.engine.name(),
             host_list(&self.sentinels),
             self.secret("SENTINEL"),
             self.version_and_service_keys(),
-            self.tls_table(26379)
+            self.tls_table(26379),
+            self.sentinel_keys
         )
     }
 
@@ -344,7 +348,9 @@ impl Site {
         let mut command = self.dir.cachewright(self.spec.server);
         command.env("CACHEWRIGHT_MODULES", std::env::join_paths(&self.spec.modules).unwrap());
         let rotated = ["ADMIN", "REPLICA", "SENTINEL"].map(|name| format!("{name}_{}", self.spec.secrets));
-        for name in rotated.iter().map(String::as_str).chain(["APP", "KEY", "BACKUP", "BACKUP_USER"]) {
+        for name in
+            rotated.iter().map(String::as_str).chain(["APP", "CLIENT", "KEY", "BACKUP", "BACKUP_USER"])
+        {
             command.env(name, password_on_hosts(name));
         }
         command.env("PATH", path_with_restic());
@@ -492,7 +498,7 @@ impl Site {
     }
 
     /// How a client connects as `user`, whose password is the secret with the name `secret`.
-    fn access(&self, user: &str, secret: &str) -> Access {
+    pub(crate) fn access(&self, user: &str, secret: &str) -> Access {
         let tls = self.spec.tls.is_some().then(|| self.client_certificates());
         let password = match self.hosts {
             Some(_) => password_on_hosts(secret),
@@ -568,9 +574,14 @@ impl Site {
 
     /// The installed `start.sh` of a node on this machine.
     pub(crate) fn start_script(&self, node: &str) -> PathBuf {
+        self.unit_setting("cache", node, "ExecStartPre=").into()
+    }
+
+    /// The rest of the first line with this prefix in the unit of a node on this machine.
+    pub(crate) fn unit_setting(&self, group: &str, node: &str, prefix: &str) -> String {
         // The unit is next to its `pid` file, without that extension.
-        let unit = std::fs::read_to_string(self.unit_path("cache", node, "pid").with_extension("")).unwrap();
-        unit.lines().find_map(|line| line.strip_prefix("ExecStartPre=")).unwrap().into()
+        let unit = std::fs::read_to_string(self.unit_path(group, node, "pid").with_extension("")).unwrap();
+        unit.lines().find_map(|line| line.strip_prefix(prefix)).unwrap().to_owned()
     }
 
     /// The name of a node's systemd unit, such as `redis-cache-6379.service`.

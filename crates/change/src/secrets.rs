@@ -29,6 +29,10 @@ impl SecretSource for SecretCache<'_> {
     fn get(&self, reference: &SecretRef) -> Option<Secret> {
         SecretCache::get(self, reference)
     }
+
+    fn hash_only(&self, reference: &SecretRef) -> Option<String> {
+        self.source.hash_only(reference)
+    }
 }
 
 /// Explains which secret is missing.

@@ -265,7 +265,7 @@ impl<'a, 'm> ServerPair<'a, 'm> {
         let targets = configs.each_ref().map(|config| config.target);
         let mut configs = configs.map(ServerConfig::on_last_version);
         // The configuration of one server does not show whether sentinels monitor it.
-        configs[1].users.is_monitored = nodes[1].deployment.is_monitored();
+        configs[1].users.is_monitored = nodes[1].deployment.has_hello_channel();
         let has_data_files = configs[0].persists() != Some(false);
         ServerPair { nodes, targets, configs, has_data_files }
     }

@@ -103,7 +103,9 @@ fn verdicts(files: &[(&str, &str)]) -> [String; 2] {
     let imported = import(Paths::of_spec("x.toml"), &read_example(files), None, TODAY).unwrap();
     [check_example(files), compile_example(&imported.text, &[])].map(|checked| {
         let describe = |found: &Diagnostic| format!("{} {}", found.level.name(), found.rule.name);
-        checked.diagnostics.iter().map(describe).collect::<Vec<_>>().join(", ")
+        // Files do not say which machine each server runs on.
+        let found = checked.diagnostics.iter().filter(|found| found.rule.name != "open-cluster-bus");
+        found.map(describe).collect::<Vec<_>>().join(", ")
     })
 }
 

@@ -7,6 +7,9 @@ use cachewright_model::{Deployment, ReadConfig, User};
 use cachewright_servers::names::{ACLFILE, BIND, PROTECTED_MODE, REQUIREPASS, USER};
 use cachewright_servers::text::acl::{AclRule, write_rule};
 
+/// What follows from a forged message on the channel of the sentinels.
+pub(super) const GIVES_PASSWORDS_AWAY: &str = "one forged message makes all servers log in to a host that the sender chooses, and replicate its data and users";
+
 /// Whether a setting that the users or their passwords come from could not be read. The strings are keys of a
 /// deployment in the spec, and the constants are directives.
 pub(super) fn has_invalid_users(deployment: &Deployment) -> bool {

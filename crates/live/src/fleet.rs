@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use cachewright_model::{
-    AnyNode, Model, NodeKind, ReadConfig, SecretSource, ServerConfig, Setting, SettingValue,
+    AnyNode, Derivation, Model, NodeKind, ReadConfig, SecretSource, ServerConfig, Setting, SettingValue,
 };
 use cachewright_servers::names::{
     NAPI_IDS, RENAME_COMMAND, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, TLS_CA_CERT_FILE, TLS_CERT_FILE,
@@ -249,7 +249,9 @@ pub async fn observe_node(
                 .monitored_deployments(deployment)
                 .map(|(_, _, monitor)| monitor.master_name.clone())
                 .collect();
-            Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, timeouts).await?)))
+            let user = server.login.as_ref().and_then(|login| deployment.user(login.user.as_ref()?));
+            let is_observer = user.is_some_and(|user| user.derived_from == Some(Derivation::Observer));
+            Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, is_observer, timeouts).await?)))
         }
         NodeKind::Memcached => {
             let state = observe_memcached(server, timeouts).await?;

@@ -113,7 +113,7 @@ fn server_login(deployment: &Deployment, node: &Node, access: &FleetAccess<'_>) 
 }
 
 /// Like [`server_login`], but uses `REDISCLI_AUTH` only if it is meant for sentinels. Otherwise `--user` can only
-/// choose between the observer and the default user.
+/// choose among the users of the sentinels.
 fn sentinel_login(
     sentinel_set: &Deployment,
     sentinel: &Node,
@@ -127,13 +127,16 @@ fn sentinel_login(
         let user = if has_users { from_cli.user.clone() } else { None };
         return Some(LoginSource { user, password: PasswordSource::Override });
     }
-    let use_default_user =
-        access.as_admin || from_cli.is_some_and(|from_cli| from_cli.user.as_deref() == Some(DEFAULT_USER));
-    if !use_default_user && let Some(observer) = &sentinel_set.observer {
-        return Some(LoginSource::from_observer(observer, access));
-    }
-    let reference = secret(sentinel_set.setting(sentinel, REQUIREPASS))?;
-    Some(LoginSource::from_spec(None, reference, access))
+    let name = match from_cli.and_then(|from_cli| from_cli.user.as_deref()) {
+        _ if access.as_admin => sentinel_set.admin().map_or(DEFAULT_USER, |admin| admin.name.as_str()),
+        Some(name) if name == DEFAULT_USER || sentinel_set.user(name).is_some() => name,
+        _ => match &sentinel_set.observer {
+            Some(observer) => return Some(LoginSource::from_observer(observer, access)),
+            None => DEFAULT_USER,
+        },
+    };
+    let user = (name != DEFAULT_USER).then(|| name.to_owned());
+    Some(LoginSource::from_spec(user, password_of(sentinel_set, sentinel, name)?, access))
 }
 
 /// The spec's reference to the password of the user `name`.

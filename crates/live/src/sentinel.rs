@@ -25,14 +25,18 @@ pub struct SentinelState {
     pub certificate: Option<Certificate>,
 }
 
-/// Reads the state that `drift` compares. `names` are the primaries that it should monitor.
+/// Reads the state that `drift` compares. `names` are the primaries that it should monitor. The observer of a
+/// spec does not ask for the settings, because the refusal would fill `ACL LOG`.
 pub(crate) async fn observe_sentinel(
     server: &ConnectOptions,
     names: &[String],
+    is_observer: bool,
     timeouts: Timeouts,
 ) -> Result<SentinelState, Error> {
-    let mut requests =
-        vec![Request::Info, Request::SentinelMasters, Request::SentinelConfigGetAll, Request::AclList];
+    let mut requests = vec![Request::Info, Request::SentinelMasters, Request::AclList];
+    if !is_observer {
+        requests.push(Request::SentinelConfigGetAll);
+    }
     for name in names {
         requests.extend([
             Request::ReplicasOf(name.clone()),
@@ -44,8 +48,8 @@ pub(crate) async fn observe_sentinel(
     let mut replies = query(server, &requests, timeouts).await?;
     let (identity, mut observed) = identify(replies.next_rows())?;
     let primaries = replies.next::<Vec<BTreeMap<String, String>>>();
-    let settings = replies.next();
     let users = replies.next();
+    let settings = if is_observer { Err(RequestError::NotRequested) } else { replies.next() };
     let lacks_users = users.as_ref().is_err_and(RequestError::is_unknown_command);
     let config = sentinel_config(&identity, primaries.as_deref().unwrap_or_default(), settings, users);
 

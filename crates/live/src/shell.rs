@@ -140,7 +140,7 @@ fn may_run(user: &User, target: &Target, command: &[String]) -> bool {
     let mut words = command.iter().map(|word| word.to_ascii_lowercase());
     let name = words.next().unwrap_or_default();
     let subcommand = words.next().unwrap_or_default();
-    // The catalog does not list the commands of Sentinel.
+    // The catalog does not list the commands of modules.
     let is_permitted = permissions.root.has_all_commands() || permissions.allows(&name, Some(&subcommand));
     permissions.enabled && can_log_in && is_permitted
 }

@@ -11,6 +11,11 @@ pub trait SecretSource: Sync {
     /// The secret; `None` if there is no such variable or file.
     fn get(&self, reference: &SecretRef) -> Option<Secret>;
 
+    /// The SHA-256 of a password that [`Self::get`] does not have.
+    fn hash_only(&self, _reference: &SecretRef) -> Option<String> {
+        None
+    }
+
     /// Where [`Self::get`] finds the value of a variable.
     fn origin(&self, _name: &str) -> SecretOrigin {
         SecretOrigin::Environment

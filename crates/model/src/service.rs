@@ -28,6 +28,12 @@ impl Service {
         Service { user: crate::REPOSITORY_USER.to_owned(), group: None, ..self.clone() }
     }
 
+    /// The same paths, as root.
+    #[must_use]
+    pub fn as_root(&self) -> Self {
+        Service { user: "root".to_owned(), group: None, ..self.clone() }
+    }
+
     /// The defaults of the engine's Debian package. `dir` is the deployment's output directory.
     pub(crate) fn package_defaults(engine: Engine, dir: &str) -> Self {
         let (user, binary) = match engine {

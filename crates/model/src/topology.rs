@@ -236,6 +236,13 @@ pub enum NodeKind {
     Memcached,
 }
 
+impl NodeKind {
+    /// The facts about `target` for this kind of node.
+    pub(crate) fn target(self, target: Target) -> Target {
+        if self == NodeKind::Sentinel { target.as_sentinel() } else { target }
+    }
+}
+
 /// The output directory of a sentinel set. No other deployment may have this name.
 pub fn sentinels_dir(name: &str) -> String {
     format!("sentinels-{name}")
@@ -267,7 +274,7 @@ pub struct Deployment {
     pub users: Vec<User>,
     /// The user that replicas log in as.
     pub replication: Option<Login>,
-    /// The user that sentinels log in as on the servers that they monitor.
+    /// The user that sentinels log in as on the servers that they monitor, and on each other if it is their [`Self::admin`].
     pub auth: Option<Login>,
     /// The user that the `drift` command logs in as.
     pub observer: Option<Login>,
@@ -306,7 +313,7 @@ impl Deployment {
         Deployment {
             kind,
             name,
-            target,
+            target: kind.target(target),
             version_span,
             engine_span: None,
             topology: Topology::Standalone,
@@ -338,6 +345,11 @@ impl Deployment {
 
     pub fn is_monitored(&self) -> bool {
         matches!(self.topology, Topology::Sentinel { .. })
+    }
+
+    /// Whether sentinels trust what is published on its nodes: on sentinels, and on the servers that they monitor.
+    pub fn has_hello_channel(&self) -> bool {
+        self.is_monitored() || self.is_sentinel()
     }
 
     pub fn is_sentinel(&self) -> bool {
@@ -572,11 +584,11 @@ impl Deployment {
         self.users.iter().find(|user| user.name.value == name)
     }
 
-    /// The declared user that `apply` logs in as: one with all commands and keys, preferably named `admin`.
+    /// The user that `apply` logs in as. On servers, that is a declared one with all commands and keys, preferably named
+    /// `admin`. On sentinels, it is the one that is derived from `auth`.
     pub fn admin(&self) -> Option<&User> {
-        // The users of sentinels are derived, and they have other commands.
-        if !self.is_server() {
-            return None;
+        if self.is_sentinel() {
+            return self.users.iter().find(|user| user.derived_from == Some(Derivation::SentinelAuth));
         }
         // `false` sorts first, so the user named `admin` wins.
         self.users.iter().filter(|user| self.is_admin(user)).min_by_key(|user| user.name.value != "admin")

@@ -2,7 +2,7 @@
 
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Model, Monitor, ReadConfig, Topology, User};
+use cachewright_model::{AnyNode, Deployment, Model, Monitor, ReadConfig, Topology, User};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{
     DOWN_AFTER_MILLISECONDS, REPLICA_ANNOUNCE_IP, REPLICA_READ_ONLY, REPLICAOF,
@@ -60,11 +60,10 @@ pub fn may_seem_down(node: &AnyNode<'_>, monitor: &Monitor) -> bool {
 /// deployment.
 pub(super) fn variables(model: &Model, node: &AnyNode<'_>, admin: Option<&User>) -> Variables {
     let deployment = node.deployment;
-    let sentinels = model.sentinels_of(deployment);
     let mut variables = Vec::new();
     if let Topology::Sentinel { monitor, .. } = &deployment.topology {
         // A failover needs both the quorum and a majority of all sentinels.
-        let majority = sentinels.map_or(0, |set| set.nodes.len()) / 2 + 1;
+        let majority = model.sentinels_of(deployment).map_or(0, |set| set.nodes.len()) / 2 + 1;
         let votes = majority.max(usize::try_from(monitor.quorum.value).unwrap_or(0));
         let announced =
             text_setting(deployment, node.node, REPLICA_ANNOUNCE_IP).filter(|host| !host.is_empty());
@@ -75,20 +74,29 @@ pub(super) fn variables(model: &Model, node: &AnyNode<'_>, admin: Option<&User>)
         ]);
     }
     if unit_hands_over(node) {
-        // The host has these passwords anyway. The replicas' user gets no more permissions, because `drift` can read
-        // its password.
         variables.extend([
             ("stop_parts", scripts::names(&scripts::handover_parts(node))),
             ("own_address", replication_address(model, deployment, node.node)),
-            ("admin_login", admin.and_then(login).unwrap_or_default()),
         ]);
-        if let Some(auth) = sentinels.and_then(|set| set.auth.as_ref()) {
-            let name = auth.user.as_ref().map_or(DEFAULT_USER, |user| user.value.as_str());
-            let user = deployment.users.iter().find(|user| user.name.value == name);
-            variables.push(("sentinel_login", user.and_then(login).unwrap_or_default()));
-        }
+        let users = [("admin_login", admin), ("sentinel_login", user_of_sentinels(model, deployment))];
+        variables.extend(users.map(|(variable, user)| (variable, user.and_then(login).unwrap_or_default())));
     }
     variables
+}
+
+/// The passwords that stop.sh logs in with. The replicas' user gets no more permissions for a switchover, because `drift`
+/// can read its password.
+pub fn passwords<'m>(model: &'m Model, node: &AnyNode<'m>) -> Vec<&'m SecretRef> {
+    if !unit_hands_over(node) {
+        return Vec::new();
+    }
+    let users = [node.deployment.admin(), user_of_sentinels(model, node.deployment)];
+    users.into_iter().filter_map(|user| user?.plain_password()).collect()
+}
+
+fn user_of_sentinels<'m>(model: &Model, deployment: &'m Deployment) -> Option<&'m User> {
+    let auth = model.sentinels_of(deployment)?.auth.as_ref()?;
+    deployment.user(auth.user.as_ref().map_or(DEFAULT_USER, |user| user.value.as_str()))
 }
 
 /// `USER SOURCE`. `None` if the user has no password, or only its hash.

@@ -53,6 +53,7 @@ scripts! {
     SECRET_FILES = "secret-files";
     SECRETS = "secrets";
     SENTINEL = "sentinel";
+    SENTINEL_LOGIN = "sentinel-login";
     START = "start";
     STOP = "stop";
     pub TOOLS = "tools";
@@ -129,6 +130,9 @@ pub(super) fn start_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     }
     if node.deployment.is_sentinel() {
         parts.push(SENTINEL);
+        if node.deployment.admin().is_some() {
+            parts.extend([PEERS, SENTINEL_LOGIN]);
+        }
     } else if node.deployment.has_peers() {
         parts.extend([PEERS, CRASHES]);
     }

@@ -22,7 +22,7 @@ use super::node_layout::{
 };
 use super::renderer::{FileLocation, Renderer};
 use super::server_conf::RewriteQuoting;
-use super::{handover, scripts};
+use super::{client_binary, handover, scripts};
 
 /// The names of shell variables, and their unquoted values.
 pub type Variables = Vec<(&'static str, String)>;
@@ -273,7 +273,10 @@ fn sentinel_variables(renderer: &Renderer<'_>, set: &Deployment, sentinel: &Node
         set.setting(sentinel, name).and_then(|setting| first_arg_text(&setting.value)).unwrap_or_default()
     };
     let monitored = renderer.model.monitored_deployments(set).map(|(deployment, ..)| deployment);
+    let others = set.nodes.iter().filter(|other| other.id != sentinel.id);
     vec![
+        ("peers", list(others.map(|other| replication_address(renderer.model, set, other)))),
+        ("client_name", client_binary(set.target.engine).to_owned()),
         ("data", path(DIR)),
         ("work", path(DIR)),
         ("users", if set.users.is_empty() { String::new() } else { path(ACLFILE) }),

@@ -9,13 +9,16 @@ use serde::Serialize;
 /// The directory settings of a unit, each as written after the `=`.
 #[derive(Debug, Clone, Serialize)]
 pub struct UnitDirs {
-    /// The data directory, if systemd can create it (`StateDirectory=`).
+    /// The data directory, if it is directly in /var/lib (`StateDirectory=`).
     state: Option<String>,
-    /// Directories for sockets and the like below /run (`RuntimeDirectory=`).
+    /// Directories for sockets and the like, directly in /run (`RuntimeDirectory=`).
     runtime: Option<String>,
-    /// All others that it writes to; they are created when the host is set up (`ReadWritePaths=`).
+    /// Those further below these two, with their modes. The unit creates them itself: systemd would follow a link that the
+    /// owner of the parent has put there, and give its target to the server's user.
+    created: Vec<(String, &'static str)>,
+    /// These and all others that it writes to (`ReadWritePaths=`).
     writable: Option<String>,
-    /// The directories in `writable`, as a list.
+    /// The directories that must be created when the host is set up.
     #[serde(skip)]
     pub(super) required: Vec<String>,
     /// `ProtectHome=`.
@@ -47,10 +50,12 @@ impl UnitDirs {
 
         let mut state = None;
         let mut runtime = Vec::new();
+        let mut created = Vec::new();
         let mut writable = Vec::new();
         // `StateDirectory=` only works below /var/lib, and `RuntimeDirectory=` only below /run.
         if let Some(data) = &data {
             match relative_to(data, "/var/lib").filter(|rest| needs_no_quoting(rest)) {
+                Some(rest) if !is_shared && rest.contains('/') => created.push((data.clone(), "0700")),
                 Some(rest) if !is_shared => state = Some(rest.to_owned()),
                 _ => writable.push(data.as_str()),
             }
@@ -63,6 +68,7 @@ impl UnitDirs {
             // /run/user holds the directories of login sessions, which the unit must not manage.
             match relative_to(dir, "/run").filter(|rest| needs_no_quoting(rest) && !rest.starts_with("user/"))
             {
+                Some(rest) if rest.contains('/') => created.push((dir.clone(), "0755")),
                 Some(rest) => runtime.push(rest),
                 None => writable.push(dir.as_str()),
             }
@@ -77,10 +83,16 @@ impl UnitDirs {
             "yes"
         };
         let uses_tmp = data.iter().chain(&written).chain(&read).any(|path| is_in_tmp(path));
+        // With the dash, the unit's scripts get to say why a directory is missing.
+        let mut paths: Vec<String> = created.iter().map(|(dir, _)| format!("-{dir}")).collect();
+        if !writable.is_empty() {
+            paths.push(write_path_list(&writable)?);
+        }
         Ok(UnitDirs {
             state,
             runtime: (!runtime.is_empty()).then(|| runtime.join(" ")),
-            writable: if writable.is_empty() { None } else { Some(write_path_list(&writable)?) },
+            created,
+            writable: (!paths.is_empty()).then(|| paths.join(" ")),
             required: writable.iter().map(|dir| (*dir).to_owned()).collect(),
             protect_home,
             private_tmp: if uses_tmp { "no" } else { "yes" },
@@ -146,15 +158,30 @@ mod tests {
     }
 
     #[test]
-    fn systemd_creates_state_and_runtime_dirs() {
+    fn systemd_only_creates_dirs_whose_parent_is_roots() {
         let dirs = unit_dirs(
             "/var/lib/redis/a",
-            &["/var/lib/redis/a/x", "/var/run/redis", "/run/b", "/var/log/redis", "/dev", "sub", "../b"],
+            &[
+                "/var/lib/redis/a/x",
+                "/var/run/redis",
+                "/run/b",
+                "/run/c/d",
+                "/var/log/redis",
+                "/dev",
+                "sub",
+                "../b",
+            ],
             &[],
         );
-        assert_eq!(dirs.state.as_deref(), Some("redis/a"));
+        // The server's user owns /var/lib/redis, and could put a link there.
+        assert_eq!(dirs.state, None);
+        assert_eq!(dirs.created, [("/var/lib/redis/a".to_owned(), "0700"), ("/run/c/d".to_owned(), "0755")]);
+        assert_eq!(unit_dirs("/var/lib/a", &[], &[]).state.as_deref(), Some("a"));
         assert_eq!(dirs.runtime.as_deref(), Some("b redis"));
-        assert_eq!(dirs.writable.as_deref(), Some("/var/lib/redis/b /var/log/redis"));
+        assert_eq!(
+            dirs.writable.as_deref(),
+            Some("-/var/lib/redis/a -/run/c/d /var/lib/redis/b /var/log/redis")
+        );
         assert_eq!((dirs.protect_home, dirs.private_tmp), ("yes", "yes"));
     }
 

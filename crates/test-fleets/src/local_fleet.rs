@@ -124,15 +124,14 @@ impl LocalFleet {
         }
     }
 
-    /// Creates the sentinel's directory if it has one, and its ACL file if it has users.
+    /// Creates the sentinel's directory and its ACL file, if it has them.
     fn install_sentinel(&self, sentinel_set: &Deployment, node: &Node) {
         let dir = node.overrides.get("dir").or_else(|| sentinel_set.shared_settings.get("dir"));
         if let Some(SettingValue::Value(Value::Text(path))) = dir.map(|setting| &setting.value) {
             std::fs::create_dir_all(String::from_utf8(path.clone()).unwrap()).unwrap();
         }
-        if !sentinel_set.users.is_empty() {
+        if let Some(path) = text_setting(sentinel_set, node, "aclfile") {
             let users = self.artifact(&sentinel_set.dir_name(), &node.id.0, "users.acl");
-            let path = text_setting(sentinel_set, node, "aclfile").expect("no aclfile");
             write(Path::new(&path), &users.bytes, users.mode);
         }
     }

@@ -141,7 +141,8 @@ impl CanarySpec {
 
     /// Secrets are numbered in the order in which they are added, and some tests refer to them by number (`S1`, `S20`).
     fn build_spec_text(&mut self) -> String {
-        let mut text = String::from("format = 1\nname = \"canary\"\n[hosts]\n");
+        let mut text =
+            String::from("format = 1\nname = \"canary\"\nlints.forgeable-hello = \"allow\"\n[hosts]\n");
         for host in 1..=3 {
             writeln!(text, "h{host} = {{ address = \"127.0.9.{host}\" }}").unwrap();
         }

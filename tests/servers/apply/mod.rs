@@ -23,6 +23,7 @@ mod order;
 mod ownership;
 mod refusals;
 mod secrets;
+mod sentinel_logins;
 mod slots;
 pub(crate) mod switchovers;
 mod tls;

@@ -64,6 +64,11 @@ fn assert_no_stray_passwords(site: &Site) {
     }
     for (_, password) in tree(&site.path("site/secrets")) {
         for file in files_with(site, &String::from_utf8_lossy(&password)) {
+            // On a real host, only root can read the file with the admin's password.
+            if let Some(unit) = file.strip_suffix(".service.env") {
+                assert!(Path::new(&format!("{unit}.service")).exists(), "{file}");
+                continue;
+            }
             let dir = Path::new(&file).parent();
             assert!(working_files.iter().any(|used| Path::new(used).parent() == dir), "{file}");
         }

@@ -19,6 +19,7 @@ use cachewright_test_servers::wait::until;
 use super::changes::newest;
 use super::refusals::assert_refused;
 use crate::support::cli::{MOST_VERBOSE, cachewright, capture};
+use crate::support::hosts::TestHosts;
 use crate::support::local_dir::LocalDir;
 use crate::support::site::{Site, Spec, Topology};
 
@@ -350,21 +351,75 @@ fn long_run_hosts_get_no_secret_from_plan_and_no_connection_without_trust_as_roo
     assert!(sent.contains("ADMIN_1=placeholder") && !sent.contains("password-of-"));
     assert_eq!(new.run("sort -u /tmp/ran"), "nobody\nops");
 
-    // Something listens on the new host, and only the old hosts have the passwords.
-    let cli = format!("{:?} --no-auth-warning", server.binary.with_file_name("redis-cli"));
-    new.run(&format!("cd /tmp && {:?} --protected-mode no --daemonize yes", server.binary));
-    until("it listens", || new.run(&format!("{cli} PING || true")) == "PONG");
-    let without_secrets = |args: &[&str]| {
-        let mut command = site.command(&[args, &trust].concat());
-        capture(command.env_remove("ADMIN_1").env_remove("REPLICA_1").env_remove("APP"))
-    };
-    let plan = without_secrets(&["plan"]);
-    let commands = new.run(&format!("{cli} INFO commandstats"));
-    assert!(commands.contains("cmdstat_config") && !commands.contains("auth"), "{commands}{}", plan.err);
-    new.run(&format!("{cli} SHUTDOWN NOSAVE"));
-
-    let run = without_secrets(&["apply", "--yes", "--accept=removal,downtime"]);
-    assert_eq!(run.code, Some(0), "{}", run.combined_output());
+    // Only the old hosts have the passwords, and the new one does not get them from there.
+    let args = [&["apply", "--yes", "--accept=removal,downtime"][..], &trust].concat();
+    let refused =
+        capture(site.command(&args).env_remove("ADMIN_1").env_remove("REPLICA_1").env_remove("APP"));
+    assert!(refused.err.contains("h3: the secret ADMIN_1 is missing"), "{}", refused.combined_output());
+    site.succeed(&args);
     assert_eq!(removed.run("pgrep -u redis || true"), "");
     site.apply("");
+}
+
+/// The deployment `cache` runs on h1, and `other` on h2.
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn a_break_in_on_one_host_reaches_neither_root_nor_another_host_as_root() {
+    let hosts = TestHosts::with_debian_packages(2);
+    let other = format!(
+        "[hosts.h2]\naddress = \"{}\"\n[redis.other]\nversion = \"7.0\"\nhosts = [\"h2\"]\nport = 6400\n\
+         users.admin = {{ password.env = \"KEY\", rules = \"~* +@all\" }}",
+        hosts.hosts[1].address
+    );
+    let spec = Spec::new(TestHosts::packaged_server(), Topology::Standalone);
+    let mut site = Site::new(Spec { has_package_defaults: true, extra: other.clone(), ..spec }, Some(hosts));
+    site.apply("takeover,unchecked");
+    let without_secrets = |site: &Site, args: &[&str]| {
+        capture(site.command(args).env_remove("ADMIN_1").env_remove("APP").env_remove("KEY"))
+    };
+    let [first, second] = &site.hosts.as_ref().unwrap().hosts[..] else { unreachable!() };
+
+    // The server's user finds no password, and root only the one that `apply` logs in with.
+    let search = "grep -rsoh 'password-of-[A-Z_0-9]*' /var/lib /etc /run /tmp | sort -u";
+    assert_eq!(first.run(&format!("runuser -u redis -- {search}")), "");
+    assert_eq!(first.run(search), "password-of-ADMIN_1");
+    assert_eq!(without_secrets(&site, &["plan"]).out, "nothing to do\n");
+
+    // Root on h2 claims to have an old server of `cache`.
+    let listener = "/usr/bin/redis-server --port 6500 --protected-mode no --requirepass another";
+    second.write(
+        "/etc/systemd/system/old.service",
+        &format!("[Unit]\nX-Cachewright=site cache h2 6500\n[Service]\nExecStart={listener}"),
+    );
+    second.run("systemctl start old");
+    let failed_logins = || second.run("redis-cli --no-auth-warning -p 6500 -a another ACL LOG 2>&1 || true");
+    until("it listens", || failed_logins().is_empty());
+    site.run(&["plan"]);
+    assert_eq!(failed_logins(), "");
+    site.run(&["plan", "--trust", &format!("{}:6500", second.address)]);
+    assert!(failed_logins().contains("admin"));
+    second.run("systemctl stop old && rm /etc/systemd/system/old.service");
+
+    // The server's user makes its data directory a link to one of root.
+    first.run("systemctl stop redis-cache-6379 && mkdir /etc/roots");
+    first.run(
+        "runuser -u redis -- sh -c 'cd /var/lib/redis && mv cache-6379 moved && ln -s /etc/roots cache-6379'",
+    );
+    first.try_run("systemctl start redis-cache-6379");
+    site.run(&["apply", "--yes"]);
+    assert_eq!(first.run("stat -c %U /etc/roots && ls -A /etc/roots"), "root");
+    first.run("systemctl stop redis-cache-6379 && cd /var/lib/redis && rm cache-6379 && mv moved cache-6379");
+    first.run("systemctl start redis-cache-6379");
+
+    // The server's user on h2 chooses a value for a secret that the operator forgets to set.
+    second.run("echo ADMIN_NEXT=chosen >>/var/lib/redis/other-6400/secrets.env");
+    site.spec.extra =
+        format!("users.ops = {{ password.env = \"ADMIN_NEXT\", rules = \"~* +@all\" }}\n{other}");
+    let run = site.run(&["apply", "--yes", "--accept=exposure"]);
+    assert!(run.err.contains("h1: the secret ADMIN_NEXT is missing"), "{}", run.combined_output());
+
+    // Debian's /etc/redis belongs to the server's user.
+    site.spec.extra = format!("install-dir = \"/etc/redis/cache\"\n{other}");
+    let run = site.run(&["apply", "--yes", "--accept=downtime,data-loss"]);
+    assert!(run.err.contains("choose another `install-dir`"), "{}", run.combined_output());
 }

@@ -53,13 +53,22 @@ impl Printed<'_> {
         }
     }
 
+    /// Checks the servers, and the sentinels if there are any.
     fn assert_nothing_refused(&self, deployment: &str) {
-        let password = self.secret(&format!("{}_ADMIN_PASSWORD", deployment.to_uppercase()));
-        let addresses = self.words(&format!("{deployment}: "));
-        assert!(!addresses.is_empty(), "{}", self.text);
-        for address in addresses {
-            let mut admin = redis::Client::open(format!("redis://admin:{password}@{address}")).unwrap();
-            assert_eq!(redis::cmd("ACL").arg("LOG").query::<Vec<redis::Value>>(&mut admin).unwrap(), []);
+        let servers = self.words(&format!("{deployment}: "));
+        assert!(!servers.is_empty(), "{}", self.text);
+        let admin = format!("{}_ADMIN_PASSWORD", deployment.to_uppercase());
+        for (addresses, user, secret) in [
+            (servers, "admin", admin.as_str()),
+            (self.words("  sentinels "), "sentinel", "SENTINEL_PASSWORD"),
+        ] {
+            for address in addresses {
+                let url = format!("redis://{user}:{}@{address}", self.secret(secret));
+                let log = redis::cmd("ACL")
+                    .arg("LOG")
+                    .query::<Vec<redis::Value>>(&mut redis::Client::open(url).unwrap());
+                assert_eq!(log.unwrap(), []);
+            }
         }
     }
 }

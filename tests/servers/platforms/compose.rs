@@ -167,6 +167,37 @@ fn a_sentinel_set_loses_no_write_as_root() {
     loses_no_write(Topology::Sentinel, Servers::get(Engine::Redis, "7.4"));
 }
 
+/// `up` waits for each sentinel to reach its quorum, as a rolling update does.
+#[test]
+#[ignore = "needs Docker: run scripts/test --faults"]
+fn sentinels_get_their_own_login_in_a_rolling_update_as_root() {
+    let server = Servers::get(Engine::Redis, "7.4");
+    let shared_login = "config.sentinel-pass.env = 'APP_PASSWORD'\n";
+    let project = Project::new(Image::build(server), |image| {
+        let spec =
+            spec("compose", Topology::Sentinel, server, image).replace("lints.open-sentinels = 'allow'", "");
+        format!("{spec}config.requirepass.env = 'APP_PASSWORD'\n{shared_login}")
+    });
+    project.network.assign_all(&Topology::Sentinel.nodes(), 10);
+    project.up(&[]);
+    let path = project.dir.path().join("cachewright.toml");
+    std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace(shared_login, "")).unwrap();
+    render(project.dir.path(), "cachewright.toml");
+    let sentinels = ["sentinels-main-2", "sentinels-main-1", "sentinels-main-0"];
+    for sentinel in sentinels {
+        project.run(&["stop", sentinel]);
+        project.up(&[sentinel]);
+        for other in sentinels {
+            until("each sentinel has its quorum", || project.probe(other, "ready").0);
+        }
+    }
+    let address = format!("redis://:{PASSWORD}@{}:26379", project.network.addresses()[sentinels[0]]);
+    let refused =
+        redis::cmd("SENTINEL").arg(&["REMOVE", "cache"]).exec(&mut redis::Client::open(address).unwrap());
+    assert_eq!(refused.unwrap_err().code(), Some("NOPERM"));
+    project.assert_no_drift();
+}
+
 #[test]
 #[ignore = "needs Docker: run scripts/test --faults"]
 fn a_switchover_works_with_unusual_settings_as_root() {

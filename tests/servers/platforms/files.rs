@@ -250,8 +250,17 @@ fn a_roll_out_after_a_failover_loses_no_write() {
         project.run("sed -i 's/quorum = 2/&, down-after-milliseconds = 20000/' cachewright.toml", 0);
         project.run(&paste_fixes, 0);
 
-        // That includes a new password, although they do not show theirs.
+        // That includes a new password, although they do not show theirs. If it is also their own login, a command would
+        // need the old one.
         project.run("sed -i '/^auth/s/OTHER/PW/' cachewright.toml", 0);
+        if server.minor() != "6.0" {
+            let report = project.run("cachewright drift", 1);
+            assert!(
+                report.contains("secrets#rotating-passwords") && !report.contains("SENTINEL SET"),
+                "{report}"
+            );
+            return;
+        }
         project.run(&paste_fixes, 0);
         project.run(
             "test $(grep -l 'auth-pass cache .*first-secret' out/sentinels-main/*/sentinel.conf | wc -l) = 3",

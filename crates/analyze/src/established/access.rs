@@ -74,11 +74,8 @@ fn node_entry(node: &MeasuredNode<'_>) -> (Entry, String) {
         }
         return (Entry::Anyone, "anyone who can connect gets in without a password".to_owned());
     }
-    let is_open = |account: &Account| {
-        // A user without a password does not count if its commands are harmless. That cannot be judged on a
-        // sentinel, because the catalog lacks its commands.
-        account.is_open() && (node.is_sentinel() || !is_harmless(&account.permissions))
-    };
+    // A user without a password does not count if its commands are harmless.
+    let is_open = |account: &Account| account.is_open() && !is_harmless(&account.permissions);
     let mut open: Vec<&str> =
         config.users.iter().filter(|(_, account)| account.is_ok_and(is_open)).map(|(name, _)| name).collect();
     if config.users.origin == UsersOrigin::NoAcl || config.users.incomplete_reason().is_some() {

@@ -13,17 +13,14 @@ use cachewright_lint::failover::{
 };
 use cachewright_live::RequestError;
 use cachewright_model::users::{Account, DEFAULT_USER, Users};
-use cachewright_model::{ConfigValue, ReadConfig, SettingKey};
+use cachewright_model::{ConfigValue, ReadConfig, Setting, SettingKey};
 use cachewright_servers::catalog::{Engine, sentinel};
 use cachewright_servers::names::{
     MASTERAUTH, MASTERUSER, MIN_REPLICAS_TO_WRITE, RENAME_COMMAND, SENTINEL_USER,
 };
-use cachewright_servers::text::acl::AclRule;
 
 use crate::{MeasuredNode, MeasuredSet};
 
-/// The `SENTINEL` subcommand with which one sentinel asks another for its vote.
-const VOTE_SUBCOMMAND: &str = "is-master-down-by-addr";
 const SAME_USERS: &str =
     "give all servers the same users, because ACL users are not replicated; `drift` shows the differences";
 
@@ -171,11 +168,15 @@ fn sentinel_user_may(set: &MeasuredSet<'_>, server: &MeasuredNode<'_>, task: Pee
         .filter(|(_, account)| account.is_ok_and(may_monitor))
         .map(|(name, _)| sentinel_may_as(set, server, name, task))
         .collect();
+    as_unknown_user(outcomes, "+client|list")
+}
+
+/// Combines the outcomes for each user that the sentinels may log in as. With `permission`, we would know which it is.
+fn as_unknown_user(outcomes: Vec<Condition>, permission: &str) -> Condition {
     if outcomes.iter().any(Result::is_ok) && outcomes.iter().any(Result::is_err) {
-        return Err(Doubt::Unseen(
-            "could not find out which user the sentinels log in as; that needs the permission `+client|list`"
-                .to_owned(),
-        ));
+        return Err(Doubt::Unseen(format!(
+            "could not find out which user the sentinels log in as; that needs the permission `{permission}`"
+        )));
     }
     whichever(outcomes)
 }
@@ -348,42 +349,29 @@ pub(super) fn sentinel_may_ask(
     if sentinel::behaviour(target, target.versions.last).is_some_and(|behaviour| !behaviour.users) {
         return Ok(());
     }
-    let named = config.get(&SettingKey::sentinel(&config.target, SENTINEL_USER, None)).value.words().concat();
     let users = users(voter)?;
-    // `named` is the `sentinel-user` of the candidate.
-    // After a failed login, it goes on as the default user.
-    let name = if users.get(&named).is_some() { named.as_str() } else { DEFAULT_USER };
-    if users.get(name).is_some_and(may_request_vote) {
-        return Ok(());
+    let may_ask_as = |name: &str| {
+        // After a failed login, a sentinel goes on as the default user.
+        let name = if users.get(name).is_some() { name } else { DEFAULT_USER };
+        let denied = users.get(name).map(|account| PeerTask::Vote.denied_commands(&account.permissions));
+        let Some(command) = denied.as_ref().and_then(|denied| denied.first()) else { return Ok(()) };
+        let reason = format!(
+            "on {}, the user `{name}` of the other sentinels lacks `{}`",
+            voter.full_name(),
+            command.acl_rule()
+        );
+        let help = "on each sentinel, grant that permission to the user that the other sentinels log in as";
+        Err(Obstacle::new(set.index_of(voter), ObstacleKind::PeerPermission, reason, help).certain())
+    };
+    if config.hidden_reason().is_none() {
+        let key = SettingKey::sentinel(&config.target, SENTINEL_USER, None);
+        return may_ask_as(&config.get(&key).value.words().concat());
     }
-    let reason = format!(
-        "on {}, the user `{name}` of the other sentinels lacks `+sentinel|{VOTE_SUBCOMMAND}`",
-        voter.full_name()
-    );
-    let help = "on each sentinel, grant that permission to the user that the other sentinels log in as";
-    Err(Obstacle::new(set.index_of(voter), ObstacleKind::PeerPermission, reason, help).certain())
-}
-
-/// The catalog lacks the commands of sentinels, so this reads the ACL rules themselves. The last one that applies wins.
-fn may_request_vote(account: &Account) -> bool {
-    for rule in account.rules.iter().rev() {
-        match rule {
-            AclRule::AllCommands => return true,
-            AclRule::NoCommands => return false,
-            // These are the categories of the `SENTINEL` command.
-            AclRule::Category { allow, name } if ["admin", "dangerous", "slow"].contains(&name.as_str()) => {
-                return *allow;
-            }
-            AclRule::Command { allow, name, sub } if name == "sentinel" && covers_vote(sub.as_deref()) => {
-                return *allow;
-            }
-            _ => {}
-        }
+    // Only an admin sees `sentinel-user`, so the spec has to say who it is.
+    if let Some(declared) = candidate.spec_node {
+        let mut directives = declared.deployment.global_directives_for(declared.node).into_iter();
+        let name = directives.find(|setting| setting.name == SENTINEL_USER).and_then(Setting::first_arg);
+        return may_ask_as(name.unwrap_or(DEFAULT_USER));
     }
-    false
-}
-
-/// Whether a rule for this `SENTINEL` subcommand, or for all of them, applies to a request for a vote.
-fn covers_vote(subcommand: Option<&str>) -> bool {
-    matches!(subcommand, None | Some(VOTE_SUBCOMMAND | "is-primary-down-by-addr"))
+    as_unknown_user(users.iter().map(|(name, _)| may_ask_as(name)).collect(), "+sentinel|config")
 }

@@ -1,7 +1,6 @@
 //! Builds the commands for a server.
 
 use cachewright_change::ServerCommand;
-use cachewright_model::users::password_hash;
 
 use super::error::StepError;
 use crate::node::DeclaredNode;
@@ -18,15 +17,12 @@ pub(crate) fn words(words: &[&str]) -> Words {
 pub(crate) fn with_password(node: &DeclaredNode<'_>, command: &ServerCommand) -> Result<Words, StepError> {
     let mut words: Words = command.args.iter().map(|arg| arg.as_bytes().to_vec()).collect();
     if let Some(password) = &command.password {
-        let secret = node
-            .secrets
-            .wanted
-            .get(&password.reference)
-            .ok_or_else(|| StepError::MissingSecret(password.reference.to_string()))?;
-        words.push(match password.prefix {
-            ">" => format!("#{}", password_hash(&secret.0)).into_bytes(),
-            prefix => [prefix.as_bytes(), &secret.0].concat(),
+        let value = node.secrets.wanted.get(&password.reference);
+        let word = value.and_then(|value| match password.prefix {
+            ">" => Some(format!("#{}", value.sha256()).into_bytes()),
+            prefix => Some([prefix.as_bytes(), &value.plain()?.0].concat()),
         });
+        words.push(word.ok_or_else(|| StepError::MissingSecret(password.reference.to_string()))?);
     }
     Ok(words)
 }

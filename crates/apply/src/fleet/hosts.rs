@@ -9,7 +9,7 @@ use cachewright_model::AnyNode;
 use super::Fleet;
 use crate::host::{Host, HostError};
 use crate::node::DeclaredNode;
-use crate::node::secrets::{self, NodeSecrets};
+use crate::node::secrets::{self};
 use crate::{Error, HostProblem};
 
 /// Reads what each node has on its host and no step changes: its binary, its certificates and its secrets.
@@ -18,8 +18,9 @@ pub(crate) fn read_hosts(fleet: &mut Fleet<'_>) -> Result<(), Error> {
         let node = &mut fleet.nodes[index];
         let Some(host) = node.host.clone() else { continue };
         node.read_constants(&*host);
-        match NodeSecrets::read(node, &*host) {
-            Ok(secrets) => node.secrets = secrets,
+        let mut secrets = std::mem::take(&mut node.secrets);
+        match secrets.read(node, &*host) {
+            Ok(()) => node.secrets = secrets,
             Err(error) => return Err(fleet.host_error(&fleet.nodes[index], &error)),
         }
     }

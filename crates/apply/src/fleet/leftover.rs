@@ -8,6 +8,7 @@ use cachewright_plan::takes_place_of;
 
 use crate::host::Host;
 use crate::node::secret_history::SecretHistory;
+use crate::node::secrets_file::Secrets;
 use crate::node::working_file::Transport;
 
 /// A unit that an earlier version of the spec has installed, or one of another spec whose port a node takes over.
@@ -24,6 +25,8 @@ pub(crate) struct Leftover {
     /// The logins of its admins. The spec may have other passwords by now.
     pub(crate) logins: Vec<Credentials>,
     pub(crate) history: SecretHistory,
+    /// Its installed secrets. Only a node on the same host may use them.
+    pub(crate) secrets: Secrets,
     /// `None` if it was stopped when we found it, or no node replaces it.
     pub(crate) transport: Option<Transport>,
 }

@@ -1,7 +1,7 @@
 //! The *ways* to connect to a node of the spec: each login that it may accept, on each port that it may listen on.
 //!
 //! During a change, a server may have the old or the new password, user or port. Each password is only sent for the user
-//! that it belongs to, and only for users that may change the server. An application's password is never sent.
+//! that it belongs to, and only for users that may change the server. An application's user is never tried.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,7 +13,7 @@ use cachewright_live::{
 use cachewright_model::peers::{LinkKind, PeerCredentials};
 use cachewright_model::users::{Account, DEFAULT_USER};
 use cachewright_model::{Secret, SecretSource, ServerConfig};
-use cachewright_servers::names::{AUTH_FILE, MASTERAUTH, PRIMARYAUTH};
+use cachewright_servers::names::{AUTH_FILE, MASTERAUTH, PRIMARYAUTH, REQUIREPASS};
 
 use super::Fleet;
 use super::error::Client;
@@ -93,13 +93,12 @@ fn candidate_logins(
     {
         candidates.push(Credentials { user: None, password: admin.password.clone() });
     }
-    // A borrowed password was read from another host. Do not send it before approval, unless the operator has
-    // typed it too: anything may listen on a host that a pull request has added.
-    let typed = fleet.access.login.as_ref().and_then(|login| login.password_for(&node.node));
-    candidates.retain(|login| {
-        !node.secrets.borrowed.contains(&login.password)
-            || typed.is_some_and(|typed| *typed == login.password)
-    });
+    // A sentinel that does not have its own user yet gives all permissions to its clients.
+    if node.node.deployment.is_sentinel() {
+        let password = node.node.setting(REQUIREPASS).and_then(|setting| node.secrets.get(setting.secret()?));
+        candidates.extend(password.map(|password| Credentials { user: None, password }));
+    }
+
     let mut logins: Vec<Option<Credentials>> = Vec::new();
     for login in candidates.into_iter().map(Some).chain([None]) {
         if !logins.contains(&login) {
@@ -161,16 +160,6 @@ fn other_listeners(
         ways.push(at_port(port, declared.tls.clone()));
     }
     ways
-}
-
-/// Once a plan is approved, new hosts may see the passwords that the others have.
-pub(crate) fn share_secrets(fleet: &mut Fleet<'_>) {
-    for index in 0..fleet.nodes.len() {
-        let had_borrowed = !std::mem::take(&mut fleet.nodes[index].secrets.borrowed).is_empty();
-        if had_borrowed && !fleet.nodes[index].is_absent {
-            fleet.logins[index] = logins_for(fleet, &fleet.nodes[index]);
-        }
-    }
 }
 
 /// Without `--user`, `REDISCLI_AUTH` is a password of the admin or of the default user.

@@ -25,8 +25,9 @@ pub(super) const RESTART_REQUESTED: &str = "restart-requested";
 /// A machine on which we run commands, write files and control units. An open host holds the spec's lock on its
 /// machine.
 ///
-/// Whatever is in a data directory is read and written as the service's user, so that a compromised server cannot use a
-/// symbolic link to reach the files of root.
+/// Root only creates, reads or changes a path if no other user can change a directory above it. Everything else, such as
+/// a data directory, is left to the service's user. So a compromised server cannot use a symbolic link to reach the files
+/// of root.
 ///
 /// A host masks the run's [`KnownSecrets`] in logs and in the output of failed commands, as it reads them.
 pub trait Host: Send + Sync {
@@ -42,7 +43,15 @@ pub trait Host: Send + Sync {
     /// group and mode, because the service that could read them may have had another user.
     fn copy(&self, names: &[&str], from: &str, to: &str) -> Result<(), HostError>;
 
+    /// Fails with the reason if [`Self::install`] would refuse this directory.
+    fn check_install_dir(&self, _dir: &str) -> Result<(), HostError> {
+        Ok(())
+    }
+
     fn unit_path(&self, unit: &str) -> String;
+
+    /// Where root keeps the password with which `apply` logs in to the server of a unit.
+    fn admin_file(&self, unit: &str) -> String;
     /// Where the kernel settings go, if the host takes them.
     fn sysctl_path(&self) -> Option<String>;
     /// The names and texts of all units with `X-Cachewright=`.
@@ -109,7 +118,7 @@ pub trait Host: Send + Sync {
     fn switches_user(&self) -> bool;
 
     /// The secrets that a unit gets from its drop-ins.
-    fn provided_secrets(&self, _unit: &str) -> Result<ProvidedSecrets, HostError> {
+    fn provided_secrets(&self, _service: &Service, _unit: &str) -> Result<ProvidedSecrets, HostError> {
         Ok(ProvidedSecrets::default())
     }
 
@@ -173,6 +182,12 @@ impl UnitLabel {
             ports: words.filter_map(|port| port.parse().ok()).collect(),
         })
     }
+}
+
+/// The path of start.sh in a unit. `None` for memcached.
+pub(crate) fn start_script(unit_text: &str) -> Option<String> {
+    let mut last_words = unit_text.lines().filter_map(|line| command_line(line, "ExecStartPre").pop());
+    last_words.find(|word| word.ends_with("/start.sh"))
 }
 
 /// The words of the first line with this key in a unit.

@@ -192,6 +192,10 @@ impl Host for ProcessHost {
         self.dir.join(unit).to_string_lossy().into_owned()
     }
 
+    fn admin_file(&self, unit: &str) -> String {
+        self.file(unit, "env").to_string_lossy().into_owned()
+    }
+
     fn unit_of(&self, pid: &str) -> Result<Option<String>, HostError> {
         for (unit, _) in self.rendered_units()? {
             if self.is_running(&unit)
@@ -260,7 +264,7 @@ impl Host for ProcessHost {
         // `ExecStartPost=-+/bin/ln -sfn STAMP PATH`
         let stamp = command_line(&text, "ExecStartPost").into_iter().nth(2).unwrap_or_default();
         // The last word is the path of `start.sh`. Without one, the launcher runs `true` instead.
-        let prepare = command_line(&text, "ExecStartPre").pop().unwrap_or_else(|| "true".to_owned());
+        let prepare = super::start_script(&text).unwrap_or_else(|| "true".to_owned());
         // The server inherits the locked file as its standard input, and so holds the lock until it exits.
         let lock = File::create(self.file(unit, "pid"))?;
         lock.lock()?;
@@ -289,8 +293,9 @@ impl Host for ProcessHost {
 
     fn remove(&self, unit: &str, deadline: Deadline) -> Result<(), HostError> {
         self.stop(unit, deadline)?;
-        // It is missing if the unit has never started.
+        // Either may be missing.
         let _ = fs::remove_file(self.file(unit, "pid"));
+        let _ = fs::remove_file(self.admin_file(unit));
         Ok(fs::remove_file(self.dir.join(unit))?)
     }
 

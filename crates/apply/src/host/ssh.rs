@@ -430,6 +430,14 @@ impl Host for SshHost {
         format!("/etc/systemd/system/{unit}")
     }
 
+    fn admin_file(&self, unit: &str) -> String {
+        format!("/var/lib/cachewright-admin/{unit}.env")
+    }
+
+    fn check_install_dir(&self, dir: &str) -> Result<(), HostError> {
+        self.call(&["require_roots", dir]).map(drop)
+    }
+
     fn sysctl_path(&self) -> Option<String> {
         Some(format!("/etc/sysctl.d/60-cachewright-{}.conf", self.spec))
     }
@@ -557,15 +565,19 @@ impl Host for SshHost {
         true
     }
 
-    fn provided_secrets(&self, unit: &str) -> Result<ProvidedSecrets, HostError> {
-        let secrets_file = match self.exchange(&["secrets_file", unit])? {
+    fn provided_secrets(&self, service: &Service, unit: &str) -> Result<ProvidedSecrets, HostError> {
+        let [user, group] = account(service);
+        let secrets_file = match self.exchange(&["secrets_file", user, group, unit])? {
             Ok(text) => Some(text),
             Err(Failure { status: NEGATIVE, .. }) => None,
             Err(Failure { output, .. }) => {
                 return Err(HostError::Failed(format!("cannot read the secrets of {unit}: {output}")));
             }
         };
-        Ok(ProvidedSecrets { secrets_file, environment: self.call(&["environment_files", unit])? })
+        Ok(ProvidedSecrets {
+            secrets_file,
+            environment: self.call(&["environment_files", user, group, unit])?,
+        })
     }
 
     fn resolve(&self, name: &str) -> Vec<String> {

@@ -22,6 +22,27 @@ group_id() {
     if [ -n "$2" ]; then getent group -- "$2" | cut -d : -f 3; else id -g -- "$1"; fi
 }
 
+# require_roots PATH: fails, and says why, if a user other than root can change a directory on the way to a path. That user
+# could replace a part of the path with a link at any moment.
+require_roots() {
+    { namei -l -- "$1" 2>/dev/null || true; } | awk -v path="$1" '
+        /^d/ { seen = 1 }
+        /^d/ && !/^d....-..-. root / && !open { open = $NF }
+        END {
+            if (!seen) print "namei is missing"
+            else if (open) print "root does not use " path ", because another user can change the directory " open " above it"
+            exit !seen || open != ""
+        }
+    '
+}
+
+# read_file USER GROUP PATH: prints a file of the host's administrator. Root reads it if that is safe, and else the user.
+read_file() {
+    local reason
+    reason=$(require_roots "$3") && { cat -- "$3"; return; }
+    as_user "$1" "$2" cat -- "$3" || { echo "$reason" >&2 && return 1; }
+}
+
 # read_files USER GROUP PATH...: prints a line for each file, in base64 or `-`.
 read_files() {
     # shellcheck disable=SC2016 # for the inner shell
@@ -41,10 +62,15 @@ write_files() {
     for ((i = 4; i < $#; i += 3)); do
         local path=${*:i:1} mode=${*:i+1:1} content=${*:i+2:1}
         if [ "$kind" = private ]; then
-            [ -d "${path%/*}" ] || install -d -m 0700 -o "$user" -g "$gid" "${path%/*}" || return
+            if ! require_roots "${path%/*}" >/dev/null; then
+                as_user "$user" "$group" mkdir -p -m 0700 "${path%/*}" || return
+            elif [ ! -d "${path%/*}" ]; then
+                install -d -m 0700 -o "$user" -g "$gid" "${path%/*}" || return
+            fi
             printf %s "$content" | as_user "$user" "$group" sh -c "$write_atomic" sh "$path" "$mode" "$gid" || return
         else
-            mkdir -p "${path%/*}" && printf %s "$content" | sh -c "$write_atomic" sh "$path" "$mode" "$gid" || return
+            require_roots "${path%/*}" && mkdir -p "${path%/*}" || return
+            printf %s "$content" | sh -c "$write_atomic" sh "$path" "$mode" "$gid" || return
         fi
     done
 }
@@ -52,6 +78,7 @@ write_files() {
 # copy_files FROM-DIR TO-DIR NAME...
 copy_files() {
     local name to
+    require_roots "$1" && require_roots "$2" || return
     for name in "${@:3}"; do
         [ -f "$1/$name" ] || continue
         to=$2/$name
@@ -161,7 +188,7 @@ start() {
 remove_backup_units() {
     local name=${1%.service}-backup
     [ ! -e "/etc/systemd/system/$name.timer" ] || remove "$name.timer" || return
-    rm -f "/var/lib/cachewright-backup/$name.env"{,.new}
+    as_user cachewright-backup '' rm -f "/var/lib/cachewright-backup/$name.env"{,.new} >/dev/null
     [ ! -e "/etc/systemd/system/$name.service" ] || remove "$name.service"
 }
 
@@ -170,7 +197,8 @@ remove() {
     remove_backup_units "$1" || return
     for old in $(predecessors "$1"); do rm -f "/etc/systemd/system/$old.d/$guard"; done
     skip_handover "$1" || return
-    systemctl disable -q --no-reload --now -- "$1" && rm -f "/etc/systemd/system/$1" "/run/$1".{started,no-handover} && systemctl daemon-reload
+    systemctl disable -q --no-reload --now -- "$1" &&
+        rm -f "/etc/systemd/system/$1" "/run/$1".{started,no-handover} "/var/lib/cachewright-admin/$1.env" && systemctl daemon-reload
 }
 
 log() {
@@ -207,16 +235,19 @@ other_units() {
     done
 }
 
-# setting NAME DEFAULT FILE
+# setting NAME DEFAULT UNIT FILE
 setting() {
-    awk -v name="$1" -v value="$2" 'tolower($1) == name { value = $2; gsub(/["\r]/, "", value) } END { print value }' "$3"
+    local user
+    user=$(systemctl show -p User --value -- "$3")
+    read_file "${user:-root}" '' "$4" |
+        awk -v name="$1" -v value="$2" 'tolower($1) == name { value = $2; gsub(/["\r]/, "", value) } END { print value }'
 }
 
 # stopped_units_on_port PORT: prints the units that would take the port at the next boot.
 stopped_units_on_port() {
     other_units | while read -r unit file; do
         [[ $unit = *sentinel* ]] && default=26379 || default=6379
-        port=$(setting port $default "$file") || exit
+        port=$(setting port $default "$unit" "$file") || exit
         [ "$port" != "$1" ] || systemctl is-active -q -- "$unit" || echo "$unit"
     done
 }
@@ -224,7 +255,7 @@ stopped_units_on_port() {
 # units_with_snapshot DIRECTORY NAME
 units_with_snapshot() {
     other_units | while read -r unit file; do
-        dir=$(setting dir / "$file") && name=$(setting dbfilename dump.rdb "$file") || exit
+        dir=$(setting dir / "$unit" "$file") && name=$(setting dbfilename dump.rdb "$unit" "$file") || exit
         if [[ $unit != *sentinel* && $dir -ef $1 && $name = "$2" ]]; then echo "$unit"; fi
     done
 }
@@ -235,19 +266,20 @@ drop_in_values() {
     true
 }
 
-# Fails with 3 if the unit has none.
+# secrets_file USER GROUP UNIT: fails with 3 if the unit has none.
 secrets_file() {
     local path
-    path=$(drop_in_values "$1" '\(LoadCredential=secrets.env:\|Environment=CACHEWRIGHT_SECRETS=\)' | tail -n 1)
-    [ -z "$path" ] || { cat -- "$path"; return; }
-    path=$(drop_in_values "$1" 'LoadCredentialEncrypted=secrets.env:' | tail -n 1)
+    path=$(drop_in_values "$3" '\(LoadCredential=secrets.env:\|Environment=CACHEWRIGHT_SECRETS=\)' | tail -n 1)
+    [ -z "$path" ] || { read_file "$1" "$2" "$path"; return; }
+    path=$(drop_in_values "$3" 'LoadCredentialEncrypted=secrets.env:' | tail -n 1)
     [ -n "$path" ] || return 3
-    systemd-creds decrypt --name=secrets.env "$path" -
+    read_file "$1" "$2" "$path" | systemd-creds decrypt --name=secrets.env - -
 }
 
+# environment_files USER GROUP UNIT
 environment_files() {
-    drop_in_values "$1" 'EnvironmentFile=-\?' | while IFS= read -r path; do
-        cat -- "$path" 2>/dev/null
+    drop_in_values "$3" 'EnvironmentFile=-\?' | while IFS= read -r path; do
+        read_file "$1" "$2" "$path" 2>/dev/null
         echo
     done
 }

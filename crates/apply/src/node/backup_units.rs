@@ -11,17 +11,17 @@ use crate::host::{Host, HostError, HostFile};
 const PRIVATE_MODE: u32 = 0o600;
 
 /// Runs as the server's user, and prints what the host lacks, and what that user must not be able to do. Arguments: the
-/// server's binary, its client, the install directory, the repository's directory or nothing, and the repository's user.
+/// server's binary, its client, the repository's directory or nothing, and the repository's user.
 ///
 /// Whoever can write to a directory can rename what is in it, unless the directory is sticky.
 const CHECK_HOST: &str = r#"command -v restic >/dev/null || echo 'restic is missing, and backups need it: install the package restic'
 [ -x "${1%/*}/$2" ] || command -v "$2" >/dev/null || echo "$2 is missing, and backups need it: install it"
-id "$5" >/dev/null 2>&1 ||
-    echo "backups need a system user of their own: create it with \`sudo useradd --system --user-group --shell /usr/sbin/nologin $5\`"
-[ -z "$4" ] || [ -e "$4" ] || id "$5" >/dev/null 2>&1 ||
-    echo "backups need the directory $4: mount it, or create it after the user, with \`sudo install -d -m 700 -o $5 -g $5 $4\`"
-[ ! -e "$4" ] || id "$5" >/dev/null 2>&1 ||
-    echo "the new user $5 must be able to write to $4: if the directory is only for these backups, run \`sudo chown $5: $4\`"
+id "$4" >/dev/null 2>&1 ||
+    echo "backups need a system user of their own: create it with \`sudo useradd --system --user-group --shell /usr/sbin/nologin $4\`"
+[ -z "$3" ] || [ -e "$3" ] || id "$4" >/dev/null 2>&1 ||
+    echo "backups need the directory $3: mount it, or create it after the user, with \`sudo install -d -m 700 -o $4 -g $4 $3\`"
+[ ! -e "$3" ] || id "$4" >/dev/null 2>&1 ||
+    echo "the new user $4 must be able to write to $3: if the directory is only for these backups, run \`sudo chown $4: $3\`"
 can_change() {
     dir=$1
     while [ -n "$dir" ]; do
@@ -31,8 +31,7 @@ can_change() {
     return 1
 }
 [ "$(id -u)" != 0 ] || exit 0
-! can_change "$3" || echo "$(id -un) can change $dir, but root runs the backup script from there: choose another \`install-dir\`"
-! can_change "$4" || echo "$(id -un) can change $dir, so a break-in through the server could delete the backups: use a directory that only $5 can write to""#;
+! can_change "$3" || echo "$(id -un) can change $dir, so a break-in through the server could delete the backups: use a directory that only $4 can write to""#;
 
 /// Runs as the repository's user. The argument is the repository's directory.
 const CHECK_DIRECTORY: &str = r#"if [ ! -e "$1" ]; then
@@ -119,14 +118,14 @@ impl DeclaredNode<'_> {
     ) -> Result<Vec<String>, HostError> {
         let client = cachewright_render::client_binary(self.node.target().engine);
         let dir = backup.policy.repository.directory().unwrap_or_default();
-        let args = [&self.service().binary, client, &self.layout.install_dir, dir, REPOSITORY_USER];
+        let args = [&self.service().binary, client, dir, REPOSITORY_USER];
         let mut problems = run_check(host, self.service(), CHECK_HOST, &args)?;
         if !dir.is_empty() {
             problems.extend(run_check(host, &self.service().as_repository_user(), CHECK_DIRECTORY, &[dir])?);
         }
         if backup.user_password.as_ref().is_some_and(|password| self.secrets.is_from_drop_in(password)) {
             let service = BackupUnits::beside(&self.layout.unit).service;
-            let provided = host.provided_secrets(&service)?;
+            let provided = host.provided_secrets(&self.service().as_repository_user(), &service)?;
             if provided.secrets_file.is_none() && provided.environment.is_empty() {
                 problems.push(format!(
                     "{} gets its secrets from a systemd drop-in, but the backup job does not: copy the lines \

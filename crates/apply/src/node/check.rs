@@ -2,17 +2,22 @@
 
 use cachewright_render::{required_dirs, required_files};
 
-use super::secrets::SECRETS_FILE;
+use super::secrets_file::SECRETS_FILE;
 use super::{DeclaredNode, PRIVATE_MODE};
 use crate::host::{Host, HostError, HostFile};
 
 /// Prints what the service's user lacks. Arguments: directories to write to, `--`, and files to read.
+///
+/// Root must not create a directory where that user could put a link.
 const CHECK_PATHS: &str = r#"for path; do
     case $path in
         --) is_file=yes ;;
         *) if [ -n "${is_file-}" ]; then { true <"$path"; } 2>/dev/null || echo "$(id -un) cannot read $path"
            elif [ ! -e "$path" ]; then
-               echo "$(id -un) cannot write to the directory $path: create it with \`sudo install -d -m 750 -o $(id -un) -g $(id -gn) '$(echo "$path" | sed "s/'/'\\\\''/g")'\`"
+               parent=$path creator="install -d -m 750 -o $(id -un) -g $(id -gn)"
+               until [ -e "${parent:-/}" ]; do parent=${parent%/*}; done
+               [ ! -O "${parent:-/}" ] && [ ! -w "${parent:-/}" ] || creator="-u $(id -un) mkdir -p -m 750"
+               echo "$(id -un) cannot write to the directory $path: create it with \`sudo $creator '$(echo "$path" | sed "s/'/'\\\\''/g")'\`"
            else [ -d "$path" ] && [ -w "$path" ] || echo "$(id -un) cannot write to the directory $path"; fi ;;
     esac
 done"#;
@@ -44,6 +49,12 @@ impl DeclaredNode<'_> {
             }
             Err(error) => return Err(error),
         };
+        match host.check_install_dir(&self.layout.install_dir) {
+            Err(HostError::Failed(reason)) => {
+                problems.push(format!("{reason}: choose another `install-dir`"))
+            }
+            result => result?,
+        }
         match &self.binary {
             Some(Err(error)) => problems.push(format!("{error}: install {wanted}, or set `service.binary`")),
             Some(Ok(found))

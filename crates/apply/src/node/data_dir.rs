@@ -16,7 +16,8 @@ use cachewright_servers::names::{
 use cachewright_servers::text::conf::ConfDoc;
 
 use super::DeclaredNode;
-use super::secrets::{SECRETS_FILE, install_dir_of};
+use super::secrets::install_dir_of;
+use super::secrets_file::SECRETS_FILE;
 use super::working_file::{WORKING_FILES, is_working_file};
 use crate::host::{Host, HostError};
 

@@ -11,9 +11,12 @@ use cachewright_servers::text::conf::ConfDoc;
 
 use super::DeclaredNode;
 use super::previous_files::PREVIOUS_DIR;
-use super::secrets::{SECRETS_FILE, working_file_of};
-use super::working_file::{has_argument, is_working_file, listeners_in, primary_in};
+use super::secrets::working_file_of;
+use super::secrets_file::SECRETS_FILE;
+use super::working_file::{argument_after, is_working_file, listeners_in, primary_in};
 use crate::host::{Host, HostError, RESTART_REQUESTED};
+use cachewright_model::SecretSource;
+use cachewright_render::SecretLocation;
 
 /// The start of the `marker` in templates/scripts/start.sh. `CONFIG REWRITE` keeps that comment.
 pub(super) const WORKING_FILE_MARKER: &[u8] = b"# Working file, made by start.sh";
@@ -187,8 +190,16 @@ impl DeclaredNode<'_> {
             return false;
         }
         let Some(conf) = self.files.get(self.layout.conf_file) else { return false };
-        let mut wanted = conf.secrets.iter().filter_map(|slot| self.secrets.wanted.get(&slot.reference));
-        wanted.any(|secret| !has_argument(working, &secret.0))
+        conf.secrets.iter().any(|slot| {
+            let words = match &slot.location {
+                SecretLocation::Directive(name) => vec![name.as_str()],
+                SecretLocation::Sentinel(words) => ["sentinel"].into_iter().chain(words.split(' ')).collect(),
+                SecretLocation::User(_) | SecretLocation::UserHash(_) => return false,
+            };
+            self.secrets
+                .get(&slot.reference)
+                .is_some_and(|secret| argument_after(working, &words) != Some(&secret.0))
+        })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Installs the files of a node, and leaves instructions for its next start.
 
 use super::secret_history::RETIRED_FILE;
-use super::secrets::SECRETS_FILE;
+use super::secrets_file::SECRETS_FILE;
 use super::{DeclaredNode, PRIVATE_MODE};
 use crate::host::{Host, HostError, HostFile};
 
@@ -28,8 +28,11 @@ impl DeclaredNode<'_> {
     /// port, because both would start at boot.
     pub(crate) fn install(&self, host: &dyn Host, enable: bool) -> Result<(), HostError> {
         let files = self.installed_files(host);
-        let secrets_file = self.data_file(SECRETS_FILE).and_then(|path| self.read(&path));
-        if let Some(bytes) = self.secrets.updated_file(secrets_file.as_deref()) {
+        if let Some(bytes) = self.secrets.updated_admin_file() {
+            let file = HostFile { path: host.admin_file(&self.layout.unit), mode: PRIVATE_MODE, bytes };
+            host.install(&self.service().as_root(), &[file])?;
+        }
+        if let Some(bytes) = self.secrets.updated_file(self.secrets_file().as_deref()) {
             // This comes first, because the next write erases the old values.
             let retired = self.secrets.retired_file();
             if !retired.is_empty() {
@@ -53,6 +56,18 @@ impl DeclaredNode<'_> {
             host.run(self.service(), &["sh", &script, "--starting"])?;
         }
         host.reload(&self.layout.unit, enable)
+    }
+
+    fn secrets_file(&self) -> Option<Vec<u8>> {
+        self.read(&self.data_file(SECRETS_FILE)?)
+    }
+
+    /// Puts the previous files back into the install directory, with the secrets that they need.
+    pub(super) fn install_previous(&self, host: &dyn Host) -> Result<(), HostError> {
+        if let Some(bytes) = self.secrets.file_for_previous(self.secrets_file().as_deref()) {
+            self.write_data_file(host, SECRETS_FILE, bytes)?;
+        }
+        self.copy_files(host, &self.previous_dir(), &self.layout.install_dir)
     }
 
     /// Whether `start.sh` has recorded a start, and no clean stop since.

@@ -21,6 +21,7 @@ mod old_engine;
 pub(crate) mod previous_files;
 pub(crate) mod secret_history;
 pub(crate) mod secrets;
+pub(crate) mod secrets_file;
 pub(crate) mod uninstall;
 mod warnings;
 pub(crate) mod working_file;
@@ -98,6 +99,8 @@ impl<'m> DeclaredNode<'m> {
             rendered.iter().filter_map(|file| Some((file.path.strip_prefix(&dir)?.to_owned(), file.clone())));
         let scripts =
             scripts::of_node(model, &node).into_iter().map(|script| (script.file_name(), script.artifact()));
+        let files = own_files.chain(scripts).collect();
+        let secrets = NodeSecrets::new(model, &node, &files);
         let layout = NodeLayout::new(model, &node);
         DeclaredNode {
             node,
@@ -110,9 +113,9 @@ impl<'m> DeclaredNode<'m> {
             obstacles: Ok(Vec::new()),
             warnings: String::new(),
             layout,
-            files: own_files.chain(scripts).collect(),
+            files,
             host: None,
-            secrets: NodeSecrets::default(),
+            secrets,
             binary: None,
             program_file: String::new(),
             certificates: NodeCertificates::default(),
@@ -126,6 +129,10 @@ impl<'m> DeclaredNode<'m> {
 
     pub(crate) fn service(&self) -> &'m Service {
         self.node.service()
+    }
+
+    pub(crate) fn is_on(&self, host: &Arc<dyn Host>) -> bool {
+        self.host.as_ref().is_some_and(|own| Arc::ptr_eq(own, host))
     }
 
     /// Whether `server` is the observation of this node.

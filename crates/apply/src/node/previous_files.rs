@@ -59,7 +59,7 @@ impl DeclaredNode<'_> {
         let Some(bytes) = host.read(self.service(), &[&format!("{dir}/{unit}")])?.pop().flatten() else {
             return Ok(false);
         };
-        self.copy_files(host, &dir, &self.layout.install_dir)?;
+        self.install_previous(host)?;
         host.install(self.service(), &[HostFile { path: host.unit_path(unit), mode: 0o644, bytes }])?;
         let enable = false;
         host.reload(&self.layout.unit, enable)?;
@@ -70,7 +70,7 @@ impl DeclaredNode<'_> {
     /// needs its files back first.
     pub(crate) fn start_replaced_unit(&self, host: &dyn Host, old_unit: &str) -> Result<(), HostError> {
         if self.previous_files(host)?.is_some() {
-            self.copy_files(host, &self.previous_dir(), &self.layout.install_dir)?;
+            self.install_previous(host)?;
             self.drop_previous_files(host)?;
         }
         host.start(old_unit, Some(&self.layout.unit), None)

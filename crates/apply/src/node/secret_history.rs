@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::LazyLock;
 
+use cachewright_model::sha256_hex;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{Secret, sha256_hex};
 
-use super::secrets::Secrets;
+use super::secrets_file::{SecretValue, Secrets};
 
 /// Beside the secrets file, and as private. It has a line `SALT HASH` for each retired value. The dot keeps it from
 /// counting as a data file.
@@ -37,7 +37,7 @@ impl SecretHistory {
         self.retired.extend(other.retired.iter().cloned());
     }
 
-    pub(super) fn is_retired(&self, name: &str, value: &Secret) -> bool {
+    pub(super) fn is_retired(&self, name: &str, value: &SecretValue) -> bool {
         let mut records = self.retired.iter().filter_map(|line| line.split_once(' '));
         records.any(|(salt, recorded)| hash(salt, name, value) == recorded)
     }
@@ -58,6 +58,6 @@ impl SecretHistory {
 }
 
 /// The name counts, because a rotation may pass a value from one variable to another.
-fn hash(salt: &str, name: &str, value: &Secret) -> String {
-    sha256_hex(&[format!("{salt} {name}=").as_bytes(), &value.0].concat())
+fn hash(salt: &str, name: &str, value: &SecretValue) -> String {
+    sha256_hex(format!("{salt} {name}={}", value.sha256()).as_bytes())
 }

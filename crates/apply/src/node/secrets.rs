@@ -6,6 +6,12 @@
 //! The first are called *provided*, and the last *installed*. [`NodeSecrets::read`] reads both from a host, and
 //! [`resolve`] then chooses the *wanted* values.
 //!
+//! A node only gets what is installed on its own host. A value from another host would be that host's word: whoever has
+//! broken in there could choose it.
+//!
+//! The server's user only gets the hash of a password that nothing of its own logs in with. If that is the password with
+//! which `apply` logs in, root keeps it in the *admin file*.
+//!
 //! The secrets of a backup repository come from the same kinds of places, but from those of the backup job. Nothing that
 //! the server's user can read or write ever has them.
 //!
@@ -13,18 +19,18 @@
 //! after the spec has changed them. `apply` needs those to connect. The *working file* is the copy of its
 //! configuration that a server runs on.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_files::parse_secrets;
 use cachewright_live::{Credentials, FleetAccess};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{Backup, REPOSITORY_USER, Secret, SecretOrigin, SecretSource, Service};
+use cachewright_model::{
+    AnyNode, Backup, Model, REPOSITORY_USER, Secret, SecretOrigin, SecretSource, Service,
+};
 use cachewright_plan::SecretChange;
-use cachewright_render::BackupUnits;
 use cachewright_render::start_script::passwords_in_start_vars;
-use cachewright_servers::names::REQUIREPASS;
+use cachewright_render::{Artifact, BackupUnits, SecretLocation, handover};
+use cachewright_servers::names::{REQUIREPASS, SENTINEL_PASS, SENTINEL_USER};
 use cachewright_servers::text::conf::ConfDoc;
 use cachewright_servers::text::env_file::EnvFile;
 
@@ -32,15 +38,11 @@ use super::DeclaredNode;
 use super::acl::listed_rules;
 use super::previous_files::PREVIOUS_DIR;
 use super::secret_history::{RETIRED_FILE, SecretHistory};
-use super::working_file::{Transport, is_working_file};
-use crate::host::{Host, HostError, ProvidedSecrets, command_line};
+use super::secrets_file::{SECRETS_FILE, SecretValue, Secrets, parse, to_file};
+use super::working_file::{Transport, argument_after, is_working_file};
+use crate::host::{Host, HostError, ProvidedSecrets, command_line, start_script};
 
-/// The file in a data directory from which `start.sh` reads `NAME=value` lines.
-pub(super) const SECRETS_FILE: &str = "secrets.env";
 const SHA256_DIGITS: usize = 64;
-
-/// Values by their reference: the name of a variable, or the path of a file.
-pub(super) type Secrets = BTreeMap<SecretRef, Secret>;
 
 #[derive(Default)]
 pub(crate) struct NodeSecrets {
@@ -52,6 +54,15 @@ pub(crate) struct NodeSecrets {
     is_file_provided: bool,
     /// What an earlier run has written to the secrets file.
     installed: Secrets,
+    /// What it has written to the admin file.
+    admin_file: Secrets,
+    /// What this host knows of the installed values: also from the admin file, and from the node's earlier directories
+    /// and units.
+    pub(crate) on_host: Secrets,
+    /// The secrets that the server or its scripts need in plain text.
+    sent_by_server: BTreeSet<SecretRef>,
+    /// The password with which `apply` logs in.
+    of_admin: Option<SecretRef>,
     /// Also has what its earlier directories and its peers know. Never has the secrets of the repository.
     pub(crate) history: SecretHistory,
     /// How `wanted` differed from the installed values when the run began. [`find_changes`] sets them.
@@ -60,21 +71,18 @@ pub(crate) struct NodeSecrets {
     of_repository: Vec<SecretRef>,
     /// Those among them that the host also provides to the server.
     exposed: Vec<SecretRef>,
-    /// The wanted values that come from another host. Its own host must not see them before a plan is approved.
-    pub(crate) borrowed: Vec<Secret>,
     /// The logins of admins that the server may still have. The spec may no longer have these users.
     pub(crate) previous_logins: Vec<Credentials>,
 }
 
 impl SecretSource for NodeSecrets {
     fn get(&self, reference: &SecretRef) -> Option<Secret> {
-        self.wanted.get(reference).cloned()
+        self.wanted.get(reference)?.plain().cloned()
     }
-}
 
-/// Parses the `NAME=value` lines of a secrets file.
-fn parse(text: &[u8]) -> Secrets {
-    parse_secrets(text).into_iter().map(|(name, value)| (SecretRef::Env(name), value)).collect()
+    fn hash_only(&self, reference: &SecretRef) -> Option<String> {
+        self.wanted.get(reference).filter(|value| value.plain().is_none()).map(SecretValue::sha256)
+    }
 }
 
 /// The variables that the drop-ins of a unit provide.
@@ -83,21 +91,10 @@ fn parse_provided(from_unit: &ProvidedSecrets) -> Secrets {
     for entry in EnvFile::parse(from_unit.environment.clone()).entries() {
         provided.insert(
             SecretRef::Env(entry.name.to_string_lossy().into_owned()),
-            Secret(entry.value.value.clone()),
+            SecretValue::Plain(Secret(entry.value.value.clone())),
         );
     }
     provided
-}
-
-/// Writes a secrets file. Secrets that are files of their own are left out.
-fn to_file(secrets: &Secrets) -> Vec<u8> {
-    let mut text = Vec::new();
-    for (reference, value) in secrets {
-        if let SecretRef::Env(name) = reference {
-            text.extend([name.as_bytes(), b"=", &value.0, b"\n"].concat());
-        }
-    }
-    text
 }
 
 /// Where a unit has its files on a host.
@@ -115,11 +112,11 @@ impl Installation<'_> {
         self.host.read(self.service, &[path]).ok()?.pop()?
     }
 
-    fn read_secret(&self, reference: &SecretRef) -> Option<Secret> {
+    fn read_secret(&self, reference: &SecretRef) -> Option<SecretValue> {
         let SecretRef::File(path) = reference else { return None };
         let mut bytes = self.read(path)?;
         bytes.pop_if(|byte| *byte == b'\n');
-        Some(Secret(bytes))
+        Some(SecretValue::Plain(Secret(bytes)))
     }
 
     /// The secrets file beside a working file, and the values that it has had.
@@ -130,10 +127,16 @@ impl Installation<'_> {
         SecretHistory::new(parse(&current), &retired)
     }
 
-    fn read_requirepass(&self, working_file: &str) -> Option<Secret> {
-        let working = ConfDoc::parse(self.read(working_file)?);
-        let (_, line) = working.directives().filter(|(_, line)| line.has_name(REQUIREPASS)).last()?;
-        Some(Secret(line.args.first()?.value.clone()))
+    /// The logins in a working file that may be an admin's: that between sentinels, and `requirepass`.
+    fn read_logins(&self, working_file: &str) -> Vec<Credentials> {
+        let working = ConfDoc::parse(self.read(working_file).unwrap_or_default());
+        let value = |words: &[&str]| argument_after(&working, words).map(<[u8]>::to_vec);
+        let peer = value(&["sentinel", SENTINEL_USER]).and_then(|name| String::from_utf8(name).ok());
+        let logins = [(peer, value(&["sentinel", SENTINEL_PASS])), (None, value(&[REQUIREPASS]))];
+        logins
+            .into_iter()
+            .filter_map(|(user, password)| Some(Credentials { user, password: Secret(password?) }))
+            .collect()
     }
 }
 
@@ -142,7 +145,7 @@ pub(super) fn working_file_of(unit_text: &str) -> Option<String> {
 }
 
 pub(super) fn install_dir_of(unit_text: &str) -> Option<String> {
-    Some(command_line(unit_text, "ExecStartPre").pop()?.strip_suffix("/start.sh")?.to_owned())
+    Some(start_script(unit_text)?.strip_suffix("/start.sh")?.to_owned())
 }
 
 /// Only a unit's own user can read its data directory, and that of another engine has another name.
@@ -179,15 +182,30 @@ pub(crate) fn secrets_of_old_unit(
     let service = service_of_old_unit(unit_text, heir);
     let installation =
         Installation { host, unit, service: &service, install_dir, working_file: working_file.as_deref() };
-    match NodeSecrets::read_installed(&installation, heir) {
+    let mut secrets = NodeSecrets::default();
+    match secrets.read_installed(&installation, heir) {
         // Its credential may be gone already. The server then only counts as unread if it refuses all other logins.
-        Err(HostError::Failed(_)) => Ok(NodeSecrets::default()),
-        result => result,
+        Ok(()) | Err(HostError::Failed(_)) => Ok(secrets),
+        Err(error) => Err(error),
     }
 }
 
 impl NodeSecrets {
-    pub(crate) fn read(node: &DeclaredNode<'_>, host: &dyn Host) -> Result<Self, HostError> {
+    /// Without any values. `files` are the rendered files of the node.
+    pub(super) fn new(model: &Model, node: &AnyNode<'_>, files: &BTreeMap<String, Artifact>) -> Self {
+        let slots = files.values().flat_map(|file| &file.secrets);
+        let sent = slots
+            .filter(|slot| !matches!(slot.location, SecretLocation::User(_)))
+            .map(|slot| &slot.reference);
+        NodeSecrets {
+            sent_by_server: sent.chain(handover::passwords(model, node)).cloned().collect(),
+            of_admin: node.deployment.admin().and_then(|admin| admin.plain_password()).cloned(),
+            ..NodeSecrets::default()
+        }
+    }
+
+    /// Adds what the host of `node` has.
+    pub(crate) fn read(&mut self, node: &DeclaredNode<'_>, host: &dyn Host) -> Result<(), HostError> {
         let working_file = node.layout.working_file();
         let installation = Installation {
             host,
@@ -196,23 +214,21 @@ impl NodeSecrets {
             install_dir: &node.layout.install_dir,
             working_file: working_file.as_deref(),
         };
-        let mut secrets = NodeSecrets::read_installed(&installation, node)?;
+        self.read_installed(&installation, node)?;
         for reference in node.secret_references() {
-            secrets
-                .provided
-                .extend(installation.read_secret(reference).map(|value| (reference.clone(), value)));
+            self.provided.extend(installation.read_secret(reference).map(|value| (reference.clone(), value)));
         }
-        if let Some(backup) = &node.node.deployment.backup {
-            secrets.read_for_repository(&installation, backup)?;
+        match &node.node.deployment.backup {
+            Some(backup) => self.read_for_repository(&installation, backup),
+            None => Ok(()),
         }
-        Ok(secrets)
     }
 
     /// Replaces what the server has under the names of the repository's secrets with what the backup job has.
     fn read_for_repository(&mut self, server: &Installation<'_>, backup: &Backup) -> Result<(), HostError> {
         let units = BackupUnits::beside(server.unit);
         let job = Installation { service: &server.service.as_repository_user(), ..*server };
-        let provided = parse_provided(&job.host.provided_secrets(&units.service)?);
+        let provided = parse_provided(&job.host.provided_secrets(job.service, &units.service)?);
         let installed = parse(&job.read(&units.secrets_file).unwrap_or_default());
         self.of_repository =
             backup.repository_secrets().into_iter().map(|(_, secret)| secret.clone()).collect();
@@ -221,31 +237,34 @@ impl NodeSecrets {
         for reference in &self.of_repository {
             self.provided.remove(reference);
             self.installed.remove(reference);
+            self.on_host.remove(reference);
             self.history.current.remove(reference);
             if let Some(value) = provided.get(reference).cloned().or_else(|| job.read_secret(reference)) {
                 self.provided.insert(reference.clone(), value);
             }
             if let Some(value) = installed.get(reference) {
-                self.installed.insert(reference.clone(), value.clone());
+                self.on_host.insert(reference.clone(), value.clone());
             }
         }
         Ok(())
     }
 
     /// Reads the variables that a unit gets, and the logins of its admins. `node` says who the admin of the spec is.
-    fn read_installed(installation: &Installation<'_>, node: &DeclaredNode<'_>) -> Result<Self, HostError> {
+    fn read_installed(
+        &mut self,
+        installation: &Installation<'_>,
+        node: &DeclaredNode<'_>,
+    ) -> Result<(), HostError> {
         let Installation { host, unit, service, install_dir, working_file } = *installation;
-        let from_unit = host.provided_secrets(unit)?;
-        let history = working_file.map(|path| installation.read_history(path)).unwrap_or_default();
-        let mut secrets = NodeSecrets {
-            provided: parse_provided(&from_unit),
-            is_file_provided: from_unit.secrets_file.is_some(),
-            installed: history.current.clone(),
-            history,
-            ..NodeSecrets::default()
-        };
+        let from_unit = host.provided_secrets(service, unit)?;
+        self.provided = parse_provided(&from_unit);
+        self.is_file_provided = from_unit.secrets_file.is_some();
+        self.history = working_file.map(|path| installation.read_history(path)).unwrap_or_default();
+        self.installed = self.history.current.clone();
+        let as_root = Installation { service: &service.as_root(), ..*installation };
+        self.admin_file = parse(&as_root.read(&host.admin_file(unit)).unwrap_or_default());
 
-        // Collect the previous logins: from the ACL files first, and then each `requirepass`.
+        // Collect the previous logins: from the ACL files first, and then from the working files.
         let admin = node.node.deployment.admin().map(|admin| admin.name.as_str());
         let mut working_files = Vec::from_iter(working_file.map(str::to_owned));
         // A server that has yet to restart may still have the logins of the files before these.
@@ -260,21 +279,52 @@ impl NodeSecrets {
             if let Some(path) = working_file_of(&unit_text).filter(|path| Some(path.as_str()) != working_file)
             {
                 let history = installation.read_history(&path);
-                secrets.history.merge(&history);
+                self.history.merge(&history);
                 in_other_dir = history.current;
                 working_files.push(path);
             }
             for (user, reference) in admin_passwords(&vars, &users, admin) {
-                let sources = [&secrets.provided, &in_other_dir, &secrets.installed];
-                let known = sources.into_iter().find_map(|source| source.get(&reference)).cloned();
-                let password = known.or_else(|| installation.read_secret(&reference));
-                secrets.previous_logins.extend(password.map(|password| Credentials { user, password }));
+                let sources = [&self.provided, &in_other_dir, &self.installed, &self.admin_file];
+                let known = sources.into_iter().find_map(|source| source.get(&reference)?.plain()).cloned();
+                let password = known.or_else(|| installation.read_secret(&reference)?.plain().cloned());
+                self.previous_logins.extend(password.map(|password| Credentials { user, password }));
             }
         }
-        for password in working_files.iter().filter_map(|path| installation.read_requirepass(path)) {
-            secrets.previous_logins.push(Credentials { user: None, password });
+        self.previous_logins.extend(working_files.iter().flat_map(|path| installation.read_logins(path)));
+
+        self.on_host = self.history.current.clone();
+        for (reference, value) in &mut self.on_host {
+            // The admin file keeps old names, whose values may have changed since.
+            if let Some(plain) = self.admin_file.get(reference).filter(|plain| *plain == value) {
+                *value = plain.clone();
+            }
         }
-        Ok(secrets)
+        Ok(())
+    }
+
+    /// Adds the secrets of a unit on the same host that the node replaces. A server never chooses those of the repository.
+    pub(crate) fn inherit(&mut self, old: &Secrets) {
+        for (reference, value) in old.iter().filter(|(reference, _)| !self.of_repository.contains(reference))
+        {
+            self.on_host.entry(reference.clone()).or_insert_with(|| value.clone());
+        }
+    }
+
+    /// The wanted values that `apply` has to install.
+    fn to_install(&self) -> Secrets {
+        let mut secrets = self.wanted.clone();
+        secrets.retain(|reference, _| !self.provided.contains_key(reference));
+        secrets
+    }
+
+    /// A secrets file for the server: without the secrets of the repository, and with hashes wherever those are enough.
+    fn file_for_server(&self, mut secrets: Secrets) -> Vec<u8> {
+        secrets.retain(|reference, _| !self.of_repository.contains(reference));
+        for (_, value) in secrets.iter_mut().filter(|(reference, _)| !self.sent_by_server.contains(reference))
+        {
+            *value = SecretValue::Hashed(value.sha256());
+        }
+        to_file(&secrets)
     }
 
     /// The `current` secrets file with the wanted values added, or `None` if it already has them. Old names stay,
@@ -282,11 +332,29 @@ impl NodeSecrets {
     pub(super) fn updated_file(&self, current: Option<&[u8]>) -> Option<Vec<u8>> {
         let mut all = parse(current.unwrap_or_default());
         let before = to_file(&all);
-        all.extend(
-            self.wanted.clone().into_iter().filter(|(reference, _)| !self.provided.contains_key(reference)),
-        );
-        all.retain(|reference, _| !self.of_repository.contains(reference));
+        all.extend(self.to_install());
+        Some(self.file_for_server(all)).filter(|after| *after != before)
+    }
+
+    /// The `current` secrets file, with the values again that were in plain text when this run began. The previous files
+    /// may need those. `None` if it has all of them.
+    pub(super) fn file_for_previous(&self, current: Option<&[u8]>) -> Option<Vec<u8>> {
+        let mut all = parse(current.unwrap_or_default());
+        let before = to_file(&all);
+        for (reference, old) in self.installed.iter().filter(|(_, old)| old.plain().is_some()) {
+            let wanted = self.wanted.get(reference).filter(|value| value.plain().is_some());
+            all.insert(reference.clone(), wanted.unwrap_or(old).clone());
+        }
         Some(to_file(&all)).filter(|after| *after != before)
+    }
+
+    /// The admin file with the wanted password added, or `None` if it needs no change.
+    pub(super) fn updated_admin_file(&self) -> Option<Vec<u8>> {
+        let reference =
+            self.of_admin.as_ref().filter(|reference| !self.sent_by_server.contains(reference))?;
+        let mut all = self.admin_file.clone();
+        all.extend(self.to_install().remove_entry(reference));
+        Some(to_file(&all)).filter(|text| *text != to_file(&self.admin_file))
     }
 
     pub(super) fn retired_file(&self) -> String {
@@ -306,10 +374,8 @@ impl NodeSecrets {
 
     /// The secrets file of the backup job.
     pub(super) fn repository_file(&self) -> Vec<u8> {
-        let mut secrets = self.wanted.clone();
-        secrets.retain(|reference, _| {
-            self.of_repository.contains(reference) && !self.provided.contains_key(reference)
-        });
+        let mut secrets = self.to_install();
+        secrets.retain(|reference, _| self.of_repository.contains(reference));
         to_file(&secrets)
     }
 
@@ -335,7 +401,7 @@ impl NodeSecrets {
 
     /// A secrets file with all variables of the server, including those that the host provides.
     pub(super) fn complete_file(&self) -> Vec<u8> {
-        to_file(&self.of_server())
+        self.file_for_server(self.wanted.clone())
     }
 
     /// Like [`Self::complete_file`], but without the values.
@@ -348,7 +414,7 @@ impl NodeSecrets {
     /// Every value that the server or its host may print.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Secret> {
         let previous = self.previous_logins.iter().map(|login| &login.password);
-        self.wanted.values().chain(self.installed.values()).chain(previous)
+        self.wanted.values().chain(self.on_host.values()).filter_map(SecretValue::plain).chain(previous)
     }
 }
 
@@ -373,39 +439,32 @@ fn admin_passwords(vars: &str, users: &str, admin: Option<&str>) -> Vec<(Option<
 
 /// A substitute for a secret, which passes or fails the checks of `start.sh` just as the secret would. It keeps only
 /// whether the secret is a SHA-256, and which special characters it contains.
-fn placeholder(secret: &Secret) -> Secret {
-    let value = &secret.0;
+fn placeholder(secret: &SecretValue) -> SecretValue {
+    let value = secret.plain().map_or(&[][..], |secret| &secret.0);
     if value.len() == SHA256_DIGITS && value.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
-        return Secret(vec![b'0'; SHA256_DIGITS]);
+        return SecretValue::Plain(Secret(vec![b'0'; SHA256_DIGITS]));
     }
     let mut text = b"placeholder".to_vec();
     text.extend(b" \t\"'\\".iter().filter(|byte| value.contains(byte)));
     if value.ends_with(b"\r") {
         text.push(b'\r');
     }
-    Secret(text)
+    SecretValue::Plain(Secret(text))
 }
 
 /// Sets the wanted secrets of all nodes. Returns the problems, each with the index of its node.
 pub(crate) fn resolve(nodes: &mut [DeclaredNode<'_>], local: &dyn SecretSource) -> Vec<(usize, String)> {
     let mut problems = Vec::new();
-    for index in 0..nodes.len() {
+    for (index, node) in nodes.iter_mut().enumerate() {
         let mut wanted = Secrets::new();
-        for reference in nodes[index].secret_references() {
-            match choose_value(&nodes[index], reference, nodes, local) {
+        for reference in node.secret_references() {
+            match choose_value(node, reference, local) {
                 Ok(value) => _ = wanted.insert(reference.clone(), value),
                 Err(problem) => problems.push((index, problem)),
             }
         }
-        let mut borrowed = Vec::new();
-        for (reference, value) in &wanted {
-            if is_borrowed(&nodes[index], reference, value, nodes, local) {
-                borrowed.push(value.clone());
-            }
-        }
-        nodes[index].secrets.wanted = wanted;
-        nodes[index].secrets.borrowed = borrowed;
-        for reference in nodes[index].secrets.known_to_server() {
+        node.secrets.wanted = wanted;
+        for reference in node.secrets.known_to_server() {
             let problem = format!(
                 "the secret {reference} opens the backups, but the server can read it, or has a password with the \
                  same value: see `cachewright explain backup#keep-the-repository-safe`"
@@ -446,11 +505,11 @@ pub(crate) fn find_changes(nodes: &mut [DeclaredNode<'_>], local: &dyn SecretSou
         secrets.history.merge(by_group.entry(node.group_dir()).or_default());
         for (reference, value) in &secrets.wanted {
             let SecretRef::Env(name) = reference else { continue };
-            let old = secrets.installed.get(reference).or(secrets.history.current.get(reference));
+            let old = secrets.on_host.get(reference).or(secrets.history.current.get(reference));
             if secrets.provided.contains_key(reference) || old.is_none_or(|old| old == value) {
                 continue;
             }
-            let is_local = local.get(reference).as_ref() == Some(value);
+            let is_local = local.get(reference).is_some_and(|local| value.plain() == Some(&local));
             secrets.changes.push(SecretChange {
                 name: name.clone(),
                 origin: if is_local { local.origin(name) } else { SecretOrigin::Installed },
@@ -460,38 +519,20 @@ pub(crate) fn find_changes(nodes: &mut [DeclaredNode<'_>], local: &dyn SecretSou
     }
 }
 
-/// Whether `value` comes from another host: neither this machine nor any node on the host of `node` has it.
-fn is_borrowed(
-    node: &DeclaredNode<'_>,
-    reference: &SecretRef,
-    value: &Secret,
-    all: &[DeclaredNode<'_>],
-    local: &dyn SecretSource,
-) -> bool {
-    let Some(host) = &node.host else { return false };
-    if local.get(reference).as_ref() == Some(value) {
-        return false;
-    }
-    let mut on_same_host =
-        all.iter().filter(|other| other.host.as_ref().is_some_and(|other| Arc::ptr_eq(other, host)));
-    !on_same_host.any(|other| {
-        other.secrets.provided.get(reference) == Some(value)
-            || other.secrets.installed.get(reference) == Some(value)
-    })
-}
-
 /// The value of one secret for `node`, in the order of precedence described at the top of this file. `local` is this
 /// machine's environment. The error is a message for the operator.
 fn choose_value(
     node: &DeclaredNode<'_>,
     reference: &SecretRef,
-    all: &[DeclaredNode<'_>],
     local: &dyn SecretSource,
-) -> Result<Secret, String> {
-    let is_set = |secret: &Secret| !secret.0.is_empty();
-    let local = local.get(reference).filter(is_set);
-    let is_of_repository = |node: &DeclaredNode<'_>| node.secrets.of_repository.contains(reference);
-    match (reference, node.secrets.provided.get(reference).cloned().filter(is_set)) {
+) -> Result<SecretValue, String> {
+    let secrets = &node.secrets;
+    let is_of_repository = secrets.of_repository.contains(reference);
+    let needs_plain =
+        secrets.sent_by_server.contains(reference) || secrets.of_admin.as_ref() == Some(reference);
+    let is_usable = |value: &SecretValue| value.plain().map_or(!needs_plain, |secret| !secret.0.is_empty());
+    let local = local.get(reference).map(SecretValue::Plain).filter(is_usable);
+    match (reference, secrets.provided.get(reference).cloned().filter(is_usable)) {
         (SecretRef::Env(name), Some(provided)) if local.as_ref().is_some_and(|local| *local != provided) => {
             Err(format!(
                 "the secret {name} has a different value on the machine that runs cachewright than in the \
@@ -505,28 +546,17 @@ fn choose_value(
             Some(value) if node.host.is_none() => Ok(value),
             _ => Err(format!(
                 "the secret file {path} is missing or empty, or the user {} cannot read it",
-                if is_of_repository(node) { REPOSITORY_USER } else { &node.service().user }
+                if is_of_repository { REPOSITORY_USER } else { &node.service().user }
             )),
         },
-        (SecretRef::Env(name), None) if node.secrets.is_file_provided && !is_of_repository(node) => {
-            Err(format!(
-                "the secret {name} is missing from the secrets file that the unit's systemd drop-in \
-                names: add {name} to that file"
-            ))
-        }
+        (SecretRef::Env(name), None) if secrets.is_file_provided && !is_of_repository => Err(format!(
+            "the secret {name} is missing from the secrets file that the unit's systemd drop-in names: add {name} to \
+             that file"
+        )),
         (SecretRef::Env(name), None) => {
-            // Look at the node itself first (`false` sorts first), then at its group, then at all others. So a new
-            // node, which has nothing installed, gets the value of another.
-            let mut others: Vec<&DeclaredNode<'_>> =
-                all.iter().filter(|other| is_of_repository(other) == is_of_repository(node)).collect();
-            others.sort_by_key(|other| {
-                (other.node.name() != node.node.name(), other.node.group_dir() != node.node.group_dir())
-            });
-            let installed = others.iter().find_map(|other| other.secrets.installed.get(reference)).cloned();
-            match local.or(installed) {
-                Some(value) if value.0.contains(&b'\n') => Err(format!(
-                    "the value of the secret {name} contains a line break, which a secrets file \
-                        cannot hold"
+            match local.or_else(|| secrets.on_host.get(reference).cloned().filter(is_usable)) {
+                Some(SecretValue::Plain(value)) if value.0.contains(&b'\n') => Err(format!(
+                    "the value of the secret {name} contains a line break, which a secrets file cannot hold"
                 )),
                 Some(value) => Ok(value),
                 None => Err(format!(
@@ -536,7 +566,6 @@ fn choose_value(
         }
     }
 }
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -558,7 +587,12 @@ mod tests {
 
     #[test]
     fn a_placeholder_keeps_only_what_start_sh_refuses() {
-        let text = |value: &str| String::from_utf8(placeholder(&Secret(value.into())).0).unwrap();
+        let text = |value: &str| {
+            String::from_utf8(
+                placeholder(&SecretValue::Plain(Secret(value.into()))).plain().unwrap().0.clone(),
+            )
+            .unwrap()
+        };
         assert_eq!(["hunter2", "a\"b c\"\r"].map(text), ["placeholder", "placeholder \"\r"]);
         assert_eq!(text(&"a1".repeat(32)), "0".repeat(64));
     }

@@ -20,13 +20,17 @@ pub(super) fn is_working_file(path: &str) -> bool {
 
 /// The first argument of a setting in a working file. The last line counts.
 pub(crate) fn value_in(working: &ConfDoc, name: &str) -> Option<String> {
-    let (_, line) = working.directives().filter(|(_, line)| line.has_name(name)).last()?;
-    Some(line.args.first()?.to_string_lossy().into_owned())
+    Some(String::from_utf8_lossy(argument_after(working, &[name])?).into_owned())
 }
 
-/// Whether any line of a working file has `value` among its arguments.
-pub(super) fn has_argument(working: &ConfDoc, value: &[u8]) -> bool {
-    working.directives().any(|(_, line)| line.args.iter().any(|arg| arg.value == value))
+/// The word after `words` in the last line that starts with them, such as `sentinel auth-pass NAME`.
+pub(super) fn argument_after<'w>(working: &'w ConfDoc, words: &[&str]) -> Option<&'w [u8]> {
+    let (name, rest) = words.split_first()?;
+    let lines = working.directives().map(|(_, line)| line).filter(|line| line.has_name(name));
+    let line = lines
+        .filter(|line| line.args.iter().zip(rest).all(|(arg, word)| arg.value == word.as_bytes()))
+        .last()?;
+    Some(&line.args.get(rest.len())?.value)
 }
 
 /// The `replicaof` of a working file.
@@ -58,7 +62,7 @@ pub(crate) struct Transport {
 }
 
 impl Transport {
-    /// `read` reads a file on the server's host. Certificates that it does not find are read from this machine.
+    /// `read` reads a file on the server's host. The server chooses the paths, so they never name a file of this machine.
     pub(crate) fn new(
         working: &ConfDoc,
         access: &FleetAccess<'_>,
@@ -79,7 +83,7 @@ impl Transport {
             certificate: certificate.as_deref(),
             key: key.as_deref(),
         };
-        let read_file = |path: &Path| read(path.to_str()?).or_else(|| (access.read_file)(path));
+        let read_file = |path: &Path| read(path.to_str()?);
         let tls =
             listeners.tls_port.and_then(|_| files.client(access.tls.clone(), password, &read_file).ok());
         Some(Transport { listeners, tls })

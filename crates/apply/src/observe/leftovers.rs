@@ -14,6 +14,7 @@ use crate::host::{Host, UnitLabel};
 use crate::node::DeclaredNode;
 use crate::node::secret_history::SecretHistory;
 use crate::node::secrets::{secrets_of_old_unit, transport_of_old_unit};
+use crate::node::secrets_file::Secrets;
 
 /// The name of the member that runs in the unit which a node had before its port changed.
 pub(crate) fn member_on_old_port<'f>(fleet: &'f Fleet<'_>, node: &DeclaredNode<'_>) -> Option<&'f str> {
@@ -31,9 +32,12 @@ pub(crate) fn member_on_old_port<'f>(fleet: &'f Fleet<'_>, node: &DeclaredNode<'
 pub(super) fn inherit_from_old_units(fleet: &mut Fleet<'_>) -> Result<(), Error> {
     find_leftovers(fleet)?;
     for node in &mut fleet.nodes {
-        for old in fleet.old_units.values().flatten() {
-            if old.is_replaced_by(fleet.model, &node.node) {
-                node.secrets.history.merge(&old.history);
+        for old in
+            fleet.old_units.values().flatten().filter(|old| old.is_replaced_by(fleet.model, &node.node))
+        {
+            node.secrets.history.merge(&old.history);
+            if node.is_on(&old.host) {
+                node.secrets.inherit(&old.secrets);
             }
         }
         for old in fleet.old_units.values().flatten().filter(|old| old.has_port_of(fleet.model, &node.node)) {
@@ -83,6 +87,7 @@ pub(super) fn find_leftovers(fleet: &mut Fleet<'_>) -> Result<(), Error> {
                     ports,
                     logins: Vec::new(),
                     history: SecretHistory::default(),
+                    secrets: Secrets::new(),
                     transport: None,
                 });
             }
@@ -95,6 +100,7 @@ pub(super) fn find_leftovers(fleet: &mut Fleet<'_>) -> Result<(), Error> {
                 .map_err(|error| Error::unreachable(address, &error))?;
             leftover.logins = secrets.previous_logins;
             leftover.history = secrets.history;
+            leftover.secrets = secrets.on_host;
             for login in &leftover.logins {
                 fleet.known_secrets.add(&login.password);
             }
@@ -116,8 +122,7 @@ pub(super) fn note_shared_data_dirs(
     unit_text: &str,
 ) {
     for node in &fleet.nodes {
-        let is_here = node.host.as_ref().is_some_and(|own| Arc::ptr_eq(own, host));
-        if !is_here || !node.would_overwrite(unit_text) {
+        if !node.is_on(host) || !node.would_overwrite(unit_text) {
             continue;
         }
         let server = fleet.observed.iter_mut().find(|server| node.is_observed_as(server));

@@ -30,8 +30,8 @@ impl<'a> Fleet<'a> {
         open_hosts(&mut fleet)?;
         resolve_names(&mut fleet);
         read_hosts(&mut fleet)?;
-        resolve_secrets(&mut fleet);
         inherit_from_old_units(&mut fleet)?;
+        resolve_secrets(&mut fleet);
         find_changes(&mut fleet.nodes, access.secrets);
         fleet.logins = fleet.nodes.iter().map(|node| logins_for(&fleet, node)).collect();
         validate_certificates(&mut fleet);

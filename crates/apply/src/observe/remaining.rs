@@ -23,6 +23,10 @@ impl SecretSource for GroupSecrets<'_, '_> {
     fn get(&self, reference: &SecretRef) -> Option<Secret> {
         self.0.iter().find_map(|node| node.secrets.get(reference))
     }
+
+    fn hash_only(&self, reference: &SecretRef) -> Option<String> {
+        self.0.iter().find_map(|node| node.secrets.hash_only(reference))
+    }
 }
 
 impl<'a> Fleet<'a> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cachewright_change::running::compare_alone;
-use cachewright_live::{ClusterNode, ClusterNodes, ConnectOptions, Credentials, TlsClient, Tunnel};
+use cachewright_live::{ClusterNode, ClusterNodes, ConnectOptions, Tunnel};
 use cachewright_model::{AnyNode, peers};
 use cachewright_plan::{ObservedNode, UnitState};
 
@@ -109,7 +109,7 @@ fn pod_tunnel(fleet: &Fleet<'_>, server: &ObservedNode<'_>) -> Option<Tunnel> {
 
 /// Reads a server outside the spec that we may log in to, and adds it to the observation.
 fn observe_trusted<'a>(fleet: &mut Fleet<'a>, server: ObservedNode<'a>) -> Result<(), HostError> {
-    let server = read_undeclared(fleet, server, &[], None)?;
+    let server = read_undeclared(fleet, server, None)?;
     // It may be another name of a server that we have. As a member, it would be a second primary.
     if fleet.observed.iter().any(|known| known.group == server.group && known.is_same_process(&server)) {
         fleet.connections.remove(&(server.group, server.name));
@@ -139,7 +139,7 @@ fn observe_leftover(
     is_due: &dyn Fn(&String) -> bool,
 ) -> Result<(), HostError> {
     let is_taken_over = AnyNode::all(fleet.model).any(|node| leftover.has_port_of(fleet.model, &node));
-    let Leftover { host, address, unit, text, spec, group, node, ports, logins, transport, .. } = leftover;
+    let Leftover { host, address, unit, text, spec, group, node, ports, .. } = leftover.clone();
     let state = host.unit(&unit)?.state;
     if state != UnitState::Stopped {
         // It answers on the port of a declared node, so it has already been read as that node.
@@ -171,19 +171,20 @@ fn observe_leftover(
     fleet.former_leftovers.insert(key.clone(), server.endpoint.clone());
     fleet.leftovers.insert(key, (host, unit));
     if state == UnitState::Active {
-        server = read_undeclared(fleet, server, &logins, transport.and_then(|transport| transport.tls))?;
+        server = read_undeclared(fleet, server, Some(&leftover))?;
     }
     fleet.observed.push(server);
     Ok(())
 }
 
-/// Reads a server that is not in the spec. Tries the logins of its deployment's declared servers, and
-/// `own_logins`. A sentinel or memcached is not read, because only its unit matters.
+/// Reads a server that is not in the spec. A sentinel or memcached is not read, because only its unit matters.
+///
+/// A trusted server gets the logins of its deployment's declared servers. But root on any host can write a unit that claims
+/// to be a `leftover` of any deployment. So that only gets the logins which its host has anyway.
 fn read_undeclared<'a>(
     fleet: &mut Fleet<'a>,
     mut server: ObservedNode<'a>,
-    own_logins: &[Credentials],
-    own_tls: Option<TlsClient>,
+    leftover: Option<&Leftover>,
 ) -> Result<ObservedNode<'a>, HostError> {
     let peers = fleet
         .nodes
@@ -191,21 +192,31 @@ fn read_undeclared<'a>(
         .zip(&fleet.logins)
         .filter(|(node, _)| node.node.group_dir() == server.group && node.node.deployment.is_server());
     let Some((peer, _)) = peers.clone().find(|(_, ways)| ways.is_ok()) else { return Ok(server) };
+    let mut logins = Vec::new();
     // The nodes differ in the logins that they try: only a new one tries its password without a user.
-    let mut ways: Vec<ConnectOptions> = Vec::new();
+    for (node, ways) in peers.clone() {
+        let is_entitled = leftover.is_none_or(|old| {
+            node.is_on(&old.host) || old.ports.iter().any(|port| fleet.trusted.contains(&old.address, *port))
+        });
+        if is_entitled {
+            logins.extend(ways.iter().flatten().map(|way| way.login.clone()));
+        }
+    }
+    logins.extend(leftover.iter().flat_map(|old| &old.logins).cloned().map(Some).chain([None]));
+
     // Keep one way for each login, with and without TLS, and point it at this server.
+    let mut ways: Vec<ConnectOptions> = Vec::new();
     let of_peers = peers.clone().flat_map(|(_, ways)| ways.iter().flatten());
-    let with_own_logins = of_peers.clone().flat_map(|way| {
-        own_logins.iter().map(|login| ConnectOptions { login: Some(login.clone()), ..way.clone() })
-    });
-    for way in of_peers.cloned().chain(with_own_logins) {
+    for way in of_peers
+        .flat_map(|way| logins.iter().map(|login| ConnectOptions { login: login.clone(), ..way.clone() }))
+    {
         if !ways.iter().any(|known| known.login == way.login && known.tls.is_some() == way.tls.is_some()) {
             let port = server.port_for(way.tls.is_some()).unwrap_or_default();
             ways.push(ConnectOptions { tunnel: pod_tunnel(fleet, &server), ..way.at(&server.host, port) });
         }
     }
     // Only its own files name the certificates if the spec has dropped TLS, and all declared servers are new.
-    if let Some(client) = own_tls
+    if let Some(client) = leftover.and_then(|old| old.transport.clone()?.tls)
         && ways.iter().all(|way| way.tls.is_none())
     {
         let tls = Some(client.with_default_name(&server.host));

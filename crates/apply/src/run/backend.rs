@@ -13,7 +13,6 @@ use crate::fleet::Fleet;
 use crate::fleet::claim::Claim;
 use crate::fleet::disconnect::report_slow_readers;
 use crate::fleet::error::StepError;
-use crate::fleet::logins::share_secrets;
 use crate::observe::progress::{Sample, measure_job};
 use crate::observe::scope::Scope;
 use crate::steps::election::time_until_election;
@@ -93,7 +92,6 @@ impl Backend for Fleet<'_> {
     }
 
     fn note_approval(&mut self) {
-        share_secrets(self);
         // The prompt may have been open for a long time, so the hosts may have changed.
         self.forget_inspections(|_| true);
     }

@@ -39,6 +39,15 @@ pub(super) fn compare(
     } else {
         changes.extend(compare_across_engines(model, node, running, secrets));
     }
+    // Without an observer, `drift` logs in as a client of the sentinels.
+    if deployment.is_sentinel()
+        && deployment.observer.is_none()
+        && deployment.admin().is_some()
+        && let Some(users) = changes.iter_mut().find(|change| change.subject == Subject::AllUsers)
+    {
+        *users =
+            skipped(Subject::AllUsers, "clients cannot list the users: give the sentinels an `observer`");
+    }
     tls_move::adjust(&mut changes, running, node);
     // The address differs from the spec on purpose: container.sh sets it at each start.
     if node.platform().has_containers() {
@@ -58,10 +67,21 @@ pub fn hidden_settings(running: &ServerConfig) -> Option<Change> {
     let reason = running.hidden_reason()?;
     let reason = match running.kind {
         NodeKind::Server => format!("CONFIG GET: {reason}; only what the server shows was compared"),
-        NodeKind::Sentinel => format!("SENTINEL CONFIG GET: {reason}"),
+        // Only an admin may read these few settings, because the same permission changes them.
+        NodeKind::Sentinel => {
+            return Some(skipped(
+                Subject::AllSettings,
+                "only an admin can read a sentinel's global settings",
+            ));
+        }
         NodeKind::Memcached => reason.to_owned(),
     };
     Some(Change::unreadable(Subject::AllSettings, reason))
+}
+
+/// What is not compared, although nothing is wrong with the server or the login.
+fn skipped(subject: Subject, reason: &str) -> Change {
+    Change { class: ChangeClass::Skipped, ..Change::unreadable(subject, reason) }
 }
 
 /// A server reports its directory as an absolute path, which cannot be compared with a relative one, or with none. It is
@@ -81,10 +101,7 @@ pub fn check_working_dir(changes: &mut Vec<Change>, running: &ServerConfig, want
                 .action(Action::Manual(advice.to_owned()))
         }
         _ if wanted.text(DIR).is_some_and(|dir| dir.starts_with('/')) => return,
-        _ => Change {
-            class: ChangeClass::Skipped,
-            ..Change::unreadable(subject, "it depends on where the server was started")
-        },
+        _ => skipped(subject, "it depends on where the server was started"),
     };
     changes.retain(|change| !change.is_setting(DIR));
     changes.push(change);

@@ -3,7 +3,7 @@
 use cachewright_model::users::Permissions;
 use cachewright_servers::names::SLAVEOF;
 
-/// What a replica or a sentinel does on a server.
+/// What a replica or a sentinel does on a server or on another sentinel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PeerTask {
     /// The handshake and the acknowledgements of a replica (`syncWithMaster` in replication.c).
@@ -14,6 +14,8 @@ pub enum PeerTask {
     Discover,
     /// A sentinel gives a server another role (`sentinelSendSlaveOf`).
     Reconfigure,
+    /// A sentinel asks another one whether a primary is down, and for its vote.
+    Vote,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,6 +47,7 @@ impl PeerTask {
             PeerTask::Reconfigure => {
                 &[("exec", None), (SLAVEOF, None), ("client", Some("kill")), ("config", Some("rewrite"))]
             }
+            PeerTask::Vote => &[("ping", None), ("sentinel", Some("is-master-down-by-addr"))],
         };
         commands.iter().map(|&(name, sub)| PeerCommand { name, sub })
     }
@@ -70,7 +73,7 @@ impl PeerTask {
             PeerTask::Replicate => command.name != "ping",
             // One refused command aborts the transaction. If `MULTI` itself is refused, each command runs on its own.
             PeerTask::Reconfigure => command.name == SLAVEOF || permissions.allows("multi", None),
-            PeerTask::Monitor | PeerTask::Discover => true,
+            PeerTask::Monitor | PeerTask::Discover | PeerTask::Vote => true,
         }
     }
 }

@@ -1,10 +1,10 @@
 //! Detects combinations of settings with which a server does not start.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, builtin};
-use cachewright_model::{Deployment, Model, Node};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Suggestion, builtin};
+use cachewright_model::{Deployment, Model, Node, ReadConfig};
 use cachewright_servers::names::{
-    ACLFILE, BIND, CLUSTER_ENABLED, CLUSTER_PORT, PORT, REPLICAOF, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION,
-    UNIXSOCKET, USER,
+    ACLFILE, BIND, CLUSTER_BUS_PORT_PROTECTED_MODE, CLUSTER_ENABLED, CLUSTER_PORT, PORT, REPLICAOF,
+    TLS_CLUSTER, TLS_PORT, TLS_REPLICATION, UNIXSOCKET, USER,
 };
 use cachewright_servers::value::StartupError;
 
@@ -27,6 +27,27 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             }
         }
     }
+    diagnostics.extend(model.servers().filter_map(check_cluster_bus));
+}
+
+/// From Redis 8.12 on, a node refuses to start if its bus has neither TLS nor a setting that accepts that.
+fn check_cluster_bus(deployment: &Deployment) -> Option<Diagnostic> {
+    let server = deployment.configs().find(|server| {
+        server.bool_equals(CLUSTER_ENABLED, true)
+            && server.bool_equals(TLS_CLUSTER, false)
+            && server.bool_equals(CLUSTER_BUS_PORT_PROTECTED_MODE, true)
+    })?;
+    let span = server.span(CLUSTER_BUS_PORT_PROTECTED_MODE).unwrap_or(deployment.version_span);
+    let title = format!("the nodes of {deployment} refuse to start: their cluster bus has no TLS");
+    let accept = "or, if a firewall lets only trusted hosts reach the bus port, add this";
+    let setting = || Suggestion::set(CLUSTER_BUS_PORT_PROTECTED_MODE, false);
+    let diagnostic = Diagnostic::new(RULE, span, title)
+        .help_for_spec("declare a `tls` table: nodes then use TLS among themselves")
+        .help_for_spec(Help::new(format!("{accept} to `config`"), setting()))
+        .help_for_files("set `tls-cluster yes` on all nodes")
+        .help_for_files(Help::new(accept, setting()))
+        .note("anyone who can reach the bus port can join the cluster, and read, change or delete all data");
+    Some(diagnostic.owned_by(&deployment.name))
 }
 
 /// How a contradiction is reported.

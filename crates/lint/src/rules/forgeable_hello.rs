@@ -1,16 +1,19 @@
-//! Detects a limited user that can publish on the channel of the sentinels, and so send them to another primary.
+//! Detects limited users and clients of sentinels that can publish on the channel of the sentinels, and so send them to
+//! another primary.
 
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::access::{HELLO_CHANNEL, Power, is_admin};
-use cachewright_model::peers::LinkKind;
+use cachewright_model::access::{
+    Authentication, HELLO_CHANNEL, Power, authentication, clients_control_sentinel, default_user, is_admin,
+};
+use cachewright_model::peers::{Link, LinkKind};
 use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::catalog::Version;
-use cachewright_servers::names::ACL_PUBSUB_DEFAULT;
+use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, REQUIREPASS};
 use cachewright_servers::text::acl::AclRule;
 
-use crate::access::{handwritten_users, has_invalid_users};
+use crate::access::{GIVES_PASSWORDS_AWAY, handwritten_users, has_invalid_users};
 use crate::rule;
 
 rule!("forgeable-hello", group: Security, level: Warning, enabled: ByDefault, needs: Links);
@@ -18,6 +21,13 @@ rule!("forgeable-hello", group: Security, level: Warning, enabled: ByDefault, ne
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut seen = BTreeSet::new();
     for link in model.links_where(|kind| matches!(kind, LinkKind::Monitoring(_))) {
+        let sentinels = link.client.config.deployment;
+        if !seen.contains(&std::ptr::from_ref(sentinels))
+            && let Some(diagnostic) = check_clients_of_sentinel(&link)
+        {
+            seen.insert(std::ptr::from_ref(sentinels));
+            diagnostics.push(diagnostic);
+        }
         let deployment = link.server.config.deployment;
         let has_known_users = !has_invalid_users(deployment) && !link.server.is_unknown(ACL_PUBSUB_DEFAULT);
         if !has_known_users || !seen.insert(std::ptr::from_ref(deployment)) {
@@ -27,6 +37,62 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             diagnostic.owner = link.server.owner();
             diagnostics.push(diagnostic);
         }
+    }
+}
+
+/// Reports a sentinel whose clients' password leads to a stronger login on its servers. `open-sentinels` reports one
+/// that needs no password.
+fn check_clients_of_sentinel(link: &Link<'_>) -> Option<Diagnostic> {
+    let [sentinel, server] = [link.client.config, link.server.config];
+    let set = sentinel.deployment;
+    let Authentication::Required(span) = authentication(set, sentinel.node) else { return None };
+    let needs_login = matches!(authentication(server.deployment, server.node), Authentication::Required(_));
+    let has_no_login =
+        default_user(set).is_some() && set.users.iter().all(|user| !set.permissions(user).enabled);
+    if !needs_login
+        || has_no_login
+        || has_invalid_users(set)
+        || set.has_invalid(&["auth"])
+        || !clients_control_sentinel(set)
+        || has_one_password(link)
+    {
+        return None;
+    }
+    let title = format!("the clients of {set} can {}", Power::ForgeHellos);
+    let diagnostic = Diagnostic { owner: link.client.owner(), ..Diagnostic::new(RULE, span, title) };
+    let diagnostic =
+        diagnostic.label(format!("this login may publish on `{HELLO_CHANNEL}`")).note(GIVES_PASSWORDS_AWAY);
+    if set.target.versions.first < Version::new(6, 2, 0) {
+        return Some(diagnostic.help(
+            "upgrade the sentinels: they have users from 6.2 on. Until then, protect this password like an admin's",
+        ));
+    }
+    Some(
+        diagnostic
+            .help_for_spec(
+                "name a `user` in `auth`, and leave `requirepass` as the only login under `config`: clients can then \
+                 only look up servers and subscribe",
+            )
+            .help_for_files("give the sentinels a user of their own: see `cachewright explain secrets#logins-of-sentinels`"),
+    )
+}
+
+/// Whether the default users of a sentinel and its server have a password in common. Clients then have nothing to gain.
+fn has_one_password(link: &Link<'_>) -> bool {
+    let [own, theirs] = [link.client, link.server].map(|end| {
+        let deployment = end.config.deployment;
+        let of_user = default_user(deployment).and_then(|user| user.passwords.first());
+        let (secret, span) = match (of_user, end.config.setting(REQUIREPASS)) {
+            (Some(password), _) => (&password.secret, Some(password.span)),
+            (None, setting) => (setting?.secret()?, setting?.value_span),
+        };
+        Some((secret, span.and_then(|span| end.password_hash(span))))
+    });
+    match (own, theirs) {
+        (Some((_, Some(own))), Some((_, Some(theirs)))) => own == theirs,
+        // References only compare within a spec. Elsewhere, a password that cannot be read may be the same.
+        (Some((own, _)), Some((theirs, _))) => own == theirs || link.client.peer().is_some(),
+        _ => false,
     }
 }
 
@@ -51,6 +117,42 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
         Diagnostic::new(RULE, all_channels.map_or(user.name.span, |rule| rule.span), title)
             .label(format!("it may publish on `{HELLO_CHANNEL}`"))
             .help(help)
-            .note("one forged message makes all servers log in to a host that the sender chooses, and replicate its data"),
+            .note(GIVES_PASSWORDS_AWAY),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn the_login_of_the_sentinels_clients_must_not_lead_to_a_stronger_one() {
+        let safe = Example::failing(super::RULE).spec.replace("&* ", "&web:* ");
+        let client = "config.requirepass.env = \"SENTINEL_CLIENT_PASSWORD\"";
+        for (old, new, expected) in [
+            ("", "", &[][..]),
+            (
+                "[sentinels.main]\nversion = \"7.2\"",
+                "[sentinels.main]\nversion = \"6.0\"",
+                &["forgeable-hello"],
+            ),
+            (
+                client,
+                &format!("{client}\nconfig.sentinel-pass.env = \"SENTINEL_CLIENT_PASSWORD\""),
+                &["forgeable-hello"],
+            ),
+            ("SENTINEL_CLIENT_PASSWORD", "SENTINEL_PASSWORD", &["same-password"]),
+            (
+                client,
+                &format!("{client}\nobserver = {{ user = \"o\", password.env = \"SENTINEL_PASSWORD\" }}"),
+                &["same-password"],
+            ),
+            // Applications have both anyway.
+            ("SENTINEL_CLIENT_PASSWORD", "WEB_PASSWORD", &[]),
+            (client, "", &["open-sentinels"]),
+        ] {
+            assert_eq!(rule_names(&safe.replacen(old, new, 1)), expected, "{new}");
+        }
+    }
 }

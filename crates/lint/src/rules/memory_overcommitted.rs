@@ -180,7 +180,7 @@ mod tests {
             .collect();
         let spec = format!(
             "format = 1\nname = \"x\"\n[hosts]\n{}[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\nshards = 3\n\
-             replicas = 1\nreplication = {{ password = {{ env = \"P\" }} }}\n\
+             replicas = 1\nlints.open-cluster-bus = \"allow\"\nreplication = {{ password = {{ env = \"P\" }} }}\n\
              hosts = [\"h1\", \"h2\", \"h3\", \"h4\", \"h5\", \"h6\"]\nconfig = {{ maxmemory = \"4gb\" }}\n",
             hosts.concat()
         );

@@ -1,38 +1,57 @@
-//! Detects cluster nodes that refuse to start because their bus port is in protected mode and has no TLS.
+//! Detects a cluster whose clients need a password, while any host can join it over its bus.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Suggestion};
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::access::{Authentication, authentication};
+use cachewright_model::peers::{Link, LinkKind, Route};
 use cachewright_model::{EffectiveConfig, Model, ReadConfig};
-use cachewright_servers::names::{CLUSTER_BUS_PORT_PROTECTED_MODE, CLUSTER_ENABLED, TLS_CLUSTER};
-use cachewright_servers::value::Value;
+use cachewright_servers::names::{CLUSTER_BUS_PORT_PROTECTED_MODE, CLUSTER_PORT, TLS_CLUSTER, TLS_PORT};
+use cachewright_servers::value::BUS_PORT_OFFSET;
 
 use crate::rule;
 
-rule!("open-cluster-bus", group: Topology, level: Error, enabled: Always, needs: Settings);
+rule!("open-cluster-bus", group: Security, level: Warning, enabled: ByDefault, needs: Links & Hosts);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        let Some(server) = deployment.configs().find(refuses_to_start) else { continue };
-        let span = server.span(CLUSTER_BUS_PORT_PROTECTED_MODE);
+    // The first open link and the bus ports of each cluster.
+    let mut clusters = BTreeMap::new();
+    for link in model.links_where(|kind| matches!(kind, LinkKind::Cluster)).into_iter().filter(is_open) {
+        let (_, ports) = clusters.entry(link.server.owner()).or_insert((link, BTreeSet::new()));
+        ports.insert(bus_port(link.server.config));
+    }
+    for (owner, (link, ports)) in clusters {
+        let ports: Vec<String> = ports.iter().map(i128::to_string).collect();
+        let close = format!(
+            "let only its nodes reach {} {}, with a firewall or a NetworkPolicy. Then write `lints.open-cluster-bus = \"allow\"`",
+            if ports.len() == 1 { "port" } else { "the ports" },
+            ports.join(", ")
+        );
         let title =
-            format!("the nodes of `{}` refuse to start: their cluster bus has no TLS", deployment.name.value);
-        let accept = "or, if a firewall lets only trusted hosts reach the bus port, add this";
-        let diagnostic = Diagnostic::new(RULE, span.unwrap_or(deployment.version_span), title)
-            .help_for_spec("declare a `tls` table: nodes then use TLS among themselves")
-            .help_for_spec(Help::new(
-                format!("{accept} to `config`"),
-                Suggestion::set(CLUSTER_BUS_PORT_PROTECTED_MODE, false),
-            ))
-            .help_for_files("set `tls-cluster yes` on all nodes")
-            .help_for_files(Help::new(accept, Suggestion::set(CLUSTER_BUS_PORT_PROTECTED_MODE, false)))
+            format!("any host can join the cluster `{}` without a password", link.server.declaration().value);
+        let diagnostic = Diagnostic::new(RULE, link.span, title)
+            .help(close)
+            .help("or declare a `tls` table: nodes then need a certificate")
             .note(
-                "anyone who can reach the bus port can join the cluster, and read, change or delete all data",
+                "the bus has no login. A host that joins can take all slots, and the nodes then log in to it",
             );
-        diagnostics.push(diagnostic.owned_by(&deployment.name));
+        diagnostics.push(Diagnostic { owner, ..diagnostic });
     }
 }
 
-fn refuses_to_start(server: &EffectiveConfig<'_>) -> bool {
-    server.bool_equals(CLUSTER_ENABLED, true)
+fn is_open(link: &Link<'_>) -> bool {
+    let server = link.server.config;
+    // With a TLS port, `plaintext-links` reports it, and in protected mode `contradictory-settings`. Turning that mode off
+    // confirms a firewall.
+    link.route == Route::BetweenMachines
         && server.bool_equals(TLS_CLUSTER, false)
-        && server.value(CLUSTER_BUS_PORT_PROTECTED_MODE) == Some(&Value::Bool(true))
+        && server.number(TLS_PORT).is_none_or(|port| port == 0)
+        && !server.bool_equals(CLUSTER_BUS_PORT_PROTECTED_MODE, true)
+        && server.span(CLUSTER_BUS_PORT_PROTECTED_MODE).is_none()
+        && matches!(authentication(server.deployment, server.node), Authentication::Required(_))
+}
+
+fn bus_port(server: EffectiveConfig<'_>) -> i128 {
+    let derived = i128::from(server.deployment.first_port(server.node)) + i128::from(BUS_PORT_OFFSET);
+    server.number(CLUSTER_PORT).filter(|port| *port != 0).unwrap_or(derived)
 }

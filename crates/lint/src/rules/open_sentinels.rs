@@ -1,47 +1,79 @@
-//! Detects sentinels that other hosts can reach and control without authentication.
+//! Detects sentinels that have a password of their servers, and that other hosts can control without a login.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Owner};
-use cachewright_model::access::{Reachability, node_reachability, requires_client_certificate};
-use cachewright_model::{Deployment, Model, Node, Origin};
-use cachewright_servers::names::{ACLFILE, REQUIREPASS, USER};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Owner, Span};
+use cachewright_model::access::{
+    Authentication, Reachability, authentication, default_user, node_reachability, powers,
+    requires_client_certificate,
+};
+use cachewright_model::peers::{LinkKind, Route};
+use cachewright_model::{Deployment, Model, Node};
+use cachewright_servers::names::AUTH_PASS;
 
+use crate::access::{GIVES_PASSWORDS_AWAY, has_invalid_users};
 use crate::rule;
 
-rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Settings & Users);
-
-const AUTH_DIRECTIVES: [&str; 3] = [REQUIREPASS, USER, ACLFILE];
+rule!("open-sentinels", group: Security, level: Warning, enabled: ByDefault, needs: Settings & Users | Links);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for sentinel_set in model.sentinel_sets() {
-        let Some(node) = open_sentinels(model, sentinel_set).next() else { continue };
-        let name = &sentinel_set.name.value;
-        let title = format!("anyone who can reach the sentinels `{name}` can control them");
-        diagnostics.push(
-            Diagnostic::new(RULE, sentinel_set.name.span, title)
-                .related(node.span, format!("other hosts can reach `{}`", node.id))
-                .help("set `requirepass` and `sentinel-pass` to the same secret under its `config`")
-                .note("sentinels have no protected mode")
-                .owned_by(Owner::Sentinels(name.as_str())),
-        );
+    if !model.knowledge.known.has(Fact::Settings) {
+        return diagnostics.extend(check_running(model));
+    }
+    for set in model.sentinel_sets() {
+        let Some(password) = password_of_servers(model, set) else { continue };
+        if open_sentinels(model, set).next().is_some() {
+            let found =
+                diagnostic(set, set.name.span).related(password, "they have this password of their servers");
+            diagnostics.push(found.owned_by(Owner::Sentinels(set.name.as_str())));
+        }
     }
 }
 
-/// The sentinels of a set that are known to let other hosts in without a login.
+/// A running sentinel does not show its password, but it has one if its servers require a login.
+fn check_running(model: &Model) -> Option<Diagnostic> {
+    let link =
+        model.links_where(|kind| matches!(kind, LinkKind::Monitoring(_))).into_iter().find(|link| {
+            let [client, server] = [link.client.config, link.server.config];
+            link.credentials().is_none()
+                && link.route > Route::MayBeLoopback
+                && is_open(client.deployment, client.node)
+                && matches!(authentication(server.deployment, server.node), Authentication::Required(_))
+        })?;
+    Some(diagnostic(link.client.config.deployment, link.client.declaration().span))
+}
+
+fn diagnostic(set: &Deployment, span: Span) -> Diagnostic {
+    Diagnostic::new(
+        RULE,
+        span,
+        format!("anyone who can reach {set} can make them give away their servers' passwords"),
+    )
+    .help_for_spec(
+        "give their clients a password, and then add `config.requirepass.env = \"…\"` to the sentinels",
+    )
+    .help_for_files("give their clients a password, and then set `requirepass` on all sentinels")
+    .note(GIVES_PASSWORDS_AWAY)
+}
+
+/// Where a set gets a password for one of the servers that it monitors.
+pub(super) fn password_of_servers(model: &Model, set: &Deployment) -> Option<Span> {
+    let mut monitors = model.monitored_deployments(set);
+    let own = monitors.find_map(|(.., monitor)| monitor.settings.get(AUTH_PASS)?.origin.span());
+    own.or(set.auth.as_ref().map(|auth| auth.password.span))
+}
+
+/// The sentinels of a set that are known to let other hosts control them without a login.
 pub(super) fn open_sentinels<'m>(model: &'m Model, set: &'m Deployment) -> impl Iterator<Item = &'m Node> {
-    let may_be_closed = set.has_invalid(&AUTH_DIRECTIVES);
     set.nodes.iter().filter(move |node| {
-        let reach = node_reachability(model, &set.shared_settings, node);
-        let is_closed = requires_auth(set, node) || requires_client_certificate(set, node);
-        !may_be_closed && !is_closed && reach > Some(Reachability::Host)
+        is_open(set, node) && node_reachability(model, &set.shared_settings, node) > Some(Reachability::Host)
     })
 }
 
-fn requires_auth(sentinel_set: &Deployment, node: &Node) -> bool {
-    // The `aclfile` generated for the spec's `observer` user does not count: the default user in it needs no password.
-    sentinel_set
-        .settings(node)
-        .filter(|setting| !matches!(setting.origin, Origin::Derived(..)))
-        .any(|setting| AUTH_DIRECTIVES.contains(&setting.name.as_str()))
+fn is_open(set: &Deployment, node: &Node) -> bool {
+    let is_limited = default_user(set).is_some_and(|user| powers(set.permissions(user), true).is_empty());
+    !has_invalid_users(set)
+        && authentication(set, node) == Authentication::NotRequired
+        && !requires_client_certificate(set, node)
+        && !is_limited
 }
 
 #[cfg(test)]
@@ -50,9 +82,8 @@ mod tests {
     use crate::testing::rule_names;
 
     #[test]
-    fn it_is_off_by_default_and_silent_on_one_host() {
+    fn it_is_silent_on_one_host_and_with_client_certificates() {
         let spec = &Example::failing(super::RULE).spec;
-        assert_eq!(rule_names(&spec.replace("open-sentinels = \"warn\"", "")), [""; 0]);
         assert_eq!(rule_names(&spec.replace("10.0.", "127.0.")), [""; 0]);
         let tls =
             "[sentinels.main]\ntls.cert-file = \"/c\"\ntls.key-file = \"/k\"\ntls.ca-cert-file = \"/a\"\n";

@@ -18,7 +18,7 @@ use cachewright_servers::names::{BIND, PORT, PROTECTED_MODE, TLS_AUTH_CLIENTS, T
 use cachewright_servers::value::Value;
 
 use super::ignored_variable::{ignored_password, password_help};
-use super::open_sentinels::open_sentinels;
+use super::open_sentinels::{open_sentinels, password_of_servers};
 use crate::access::{has_invalid_auth_settings, has_written_nopass, password_step};
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -54,6 +54,10 @@ fn check_named_sentinels(model: &Model, set: &Deployment) -> Option<Diagnostic> 
             set.setting(node, BIND).is_some_and(|bind| matches!(bind.origin, Origin::Derived(..)));
         is_derived && AnyNode::new(set, node).listen_addresses().iter().any(ListenAddress::is_wildcard)
     };
+    // `open-sentinels` reports those.
+    if password_of_servers(model, set).is_some() {
+        return None;
+    }
     let node = open_sentinels(model, set).find(|node| is_on_all_by_default(node))?;
     let title = format!("{set} need no password, and listen on every network of their hosts");
     Some(

@@ -14,7 +14,9 @@ use crate::rule;
 rule!("open-user", group: Security, level: Warning, enabled: ByDefault, needs: Users);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in
+        model.servers_and_sentinels().filter(|deployment| !has_invalid_auth_settings(deployment))
+    {
         let reachable = deployment.nodes.iter().any(|node| {
             let is_remote = node_reachability(model, &deployment.shared_settings, node)
                 .is_some_and(|reach| reach > Reachability::Host);

@@ -21,7 +21,7 @@ rule!("overridden-acl-rule", group: Acl, level: Warning, enabled: ByDefault, nee
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let logins = peer_logins(model);
-    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
+    for deployment in model.servers_and_sentinels().filter(|deployment| !has_invalid_users(deployment)) {
         for user in handwritten_users(deployment) {
             diagnostics.append(check_order(&logins, deployment, user));
             diagnostics.extend(check_nopass(deployment, user));

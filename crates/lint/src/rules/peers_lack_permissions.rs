@@ -72,8 +72,7 @@ impl<'m> PeerLogin<'m> {
             // After a failed login, a sentinel goes on as the default user.
             _ if is_open && server.user(user.value).is_none() => return None,
             LinkKind::Monitoring(_) => &PeerTask::OF_SENTINELS,
-            // For other links, only the user's existence and state are checked.
-            _ => &[],
+            _ => &[PeerTask::Vote],
         };
         let is_derived = password.is_some_and(|password| password.is_derived);
         Some(PeerLogin { link, user, tasks, is_derived })
@@ -103,6 +102,9 @@ impl<'m> PeerLogin<'m> {
     /// `problem` completes "logs in as `NAME`, which …".
     fn diagnostic(&self, span: Span, problem: &str) -> Diagnostic {
         let Link { client, server, kind, .. } = self.link;
+        // A link to itself stands for the nodes that have the same file.
+        let is_itself = std::ptr::eq(client.config.node, server.config.node);
+        let client = if is_itself { "another node".to_owned() } else { client.to_string() };
         let title = format!("on {server}, {client} logs in as `{}`, which {problem}", self.user.value);
         let mut diagnostic = Diagnostic { owner: server.owner(), ..Diagnostic::new(RULE, span, title) };
         if span != self.user.span {
@@ -171,10 +173,10 @@ fn check_login(login: &PeerLogin<'_>) -> Option<Diagnostic> {
         }
         None => (login.diagnostic(rules_span(deployment, user), &problem), "to its rules"),
     };
-    let note = if is_sentinel {
-        "servers start anyway, but a failover can fail when you need it"
-    } else {
+    let note = if login.link.kind.is_replication() {
         "servers start anyway, but without `psync` replicas stay empty, and without `replconf` no sentinel finds them"
+    } else {
+        "servers start anyway, but a failover can fail when you need it"
     };
     Some(
         diagnostic

@@ -271,12 +271,14 @@ mod tests {
     /// A primary with two replicas and three sentinels. `sentinel_set` and `rest` are further lines for the tables of
     /// the sentinels and of the deployment. `table` continues the deployment's inline `sentinel` table.
     fn watched(sentinel_set: &str, rest: &str, table: &str) -> Vec<&'static str> {
-        rule_names(&format!(
+        let mut found = rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\nb = {{ address = \"10.0.0.2\" }}\n\
              c = {{ address = \"10.0.0.3\" }}\n[sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\", \"c\"]\n{sentinel_set}\
              [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\n\
              sentinel = {{ set = \"m\", quorum = 2{table} }}\n{rest}"
-        ))
+        ));
+        found.retain(|name| !["open-sentinels", "forgeable-hello", "same-password"].contains(name));
+        found
     }
 
     #[test]

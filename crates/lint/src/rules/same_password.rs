@@ -1,10 +1,13 @@
-//! Detects a secret that two ACL users share, or that one user lists twice.
+//! Detects a secret that two logins share, or that one user lists twice.
 
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::access::Power;
 use cachewright_model::spec::UserPassword;
-use cachewright_model::{Deployment, Model, User};
+use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{Deployment, Derivation, Model, User};
+use cachewright_servers::names::REQUIREPASS;
 
 use crate::access::has_invalid_users;
 use crate::rule;
@@ -15,6 +18,7 @@ rule!("same-password", group: Security, level: Warning, enabled: ByDefault, need
 type Owners<'a> = BTreeMap<&'a UserPassword, Vec<(&'a User, Span)>>;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(model.sentinel_sets().filter_map(|set| check_sentinels(model, set)));
     for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
         let mut earlier = Owners::new();
         for user in &deployment.users {
@@ -29,6 +33,25 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             }
         }
     }
+}
+
+/// Reports a password of the sentinels' clients or observer with which a named user can change roles on their servers.
+fn check_sentinels(model: &Model, set: &Deployment) -> Option<Diagnostic> {
+    let of_clients =
+        set.shared_settings.get(REQUIREPASS).and_then(|setting| setting.secret().zip(setting.origin.span()));
+    let of_observer = set.observer.as_ref().map(|login| (&login.password.value, login.password.span));
+    for (deployment, ..) in model.monitored_deployments(set) {
+        let users = deployment.users.iter().filter(|user| user.name.value != DEFAULT_USER);
+        for user in users.filter(|user| Power::ChangeRoles.is_given_by(deployment.permissions(user))) {
+            for (secret, span) in of_clients.into_iter().chain(of_observer) {
+                if let Some(other) = user.passwords.iter().find(|password| password.secret == *secret) {
+                    let title = format!("a limited login of {set} has the password of `{}`", user.name.value);
+                    return Some(shared(span, title, user, other.span).owned_by(set.owner()));
+                }
+            }
+        }
+    }
+    None
 }
 
 /// Reports a secret that a user lists twice.
@@ -46,22 +69,27 @@ fn check_duplicate(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     )
 }
 
-/// Reports a secret that `user` shares with one of the `earlier` users, unless cachewright generated both users.
+/// Reports a secret that `user` shares with one of the `earlier` users, unless only servers and scripts log in
+/// as either.
 fn check_shared(deployment: &Deployment, user: &User, earlier: &Owners<'_>) -> Option<Diagnostic> {
     let (password, (other, other_span)) = user.passwords.iter().find_map(|password| {
         let owners = earlier.get(&password.value)?;
-        let owner =
-            owners.iter().find(|(other, _)| other.derived_from.is_none() || user.derived_from.is_none())?;
+        let owner = owners.iter().find(|(other, _)| !is_internal(other) || !is_internal(user))?;
         Some((password, *owner))
     })?;
     let title = format!("`{}` and `{}` have the same password", other.name.value, user.name.value);
-    Some(
-        Diagnostic::new(RULE, password.span, title)
-            .related(other_span, format!("`{}` has it here", other.name.value))
-            .help("give each user its own secret")
-            .note("anyone who can log in as one can also log in as the other")
-            .owned_by(&deployment.name),
-    )
+    Some(shared(password.span, title, other, other_span).owned_by(&deployment.name))
+}
+
+fn is_internal(user: &User) -> bool {
+    user.derived_from.is_some_and(|source| source != Derivation::Observer)
+}
+
+fn shared(span: Span, title: String, other: &User, other_span: Span) -> Diagnostic {
+    Diagnostic::new(RULE, span, title)
+        .related(other_span, format!("`{}` has it here", other.name.value))
+        .help("give each user its own secret")
+        .note("anyone who can log in as one can also log in as the other")
 }
 
 #[cfg(test)]

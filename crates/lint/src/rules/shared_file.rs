@@ -129,7 +129,8 @@ mod tests {
         let hosts = ["a", "b", "c"].map(|host| format!("{host} = {{ address = \"{host}.example\" }}\n"));
         let spec = format!(
             "format = 1\nname = \"x\"\n[hosts]\n{}[redis.s]\nversion = \"7.2\"\ntopology = \"cluster\"\n\
-             hosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = 1\nreplication = {{ password = {{ env = \"P\" }} }}\n{config}\n",
+             hosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = 1\nreplication = {{ password = {{ env = \"P\" }} }}\n\
+             lints.open-cluster-bus = \"allow\"\n{config}\n",
             hosts.concat()
         );
         diagnose(&spec).iter().map(|diagnostic| (diagnostic.rule.name, diagnostic.level)).collect()

@@ -375,7 +375,7 @@ mod tests {
             rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\nb = {{ address = \"10.0.0.2\" }}\n\
                  c = {{ address = \"10.0.0.3\" }}\n[sentinels.m]\nversion = \"{version}\"\nhosts = [\"a\", \"b\", \"c\"]\n\
-                 auth = {{ password = {{ env = \"P\" }} }}\nconfig.bind = {bind}\n\
+                 auth = {{ password = {{ env = \"P\" }} }}\nconfig.bind = {bind}\nconfig.requirepass.env = \"P\"\n\
                  [redis.s]\nversion = \"{version}\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\n\
                  sentinel = {{ set = \"m\", quorum = 2 }}\nreplication = {{ password = {{ env = \"P\" }} }}\n"
             ))

@@ -47,9 +47,10 @@ pub(crate) async fn observe_sentinel_without_spec(
     timeouts: Timeouts,
 ) -> Result<NodeState, Error> {
     // The first query finds the master names, which the second needs to ask for their replicas and sentinels.
-    let first = observe_sentinel(server, &[], timeouts).await?;
+    let is_observer = false;
+    let first = observe_sentinel(server, &[], is_observer, timeouts).await?;
     let names: Vec<String> = first.observed.monitors().map(|(name, _)| name.clone()).collect();
-    Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, timeouts).await?)))
+    Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, is_observer, timeouts).await?)))
 }
 
 /// The commands of its version that a server does not have. No server shows `rename-command`, but this is its effect.

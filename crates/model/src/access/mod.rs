@@ -1,4 +1,4 @@
-//! Who can do what on a server: from where it is reachable (`reach.rs`), whether clients must log in (`login.rs`), and
+//! Who can do what on a server or sentinel: from where it is reachable (`reach.rs`), whether clients must log in (`login.rs`), and
 //! which dangerous things a user can do once logged in (`powers.rs`). The security rules, the risk `exposure` and the
 //! report about a new server all use this module.
 
@@ -10,5 +10,5 @@ pub use self::login::{
     Authentication, authentication, default_user, has_unmanaged_users, is_non_empty, is_passwordless,
     protected_mode_applies, refuses_other_hosts, requires_client_certificate,
 };
-pub use self::powers::{HELLO_CHANNEL, Power, is_admin, is_harmless, powers};
+pub use self::powers::{HELLO_CHANNEL, Power, clients_control_sentinel, is_admin, is_harmless, powers};
 pub use self::reach::{Reachability, address_reachability, node_reachability};

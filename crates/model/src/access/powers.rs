@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use cachewright_servers::names::{REPLICAOF, SLAVEOF};
 use strum::VariantArray;
 
+use crate::Deployment;
 use crate::users::{AclSelector, Permissions};
 
 /// Sentinels trust each message on this channel to come from another sentinel (`sentinelProcessHelloMessage`,
@@ -41,25 +42,30 @@ impl Power {
     pub fn commands(self) -> &'static [(&'static str, Option<&'static str>)] {
         match self {
             Power::ChangeUsers => &[("acl", Some("setuser")), ("acl", Some("deluser"))],
-            Power::ChangeSettings => {
-                &[("config", Some("set")), ("module", Some("load")), ("sentinel", Some("set"))]
-            }
+            Power::ChangeSettings => &[
+                ("config", Some("set")),
+                ("module", Some("load")),
+                ("sentinel", Some("config")),
+                ("sentinel", Some("set")),
+            ],
             Power::ForgeHellos => &[],
             Power::ChangeRoles => &[
                 (REPLICAOF, None),
                 (SLAVEOF, None),
                 ("cluster", Some("reset")),
                 ("failover", None),
+                ("sentinel", Some("failover")),
                 ("sentinel", Some("monitor")),
+                ("sentinel", Some("remove")),
             ],
-            Power::ReadPasswords => &[("config", Some("get"))],
+            Power::ReadPasswords => &[("config", Some("get")), ("sentinel", Some("config"))],
             Power::ReadAllKeys => &[("psync", None), ("sync", None), ("monitor", None)],
             Power::WriteAllKeys => &[("flushall", None), ("flushdb", None), ("swapdb", None)],
-            Power::Stop => &[("shutdown", None), ("debug", None)],
+            Power::Stop => &[("shutdown", None), ("debug", None), ("sentinel", Some("simulate-failure"))],
         }
     }
 
-    /// Whether these permissions give it. [`Power::ForgeHellos`] only has an effect where sentinels monitor the server.
+    /// Whether these permissions give it. [`Power::ForgeHellos`] only has an effect on a sentinel, and where sentinels monitor the server.
     pub fn is_given_by(self, permissions: &Permissions) -> bool {
         self.commands().iter().any(|(name, sub)| permissions.allows(name, *sub))
             || permissions.all_selectors().any(|selector| self.is_given_by_patterns(selector))
@@ -76,11 +82,20 @@ impl Power {
     }
 }
 
-/// The powers that these permissions give, whether or not the user can log in. `is_monitored` says whether sentinels
-/// monitor its server.
+/// The powers that these permissions give, whether or not the user can log in. `is_monitored` says whether its server is a
+/// sentinel, or is monitored by sentinels.
 pub fn powers(permissions: &Permissions, is_monitored: bool) -> BTreeSet<Power> {
     let applies = |power: &Power| is_monitored || *power != Power::ForgeHellos;
     Power::VARIANTS.iter().copied().filter(|power| applies(power) && power.is_given_by(permissions)).collect()
+}
+
+/// Whether the clients of a sentinel have a [`Power`] there, because no user can look up servers without one.
+pub fn clients_control_sentinel(set: &Deployment) -> bool {
+    !set.users.iter().map(|user| set.permissions(user)).any(|permissions| {
+        permissions.enabled
+            && permissions.allows("sentinel", Some("get-master-addr-by-name"))
+            && powers(permissions, true).is_empty()
+    })
 }
 
 /// Whether a user can give itself any permission, so that no other one matters.

@@ -138,17 +138,12 @@ pub fn lower_server(
     }
     add_own_node(&mut model, &mut deployment, merged.settings, input.start);
 
-    match input.kind {
-        NodeKind::Server => {
-            let declared = reader.read_users();
-            reader.add_users(&mut deployment, &declared, requirepass.as_ref());
-        }
-        NodeKind::Sentinel => {
-            // A sentinel's users only go into its `ServerConfig`, and not into the model.
-            reader.read_users();
-            reader.add_sentinel_lines(&mut deployment, &mut model, context);
-        }
-        NodeKind::Memcached => {}
+    if !deployment.is_memcached() {
+        let declared = reader.read_users();
+        reader.add_users(&mut deployment, &declared, requirepass.as_ref());
+    }
+    if deployment.is_sentinel() {
+        reader.add_sentinel_lines(&mut deployment, &mut model, context);
     }
     model.deployments.push(deployment);
     LoweredServer { model, config: reader.config, lines: reader.lines }

@@ -78,9 +78,7 @@ pub fn lower_reported(
     for user in &server.declared_users {
         lines.deciding.insert(LineKey::User(user.value.clone()), single_line(user.span));
     }
-    if deployment.is_server() {
-        deployment.users = reported_users(&config, &server.declared_users, reference);
-    }
+    deployment.users = reported_users(&config, &server.declared_users, reference);
 
     let mut model = Model::new("existing".to_owned(), start);
     add_own_node(&mut model, &mut deployment, node_settings, start);

@@ -134,7 +134,12 @@ impl Lowering<'_> {
     /// Whether a set of sentinels has an `auth` that could not be read.
     pub(super) fn auth_unreadable(&self, set: &Spanned<String>, spec: &SentinelsSpec) -> bool {
         let Some(record) = raw_record(self.root, "sentinels", set) else { return false };
-        spec.auth.is_none() && (self.has_unreadable_layer || record.get("auth").is_some())
+        match &spec.auth {
+            Some(auth) => {
+                auth.user.is_none() && record.table("auth").is_some_and(|auth| auth.get("user").is_some())
+            }
+            None => self.has_unreadable_layer || record.get("auth").is_some(),
+        }
     }
 
     /// The untyped table of a Redis or Valkey deployment. Both sections may have its name, so the span decides.

@@ -69,7 +69,7 @@ impl ServerConfig {
     pub fn new(kind: NodeKind, target: Target) -> Self {
         ServerConfig {
             kind,
-            target,
+            target: kind.target(target),
             users: Users::default(),
             bundled_modules: Some(BTreeMap::new()),
             running_modules: None,

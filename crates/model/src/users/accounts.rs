@@ -17,7 +17,7 @@ use crate::{AnyNode, SecretSource, Setting};
 #[derive(Debug, Clone, Default)]
 pub struct Users {
     pub origin: UsersOrigin,
-    /// Whether sentinels are known to monitor the server.
+    /// Whether the server is a sentinel, or sentinels are known to monitor it.
     pub is_monitored: bool,
     /// Whether they are the `user` lines of a plain file. As with an ACL file, `requirepass` then has no effect.
     pub are_rendered_lines: bool,
@@ -85,7 +85,7 @@ impl Users {
         }
         Users {
             origin: UsersOrigin::Declared(Some(deployment.name.span)),
-            is_monitored: deployment.is_monitored(),
+            is_monitored: deployment.has_hello_channel(),
             are_rendered_lines: deployment.platform().has_plain_files() && !deployment.users.is_empty(),
             accounts,
             incomplete: None,
@@ -245,7 +245,8 @@ impl Account {
     /// would remove them.
     fn add_password(&mut self, reference: UserPassword, secrets: &dyn SecretSource) {
         let secret = secrets.get(&reference.secret).filter(|secret| !secret.0.is_empty());
-        let hash = secret.and_then(|secret| reference.sha256(&secret)).map(Secret);
+        let hash = secret.and_then(|secret| reference.sha256(&secret));
+        let hash = hash.or_else(|| secrets.hash_only(&reference.secret)).map(Secret);
         let reference = if secrets.is_literal(&reference.secret) { None } else { Some(reference) };
         self.passwords.push(Password { reference, hash });
         self.permissions.nopass = false;

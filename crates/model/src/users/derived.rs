@@ -1,13 +1,13 @@
-//! The ACL rules of derived users: replicas, sentinels, the observer and the backup job.
+//! The ACL rules of derived users: replicas, sentinels and their clients, the observer and the backup job.
 //!
 //! A *derived* user is one whose rules cachewright generates from the commands that it needs. The *observer* is the
 //! user that `drift` and `analyze` log in as.
 
-use cachewright_servers::catalog::{Engine, Modules, Version};
+use cachewright_servers::catalog::{Engine, Modules, Target, Version};
 use cachewright_servers::names::{REPLICAOF, SLAVEOF};
 use cachewright_servers::text::acl::AclRule;
 
-use super::UserInputs;
+use super::{UserInputs, existing_commands};
 use crate::access::HELLO_CHANNEL;
 
 /// The rules of the user that replicas log in as. It gets no keys or channels.
@@ -137,14 +137,27 @@ pub(super) fn backup_rules(inputs: &UserInputs<'_>) -> Vec<AclRule> {
     rules
 }
 
-/// The rules for the queries that `drift` sends to a sentinel, which has ACL users from 6.2 on. No rule can allow
-/// `SENTINEL CONFIG GET` without `SENTINEL CONFIG SET`: a rule names a command and only one word after it (7.0.15:
-/// "Allowing first-arg of a subcommand is not supported").
-pub(crate) fn sentinel_observer_rules() -> Vec<AclRule> {
+/// The rules for the queries that `drift` sends to a sentinel, which has ACL users from 6.2 on.
+///
+/// `SENTINEL CONFIG GET` is left out. It shows `sentinel-pass`, and no rule can allow it without `SENTINEL CONFIG SET`: a
+/// rule names a command and only one word after it (7.0.15: "Allowing first-arg of a subcommand is not supported").
+pub(super) fn sentinel_observer_rules() -> Vec<AclRule> {
     let mut rules =
         vec![AclRule::ResetChannels, allow_command("info", None), allow_command("acl", Some("list"))];
-    let subcommands = ["ckquorum", "config", "masters", "sentinels", "slaves"];
+    let subcommands = ["ckquorum", "masters", "sentinels", "slaves"];
     rules.extend(subcommands.map(|sub| allow_command("sentinel", Some(sub))));
+    rules
+}
+
+/// The rules of a sentinel's clients, who can look up servers and subscribe to events. They need all channels, because
+/// libraries subscribe to patterns such as `*`. What matters is that they lack `PUBLISH`: see [`HELLO_CHANNEL`].
+pub(super) fn sentinel_client_rules(target: &Target) -> Vec<AclRule> {
+    const COMMANDS: &str = "auth hello ping info role command client|getname client|id client|setinfo client|setname \
+        subscribe unsubscribe psubscribe punsubscribe sentinel|ckquorum sentinel|myid sentinel|sentinels \
+        sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|replicas sentinel|slaves \
+        sentinel|get-primary-addr-by-name sentinel|primary sentinel|primaries";
+    let mut rules = vec![AclRule::AllChannels];
+    rules.extend(existing_commands(COMMANDS, target).map(|(name, sub)| allow_command(name, sub)));
     rules
 }
 

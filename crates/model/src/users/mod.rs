@@ -29,7 +29,6 @@ use cachewright_servers::text::acl::{AclRule, write_acl_line};
 
 pub use self::accounts::{Account, Password, Users, UsersOrigin};
 use self::derived::observer_rules;
-pub(crate) use self::derived::sentinel_observer_rules;
 pub use self::derived::{replication_rules, sentinel_rules};
 pub use self::dialect::AclDialect;
 pub use self::difference::{AccessDifference, UserDifference, compare_users};
@@ -233,18 +232,29 @@ fn all_permissions(target: &Target) -> Vec<AclRule> {
     rules
 }
 
-/// The users of sentinels: the observer, and the default user as it is without an ACL file.
+/// The users of sentinels, by name. Empty if there is neither an `admin` nor an `observer`.
+///
+/// The clients of sentinels are the default user, because many libraries can only send them a password. With an `admin` for
+/// the sentinels themselves, that user can only look up and subscribe. Otherwise it keeps all permissions.
 pub(crate) fn sentinel_users(
-    observer: &Login,
+    admin: Option<&Login>,
+    observer: Option<&Login>,
     target: &Target,
     requirepass: Option<&Spanned<SecretRef>>,
     diagnostics: &mut Diagnostics,
 ) -> Vec<User> {
-    let Some(user) = derived_user(observer, Derivation::Observer, sentinel_observer_rules(), diagnostics)
-    else {
-        return Vec::new();
-    };
-    let mut users = vec![builtin_default_user(target, requirepass, user.name.span), user];
+    let logins = [
+        (admin, Derivation::SentinelAuth, all_permissions(target)),
+        (observer, Derivation::Observer, derived::sentinel_observer_rules()),
+    ];
+    let mut users = users_of_logins(logins, diagnostics);
+    let Some(span) = users.first().map(|user| user.name.span) else { return users };
+    let mut default = builtin_default_user(target, requirepass, span);
+    if admin.is_some() {
+        let rules = std::iter::once(AclRule::On).chain(derived::sentinel_client_rules(target));
+        default.rules = rules.map(|rule| Spanned::new(rule, span)).collect();
+    }
+    users.push(default);
     users.sort_by(|a, b| a.name.value.cmp(&b.name.value));
     users
 }
@@ -293,8 +303,7 @@ fn enabled_rule(spec: &UserSpec, name: Span) -> Spanned<AclRule> {
     Spanned::new(if on { AclRule::On } else { AclRule::Off }, span)
 }
 
-/// The users that replicas, sentinels, `drift` and the backup job log in as. Logins with the same name are merged into
-/// one user. No permissions are derived for the default user.
+/// The users that replicas, sentinels, `drift` and the backup job log in as.
 fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User> {
     let target = inputs.target;
     let engine = target.engine;
@@ -313,7 +322,14 @@ fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<
         (inputs.observer, Derivation::Observer, observer_rules(inputs)),
         (backup.as_ref(), Derivation::Backup, derived::backup_rules(inputs)),
     ];
+    users_of_logins(logins, diagnostics)
+}
 
+/// A user for each login, with the rules beside it. Logins with the same name are merged into one user.
+fn users_of_logins<'l>(
+    logins: impl IntoIterator<Item = (Option<&'l Login>, Derivation, Vec<AclRule>)>,
+    diagnostics: &mut Diagnostics,
+) -> Vec<User> {
     let mut users: Vec<User> = Vec::new();
     for (login, derivation, rules) in logins {
         let Some(user) = login.and_then(|login| derived_user(login, derivation, rules, diagnostics)) else {

@@ -81,7 +81,7 @@ pub(super) fn is_internal_user(model: &Model, node: &AnyNode<'_>, subject: &Subj
 /// The users that replicas and sentinels log in as.
 pub(super) fn internal_users<'m>(model: &'m Model, node: &AnyNode<'m>) -> impl Iterator<Item = &'m str> {
     let deployment = node.deployment;
-    let logins =
-        [deployment.replication.as_ref(), model.sentinels_of(deployment).and_then(|set| set.auth.as_ref())];
+    let sentinels = model.sentinels_of(deployment).unwrap_or(deployment);
+    let logins = [deployment.replication.as_ref(), sentinels.auth.as_ref()];
     logins.into_iter().flatten().map(|login| login.user.as_ref().map_or(DEFAULT_USER, |user| user.as_str()))
 }

@@ -60,8 +60,11 @@ pub(super) fn login<'m>(
 
 fn sentinel_variables(model: &Model, deployment: &Deployment, config: &EffectiveConfig<'_>) -> Variables {
     let monitored = model.monitored_deployments(deployment).map(|(.., monitor)| monitor.master_name.clone());
-    let password = config.setting(REQUIREPASS).and_then(Setting::secret);
-    vec![("login_secret", source(password)), ("monitored", list(monitored))]
+    let (user, password) = match deployment.admin() {
+        Some(admin) => (admin.name.value.clone(), admin.plain_password()),
+        None => (String::new(), config.setting(REQUIREPASS).and_then(Setting::secret)),
+    };
+    vec![("login", user), ("login_secret", source(password)), ("monitored", list(monitored))]
 }
 
 fn server_variables(

@@ -33,6 +33,7 @@ impl Backend for Hosts {
             ("backup.service.j2", include_str!("../../../../templates/backup.service.j2")),
             ("backup.timer.j2", include_str!("../../../../templates/backup.timer.j2")),
             cluster_script::TEMPLATE,
+            ("directories.service.j2", include_str!("../../../../templates/directories.service.j2")),
             ("hardening.service.j2", include_str!("../../../../templates/hardening.service.j2")),
             ("memcached.conf.j2", include_str!("../../../../templates/memcached.conf.j2")),
             ("memcached.service.j2", include_str!("../../../../templates/memcached.service.j2")),

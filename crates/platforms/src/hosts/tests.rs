@@ -118,7 +118,7 @@ fn file_limit_covers_clients_and_cluster_links() {
 fn configured_dirs_are_writable() {
     let keys =
         ["StateDirectory", "RuntimeDirectory", "RuntimeDirectoryPreserve", "ReadWritePaths", "ProtectHome"];
-    assert_eq!(unit_lines("", &keys), ["StateDirectory=redis/s-6379", "ProtectHome=yes"]);
+    assert_eq!(unit_lines("", &keys), ["ReadWritePaths=-/var/lib/redis/s-6379", "ProtectHome=yes"]);
     let extra = "data-dir = \"/srv/redis data\"\nconfig.unixsocket = \"/run/redis/s.sock\"\n\
                 config.logfile = \"/var/log/redis/s.log\"\nconfig.tls-ca-cert-file = \"/home/ca.pem\"\n";
     let lines = unit_lines(extra, &keys);
@@ -150,13 +150,13 @@ fn low_ports_and_modules_relax_the_sandbox() {
 #[test]
 fn unit_uses_declared_user_binary_and_install_dir() {
     let keys = ["User", "Group", "ExecStartPre", "ExecStart"];
-    let extra = "install-dir = \"/opt/caches/\"\nservice = { user = \"svc\", binary = \"/opt/redis/redis-server\" }\n";
+    let extra = "data-dir = \"/var/lib/s\"\ninstall-dir = \"/opt/caches/\"\nservice = { user = \"svc\", binary = \"/opt/redis/redis-server\" }\n";
     assert_eq!(
         unit_lines(extra, &keys),
         [
             "User=svc",
             "ExecStartPre=/opt/caches/a/start.sh",
-            "ExecStart=/opt/redis/redis-server /var/lib/redis/s-6379/redis.conf",
+            "ExecStart=/opt/redis/redis-server /var/lib/s/redis.conf",
         ]
     );
 }

@@ -33,7 +33,7 @@ fn every_example_has_no_finding() {
         "templates/init/standalone.toml",
         "templates/init/replicated.toml",
         "templates/init/sentinel.toml",
-        "templates/init/cluster.toml",
+        "templates/init/valkey.toml",
         "templates/init/memcached.toml",
     ] {
         let mut compiled = compiled(path);

@@ -58,8 +58,6 @@ impl ServerCheck<'_> {
 
 /// Builds the model and the configuration of a server: from its report if it is running, and otherwise from its lines.
 /// `secrets` gives each password a reference.
-///
-/// `kind` is usually the server's own. To get the users of a sentinel, read it as a [`ConfigKind::Server`].
 pub fn read_server(
     server: &ExistingServer,
     kind: ConfigKind,
@@ -98,15 +96,13 @@ pub fn read_server(
         acl_file: server.acl_file.as_ref().map(|(source, file)| (*source, file)),
         options: Vec::new(),
     };
-    let mut syntax_errors = Vec::new();
-    match node_kind {
-        NodeKind::Server => syntax_errors = acl_file_errors(server, target),
-        NodeKind::Sentinel => {}
-        NodeKind::Memcached => {
-            (input.options, syntax_errors) =
-                written_options(start.source, server.text(), target.versions.last);
-        }
-    }
+    let syntax_errors = if node_kind == NodeKind::Memcached {
+        let (options, errors) = written_options(start.source, server.text(), target.versions.last);
+        input.options = options;
+        errors
+    } else {
+        acl_file_errors(server, target)
+    };
     let LoweredServer { mut model, mut config, mut lines } =
         lower_server(&input, sources, &mut reference, &mut diagnostics);
 

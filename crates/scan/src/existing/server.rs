@@ -120,16 +120,9 @@ impl<'s> ServerCheck<'s> {
         result.diagnostics.append(check(&model));
         apply_lints(&model, self.today, &mut result.diagnostics);
         if self.server.kind == ConfigKind::Sentinel {
-            // To check the users of a sentinel, its lines are read and checked once more, as those of a server.
-            // Only its users mean the same as on a server.
-            let as_server = self.lower(ConfigKind::Server, target).model;
-            let knowledge = Knowledge::of(&[Fact::Users]);
-            let as_server = Model { knowledge, ..self.without_unknowns(as_server, target) };
-            result.known_sentinel = Some(model);
-            model = as_server;
-            result.diagnostics.append(check(&model));
+            result.known_sentinel = Some(model.clone());
         }
-        result.known_config = model.deployments.pop().filter(Deployment::is_server);
+        result.known_config = model.deployments.pop().filter(|deployment| !deployment.is_memcached());
     }
 
     /// Warnings about written values that contradict each other, for a server whose other settings are unknown.

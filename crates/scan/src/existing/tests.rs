@@ -19,7 +19,7 @@ fn findings(files: &[(&str, &str)]) -> String {
 
 /// The `(path, text)` pairs of three servers and three sentinels without a mistake. `n1` is the primary.
 fn working_replica_set() -> Vec<(String, String)> {
-    let sentinel = "sentinel monitor m 10.0.0.1 6379 2\nsentinel auth-pass m a\nrequirepass s\n";
+    let sentinel = "sentinel monitor m 10.0.0.1 6379 2\nsentinel auth-pass m a\nrequirepass a\n";
     let mut files = Vec::new();
     for n in 1..=3 {
         let role = if n == 1 { "" } else { "replicaof 10.0.0.1 6379\n" };
@@ -45,8 +45,15 @@ fn one_mistake_in_a_replica_set_gives_one_finding() {
         ("n2", "hz 10", "masteruser nobody", "peers-lack-permissions n2/redis.conf:4"),
         ("", "sentinel auth-pass m a", "", "peers-locked-out n1/sentinel.conf:1"),
         ("n3", "auth-pass m a", "auth-pass m b", "peers-locked-out n3/sentinel.conf:2"),
-        ("", "requirepass s", "user default off", "peers-locked-out n1/sentinel.conf:1"),
-        ("", "requirepass s", "requirepass s\nuser u on >p +sentinel|masters", ""),
+        ("sentinel", "requirepass a", "user default off", "peers-locked-out n1/sentinel.conf:1"),
+        ("sentinel", "requirepass a", "requirepass s", "forgeable-hello n1/sentinel.conf:3"),
+        (
+            "n2/sentinel",
+            "requirepass a",
+            "",
+            "open-sentinels n2/sentinel.conf:1, peers-locked-out n2/sentinel.conf:1",
+        ),
+        ("sentinel", "requirepass a", "requirepass a\nuser u on >p +sentinel|masters", ""),
         ("", "6379 2", "6379 4", "impossible-quorum n1/sentinel.conf:1"),
         ("", "6379 2", "6379 1", "quorum-of-one n1/sentinel.conf:1"),
         ("n2", "6379 2", "6379 3", "sentinels-disagree n2/sentinel.conf:1"),

@@ -140,7 +140,8 @@ pub fn category(catalog: impl Into<Catalog>, name: &str) -> Option<AclCategory> 
 
 /// Every command and subcommand in any version of an engine, sorted by name.
 pub fn commands(catalog: impl Into<Catalog>) -> &'static [CatalogCommand] {
-    &catalog.into().tables.acl_commands.commands
+    let Catalog { tables, is_sentinel, .. } = catalog.into();
+    if is_sentinel { &tables.sentinel_commands } else { &tables.acl_commands.commands }
 }
 
 /// A command, or a subcommand of it (case-insensitive).

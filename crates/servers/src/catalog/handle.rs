@@ -10,13 +10,15 @@ use super::version::{Engine, Target};
 /// `Engine` gives the built-in catalog; converting from a `Target` gives that target's catalog.
 #[derive(Clone, Copy)]
 pub struct Catalog {
-    engine: Engine,
+    pub(super) engine: Engine,
     pub(super) tables: &'static Tables,
+    /// Whether its commands are those of a sentinel. All other facts are the same as for a server.
+    pub(super) is_sentinel: bool,
 }
 
 impl Catalog {
     pub(super) const fn new(engine: Engine, tables: &'static Tables) -> Self {
-        Catalog { engine, tables }
+        Catalog { engine, tables, is_sentinel: false }
     }
 
     /// One more than the highest `index` of a directive. Use it as the length of a list with one slot per directive.
@@ -31,7 +33,7 @@ impl Catalog {
 
 impl From<Engine> for Catalog {
     fn from(engine: Engine) -> Self {
-        Catalog { engine, tables: Tables::built_in(engine) }
+        Catalog::new(engine, Tables::built_in(engine))
     }
 }
 
@@ -50,7 +52,7 @@ impl From<&Target> for Catalog {
 /// Tables are loaded once and never freed, so their address identifies a catalog.
 impl PartialEq for Catalog {
     fn eq(&self, other: &Self) -> bool {
-        std::ptr::eq(self.tables, other.tables)
+        std::ptr::eq(self.tables, other.tables) && self.is_sentinel == other.is_sentinel
     }
 }
 

@@ -21,6 +21,7 @@ static VERSIONS: DataFile = data_file!("versions");
 static SENTINEL: DataFile = data_file!("sentinel");
 static ACL: DataFile = data_file!("acl");
 static COMMANDS: DataFile = data_file!("commands");
+static SENTINEL_COMMANDS: DataFile = data_file!("sentinel-commands");
 
 /// A table that is parsed on first use, because most specs never need it.
 type Lazy<T> = LazyLock<T, Box<dyn FnOnce() -> T + Send>>;
@@ -38,6 +39,7 @@ pub(super) struct Tables {
     pub(super) acl_rules: Vec<AclKeyword>,
     pub(super) acl_behaviour: Vec<Revision<AclBehaviour>>,
     pub(super) acl_commands: Lazy<CommandTables>,
+    pub(super) sentinel_commands: Lazy<Vec<CatalogCommand>>,
 }
 
 /// The contents of `schemas/sentinel.toml`.
@@ -91,6 +93,7 @@ impl Tables {
             acl_rules: Vec::new(),
             acl_behaviour: Vec::new(),
             acl_commands: lazy(CommandTables::default),
+            sentinel_commands: lazy(Vec::new),
         };
         if engine == Engine::Memcached {
             return Ok(tables);
@@ -98,6 +101,7 @@ impl Tables {
 
         let reader = move |file: &'static DataFile| DataReader::new(file, engine, first_version);
         tables.sentinel = lazy(move || expect_valid(read_sentinel(reader(&SENTINEL))));
+        tables.sentinel_commands = lazy(move || expect_valid(reader(&SENTINEL_COMMANDS).entries(&[])));
 
         let mut acl = reader(&ACL);
         // The table `meta` describes how ACLs behave in each version.

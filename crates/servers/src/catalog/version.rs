@@ -317,7 +317,16 @@ impl Target {
 
     /// The catalog for a running server, whose engine may differ from the declared one.
     pub fn catalog_for(&self, engine: Engine) -> Catalog {
-        if engine == self.engine { self.catalog } else { engine.into() }
+        if engine == self.engine {
+            return self.catalog;
+        }
+        Catalog { is_sentinel: self.catalog.is_sentinel, ..engine.into() }
+    }
+
+    /// The same binary when it runs as a sentinel, and so has other commands.
+    #[must_use]
+    pub fn as_sentinel(self) -> Self {
+        Target { catalog: Catalog { is_sentinel: true, ..self.catalog }, ..self }
     }
 
     /// Whether the target is newer than all versions in the catalog. The facts about the newest known version are then

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use cachewright_servers::catalog::sentinel::{
     SentinelArg, SentinelArgKind, SentinelFacts, SentinelScope, behaviour, directive, directives,
 };
-use cachewright_servers::catalog::{Build, Engine, Modules, Target, Version, VersionRange};
+use cachewright_servers::catalog::{Build, Engine, Modules, Target, Version, VersionRange, acl};
 use cachewright_servers::text::conf::{split_args, write_directive};
 use cachewright_servers::value::{HostnamePolicy, Verdict, check_sentinel_rewrite, validate_sentinel};
 use cachewright_test_servers::probe;
@@ -594,5 +594,27 @@ fn the_order_of_lines_matters_as_expected() {
         let verdict = probe::sentinel_file(server, &lines);
         let in_order = behaviour(target.engine, target.versions.first).unwrap().in_file_order;
         assert_eq!(verdict.is_accepted(), !in_order, "{server}: {verdict:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_sentinel_has_the_commands_and_categories_of_the_catalog() {
+    for (server, target) in
+        sentinels().filter(|(_, target)| behaviour(target, target.versions.first).unwrap().users)
+    {
+        let sentinel = server.launch_sentinel().start();
+        let list = |words: &[&str]| redis::from_redis_value::<Vec<String>>(sentinel.command(words)).unwrap();
+        let mut found = BTreeSet::new();
+        for category in list(&["ACL", "CAT"]) {
+            let names = list(&["ACL", "CAT", &category]);
+            found.extend(names.into_iter().map(|name| format!("{name} @{category}")));
+        }
+        let mut known = BTreeSet::new();
+        for command in acl::commands(target.as_sentinel()) {
+            let categories = command.at(target.versions.first).map_or(&[][..], |facts| facts.categories);
+            known.extend(categories.iter().map(|category| format!("{} @{category}", command.name)));
+        }
+        assert_eq!(Vec::from_iter(&found ^ &known), [""; 0], "{server}");
     }
 }

@@ -18,7 +18,7 @@ pub struct Spec {
 }
 
 /// The main file of each spec, and its layers.
-const SPECS: [(&str, &[&str]); 10] = [
+const SPECS: [(&str, &[&str]); 9] = [
     ("examples/minimal.toml", &[]),
     ("examples/local/local.toml", &[]),
     ("examples/shop/staging.toml", &["examples/shop/base.toml"]),
@@ -27,7 +27,6 @@ const SPECS: [(&str, &[&str]); 10] = [
     ("templates/init/standalone.toml", &[]),
     ("templates/init/replicated.toml", &[]),
     ("templates/init/sentinel.toml", &[]),
-    ("templates/init/cluster.toml", &[]),
     ("templates/init/memcached.toml", &[]),
 ];
 

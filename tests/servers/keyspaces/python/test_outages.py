@@ -119,6 +119,7 @@ def test_the_primary_is_killed(module, cache, db, servers):
         servers.everywhere("CONFIG SET", "cluster-node-timeout", 2000)
     os.kill(pid, signal.SIGKILL)
     if cache.sentinels:
-        connect(cache.sentinels)[0].execute_command("SENTINEL", "SET", "main", "down-after-milliseconds", 2000)
+        [sentinel] = connect(dataclasses.replace(cache.sentinels, user="sentinel"))
+        sentinel.execute_command("SENTINEL", "SET", "main", "down-after-milliseconds", 2000)
     for settings in clients:
         assert not is_cached(settings) if len(servers.nodes) == 1 else until(lambda: is_cached(settings))

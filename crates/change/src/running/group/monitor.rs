@@ -8,7 +8,7 @@
 use cachewright_live::{Instance, Monitored, MonitoredPeers, NodeState, ObservedSet, SetMember};
 use cachewright_model::peers::Endpoint;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, Setting, SettingValue};
+use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, Setting, SettingValue, User};
 use cachewright_servers::catalog::sentinel::directive;
 use cachewright_servers::names::{
     AUTH_PASS, AUTH_USER, DENY_SCRIPTS_RECONFIG, PARALLEL_SYNCS, REPLICA_ANNOUNCED,
@@ -112,12 +112,21 @@ impl<'s> MonitorComparison<'s> {
         if !servers.flat_map(NodeReport::differences).any(|change| may_break_login_of(user, change)) {
             return None;
         }
-        let command = sentinel_set_command(&self.monitor.master_name, AUTH_PASS).password("", password);
+        // A command would have to log in with the password that it replaces, and the spec no longer has that.
+        let is_own_login = self.sentinel_set.admin().and_then(User::plain_password) == Some(password);
+        let action = if is_own_login {
+            let advice = "give the sentinels a new password before you revoke the old one: see `cachewright explain \
+                          secrets#rotating-passwords`";
+            Action::Manual(advice.to_owned())
+        } else {
+            let command = sentinel_set_command(&self.monitor.master_name, AUTH_PASS);
+            Action::Commands(vec![command.password("", password)])
+        };
         let live = ComparedValue::Text("(not shown)".to_owned());
         let change = Change::new(self.subject(AUTH_PASS), ChangeClass::Changed, ComparedValue::Secret, live)
-            .note(format!("the user `{user}` changes on the servers. Run this right after that change, or the next failover may fail"))
+            .note(format!("the user `{user}` changes on the servers. If the sentinels do not follow, the next failover may fail"))
             .with_span(Some(self.monitor.sentinel_set.span));
-        Some(change.action(Action::Commands(vec![command])))
+        Some(change.action(action))
     }
 
     /// The subject for a part of the monitored deployment.

@@ -15,8 +15,8 @@ use cachewright_diagnostic::{Diagnostic, Owner, Span, Spanned, builtin};
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::catalog::sentinel::{SentinelScope, behaviour, directive};
 use cachewright_servers::names::{
-    ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, AUTH_PASS, AUTH_USER, REPLICA_ANNOUNCE_IP, REQUIREPASS,
-    RESOLVE_HOSTNAMES, USER,
+    ACLFILE, ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, AUTH_PASS, AUTH_USER, REPLICA_ANNOUNCE_IP, REQUIREPASS,
+    RESOLVE_HOSTNAMES, SENTINEL_PASS, SENTINEL_USER, USER,
 };
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
@@ -30,8 +30,10 @@ use crate::origin::Derivation;
 use crate::peers::is_host;
 use crate::settings::Settings;
 use crate::spec::{ConfigTable, SentinelsSpec};
-use crate::topology::{Deployment, Host, Login, Node, NodeKind, Tls, Topology, User, sentinels_dir};
-use crate::users::sentinel_users;
+use crate::topology::{Deployment, Host, Login, Node, NodeKind, Tls, Topology, sentinels_dir};
+use crate::users::{DEFAULT_USER, sentinel_users};
+use crate::{Setting, SettingValue};
+use cachewright_servers::catalog::Target;
 
 pub(super) const DEFAULT_PORT: u16 = 26379;
 
@@ -80,7 +82,7 @@ fn lower_sentinel_set(
     let version = spec.version?;
     let engine = spec.engine.map_or_else(|| default_engine(deployments, name), |engine| engine.value.into());
     let build = spec.build.as_ref().map(|build| &build.value);
-    let target = target(engine, version, build, &lowering.facts, lowering.diagnostics)?;
+    let target = target(engine, version, build, &lowering.facts, lowering.diagnostics)?.as_sentinel();
     let (bare_nodes, all_hosts_resolved) = bare_nodes?;
 
     let context = ConfigContext {
@@ -106,7 +108,20 @@ fn lower_sentinel_set(
     enable_hostnames(lowering, &mut global, deployments, sentinel_context);
 
     let observer = spec.observer.as_ref().and_then(observer);
-    let users = lower_users(lowering, observer.as_ref(), spec, &explicit, context);
+    let auth = spec.auth.as_ref().and_then(login);
+    let admin = auth.as_ref().filter(|auth| is_own_login(auth, spec, &explicit, &target));
+    if let Some(Login { user: Some(user), password }) = admin {
+        let source = Derivation::SentinelAuth;
+        global.settings.set(derived::setting_from_text(SENTINEL_USER, user.value.clone(), source, user.span));
+        global.settings.set(Setting {
+            value: SettingValue::Secret(password.value.clone()),
+            ..derived::setting_from_text(SENTINEL_PASS, String::new(), source, password.span)
+        });
+    }
+    let valid_observer =
+        observer.as_ref().filter(|observer| check_observer(lowering, observer, spec, &explicit, context));
+    let users =
+        sentinel_users(admin, valid_observer, &target, explicit.requirepass().as_ref(), lowering.diagnostics);
     let mut shared = explicit.clone();
     derived::add(lowering, &mut shared, &[&explicit], derived_tls_settings(spec, tls.as_ref()), context);
 
@@ -135,7 +150,6 @@ fn lower_sentinel_set(
     }
 
     invalid.extend(global.invalid_settings);
-    let auth = spec.auth.as_ref().and_then(login);
     // `auth` is written but unusable. Marking it as invalid makes the rules about logins skip it.
     if lowering.auth_unreadable(name, spec) || (spec.auth.is_some() && auth.is_none()) {
         invalid.insert("auth".to_owned());
@@ -264,25 +278,43 @@ struct SentinelSetContext<'a> {
     first_user_span: Option<Span>,
 }
 
-/// The ACL users of a sentinel set with an observer. `requirepass` moves into the same ACL file. Explicit `user` lines
-/// are rejected, because Sentinel does not start with both.
-fn lower_users(
+/// Whether the sentinels also log in to each other with `auth`, which leaves `requirepass` to their clients. That login
+/// can give the servers other roles anyway. A set whose logins are written by hand keeps those.
+fn is_own_login(auth: &Login, spec: &SentinelsSpec, explicit: &MergedConfig, target: &Target) -> bool {
+    let has_any = |config: &Spanned<ConfigTable>, names: &[&str]| {
+        config.entries.iter().any(|entry| names.contains(&entry.name.as_str()))
+    };
+    let logins = [USER, ACLFILE, SENTINEL_USER, SENTINEL_PASS];
+    let mut of_nodes = spec.nodes.iter().filter_map(|(_, node)| node.config.as_ref());
+    let is_written_by_hand = spec.config.iter().any(|config| has_any(config, &logins))
+        || of_nodes.any(|config| has_any(config, &logins) || has_any(config, &[REQUIREPASS]));
+    has_users(target)
+        && auth.user.as_ref().is_some_and(|user| user.value != DEFAULT_USER)
+        && explicit.requirepass().is_some()
+        && !is_written_by_hand
+}
+
+fn has_users(target: &Target) -> bool {
+    behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.users)
+}
+
+/// Reports what conflicts with the ACL file that an observer needs, and returns whether the sentinels can have users.
+/// Sentinel does not start with both that file and `user` lines.
+fn check_observer(
     lowering: &mut Lowering<'_>,
-    observer: Option<&Login>,
+    observer: &Login,
     spec: &SentinelsSpec,
     explicit: &MergedConfig,
     context: ConfigContext<'_>,
-) -> Vec<User> {
-    let Some(observer) = observer else { return Vec::new() };
-    let Some(name) = &observer.user else { return Vec::new() };
-    let target = context.target;
-    if !behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.users) {
+) -> bool {
+    let Some(name) = &observer.user else { return false };
+    if !has_users(context.target) {
         let help = "remove `observer`, or raise `version` of the sentinels to 6.2 or later";
         let title = "sentinels of this version have no ACL users";
         lowering
             .diagnostics
             .push(observer_conflict(context.version_span, title, name.span, context).help(help));
-        return Vec::new();
+        return false;
     }
     if let Some(setting) = explicit.settings.get(USER) {
         let help = "remove the lines; or remove `observer`, and give the observer's permissions to a user of your own";
@@ -300,8 +332,7 @@ fn lower_users(
                 .push(observer_conflict(entry.name.span, title, name.span, context).help(help));
         }
     }
-    let requirepass = explicit.requirepass();
-    sentinel_users(observer, target, requirepass.as_ref(), lowering.diagnostics)
+    true
 }
 
 /// The error for something at `span` that does not work together with the `observer` of a sentinel set.

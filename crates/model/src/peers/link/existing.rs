@@ -4,7 +4,7 @@
 //! represents the connections between its copies.
 
 use cachewright_diagnostic::Span;
-use cachewright_servers::names::{CLUSTER_ENABLED, REQUIREPASS};
+use cachewright_servers::names::{CLUSTER_ENABLED, REQUIREPASS, SENTINEL_USER};
 
 use super::{Link, LinkEnd, LinkKind, Place, Route, partners};
 use crate::peers::{Address, Network, Peer, Peers, ReplicaSet};
@@ -18,6 +18,20 @@ impl Peers {
         for set in &self.sets {
             links.extend(self.replication_links(set));
             links.extend(self.sentinel_links(set));
+        }
+        // A sentinel that names a user for the others has some, even if they are not among the inputs. They most likely
+        // have the same users.
+        for peer in self.all.iter().filter(|peer| link_end(peer).sentinel_directive(SENTINEL_USER).is_some())
+        {
+            let is_linked = links.iter().any(|link| {
+                matches!(link.kind, LinkKind::Voting { .. })
+                    && link.client.peer().is_some_and(|other| std::ptr::eq(other, peer))
+            });
+            if !is_linked
+                && let Some(own) = peer.endpoint.monitored.keys().find_map(|name| peer.monitor(name))
+            {
+                links.push(link(peer, peer, LinkKind::Voting { own, other: own }, peer.name.span, None));
+            }
         }
         for nodes in self.clusters() {
             // Nodes with and without a password are variants, of which only one kind is in use.

@@ -28,7 +28,9 @@ record! {
         count: optional i64,
         /// The port (26379 if absent); further sentinels on the same host count up from it.
         port: optional Port,
-        /// The user that they log in as on the servers that they watch. Its permissions are derived.
+        /// The user that they log in as on the servers that they watch. Its permissions are derived. If they have a
+        /// `requirepass`, they and `apply` also log in to the sentinels as this user (6.2 and later), and clients can only
+        /// look up servers and subscribe.
         auth: optional CredentialsSpec,
         /// The user that `drift` logs in as on the sentinels (6.2 and later). Its permissions are derived.
         observer: optional ObserverSpec,
