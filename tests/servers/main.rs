@@ -19,6 +19,7 @@ mod import_live;
 mod keyspaces;
 mod laws;
 mod libraries;
+mod logins;
 mod memcached;
 mod numbered;
 mod platforms;
