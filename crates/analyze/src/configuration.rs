@@ -52,9 +52,12 @@ pub(crate) fn check(
         // An address is not a valid deployment name, so the rules have seen the server under a placeholder.
         let placeholder = format!("`{}`", stack.servers[index].name());
         let name = format!("`{}`", node.name);
+        // A sentinel shows its few global settings only to an admin. With a spec, `check` has seen them.
+        let is_checked_in_spec = node.is_sentinel() && node.spec_node.is_some();
         let mut findings = Vec::new();
-        for finding in checked.diagnostics.iter() {
-            if finding.server == Some(index) && is_reportable(finding, hidden) {
+        for finding in checked.diagnostics.iter().filter(|finding| finding.server == Some(index)) {
+            if is_reportable(finding, hidden) && !(is_checked_in_spec && finding.rule.has_tag(Tag::Unchecked))
+            {
                 let diagnostic = node.diagnostic(finding.rule, finding.title.replace(&placeholder, &name));
                 findings.push(Diagnostic { level: finding.level, help: help(finding), ..diagnostic });
             }
