@@ -200,7 +200,7 @@ fn heavy_each_login_of_an_example_can_do_only_its_job() {
         ("examples/shop/production.toml", "shop"),
         ("examples/team/prod.toml", "shop"),
         ("examples/platforms/hosts.toml", "shop"),
-        ("examples/ansible/cachewright.toml", "ansible"),
+        ("examples/ansible/cachewright.toml", "cachewright"),
     ];
     assert_safe_on_oldest_and_newest(&examples, "6.2");
 }

@@ -190,7 +190,7 @@ fn heavy_drift_and_analyze_see_stopped_backups_without_the_repository() {
         assert!(output.split_whitespace().collect::<Vec<_>>().join(" ").contains(words), "{words}: {output}");
     };
 
-    expect(&["drift"], "is not set yet");
+    expect(&["drift", "--all"], "is not set yet");
     running.command(&["SET", "order:1", "1"]);
     job.back_up();
     assert!(!run(&["drift", "--format=json"]).contains(r#""kind": "backup""#));
