@@ -67,7 +67,7 @@ as_server() {
 
 as_repository() {
     [ -n "$switches_user" ] || { "$@"; return; }
-    setpriv --no-new-privs --reuid "$repository_user" --regid "$(id -g -- "$repository_user")" --init-groups "$@"
+    setsid -w setpriv --no-new-privs --reuid "$repository_user" --regid "$(id -g -- "$repository_user")" --init-groups "$@"
 }
 
 # server_part OPTION ARGUMENT: runs this script again, as the server's user. The password stays out of the arguments.

@@ -287,8 +287,8 @@ pub enum Blocker {
     AbsentDuringLoginChange,
     #[error(
         "this server leaves the spec and may have the only copy of the keys, but cannot be read: {0}. If its login \
-         has changed, apply the change of the login first, and the change of the hosts or ports in a second run. To \
-         give up its keys, stop its systemd unit"
+         has changed, name it with `--trust`, or apply the change of the login first, and the change of the hosts or \
+         ports in a second run. To give up its keys, stop its systemd unit"
     )]
     UnreadPredecessor(String),
     #[error(

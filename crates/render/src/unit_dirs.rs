@@ -13,8 +13,8 @@ pub struct UnitDirs {
     state: Option<String>,
     /// Directories for sockets and the like, directly in /run (`RuntimeDirectory=`).
     runtime: Option<String>,
-    /// Those further below these two, with their modes. The unit creates them itself: systemd would follow a link that the
-    /// owner of the parent has put there, and give its target to the server's user.
+    /// Those further below these two, with their modes. The unit creates them itself: systemd can follow a link that the
+    /// owner of a parent has put there, and give its target to the server's user (seen with 252, for `a` in `a/b`).
     created: Vec<(String, &'static str)>,
     /// These and all others that it writes to (`ReadWritePaths=`).
     writable: Option<String>,

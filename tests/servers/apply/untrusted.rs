@@ -383,7 +383,7 @@ fn a_break_in_on_one_host_reaches_neither_root_nor_another_host_as_root() {
     let search = "grep -rsoh 'password-of-[A-Z_0-9]*' /var/lib /etc /run /tmp | sort -u";
     assert_eq!(first.run(&format!("runuser -u redis -- {search}")), "");
     assert_eq!(first.run(search), "password-of-ADMIN_1");
-    assert_eq!(without_secrets(&site, &["plan"]).out, "nothing to do\n");
+    assert!(without_secrets(&site, &["plan"]).out.ends_with("nothing to do\n"));
 
     // Root on h2 claims to have an old server of `cache`.
     let listener = "/usr/bin/redis-server --port 6500 --protected-mode no --requirepass another";
@@ -399,6 +399,28 @@ fn a_break_in_on_one_host_reaches_neither_root_nor_another_host_as_root() {
     site.run(&["plan", "--trust", &format!("{}:6500", second.address)]);
     assert!(failed_logins().contains("admin"));
     second.run("systemctl stop old && rm /etc/systemd/system/old.service");
+
+    // With its own files and passwords, such a unit could be read. The servers of `cache` might then be told to follow it.
+    let relabel = |from, to| {
+        second.run(&format!(
+            "sed -i 's/=site {from} /=site {to} /' /etc/systemd/system/redis-other-6400.service"
+        ))
+    };
+    relabel("other", "cache");
+    site.spec.extra = other.split("[redis").next().unwrap().to_owned();
+    let plan = site.run(&["plan"]).combined_output();
+    assert!(plan.contains("has no password for it"), "{plan}");
+    relabel("cache", "other");
+    site.spec.extra = other.clone();
+
+    // The server's user can trace its own processes, and so forge their output.
+    let forger = site.path("mktemp");
+    write(&forger, b"#!/bin/sh\n[ \"$*\" = -d ] && echo /etc/forged || exec /usr/bin/mktemp \"$@\"\n", 0o755);
+    first.install_program(&forger);
+    first.run("echo >/var/lib/redis/cache-6379/secrets.env");
+    site.run(&["plan"]);
+    first.run("test ! -e /etc/forged && rm /usr/local/bin/mktemp");
+    site.apply("");
 
     // The server's user makes its data directory a link to one of root.
     first.run("systemctl stop redis-cache-6379 && mkdir /etc/roots");

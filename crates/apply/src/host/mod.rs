@@ -35,7 +35,12 @@ pub trait Host: Send + Sync {
     fn run(&self, service: &Service, args: &[&str]) -> Result<String, HostError>;
     /// `None` for each file that the service's user cannot read.
     fn read(&self, service: &Service, paths: &[&str]) -> Result<Vec<Option<Vec<u8>>>, HostError>;
-    /// Writes files as the service's user, and creates their directory for it if necessary.
+    /// Creates a directory of the service's user, as root if necessary. So the path must come from the spec, and never from
+    /// a server or from the output of [`Self::run`]: that user can forge both.
+    fn make_private_dir(&self, _service: &Service, _dir: &str) -> Result<(), HostError> {
+        Ok(())
+    }
+    /// Writes files as the service's user, into a directory that exists.
     fn write_private(&self, service: &Service, files: &[HostFile]) -> Result<(), HostError>;
     /// Writes files that the service's group may read. Each is replaced atomically.
     fn install(&self, service: &Service, files: &[HostFile]) -> Result<(), HostError>;
@@ -147,6 +152,14 @@ pub struct HostFile {
     pub path: String,
     pub mode: u32,
     pub bytes: Vec<u8>,
+}
+
+impl HostFile {
+    /// Writes a file of the service's user, at a path from the spec: see [`Host::make_private_dir`].
+    pub(crate) fn write_with_dir(self, host: &dyn Host, service: &Service) -> Result<(), HostError> {
+        host.make_private_dir(service, self.path.rsplit_once('/').map_or(".", |(dir, _)| dir))?;
+        host.write_private(service, &[self])
+    }
 }
 
 /// The state of a systemd unit.

@@ -414,6 +414,11 @@ impl Host for SshHost {
         Ok(paths.iter().map(|_| files.next().flatten()).collect())
     }
 
+    fn make_private_dir(&self, service: &Service, dir: &str) -> Result<(), HostError> {
+        let [user, group] = account(service);
+        self.call(&["make_private_dir", user, group, dir]).map(drop)
+    }
+
     fn write_private(&self, service: &Service, files: &[HostFile]) -> Result<(), HostError> {
         self.write("private", service, files)
     }

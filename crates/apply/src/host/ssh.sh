@@ -55,6 +55,15 @@ read_files() {
 write_atomic='umask 077 && new=$(mktemp "${1%/*}/.new.XXXXXX") || exit
     cat >"$new" && chgrp "$3" "$new" && chmod "$2" "$new" && sync "$new" && mv -fT "$new" "$1" || { rm -f "$new"; exit 1; }'
 
+# make_private_dir USER GROUP PATH
+make_private_dir() {
+    if ! require_roots "$3" >/dev/null; then
+        as_user "$1" "$2" mkdir -p -m 0700 "$3"
+    elif [ ! -d "$3" ]; then
+        install -d -m 0700 -o "$1" -g "$(group_id "$1" "$2")" "$3"
+    fi
+}
+
 # write_files private|shared USER GROUP [PATH MODE CONTENT]...
 write_files() {
     local kind=$1 user=$2 group=$3 gid
@@ -62,11 +71,6 @@ write_files() {
     for ((i = 4; i < $#; i += 3)); do
         local path=${*:i:1} mode=${*:i+1:1} content=${*:i+2:1}
         if [ "$kind" = private ]; then
-            if ! require_roots "${path%/*}" >/dev/null; then
-                as_user "$user" "$group" mkdir -p -m 0700 "${path%/*}" || return
-            elif [ ! -d "${path%/*}" ]; then
-                install -d -m 0700 -o "$user" -g "$gid" "${path%/*}" || return
-            fi
             printf %s "$content" | as_user "$user" "$group" sh -c "$write_atomic" sh "$path" "$mode" "$gid" || return
         else
             require_roots "${path%/*}" && mkdir -p "${path%/*}" || return
@@ -150,7 +154,8 @@ unit() {
     echo "$facts"
     echo "EnabledPredecessors=$(enabled_predecessors "$1")"
     echo "Stamp=$(readlink "/run/$1.started")"
-    [ "$pid" = 0 ] || echo "Program=$(program_of "$pid")"
+    # The server's user chooses this path, and could add facts to it with a line break.
+    [ "$pid" = 0 ] || echo "Program=$(program_of "$pid" | head -n 1)"
     awk '/^Max open files/ { print "OpenFiles=" $4 }' "/proc/$pid/limits" 2>/dev/null || true
 }
 
@@ -303,7 +308,8 @@ serve() {
     local count word words
     [ -d /run/systemd/system ] || { echo 'systemd is not running' >&2 && exit 1; }
     lock_file=/run/cachewright/$1.lock
-    mkdir -p /run/cachewright && exec 9>>"$lock_file" || exit
+    # Whoever can open the file can hold the lock.
+    install -d -m 0700 /run/cachewright && exec 9>>"$lock_file" || exit
     echo cachewright-ready
     while IFS= read -r -d '' -t 45 count; do
         words=()

@@ -71,7 +71,7 @@ impl DeclaredNode<'_> {
         let new_path = format!("{path}.new");
         let file =
             HostFile { path: new_path.clone(), mode: PRIVATE_MODE, bytes: self.secrets.repository_file() };
-        host.write_private(&account, &[file])?;
+        file.write_with_dir(host, &account)?;
         // Only systemd reads a drop-in, so such secrets cannot be tried.
         let mut references = self.own_backup().into_iter().flat_map(Backup::repository_secrets);
         if !references.any(|(_, reference)| self.secrets.is_from_drop_in(reference)) {

@@ -91,7 +91,7 @@ impl DeclaredNode<'_> {
     }
 
     fn write_data_file(&self, host: &dyn Host, name: &str, bytes: Vec<u8>) -> Result<(), HostError> {
-        let file = self.data_file(name).map(|path| HostFile { path, mode: PRIVATE_MODE, bytes });
-        host.write_private(self.service(), file.as_slice())
+        let Some(path) = self.data_file(name) else { return Ok(()) };
+        HostFile { path, mode: PRIVATE_MODE, bytes }.write_with_dir(host, self.service())
     }
 }

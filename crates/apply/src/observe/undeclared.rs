@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cachewright_change::running::compare_alone;
-use cachewright_live::{ClusterNode, ClusterNodes, ConnectOptions, Tunnel};
+use cachewright_live::{ClusterNode, ClusterNodes, ConnectOptions, Credentials, NodeState, Tunnel};
 use cachewright_model::{AnyNode, peers};
 use cachewright_plan::{ObservedNode, UnitState};
 
@@ -180,7 +180,8 @@ fn observe_leftover(
 /// Reads a server that is not in the spec. A sentinel or memcached is not read, because only its unit matters.
 ///
 /// A trusted server gets the logins of its deployment's declared servers. But root on any host can write a unit that claims
-/// to be a `leftover` of any deployment. So that only gets the logins which its host has anyway.
+/// to be a `leftover` of any deployment. So that only gets the logins which its host has anyway. And it is only read if one
+/// of those is also the deployment's: the plan may make the other servers replicate from it, and they would log in.
 fn read_undeclared<'a>(
     fleet: &mut Fleet<'a>,
     mut server: ObservedNode<'a>,
@@ -202,7 +203,17 @@ fn read_undeclared<'a>(
             logins.extend(ways.iter().flatten().map(|way| way.login.clone()));
         }
     }
-    logins.extend(leftover.iter().flat_map(|old| &old.logins).cloned().map(Some).chain([None]));
+    logins.extend(leftover.iter().flat_map(|old| &old.logins).cloned().map(Some));
+    let own_logins: Vec<&Credentials> = peers
+        .clone()
+        .flat_map(|(_, ways)| ways.iter().flatten())
+        .filter_map(|way| way.login.as_ref())
+        .collect();
+    if !own_logins.is_empty() && !logins.iter().flatten().any(|login| own_logins.contains(&login)) {
+        server.state = NodeState::Unknown(cachewright_live::Error::NoAuth);
+        return Ok(server);
+    }
+    logins.push(None);
 
     // Keep one way for each login, with and without TLS, and point it at this server.
     let mut ways: Vec<ConnectOptions> = Vec::new();

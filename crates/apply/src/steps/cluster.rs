@@ -55,7 +55,7 @@ pub(super) fn copy_cluster_file(
         None => fleet.client(&group.name, name)?.query_strings(&["CLUSTER", "NODES"])?.concat().into_bytes(),
     };
     let file = HostFile { path, mode: 0o600, bytes };
-    Ok(host.write_private(node.service(), &[file])?)
+    Ok(file.write_with_dir(host, node.service())?)
 }
 
 /// Introduces the new node `name` to the other nodes of its cluster.
