@@ -214,9 +214,10 @@ impl SettingComparison<'_> {
     fn requirepass_change(&self, mut change: Change) -> Change {
         // If there are ACL users, they decide who can log in, and not `requirepass`.
         let has_users = self.new.text(ACLFILE).is_some() || self.new.users.are_rendered_lines;
+        let stays_closed = self.new.users.get(DEFAULT_USER).is_some_and(|user| !user.is_open());
         match (&self.difference.old.value, &self.difference.new.value) {
             // CONFIG SET would remove all passwords of the default user, and let everyone in.
-            (_, ConfigValue::Unset) if has_users && !self.only_opens_default_user() => {
+            (_, ConfigValue::Unset) if (has_users || stays_closed) && !self.only_opens_default_user() => {
                 Change { hazard: None, ..change.action(Action::Restart) }
             }
             // The server has no password so far: anyone can use it, and it would reject `AUTH`.

@@ -255,6 +255,14 @@ fn a_roll_out_after_a_failover_loses_no_write() {
         project.run("sed -i '/^auth/s/OTHER/PW/' cachewright.toml", 0);
         if server.minor() != "6.0" {
             let report = project.run("cachewright drift", 1);
+            let as_admin = project.run(
+                "REDISCLI_AUTH=$OTHER cachewright drift cachewright.toml sentinels-main --user sentinel",
+                1,
+            );
+            assert!(
+                as_admin.contains("secrets#logins-of-sentinels") && !as_admin.contains("-cli"),
+                "{as_admin}"
+            );
             assert!(
                 report.contains("secrets#rotating-passwords") && !report.contains("SENTINEL SET"),
                 "{report}"

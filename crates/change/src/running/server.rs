@@ -2,9 +2,12 @@
 
 use cachewright_diagnostic::Span;
 use cachewright_live::Identity;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig, ServerConfig};
 use cachewright_servers::catalog::{Target, VersionRange};
-use cachewright_servers::names::{CLUSTER_ANNOUNCE_IP, DAEMONIZE, DIR, PIDFILE, SUPERVISED};
+use cachewright_servers::names::{
+    CLUSTER_ANNOUNCE_IP, DAEMONIZE, DIR, PIDFILE, SENTINEL_PASS, SENTINEL_USER, SUPERVISED,
+};
 
 use crate::secrets::SecretCache;
 use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
@@ -48,6 +51,7 @@ pub(super) fn compare(
         *users =
             skipped(Subject::AllUsers, "clients cannot list the users: give the sentinels an `observer`");
     }
+    withhold_login_commands(&mut changes, node);
     tls_move::adjust(&mut changes, running, node);
     // The address differs from the spec on purpose: container.sh sets it at each start.
     if node.platform().has_containers() {
@@ -77,6 +81,32 @@ pub fn hidden_settings(running: &ServerConfig) -> Option<Change> {
         NodeKind::Memcached => reason.to_owned(),
     };
     Some(Change::unreadable(Subject::AllSettings, reason))
+}
+
+/// Replaces the commands that change the login between sentinels. They only keep the quorum in an order that spans all
+/// sentinels, and need the old password.
+fn withhold_login_commands(changes: &mut [Change], node: &AnyNode<'_>) {
+    let Some(admin) = node.deployment.admin().filter(|_| node.deployment.is_sentinel()) else { return };
+    let is_user =
+        |change: &Change, name: &str| matches!(&change.subject, Subject::User(user) if user == name);
+    let is_login = |change: &Change| {
+        is_user(change, &admin.name.value)
+            || change.is_setting(SENTINEL_USER)
+            || change.is_setting(SENTINEL_PASS)
+    };
+    if !changes.iter().any(|change| change.class.is_drift() && is_login(change)) {
+        return;
+    }
+    let action = if node.platform().has_plain_files() {
+        Action::Manual("follow the steps in `cachewright explain secrets#logins-of-sentinels`".to_owned())
+    } else {
+        Action::Restart
+    };
+    for change in changes.iter_mut().filter(|change| change.class.is_drift()) {
+        if is_login(change) || is_user(change, DEFAULT_USER) {
+            change.action = Some(action.clone());
+        }
+    }
 }
 
 /// What is not compared, although nothing is wrong with the server or the login.
