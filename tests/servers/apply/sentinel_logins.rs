@@ -32,7 +32,11 @@ fn assert_mixed_set_fails_over(site: &Site) {
 }
 
 fn wait_for_promotion(site: &Site) {
-    until("a replica is promoted", || ["h2", "h3"].iter().any(|node| site.info(node, "role") == "master"));
+    // Sentinel disconnects the clients of the server that it promotes.
+    let role = |node| {
+        redis::cmd("INFO").query::<redis::InfoDict>(&mut site.try_connect(node).ok()?).ok()?.get("role")
+    };
+    until("a replica is promoted", || ["h2", "h3"].map(role).contains(&Some("master".to_owned())));
 }
 
 fn publish_as_client(site: &Site, node: &str) -> redis::RedisResult<()> {

@@ -73,7 +73,7 @@ fn check_clients_of_sentinel(link: &Link<'_>) -> Option<Diagnostic> {
                 "name a `user` in `auth`, and leave `requirepass` as the only login under `config`: clients can then \
                  only look up servers and subscribe",
             )
-            .help_for_files("give the sentinels a user of their own: see `cachewright explain secrets#logins-of-sentinels`"),
+            .help_for_files("give the sentinels a user of their own, and limit that of their clients: see `cachewright explain secrets#logins-of-sentinels`"),
     )
 }
 

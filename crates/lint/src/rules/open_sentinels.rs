@@ -50,7 +50,7 @@ fn diagnostic(set: &Deployment, span: Span) -> Diagnostic {
     .help_for_spec(
         "give their clients a password, and then add `config.requirepass.env = \"…\"` to the sentinels",
     )
-    .help_for_files("give their clients a password, and then set `requirepass` on all sentinels")
+    .help_for_files("give their clients a password, and then set `requirepass` on all sentinels. A `user default` line overrides that, so also replace its `nopass`")
     .note(GIVES_PASSWORDS_AWAY)
 }
 

@@ -69,6 +69,10 @@ pub(super) fn broken_link(rule: &'static Rule, link: &Link<'_>, span: Span, reas
             format!("{client} cannot monitor {server}"),
             "it considers the server down, and cannot complete a failover",
         ),
+        LinkKind::LikelyVoting => (
+            format!("{client} cannot get a vote from a sentinel with the same users"),
+            "a failover needs the votes of a majority of the sentinels",
+        ),
         LinkKind::Voting { .. } => (
             format!("{client} cannot ask {server} for its vote"),
             "a failover needs the votes of a majority of the sentinels",
@@ -208,7 +212,7 @@ fn missing_password(link: &Link<'_>, cause: Span) -> Diagnostic {
     };
     let sentinels = &link.client.declaration().value;
     let spec_help = match link.kind {
-        LinkKind::Voting { .. } => format!("give all sentinels of `{sentinels}` the same `requirepass`"),
+        LinkKind::Voting { .. } | LinkKind::LikelyVoting => format!("give all sentinels of `{sentinels}` the same `requirepass`"),
         LinkKind::Monitoring(_) => format!(
             "add `auth = {{ user = \"sentinel\", password.env = \"SENTINEL_PASSWORD\" }}` to `[sentinels.{sentinels}]`: cachewright creates the user with the permissions it needs. Without `user`, give the default user's password"
         ),
@@ -224,7 +228,7 @@ fn missing_password(link: &Link<'_>, cause: Span) -> Diagnostic {
 fn password_directive(link: &Link<'_>) -> String {
     let variable = link.client.runtime().and_then(|runtime| runtime.primary_password_variable);
     match (link.kind, variable) {
-        (LinkKind::Voting { .. }, _) => "sentinel sentinel-pass".to_owned(),
+        (LinkKind::Voting { .. } | LinkKind::LikelyVoting, _) => "sentinel sentinel-pass".to_owned(),
         (LinkKind::Replication | LinkKind::Monitoring(_), Some(variable)) => variable.to_owned(),
         (LinkKind::Monitoring(monitor), None) => format!("sentinel auth-pass {}", monitor.master_name),
         _ => MASTERAUTH.to_owned(),

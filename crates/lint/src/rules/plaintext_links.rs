@@ -32,7 +32,10 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
     let is_bus = match link.kind {
         LinkKind::Replication | LinkKind::LikelyReplication => false,
         LinkKind::Cluster => true,
-        LinkKind::FutureReplication | LinkKind::Monitoring(_) | LinkKind::Voting { .. } => return None,
+        LinkKind::FutureReplication
+        | LinkKind::Monitoring(_)
+        | LinkKind::Voting { .. }
+        | LinkKind::LikelyVoting => return None,
     };
     let switch = if is_bus { TLS_CLUSTER } else { TLS_REPLICATION };
     let tls_port = server.config.number(TLS_PORT).filter(|port| *port != 0)?;

@@ -21,7 +21,11 @@ pub(super) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
             let title = format!(
                 "`{name}` conflicts with the users of the spec, which a plain file has in `user` lines"
             );
-            let help = format!("declare all users under `users`, and then remove `{name}`");
+            let help = if deployment.is_sentinel() {
+                format!("remove either `{name}` or the `observer` of these sentinels")
+            } else {
+                format!("declare all users under `users`, and then remove `{name}`")
+            };
             found.push(unsupported(span, title, help).related(user.name.span, "a user of the spec"));
         }
     }

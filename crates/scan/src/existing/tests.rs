@@ -102,6 +102,20 @@ fn one_mistake_in_a_replica_set_gives_one_finding() {
 }
 
 #[test]
+fn a_lone_sentinel_is_only_compared_with_itself_for_its_login() {
+    let file = format!(
+        "sentinel monitor m 10.0.0.1 6379 2\nsentinel announce-ip 10.0.0.1\nsentinel myid {:040}\nuser default off\n\
+         user peer on >p allchannels +@all\nsentinel sentinel-user peer\nsentinel sentinel-pass p\n",
+        1
+    );
+    assert_eq!(findings(&[("sentinel.conf", &file)]), "");
+    assert_eq!(
+        findings(&[("sentinel.conf", &file.replace("+@all", "+ping"))]),
+        "peers-lack-permissions sentinel.conf:5"
+    );
+}
+
+#[test]
 fn templates_and_variants_are_not_counted_or_compared() {
     let primary = ("redis.conf", "bind 127.0.0.1\nmin-replicas-to-write 1\n");
     let production = ("sentinel-prod.conf", "sentinel monitor m 127.0.0.1 6379 2\n");

@@ -19,18 +19,14 @@ impl Peers {
             links.extend(self.replication_links(set));
             links.extend(self.sentinel_links(set));
         }
-        // A sentinel that names a user for the others has some, even if they are not among the inputs. They most likely
-        // have the same users.
         for peer in self.all.iter().filter(|peer| link_end(peer).sentinel_directive(SENTINEL_USER).is_some())
         {
             let is_linked = links.iter().any(|link| {
                 matches!(link.kind, LinkKind::Voting { .. })
                     && link.client.peer().is_some_and(|other| std::ptr::eq(other, peer))
             });
-            if !is_linked
-                && let Some(own) = peer.endpoint.monitored.keys().find_map(|name| peer.monitor(name))
-            {
-                links.push(link(peer, peer, LinkKind::Voting { own, other: own }, peer.name.span, None));
+            if !is_linked {
+                links.push(link(peer, peer, LinkKind::LikelyVoting, peer.name.span, None));
             }
         }
         for nodes in self.clusters() {

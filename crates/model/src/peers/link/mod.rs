@@ -50,6 +50,9 @@ pub enum LinkKind<'m> {
         own: &'m Monitor,
         other: &'m Monitor,
     },
+    /// To the other sentinels of one that names a user for them, if they are not in the input. They most likely have the same
+    /// users, so the sentinel itself is at both ends.
+    LikelyVoting,
 }
 
 impl LinkKind<'_> {
@@ -230,7 +233,7 @@ impl<'m> Link<'m> {
                 self.replication_credentials()
             }
             LinkKind::Monitoring(monitor) => self.monitoring_credentials(monitor),
-            LinkKind::Voting { .. } => self.voting_credentials(),
+            LinkKind::Voting { .. } | LinkKind::LikelyVoting => self.voting_credentials(),
         }
     }
 
