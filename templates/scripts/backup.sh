@@ -180,7 +180,8 @@ survey() {
         [ -n "$host" ] || continue
         call 5 "$host" "$port" INFO 2>&1 | tr -d '\r' | awk -F : -v server="$host $port" -v silent="$work/silent" '
             NR == 1 { first = $0 }
-            { info[$1] = $2 }
+            # A replica can add lines after its own, with a line break in its address.
+            !($1 in info) { sub(/[ \t].*/, "", $2); info[$1] = $2 }
             END {
                 if (info["master_link_status"] == "down") info["role"] = "cut-off"
                 if (info["loading"] == "0") print server, info["role"], info["master_replid"], info["master_repl_offset"], info["used_memory"]

@@ -49,9 +49,10 @@ describe() {
             /^db[0-9]+:keys=/ { keys = 1 }
             /^LOADING/ { loading = 1 }
             # ROLE may be disabled. INFO replication may be forbidden, until the node has the users of this release.
-            $1 == "role" { role = $2 }
+            # Only the first line counts: a replica can add lines after its own, with a line break in its address.
+            $1 == "role" && !role { role = $2 }
             $1 == "master_host" { followed = substr($0, length($1) + 2) }
-            $1 == "master_port" { primary = " " followed " " $2 }
+            $1 == "master_port" && !primary { primary = " " followed " " $2 }
             $1 == "master_repl_offset" { offset = $2 }
             # For "never", Redis 6.0 reports the time since 1970. A former primary has a backlog.
             $1 == "master_link_down_since_seconds" { never = $2 < 0 || $2 > 1000000000 }

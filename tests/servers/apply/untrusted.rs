@@ -21,7 +21,7 @@ use super::refusals::assert_refused;
 use crate::support::cli::{MOST_VERBOSE, cachewright, capture};
 use crate::support::hosts::TestHosts;
 use crate::support::local_dir::LocalDir;
-use crate::support::site::{Site, Spec, Topology};
+use crate::support::site::{Site, Spec, TlsPorts, Topology};
 
 const NOTHING: [&str; 0] = [];
 
@@ -444,4 +444,17 @@ fn a_break_in_on_one_host_reaches_neither_root_nor_another_host_as_root() {
     site.spec.extra = format!("install-dir = \"/etc/redis/cache\"\n{other}");
     let run = site.run(&["apply", "--yes", "--accept=downtime,data-loss"]);
     assert!(run.err.contains("choose another `install-dir`"), "{}", run.combined_output());
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_closed_plain_port_of_a_stopped_server_gets_no_password() {
+    let spec = Spec::new(newest(Engine::Redis), Topology::Standalone);
+    let site = Site::local(Spec { tls: Some(TlsPorts::OnlySecond), ..spec });
+    site.stop_with("h1", "TERM");
+    let address = &site.addresses("cache")["h1"];
+    let listener = TcpListener::bind((address.split(':').next().unwrap(), 6379)).unwrap();
+    listener.set_nonblocking(true).unwrap();
+    site.apply("downtime,data-loss");
+    assert!(listener.accept().is_err());
 }

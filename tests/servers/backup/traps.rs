@@ -90,6 +90,16 @@ fn heavy_only_a_replica_that_is_in_sync_is_a_source() {
     site.query::<()>("h1", "HSETEX hash EX 1000 FIELDS 1 field value");
     expect_source("h2", 1);
 
+    // Whoever may replicate can add lines to INFO. A second word there would pass for the slots that `restore` takes.
+    let mut forger = site.connect("h1");
+    redis::cmd("REPLCONF").arg("ip-address").arg("x\r\nused_memory:1 0-0\r\ny").exec(&mut forger).unwrap();
+    forger.send_packed_command(&redis::cmd("SYNC").get_packed_command()).unwrap();
+    until("it is listed", || site.query::<String>("h1", "INFO").contains("used_memory:1 0-0"));
+    job.back_up();
+    let slots = job.run(&["restic", "dump", "latest", "/slots"]).out;
+    assert_eq!(slots, "0-16383\n");
+    drop(forger);
+
     // The replica's link stays up, but it applies no writes.
     site.query::<()>("h2", "CLIENT PAUSE 600000 WRITE");
     site.query::<()>("h1", "SET late 1");

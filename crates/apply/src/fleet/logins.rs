@@ -139,11 +139,11 @@ fn other_listeners(
     let mut ways = Vec::new();
 
     // The spec has TLS, but the server may still have a plain port: if its working file or the spec has one, or if
-    // it runs in a unit that we have yet to take over.
+    // it runs in a unit that we have yet to take over. Otherwise, any user of the host could be listening there.
     let own_port = node.node.node.port;
     let may_be_plain = match &current {
         Some(current) if current.listeners.plain_port.is_some() => true,
-        _ => node.node.ports().len() > 1 || node.may_be_foreign && node.host.is_some(),
+        _ => node.node.ports().len() > 1 || node.may_be_foreign && !node.owns_port && node.host.is_some(),
     };
     if declared.tls.is_some() && may_be_plain {
         ways.push(at_port(own_port, None));

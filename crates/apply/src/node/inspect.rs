@@ -27,7 +27,9 @@ const RESOLVE_PROGRAM: &str = r#"[ "$(head -c 2 "$1")" = '#!' ] || readlink -f "
 impl DeclaredNode<'_> {
     /// Reads the facts that no step changes: the certificate files, and the version and path of the binary.
     pub(crate) fn read_constants(&mut self, host: &dyn Host) {
-        self.may_be_foreign = host.unit(&self.layout.unit).is_ok_and(|unit| unit.state != UnitState::Active);
+        let unit = host.unit(&self.layout.unit);
+        self.may_be_foreign = unit.as_ref().is_ok_and(|unit| unit.state != UnitState::Active);
+        self.owns_port = unit.is_ok_and(|unit| unit.is_enabled);
         self.read_certificates(host);
         let binary = &self.service().binary;
         // No plan is approved yet, and the spec chooses both the binary and the user, so never run the binary as

@@ -81,6 +81,8 @@ pub(crate) struct DeclaredNode<'m> {
     pub(crate) certificates: NodeCertificates,
     /// Whether its unit was not running when the run began, so that a server on its port is not ours.
     pub(crate) may_be_foreign: bool,
+    /// Whether its unit was enabled then, which it only is once no other unit has the port.
+    pub(crate) owns_port: bool,
     /// See [`Member::other_spec`](cachewright_plan::Member::other_spec).
     pub(crate) other_spec: Option<String>,
     /// How to connect to the old unit of ours that ran on its port when the run began.
@@ -120,6 +122,7 @@ impl<'m> DeclaredNode<'m> {
             program_file: String::new(),
             certificates: NodeCertificates::default(),
             may_be_foreign: false,
+            owns_port: false,
             other_spec: None,
             inherited_transport: None,
             is_restart_postponed: AtomicBool::new(false),

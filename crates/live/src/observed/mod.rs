@@ -184,7 +184,8 @@ impl Rows {
     pub(crate) fn from_lines(text: &str) -> Self {
         // Each module has a line `module:name=NAME,…`, which is kept as the row `module:name=NAME`.
         let separator = |line: &str| if line.starts_with(MODULE_ROW) { ',' } else { ':' };
-        Rows::from_pairs(text.lines().filter_map(|line| line.split_once(separator(line))))
+        // The first line with a name counts: a replica can add lines after its own, with a line break in its address.
+        Rows::from_pairs(text.lines().rev().filter_map(|line| line.split_once(separator(line))))
     }
 
     /// Splits a value such as `keys=10,expires=3`.
