@@ -234,6 +234,7 @@ fn install_and_update(engine: Engine, topology: Topology) -> Release {
     release.kubectl("rollout restart statefulset --selector=app.kubernetes.io/instance=sentinels-main");
     release.settle();
     assert_no_lost_write(&release, "rolling update", writer);
+    spread_primaries(&release);
     release.wait_for_no_drift();
     release
 }
@@ -279,8 +280,15 @@ fn power_off_a_node(releases: &[(Release, Topology)]) {
     run_successfully(cluster_script().args(["power-on", "2"]));
 
     at_once(releases.iter().zip(writers), |((release, _), writer)| {
-        release.wait_for_no_drift();
+        // The failovers may have put two primaries of a cluster on one node.
+        let has_recovered = || {
+            let drift = release.cachewright("drift");
+            (drift.code == Some(0) || drift.out.contains("survives")).then_some(())
+        };
+        assert!(try_until(Duration::from_mins(3), has_recovered).is_some());
         release.settle();
+        spread_primaries(release);
+        release.wait_for_no_drift();
         let outcome = writer.check();
         println!("{}: power-off: {outcome:?}", release.namespace);
         // Replication is asynchronous, so the very last writes may have reached no replica.
