@@ -51,7 +51,7 @@ impl DeclaredNode<'_> {
         };
         match host.check_install_dir(&self.layout.install_dir) {
             Err(HostError::Failed(reason)) => {
-                problems.push(format!("{reason}: choose another `install-dir`"))
+                problems.push(format!("{reason}: choose another `install-dir`"));
             }
             result => result?,
         }

@@ -71,8 +71,8 @@ pub(super) fn observe_undeclared(
     // Read the leftovers on all open hosts.
     find_leftovers(fleet)?;
     for leftover in fleet.old_units.values().flatten().cloned().collect::<Vec<_>>() {
-        let address = leftover.address.clone();
-        observe_leftover(fleet, leftover, is_due).map_err(|error| Error::unreachable(&address, &error))?;
+        observe_leftover(fleet, &leftover, is_due)
+            .map_err(|error| Error::unreachable(&leftover.address, &error))?;
     }
 
     // Add the reported members that are neither declared nor leftovers.
@@ -135,7 +135,7 @@ fn mentioned<'f, 'a>(
 /// Adds the server of an old unit to the observation, so that the plan can remove it.
 fn observe_leftover(
     fleet: &mut Fleet<'_>,
-    leftover: Leftover,
+    leftover: &Leftover,
     is_due: &dyn Fn(&String) -> bool,
 ) -> Result<(), HostError> {
     let is_taken_over = AnyNode::all(fleet.model).any(|node| leftover.has_port_of(fleet.model, &node));
@@ -171,7 +171,7 @@ fn observe_leftover(
     fleet.former_leftovers.insert(key.clone(), server.endpoint.clone());
     fleet.leftovers.insert(key, (host, unit));
     if state == UnitState::Active {
-        server = read_undeclared(fleet, server, Some(&leftover))?;
+        server = read_undeclared(fleet, server, Some(leftover))?;
     }
     fleet.observed.push(server);
     Ok(())
