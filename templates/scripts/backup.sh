@@ -180,8 +180,11 @@ survey() {
         [ -n "$host" ] || continue
         call 5 "$host" "$port" INFO 2>&1 | tr -d '\r' | awk -F : -v server="$host $port" -v silent="$work/silent" '
             NR == 1 { first = $0 }
-            # A replica can add lines after its own, with a line break in its address.
-            !($1 in info) { sub(/[ \t].*/, "", $2); info[$1] = $2 }
+            # A replica can add lines to the list of replicas, with a line break in its address. They replace nothing
+            # from before the list, and what comes after it replaces them.
+            $1 == "slave0" { in_list = 1 }
+            !in_list { is_final[$1] }
+            !in_list || !($1 in is_final) { sub(/[ \t].*/, "", $2); info[$1] = $2 }
             END {
                 if (info["master_link_status"] == "down") info["role"] = "cut-off"
                 if (info["loading"] == "0") print server, info["role"], info["master_replid"], info["master_repl_offset"], info["used_memory"]

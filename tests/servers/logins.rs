@@ -114,7 +114,10 @@ fn assert_logins_are_limited(
     let mut count = 0;
     for line in redis::cmd("ACL").arg("LIST").query::<Vec<String>>(&mut as_admin).unwrap() {
         let user = line.split(' ').nth(1).unwrap();
-        for hash in line.split(' ').filter_map(|word| word.strip_prefix('#')).filter(|_| user != admin) {
+        if user == admin {
+            continue;
+        }
+        for hash in line.split(' ').filter_map(|word| word.strip_prefix('#')) {
             let mut allowed =
                 allowed_attempts(&mut connect(address, Some((user, &passwords[hash]))).unwrap());
             // On a sentinel, there are none.

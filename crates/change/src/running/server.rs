@@ -86,7 +86,10 @@ pub fn hidden_settings(running: &ServerConfig) -> Option<Change> {
 /// Replaces the commands that change the login between sentinels. They only keep the quorum in an order that spans all
 /// sentinels, and need the old password.
 fn withhold_login_commands(changes: &mut [Change], node: &AnyNode<'_>) {
-    let Some(admin) = node.deployment.admin().filter(|_| node.deployment.is_sentinel()) else { return };
+    if !node.deployment.is_sentinel() {
+        return;
+    }
+    let Some(admin) = node.deployment.admin() else { return };
     let is_user =
         |change: &Change, name: &str| matches!(&change.subject, Subject::User(user) if user == name);
     let is_login = |change: &Change| {

@@ -184,8 +184,12 @@ impl Rows {
     pub(crate) fn from_lines(text: &str) -> Self {
         // Each module has a line `module:name=NAME,…`, which is kept as the row `module:name=NAME`.
         let separator = |line: &str| if line.starts_with(MODULE_ROW) { ',' } else { ':' };
-        // The first line with a name counts: a replica can add lines after its own, with a line break in its address.
-        Rows::from_pairs(text.lines().rev().filter_map(|line| line.split_once(separator(line))))
+        // A replica can add lines to the list of replicas, with a line break in its address. The last line with a name
+        // counts, so the part before that list is read last.
+        let (before, rest) = text.split_at(text.find("\nslave0:").unwrap_or(0));
+        Rows::from_pairs(
+            rest.lines().chain(before.lines()).filter_map(|line| line.split_once(separator(line))),
+        )
     }
 
     /// Splits a value such as `keys=10,expires=3`.
