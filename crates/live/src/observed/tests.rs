@@ -185,3 +185,11 @@ fn the_cluster_is_the_largest_group_that_knows_each_other() {
         [cluster_node("a", "", &[]), cluster_node("b", "0-5", &[]), cluster_node("c", "6", &[])].map(Some);
     assert_eq!(Vec::from_iter(set(&states).cluster_ids()), ["b"]);
 }
+
+#[test]
+fn a_replica_cannot_replace_lines_of_info() {
+    let address = "x\r\nrole:slave\r\nmaster_repl_offset:0\r\ny";
+    let info = format!("role:master\r\nslave0:ip={address}\r\nmaster_repl_offset:7\r\n");
+    let rows = super::Rows::from_lines(&info);
+    assert_eq!([rows.text("role"), rows.text("master_repl_offset")], [Some("master"), Some("7")]);
+}
