@@ -186,7 +186,7 @@ impl Rows {
         let separator = |line: &str| if line.starts_with(MODULE_ROW) { ',' } else { ':' };
         // A replica can add lines to the list of replicas, with a line break in its address. The last line with a name
         // counts, so the part before that list is read last.
-        let (before, rest) = text.split_at(text.find("\nslave0:").unwrap_or(0));
+        let (before, rest) = text.split_at(text.find("\nslave0:").map_or(0, |newline| newline + 1));
         Rows::from_pairs(
             rest.lines().chain(before.lines()).filter_map(|line| line.split_once(separator(line))),
         )
