@@ -137,12 +137,11 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
         settings.set(key.name_in(&node.config.target), value, span);
     }
     // A spec gives new names to the data files of nodes that may share a directory. This server would then start empty.
+    // It also makes a cluster with TLS announce names, which the clients of this one may be unable to resolve.
     for (key, _) in node.config.entries().filter(|(key, _)| instance.config.entry(key).is_none()) {
-        if is_plain
-            && node.derivation(key) == Some(Derivation::NodeName)
-            && let Some(default) = instance.config.text(key.name())
-        {
-            settings.set(key.name(), RawValue::Text(default), Span::default());
+        if instance.platform.has_hosts() && node.derivation(key) == Some(Derivation::NodeName) {
+            let Some(default) = instance.config.value(key.name()) else { continue };
+            settings.set(key.name(), RawValue::Text(default.to_string()), Span::default());
         }
     }
     settings

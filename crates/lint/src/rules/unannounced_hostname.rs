@@ -1,5 +1,5 @@
-//! Detects a cluster that redirects clients by host name while some nodes announce none, and a sentinel that announces a
-//! name which its peers do not resolve.
+//! Detects a cluster that redirects clients by host name while some nodes announce none, a cluster with TLS that cannot
+//! announce its names, and a sentinel that announces a name which its peers do not resolve.
 //!
 //! A [`Link`] is a connection that one server or sentinel (its `client`) opens to another (its `server`). An end of a
 //! link has a `peer()` if it is an existing sentinel, which was read from its own files and not from a spec.
@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, quoted_list};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind, is_host};
 use cachewright_model::{Deployment, Model, Node, Origin, Setting, SettingValue};
 use cachewright_servers::catalog::Version;
@@ -35,7 +35,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             "config",
             "profiles",
         ]) {
-            diagnostics.extend(check_cluster(servers));
+            diagnostics.extend(check_cluster(model, servers));
+            diagnostics.extend(check_tls_cluster(model, servers));
         }
     }
 }
@@ -93,7 +94,31 @@ fn lacks_hostname(servers: &Deployment, node: &Node) -> bool {
     matches!(&setting.value, SettingValue::Value(Value::Text(text)) if text.is_empty())
 }
 
-fn check_cluster(servers: &Deployment) -> Option<Diagnostic> {
+/// Reports a cluster with TLS whose nodes have names, but give clients IP addresses although nobody chose that.
+fn check_tls_cluster(model: &Model, servers: &Deployment) -> Option<Diagnostic> {
+    let tls = servers.tls.as_ref()?;
+    let is_chosen = |node| servers.setting(node, CLUSTER_PREFERRED_ENDPOINT_TYPE).is_some();
+    if servers.platform().is_managed() || servers.nodes.iter().any(is_chosen) {
+        return None;
+    }
+    let named = servers.nodes.iter().map(|node| model.host(node.host)).find(|host| host.ip().is_none())?;
+    let help = if servers.target.versions.first < Version::new(7, 0, 0) {
+        "raise `version` to 7.0 or later, where nodes can announce their names"
+    } else {
+        "give all nodes names with only letters, digits, `-` and `.`, so that they can announce them"
+    };
+    let title = format!(
+        "{servers} uses TLS, but gives clients IP addresses instead of names such as `{}`",
+        named.address.value
+    );
+    let diagnostic = Diagnostic::new(RULE, tls.span, title)
+        .help(help)
+        .note("clients refuse a certificate that lacks the address that they are given")
+        .owned_by(servers.owner());
+    Some(Diagnostic { level: Level::Warning, ..diagnostic })
+}
+
+fn check_cluster(model: &Model, servers: &Deployment) -> Option<Diagnostic> {
     let redirecting = servers.nodes.iter().find(|node| prefers_hostname(servers, node))?;
     let unannounced: Vec<&str> = servers
         .nodes
@@ -101,7 +126,13 @@ fn check_cluster(servers: &Deployment) -> Option<Diagnostic> {
         .filter(|node| lacks_hostname(servers, node))
         .map(|node| node.id.0.as_str())
         .collect();
-    let first = unannounced.first()?;
+    let first = servers.node(unannounced.first()?)?;
+    let host = model.host(first.host);
+    let mut help =
+        format!("set `{CLUSTER_ANNOUNCE_HOSTNAME}` for each node to the name by which clients reach it");
+    if host.ip().is_none() {
+        help = format!("{help}, such as `{}`", host.address.value);
+    }
     let reason = match unannounced.len() {
         all if all == servers.nodes.len() => "no node announces one".to_owned(),
         1..=MAX_LISTED_NODES => {
@@ -120,7 +151,7 @@ fn check_cluster(servers: &Deployment) -> Option<Diagnostic> {
             servers.config_for(redirecting).setting_or_node_span(CLUSTER_PREFERRED_ENDPOINT_TYPE),
             title,
         )
-        .help(format!("set `{CLUSTER_ANNOUNCE_HOSTNAME}` for each node, such as `{first}`"))
+        .help(help)
         .help(format!("or remove `{CLUSTER_PREFERRED_ENDPOINT_TYPE}`: clients then get IP addresses"))
         .note("clients get \"MOVED 15495 ?:7000\": nodes only know the names that others announce")
         .owned_by(servers.owner()),
@@ -133,6 +164,22 @@ mod tests {
     use crate::testing::rule_names;
 
     const FOUND: [&str; 1] = ["unannounced-hostname"];
+
+    #[test]
+    fn a_cluster_with_tls_is_reported_if_it_cannot_announce_its_names() {
+        let by_address = Example::failing(super::RULE).spec;
+        let (by_address, _) = by_address.split_once("[redis.catalog.config]").unwrap();
+        let by_address =
+            format!("{by_address}tls = {{ cert-file = '/c', key-file = '/k', ca-cert-file = '/a' }}\n");
+        let by_name = by_address.replace("10.0.1.11", "cache-a.example.org");
+        let is_reported = |spec: &str| rule_names(spec).contains(&FOUND[0]);
+        assert!(!is_reported(&by_name));
+        assert!(is_reported(&by_name.replace("\"7.2\"", "\"6.2\"")));
+        assert!(!is_reported(&by_address.replace("\"7.2\"", "\"6.2\"")));
+        let with_ipv6 = by_name.replace("10.0.2.11", "fd00::2");
+        assert!(is_reported(&with_ipv6));
+        assert!(!is_reported(&format!("{with_ipv6}config.cluster-preferred-endpoint-type = 'ip'")));
+    }
 
     #[test]
     fn every_node_has_to_announce_its_name() {

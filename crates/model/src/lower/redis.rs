@@ -527,6 +527,10 @@ fn node(
     if !platform.is_managed() {
         let mut derived_settings = derived::listen_and_dir_settings(&inputs);
         derived_settings.extend(derived::announced_address(host, topology.value));
+        if topology.value == TopologyKind::Cluster {
+            let hosts = bare_nodes.iter().map(|node| &lowering.hosts[node.host.0]);
+            derived_settings.extend(derived::announced_name(&inputs, hosts));
+        }
         // A plain file has the users in `user` lines.
         if !platform.has_plain_files()
             && let (Some(dir), Some(span)) = (&inputs.data_dir, first_user_span)

@@ -294,7 +294,6 @@ pub(super) const RISKY: &[RiskyChange] = &[
             CLUSTER_ANNOUNCE_IP,
             CLUSTER_ANNOUNCE_PORT,
             CLUSTER_ANNOUNCE_TLS_PORT,
-            CLUSTER_PREFERRED_ENDPOINT_TYPE,
             REPLICA_ANNOUNCE_IP,
             REPLICA_ANNOUNCE_PORT,
             REPLICA_ANNOUNCED,
@@ -302,6 +301,13 @@ pub(super) const RISKY: &[RiskyChange] = &[
         is_safe: never_safe,
         risks: &[Risk::Lockout],
         warning: "clients and servers are sent to another address; make sure that they can reach that address",
+    },
+    RiskyChange {
+        settings: &[CLUSTER_PREFERRED_ENDPOINT_TYPE],
+        is_safe: never_safe,
+        risks: &[Risk::Lockout],
+        warning: "clients are sent to another address, which they must be able to reach; with `hostname`, they get `?` \
+                  for a node that announces no name yet, so roll out new names with `ip` first",
     },
     RiskyChange {
         settings: &[PROTECTED_MODE],

@@ -11,10 +11,11 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{
-    ACLFILE, APPENDFILENAME, BIND, CLUSTER_ANNOUNCE_IP, CLUSTER_CONFIG_FILE, CLUSTER_ENABLED, DBFILENAME,
-    DIR, LOADMODULE, MASTERAUTH, MASTERUSER, PORT, PROTECTED_MODE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCE_IP,
-    REQUIREPASS, SAVE, TLS_AUTH_CLIENTS, TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER,
-    TLS_KEY_FILE, TLS_KEY_FILE_PASS, TLS_PORT, TLS_REPLICATION,
+    ACLFILE, APPENDFILENAME, BIND, CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_IP, CLUSTER_CONFIG_FILE,
+    CLUSTER_ENABLED, CLUSTER_PREFERRED_ENDPOINT_TYPE, DBFILENAME, DIR, LOADMODULE, MASTERAUTH, MASTERUSER,
+    PORT, PROTECTED_MODE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCE_IP, REQUIREPASS, SAVE, TLS_AUTH_CLIENTS,
+    TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE, TLS_KEY_FILE_PASS, TLS_PORT,
+    TLS_REPLICATION,
 };
 use cachewright_servers::value::{Value, combine_lines};
 
@@ -271,6 +272,30 @@ pub(super) fn announced_address(host: &Host, kind: TopologyKind) -> Option<Deriv
         TopologyKind::Cluster | TopologyKind::Standalone => return None,
     };
     Some(setting_from_args(name, [host.address.value.as_str()], Derivation::HostAddress, host.address.span))
+}
+
+/// Makes a node of a cluster with TLS give clients its name, unless the spec has its own values. Clients verify the
+/// certificate against what they are given, and few certificates have IP addresses.
+///
+/// All nodes must announce something, or none: so beside hosts with names, one without announces its IPv4 address.
+pub(super) fn announced_name<'h>(
+    inputs: &NodeInputs<'_>,
+    mut cluster_hosts: impl Iterator<Item = &'h Host> + Clone,
+) -> Vec<DerivedSetting> {
+    let NodeInputs { host, tls, target, .. } = inputs;
+    let Some((tls, _)) = tls else { return Vec::new() };
+    let is_supported = catalog::directive(*target, CLUSTER_ANNOUNCE_HOSTNAME)
+        .is_some_and(|directive| directive.at(target.versions.first).is_some());
+    let has_names = cluster_hosts.clone().any(|host| host.ip().is_none());
+    // Servers refuse these characters in an announced name.
+    if !is_supported || !has_names || cluster_hosts.any(|host| host.address.contains(['_', ':'])) {
+        return Vec::new();
+    }
+    let name = &host.address;
+    vec![
+        setting_from_args(CLUSTER_ANNOUNCE_HOSTNAME, [name.value.as_str()], Derivation::NodeName, name.span),
+        setting_from_args(CLUSTER_PREFERRED_ENDPOINT_TYPE, ["hostname"], Derivation::NodeName, tls.span),
+    ]
 }
 
 /// File names for a node that may share its directory with others, unless the spec has its own.
