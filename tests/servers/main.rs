@@ -11,6 +11,7 @@ mod analyze;
 mod apply;
 mod backup;
 mod catalog;
+mod certificate_names;
 mod containers;
 mod drift;
 mod error_pages;

@@ -17,10 +17,10 @@ use cachewright_live::{
 };
 use cachewright_model::peers::{Endpoint, is_host};
 use cachewright_model::{AnyNode, Keyspace, Model, ReadConfig};
-use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE};
+use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE, PORT};
 
 use crate::established::hands_out_loopback;
-use crate::node::AnnouncedAddress;
+use crate::node::{AnnouncedAddress, NameCheck};
 use crate::set::synced_replicas;
 use crate::usage::Coverage;
 use crate::{KeyCounter, MeasuredNode, sampling};
@@ -230,6 +230,29 @@ fn addresses_from_sentinels(server: &MeasuredNode<'_>, all: &[MeasuredNode<'_>])
     addresses.into_iter().map(Address::from).collect()
 }
 
+/// Verifies the certificate of `node` as a client does that is sent to `address`.
+fn check_name(endpoint: &MeasureTarget<'_>, node: &MeasuredNode<'_>, address: &Address) -> NameCheck {
+    let (Ok(ConnectOptions { tls: Some(tls), .. }), Some(certificate)) =
+        (&endpoint.connect_options, node.last_reading.state.certificate())
+    else {
+        return NameCheck::Passes;
+    };
+    // With `tls.server-name`, the spec tells clients to verify that name instead.
+    let has_declared_name = node
+        .spec_node
+        .and_then(|declared| declared.tls())
+        .is_some_and(|table| table.value.server_name.is_some());
+    // During a move to TLS, clients may still be sent to the plain port.
+    let is_plain = node.config().and_then(|config| config.number_as(PORT)) == Some(address.port);
+    if !tls.verifies_names() || has_declared_name || is_plain || certificate.has_name(&address.host) {
+        NameCheck::Passes
+    } else if tls.has_fixed_name() {
+        NameCheck::NeedsFixedName
+    } else {
+        NameCheck::Fails
+    }
+}
+
 fn reading_or_unknown(reading: Result<Reading, Error>) -> Reading {
     reading.unwrap_or_else(|error| NodeState::Unknown(error).into())
 }
@@ -405,28 +428,29 @@ impl<'r, 'm> Measurement<'r, 'm> {
     /// addresses, so a cluster can look healthy while clients cannot reach it.
     fn try_announced_addresses(&mut self) {
         let mut tried = Vec::new();
-        for (index, node) in self.nodes.iter().enumerate() {
-            let is_tunneled =
-                self.endpoints[index].connect_options.as_ref().is_ok_and(|options| options.tunnel.is_some());
-            if node.is_reached_directly() && !is_tunneled && !node.is_managed() {
-                tried.extend(
-                    announced_addresses(node, &self.nodes).into_iter().map(|address| (index, address)),
-                );
-            }
+        for (index, node) in self.nodes.iter().enumerate().filter(|(_, node)| !node.is_managed()) {
+            tried.extend(announced_addresses(node, &self.nodes).into_iter().map(|address| (index, address)));
         }
+        let endpoints = self.endpoints;
         let nodes = &self.nodes;
         let timeouts = self.options.timeouts;
         let results = run_concurrently(tried.iter(), self.options.concurrency, async |(index, address)| {
+            let is_tunneled =
+                endpoints[*index].connect_options.as_ref().is_ok_and(|options| options.tunnel.is_some());
+            if is_tunneled || !nodes[*index].is_reached_directly() {
+                return Ok(None);
+            }
             // An address at which we have already measured a node needs no new connection, but must be this node's.
-            Ok(match nodes.iter().position(|node| node.connection.address == *address) {
+            Ok(Some(match nodes.iter().position(|node| node.connection.address == *address) {
                 Some(owner) => owner == *index,
                 None => is_listening(address, timeouts).await,
-            })
+            }))
         });
         for ((index, address), result) in tried.into_iter().zip(results) {
-            self.nodes[index]
-                .announced_addresses
-                .push(AnnouncedAddress { address, leads_here: result == Ok(true) });
+            let node = &mut self.nodes[index];
+            let name_check = check_name(&endpoints[index], node, &address);
+            let leads_here = result.unwrap_or(Some(false));
+            node.announced_addresses.push(AnnouncedAddress { address, leads_here, name_check });
         }
     }
 

@@ -56,7 +56,7 @@ pub struct MeasuredNode<'m> {
     /// Which commands of replicas and sentinels the server lacks, and which users its sentinels log in as.
     pub peer_access: PeerAccess,
     pub backup_status: BackupStatus,
-    /// Where its cluster or its sentinels send clients for it. Empty if we reach it through a tunnel.
+    /// Where its cluster or its sentinels send clients for it.
     pub announced_addresses: Vec<AnnouncedAddress>,
     /// Key names from HOTKEYS, each with its share of the CPU time.
     pub hot_keys: Result<Vec<(String, f64)>, Error>,
@@ -66,8 +66,20 @@ pub struct MeasuredNode<'m> {
 #[derive(Debug, Clone)]
 pub struct AnnouncedAddress {
     pub(crate) address: Address,
-    /// Whether it accepts connections from this machine, and is not that of another node.
-    pub(crate) leads_here: bool,
+    /// Whether it accepts connections from this machine, and is not that of another node. `None` if we reach the server
+    /// through a tunnel, and so have not tried.
+    pub(crate) leads_here: Option<bool>,
+    pub(crate) name_check: NameCheck,
+}
+
+/// What a client finds when it verifies a server's certificate against an address.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NameCheck {
+    /// Also if there is nothing to verify.
+    Passes,
+    Fails,
+    /// The certificate lacks the address, but we verify the name from `--sni` instead, and clients may do so too.
+    NeedsFixedName,
 }
 
 /// One line of `INFO keyspace`.
@@ -287,6 +299,11 @@ impl MeasuredNode<'_> {
         }
         let bus_port = peer.own_cluster_line()?.bus_port?;
         self.command(&["CLUSTER", "MEET", host, &port.to_string(), &bus_port.to_string()])
+    }
+
+    /// Whether it is a sentinel in TILT mode, which starts no failover.
+    pub(super) fn is_tilted(&self) -> bool {
+        self.info_number("sentinel_tilt") > Some(0.0)
     }
 
     /// Whether we connect to its own port, and not through a tunnel or a forwarded port.

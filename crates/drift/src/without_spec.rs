@@ -5,7 +5,8 @@
 //! sources than a spec. In each `compare(running, wanted)`, `old` is the running server's value and `new` the reference's.
 
 use cachewright_change::running::{
-    NodeReport, check_working_dir, compare_version, expect_options_of_units, hidden_settings, serving,
+    NodeReport, certificate, check_working_dir, compare_version, expect_options_of_units, hidden_settings,
+    serving,
 };
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Subject, config};
 use cachewright_diagnostic::quoted_list;
@@ -95,6 +96,10 @@ impl<'m> Comparison<'m> {
         let outcome = server.state.config().map(|running| {
             let mut changes = changes(running);
             changes.extend(state_changes(&server.state));
+            if let Some(served) = server.state.certificate() {
+                let now = time::OffsetDateTime::now_utc();
+                changes.extend(certificate::overdue(served, "make the server load them", now));
+            }
             // Changes that let clients in without a password come first.
             changes.sort_by_key(|change| (!change.allows_anonymous_access, change.subject.clone()));
             changes

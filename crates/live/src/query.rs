@@ -200,7 +200,7 @@ impl ConnectOptions {
     /// The same options for another server.
     #[must_use]
     pub fn at(&self, host: &str, port: u16) -> Self {
-        let tls = self.tls.clone().map(|tls| tls.renamed(&self.address.host, host));
+        let tls = self.tls.clone().map(|tls| tls.with_default_name(host));
         ConnectOptions {
             address: Address { host: host.to_owned(), port, ..self.address },
             tunnel: None,

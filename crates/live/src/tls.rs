@@ -78,7 +78,10 @@ pub struct TlsClient {
     verifier: Verifier,
     /// The client certificate that we present.
     certificate: Option<Certificate>,
+    /// The name that the user or the spec has chosen for all servers.
     name: Option<String>,
+    /// The name of one server, where that differs from the address that we connect to.
+    default_name: Option<String>,
 }
 
 #[expect(deprecated, reason = "the alternative, aws-lc, takes minutes to build")]
@@ -126,6 +129,7 @@ impl TlsClient {
             verifier,
             certificate: settings.certificate.as_deref().and_then(Certificate::from_pem),
             name: settings.server_name.clone(),
+            default_name: None,
         })
     }
 
@@ -148,20 +152,25 @@ impl TlsClient {
         self.verifier.verify(certificate, &self.server_name(host)?, now).map_err(|cause| error(&cause))
     }
 
-    /// Verifies certificates against `host`, unless a name is already set.
+    /// Verifies certificates against `host`, unless one name is set for all servers.
     #[must_use]
     pub fn with_default_name(self, host: &str) -> Self {
-        TlsClient { name: self.name.or_else(|| Some(host.to_owned())), ..self }
+        TlsClient { default_name: Some(host.to_owned()), ..self }
     }
 
-    /// Changes the expected server name to `new`, if it was `old`.
-    pub(super) fn renamed(self, old: &str, new: &str) -> Self {
-        TlsClient { name: self.name.map(|name| if name == old { new.to_owned() } else { name }), ..self }
+    /// Whether `--sni` or the spec sets one name for all servers.
+    pub fn has_fixed_name(&self) -> bool {
+        self.name.is_some()
+    }
+
+    /// False with `--no-verify-name` or `--insecure`.
+    pub fn verifies_names(&self) -> bool {
+        self.verifier.authorities.is_some() && !self.verifier.skip_name_check
     }
 
     /// The name for SNI and verification.
     pub(super) fn server_name(&self, host: &str) -> Result<ServerName<'static>, Error> {
-        let name = self.name.as_deref().unwrap_or(host);
+        let name = self.name.as_deref().or(self.default_name.as_deref()).unwrap_or(host);
         ServerName::try_from(name.to_owned())
             .map_err(|_| Error::Tls(format!("`{name}` is not a valid name for TLS")))
     }

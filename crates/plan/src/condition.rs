@@ -73,7 +73,7 @@ pub enum Problem {
     Unreachable(String),
     #[error("does not reach enough of the other sentinels")]
     NoQuorum,
-    #[error("disagrees with {0} about the role or slots of {0}")]
+    #[error("disagrees with {0} about the role, slots or name of {0}")]
     Disagrees(String),
     #[error("has the same config epoch as another primary")]
     EpochCollision,
@@ -231,7 +231,7 @@ impl Group {
             // A node with an empty view was not asked, so it cannot disagree.
             for &(observer, other) in states.iter().filter(|(_, other)| !other.view.is_empty()) {
                 let problem = match other.view.get(&state.id).filter(|seen| seen.is_reachable) {
-                    Some(seen) if is_up_to_date(seen, own, &other.open_slots) => continue,
+                    Some(seen) if is_up_to_date(seen, own, other) => continue,
                     Some(_) => Problem::Disagrees(name.clone()),
                     None => Problem::Unreachable(name.clone()),
                 };
@@ -243,9 +243,14 @@ impl Group {
 }
 
 /// Whether what an observer knows about a node (`seen`) matches what the node says about itself (`own`).
-fn is_up_to_date(seen: &PeerView, own: &PeerView, observer_open_slots: &[OpenSlot]) -> bool {
+fn is_up_to_date(seen: &PeerView, own: &PeerView, observer: &ClusterState) -> bool {
+    // A name spreads later than the rest, and until then clients get `?`. An observer without a name may be too old to
+    // know any.
+    let needs_name =
+        own.has_hostname && observer.view.get(&observer.id).is_some_and(|line| line.has_hostname);
     seen.primary_id == own.primary_id
-        && are_same_slots(&seen.slots, &own.slots, observer_open_slots)
+        && (seen.has_hostname || !needs_name)
+        && are_same_slots(&seen.slots, &own.slots, &observer.open_slots)
         // A former replica stays known with the epoch of its old primary, which may be higher than its own.
         && seen.epoch >= own.epoch
 }

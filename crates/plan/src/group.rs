@@ -242,6 +242,7 @@ pub struct PeerView {
     /// The configuration epoch of a primary.
     pub epoch: u64,
     pub is_reachable: bool,
+    pub has_hostname: bool,
 }
 
 /// A sentinel, from the point of view of one deployment.

@@ -41,6 +41,7 @@ impl Planner<'_> {
             Goal::Everything => Stage::iter().for_each(|stage| self.plan_stage(stage)),
             // The parts of the stages that need only the Redis protocol.
             Goal::Topology => {
+                self.try_each(Self::refuse_unread_predecessor);
                 self.repair();
                 self.try_each(Self::join_cluster);
                 self.each_even_unselected(Self::monitor);

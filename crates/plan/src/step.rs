@@ -288,7 +288,8 @@ pub enum Blocker {
     #[error(
         "this server leaves the spec and may have the only copy of the keys, but cannot be read: {0}. If its login \
          has changed, name it with `--trust`, or apply the change of the login first, and the change of the hosts or \
-         ports in a second run. To give up its keys, stop its systemd unit"
+         ports in a second run. If its certificate is for another name, add `--no-verify-name`. To give up its keys, \
+         stop the server"
     )]
     UnreadPredecessor(String),
     #[error(

@@ -101,7 +101,7 @@ fn slots(range: std::ops::Range<u16>) -> Slots {
 fn cluster(shards: &[(&str, Slots, Slots)]) -> Group {
     let mut view = BTreeMap::new();
     for (epoch, (name, current, _)) in (1..).zip(shards) {
-        let peer = PeerView { epoch, slots: current.clone(), is_reachable: true, primary_id: None };
+        let peer = PeerView { epoch, slots: current.clone(), is_reachable: true, ..PeerView::default() };
         view.insert((*name).to_owned(), peer);
     }
     let mut members = Vec::new();

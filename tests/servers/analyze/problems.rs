@@ -13,13 +13,14 @@ use cachewright_test_servers::fleet::{
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Engine, Servers, in_parallel};
-use cachewright_test_servers::tls::Certificates;
+use cachewright_test_servers::tls::{Certificates, Terms};
 use cachewright_test_servers::wait;
 
 use super::{
     analyze, assert_fires, assert_fires_with, assert_healthy, run, run_repeatedly, spec_for, under_load,
     url_arg,
 };
+use crate::support::cli::{cachewright, capture};
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
@@ -169,9 +170,9 @@ fn a_cluster_loses_a_replica_and_a_shard() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn a_certificate_expires_in_two_days() {
+fn analyze_and_drift_report_a_certificate_near_the_end_of_its_life() {
     let server = Servers::with_tls().last().unwrap();
-    // Generated certificates are valid for two days.
+    // A generated certificate is valid for two days, but they have only just begun.
     let files = Certificates::generate();
     let launch = server.launch();
     let lines = format!(
@@ -182,7 +183,31 @@ fn a_certificate_expires_in_two_days() {
     );
     let node = launch.line(lines).tls(files.client_without_cert()).start();
     let url = format!("--url=rediss://{}", node.socket_addr());
-    assert_eq!(assert_fires_with(&[&url, "--cacert", &files.ca_cert()], "certificate-expiring", "renew"), 1);
+    let args = [&url, "--cacert", &files.ca_cert()];
+    let file = node.dir().join("copy.conf");
+    std::fs::write(&file, node.config_text()).unwrap();
+    let drift = || capture(cachewright().arg("drift").arg(&file).args(args));
+    assert!(!analyze(&args).1.to_string().contains("certificate-expiring"));
+    assert!(!drift().out.contains("the certificate expires"));
+
+    let end = time::OffsetDateTime::now_utc() + time::Duration::days(13);
+    files.renew_with(Terms { valid_until: Some(end), ..Terms::default() });
+    node.command(&["CONFIG", "SET", "tls-cert-file", &files.cert()]);
+    assert_eq!(assert_fires_with(&args, "certificate-expiring", "renew"), 1);
+    let drift = drift();
+    assert!(drift.code == Some(1) && drift.out.contains("the certificate expires in"), "{drift:?}");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_sentinel_in_tilt_mode_is_named() {
+    let server = Servers::with_tls().last().unwrap();
+    let mut set = replicated(server, 1, &[]);
+    let sentinel = sentinels(server, &set, "kv", 1, 1).remove(0);
+    // Any interval between two of its timer's ticks now counts as a pause.
+    run(&sentinel, "SENTINEL DEBUG tilt-trigger 1");
+    set.primary.crash();
+    assert_fires_with(&[&url_arg(&set.replicas[0]), &url_arg(&sentinel)], "no-primary", "TILT mode");
 }
 
 #[test]

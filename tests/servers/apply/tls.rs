@@ -189,7 +189,12 @@ fn outlive_certificate(site: &Site, writer: &Writer, own: &Certificates) {
     let end = OffsetDateTime::now_utc() + SHORT_LIFE;
     own.renew_with(Terms { valid_until: Some(end), ..terms() });
     install(site, own, &[own]);
-    site.succeed(&["apply", "--yes"]);
+    // It is loaded, but remains drift, because it is near its end.
+    let loaded = site.run(&["apply", "--yes"]);
+    assert!(
+        loaded.code == Some(1) && loaded.combined_output().contains("the certificate expires"),
+        "{loaded:?}"
+    );
     let has_expired = || (OffsetDateTime::now_utc() > end + Duration::from_secs(1)).then_some(());
     try_until(2 * SHORT_LIFE, has_expired).unwrap();
     let drift = site.run(&["drift"]).combined_output();

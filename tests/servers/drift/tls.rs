@@ -34,16 +34,17 @@ fn certificates_are_checked() {
         let instance = fleet.launch(server, deployment, &deployment.nodes[0]).start();
 
         // The files in the spec are on this machine; the certificate is valid for two days.
-        let soon = differences(&fleet, &DriftOptions::default());
+        let now = time::OffsetDateTime::now_utc();
+        let after =
+            |hours| DriftOptions { now: Some(now + Duration::from_hours(hours)), ..DriftOptions::default() };
+        // After two thirds of its life, cert-manager is only about to renew it.
+        assert_eq!(differences(&fleet, &after(33)), [""; 0], "{server}");
+        let soon = differences(&fleet, &after(37));
         assert_eq!(soon.len(), 1, "{server}: {soon:?}");
         assert!(
-            soon[0].contains("one/a: expected certificate") && soon[0].contains("the certificate expires"),
+            soon[0].contains("one/a: changed certificate") && soon[0].contains("the certificate expires"),
             "{soon:?}"
         );
-        let now = time::OffsetDateTime::now_utc();
-        let month_ago =
-            DriftOptions { now: Some(now - Duration::from_hours(24 * 30)), ..DriftOptions::default() };
-        assert_eq!(differences(&fleet, &month_ago), [""; 0], "{server}");
         let next_month =
             DriftOptions { now: Some(now + Duration::from_hours(24 * 30)), ..DriftOptions::default() };
         let reported = differences(&fleet, &next_month);
@@ -69,7 +70,6 @@ fn certificates_are_checked() {
 
         let insecure = DriftOptions {
             tls: TlsSettings { insecure: true, ..TlsSettings::default() },
-            now: month_ago.now,
             ..DriftOptions::default()
         };
         assert_eq!(differences(&fleet, &insecure), [""; 0], "{server}");

@@ -8,6 +8,7 @@ use cachewright_live::{Address, Monitored};
 use cachewright_model::ReadConfig;
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE};
 
+use crate::node::NameCheck;
 use crate::{MeasuredNode, MeasuredSet};
 
 /// Whether clients that are sent to `node` reach it.
@@ -15,9 +16,32 @@ pub(crate) fn clients_find(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Co
     if let Some(obstacle) = shared_id(set, node) {
         return Err(obstacle.possible());
     }
-    let unreachable = node.announced_addresses.iter().filter(|announced| !announced.leads_here);
+    let unreachable = node.announced_addresses.iter().filter(|announced| announced.leads_here == Some(false));
     let conditions = unreachable.map(|announced| Err(doubt_about_address(set, node, &announced.address)));
-    all(conditions.chain([has_hostname_if_needed(set, node)]))
+    all(conditions.chain([has_hostname_if_needed(set, node), certificate_fits(set, node)]))
+}
+
+/// Checks that the certificate of `node` has the addresses that clients are given.
+fn certificate_fits(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>) -> Condition {
+    // Each node or sentinel decides what it hands out, so some clients may get an address that works.
+    whichever(node.announced_addresses.iter().map(|announced| {
+        let address = &announced.address;
+        let reason = format!(
+            "clients are sent to {address}, but the certificate of {} is not valid for {}",
+            node.full_name(),
+            address.host
+        );
+        let help = "announce a name that the certificate has, or add this address to the certificate; see \
+                    `cachewright explain tls#the-names-in-a-certificate`. If your clients do not verify names, pass \
+                    `--no-verify-name`";
+        match announced.name_check {
+            NameCheck::Passes => Ok(()),
+            NameCheck::Fails => Err(set.obstacle(node, reason, help).certain()),
+            NameCheck::NeedsFixedName => {
+                Err(Doubt::Unseen(format!("{reason}, so they must verify the name from `--sni` instead")))
+            }
+        }
+    }))
 }
 
 /// Whether a sentinel gives out a loopback address for a primary, although it reaches replicas or peers on other hosts.
@@ -37,8 +61,11 @@ fn doubt_about_address(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>, address: 
         ));
     }
     // If no announced address works, this machine may just be outside the network of the clients.
-    let any_address_works =
-        set.nodes.iter().flat_map(|other| &other.announced_addresses).any(|other| other.leads_here);
+    let any_address_works = set
+        .nodes
+        .iter()
+        .flat_map(|other| &other.announced_addresses)
+        .any(|other| other.leads_here == Some(true));
     if !any_address_works && address.host != node.connection.address.host {
         return Doubt::Unseen(format!(
             "the cluster sends clients to {address}, which cannot be reached from this machine"
@@ -52,7 +79,7 @@ fn doubt_about_address(set: &MeasuredSet<'_>, node: &MeasuredNode<'_>, address: 
     let help = "correct the node's `cluster-announce-…` settings: `CONFIG GET cluster-announce-*` shows them";
     let doubt = set.obstacle(node, reason, help).certain();
     // Each node decides whether it hands out host names or IP addresses, so some clients may get one that works.
-    let has_working_address = node.announced_addresses.iter().any(|other| other.leads_here);
+    let has_working_address = node.announced_addresses.iter().any(|other| other.leads_here == Some(true));
     if has_working_address { doubt.uncertain() } else { doubt }
 }
 

@@ -479,10 +479,9 @@ impl Evidence for MeasuredShard<'_, '_> {
         self.survives(sentinel)?;
         let monitored = self.monitored(sentinel)?;
         let node = self.node(sentinel);
-        if node.info_number("sentinel_tilt") > Some(0.0) {
+        if node.is_tilted() {
             let reason = format!("{} is in TILT mode, and does not act for 30 seconds", node.full_name());
-            let help =
-                "the sentinel's clock has jumped, or its process was paused: check the load of its host";
+            let help = "slow DNS lookups, an overloaded host or a jump of the clock cause this; see `cachewright explain tilt`";
             return Err(self.set.obstacle(node, reason, help).possible());
         }
         self.can_start_failover(node, monitored)?;

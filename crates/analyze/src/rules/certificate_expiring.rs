@@ -1,8 +1,8 @@
 //! Detects a TLS certificate that has expired or expires soon, with the same threshold as `drift`.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_live::Error;
 use cachewright_live::advice::renewal_advice;
-use cachewright_live::{EXPIRY_WARNING_DAYS, Error};
 use cachewright_servers::names::TLS_CERT_FILE;
 use time::Date;
 
@@ -15,12 +15,13 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     if let Some(Error::CertificateExpired(date)) = node.error() {
         return Some(expired(node, *date));
     }
-    let until = node.last_reading.state.certificate()?.valid_until()?;
+    let certificate = node.last_reading.state.certificate()?;
+    let until = certificate.valid_until()?;
     // With `--insecure`, we can connect although the certificate has expired.
     if until < node.now {
         return Some(expired(node, until.date()));
     }
-    if (until - node.now).whole_days() >= EXPIRY_WARNING_DAYS {
+    if !certificate.is_overdue(node.now) {
         return None;
     }
     let title = format!(

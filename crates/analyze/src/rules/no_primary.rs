@@ -34,6 +34,9 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
     let primary = format!("{}:{}", upstream.host, upstream.port);
     let title = format!("the primary {primary} is gone, and no replica has taken over: all writes fail");
     let help = match node.spec_node {
+        _ if set.sentinel_views.iter().any(|view| view.sentinel.is_tilted()) => {
+            "sentinels are in TILT mode, and start no failover. That ends after 30 seconds, unless its cause remains, such as slow DNS lookups of the lost primary; see `cachewright explain tilt`"
+        }
         _ if set.sentinel_views.iter().any(|view| !view.monitored.primary.is_down) => {
             "the sentinels have not noticed yet: wait for `down-after-milliseconds`, then run `analyze` again"
         }

@@ -55,9 +55,10 @@ fn check_membership(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
     Some(node.diagnostic(RULE, title).help(Help::with_commands(help, first.meet_command(node))))
 }
 
-/// Checks the address that the cluster gives to clients for a primary. For a replica, the failover check reports it.
+/// Checks the address that a cluster or sentinels give to clients for a primary. For a replica, the failover check reports it.
 fn check_client_address(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
-    if !node.has_slots() {
+    let serves_clients = if node.is_cluster_enabled() { node.has_slots() } else { node.is_primary() };
+    if !serves_clients {
         return None;
     }
     let doubt = clients_find(set, node).err()?;

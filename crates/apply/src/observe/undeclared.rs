@@ -1,6 +1,7 @@
 //! Reads the servers that are not in the spec: leftovers, and trusted servers that ours report.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use cachewright_change::running::compare_alone;
@@ -105,6 +106,28 @@ fn pod_tunnel(fleet: &Fleet<'_>, server: &ObservedNode<'_>) -> Option<Tunnel> {
         pod.group == server.group && (has_name || pod.ip.as_ref() == Some(&server.host))
     })?;
     Some(Tunnel::Pod(Arc::clone(kubectl), pod.name.clone()))
+}
+
+/// The name that the certificate of a server outside the spec must have. A cluster reports its nodes by IP address, but
+/// where the spec has names, so do the certificates.
+///
+/// Only the certificate is checked against this name. We never connect to it, because only the address is trusted.
+fn certified_name(fleet: &Fleet<'_>, server: &ObservedNode<'_>, peer: &AnyNode<'_>) -> String {
+    // Kubernetes knows the name of a pod, even if the pod does not announce it.
+    if let Some(Tunnel::Pod(_, pod)) = pod_tunnel(fleet, server) {
+        return fleet.model.host(peer.host()).address.replacen(&peer.id().0, &pod, 1);
+    }
+    let has_names = peer.deployment.nodes.iter().any(|node| fleet.model.host(node.host).ip().is_none());
+    if !has_names || server.host.parse::<IpAddr>().is_err() {
+        return server.host.clone();
+    }
+    let mut declared =
+        fleet.observed.iter().filter(|other| other.node.is_some() && other.group == server.group);
+    let announced = declared.find_map(|reporter| {
+        let mut lines = reporter.cluster_nodes()?.others();
+        lines.find(|line| server.endpoint.is_at(&reporter.endpoint, &line.address()))?.hostname.clone()
+    });
+    announced.unwrap_or_else(|| server.host.clone())
 }
 
 /// Reads a server outside the spec that we may log in to, and adds it to the observation.
@@ -216,6 +239,7 @@ fn read_undeclared<'a>(
     logins.push(None);
 
     // Keep one way for each login, with and without TLS, and point it at this server.
+    let name = certified_name(fleet, &server, &peer.node);
     let mut ways: Vec<ConnectOptions> = Vec::new();
     let of_peers = peers.clone().flat_map(|(_, ways)| ways.iter().flatten());
     for way in of_peers
@@ -223,14 +247,19 @@ fn read_undeclared<'a>(
     {
         if !ways.iter().any(|known| known.login == way.login && known.tls.is_some() == way.tls.is_some()) {
             let port = server.port_for(way.tls.is_some()).unwrap_or_default();
-            ways.push(ConnectOptions { tunnel: pod_tunnel(fleet, &server), ..way.at(&server.host, port) });
+            let tls = way.tls.clone().map(|client| client.with_default_name(&name));
+            ways.push(ConnectOptions {
+                tls,
+                tunnel: pod_tunnel(fleet, &server),
+                ..way.at(&server.host, port)
+            });
         }
     }
     // Only its own files name the certificates if the spec has dropped TLS, and all declared servers are new.
     if let Some(client) = leftover.and_then(|old| old.transport.clone()?.tls)
         && ways.iter().all(|way| way.tls.is_none())
     {
-        let tls = Some(client.with_default_name(&server.host));
+        let tls = Some(client.with_default_name(&name));
         let port = server.port_for(true).unwrap_or_default();
         for way in ways.clone() {
             ways.push(ConnectOptions { tls: tls.clone(), ..way.at(&server.host, port) });

@@ -7,7 +7,7 @@
 use std::fmt;
 
 use cachewright_diagnostic::Span;
-use cachewright_live::{Authorities, Certificate, CertificateProblem, EXPIRY_WARNING_DAYS, Usage};
+use cachewright_live::{Authorities, Certificate, CertificateProblem, Usage};
 use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig};
 use cachewright_servers::names::{
     ENABLE_SASL, PROTOCOL, SSL_CHAIN_CERT, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE,
@@ -183,8 +183,8 @@ fn certificate_path<'m>(node: &AnyNode<'m>) -> Option<(&'m str, Option<Span>)> {
 
 /// The most serious problem with the certificate that a node serves. `files` is `None` without access to its host.
 ///
-/// In this order: it cannot be parsed, newer files are not loaded yet, it has expired, a peer refuses it as a client
-/// certificate, or it expires soon.
+/// In this order: it cannot be parsed, newer files are not loaded yet, a peer refuses it as a client certificate,
+/// or it is overdue.
 pub(super) fn compare(
     model: &Model,
     node: &AnyNode<'_>,
@@ -215,10 +215,6 @@ pub(super) fn compare(
 
     let reload =
         if node.platform().has_units() { "run `apply`" } else { "restart the servers, one at a time" };
-    let renew = Action::Manual(format!("renew the certificate files, and then {reload}"));
-    if until < now {
-        return Some(change.action(renew).note("the certificate has expired"));
-    }
     if let Err(problem) = served.check_usage(Usage::Client)
         && let Some(peer) = peer_that_checks_client(model, node)
     {
@@ -227,13 +223,25 @@ pub(super) fn compare(
         let note = format!("{peer} refuses the certificate, which {problem}");
         return Some(change.action(Action::Manual(advice.to_owned())).note(note));
     }
+    Some(overdue(served, reload, now)?.with_span(span))
+}
+
+/// The drift of a certificate that has expired, or should have been renewed. `reload` says how its server loads a new one.
+pub fn overdue(served: &Certificate, reload: &str, now: OffsetDateTime) -> Option<Change> {
+    if !served.is_overdue(now) {
+        return None;
+    }
+    let until = served.valid_until()?;
     let note = match (until.date() - now.date()).whole_days() {
-        EXPIRY_WARNING_DAYS.. => return None,
+        _ if until < now => "the certificate has expired".to_owned(),
         0 => "the certificate expires today".to_owned(),
         1 => "the certificate expires tomorrow".to_owned(),
         days => format!("the certificate expires in {days} days"),
     };
-    Some(Change { class: ChangeClass::Expected, ..change }.action(renew).note(note))
+    let renew = Action::Manual(format!("renew the certificate files, and then {reload}"));
+    let change =
+        Change::new(Subject::Certificate, ChangeClass::Changed, ComparedValue::Unknown, validity(until));
+    Some(change.action(renew).note(note))
 }
 
 fn validity(until: OffsetDateTime) -> ComparedValue {

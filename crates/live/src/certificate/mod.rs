@@ -12,9 +12,11 @@ use std::ops::RangeInclusive;
 
 use cachewright_model::Secret;
 use rustls::InconsistentKeys;
-use rustls::pki_types::CertificateDer;
+use rustls::client::verify_server_name;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::server::ParsedCertificate;
 use rustls::sign::CertifiedKey;
-use time::{Date, OffsetDateTime};
+use time::{Date, Duration, OffsetDateTime};
 use x509_parser::prelude::{FromDer, X509Certificate};
 use x509_parser::public_key::PublicKey;
 
@@ -27,8 +29,11 @@ pub(crate) use self::pem::read_certificates;
 use self::pem::{read_key, write_certificates};
 use crate::crypto_provider;
 
-/// Report a certificate if it is valid for fewer days than this, so that it can be renewed in time.
-pub const EXPIRY_WARNING_DAYS: i64 = 14;
+/// How long before its end a certificate is reported, so that it can be renewed in time.
+const EXPIRY_NOTICE: Duration = Duration::days(14);
+/// A short-lived certificate is only reported in the last of this many parts of its life. cert-manager and ACME clients
+/// renew it when a third is left, so a quarter means that a renewal has failed.
+const LIFETIME_PARTS: i32 = 4;
 /// The sizes of RSA keys whose signatures ring verifies.
 const RSA_BITS: RangeInclusive<usize> = 2048..=8192;
 pub(crate) const UNSUPPORTED_ALGORITHM: &str = "a key or signature in its chain. Use RSA with 2048 to 8192 bits, ECDSA \
@@ -106,6 +111,23 @@ impl Certificate {
     /// When the certificate expires. `None` if it cannot be parsed.
     pub fn valid_until(&self) -> Option<OffsetDateTime> {
         Some(parse(&self.leaf)?.validity().not_after.to_datetime())
+    }
+
+    /// Whether it has expired, or is so near its end that it should have been renewed.
+    pub fn is_overdue(&self, now: OffsetDateTime) -> bool {
+        let Some(leaf) = parse(&self.leaf) else { return false };
+        let start = leaf.validity().not_before.to_datetime();
+        let end = leaf.validity().not_after.to_datetime();
+        end - now < EXPIRY_NOTICE.min((end - start) / LIFETIME_PARTS)
+    }
+
+    /// Whether it is for this host name or IP address.
+    pub fn has_name(&self, host: &str) -> bool {
+        let leaf = normalize(&self.leaf);
+        match (ParsedCertificate::try_from(&leaf), ServerName::try_from(host)) {
+            (Ok(parsed), Ok(name)) => verify_server_name(&parsed, &name).is_ok(),
+            _ => false,
+        }
     }
 
     /// Checks what does not depend on the peer: the dates, and the extended key usage.

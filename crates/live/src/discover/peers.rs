@@ -76,7 +76,9 @@ pub(super) fn reported_peers(server: &FoundServer) -> Vec<ReportedPeer> {
     if let Some(nodes) = observed.cluster_nodes() {
         // `INFO` lists the same replicas by the address that they connect from, which may be that of a gateway.
         for node in nodes.others() {
-            if let Some(peer) = ReportedPeer::new(server, node.address(), NodeKind::Server) {
+            if let Some(peer) =
+                ReportedPeer::new(server, node.address_like(&server.options), NodeKind::Server)
+            {
                 found.push(ReportedPeer { id: Some(node.id.clone()), ..peer });
             }
         }

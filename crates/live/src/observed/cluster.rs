@@ -1,13 +1,14 @@
 //! Parses `CLUSTER INFO` and `CLUSTER NODES` (`clusterGenNodeDescription` in cluster.c, since 7.0 in
 //! `cluster_legacy.c`).
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
-use cachewright_model::peers::Address;
+use cachewright_model::peers::{Address, is_host};
 use cachewright_model::{SLOT_COUNT, SlotRange, Slots};
 
 use super::Rows;
-use crate::RequestError;
+use crate::{ConnectOptions, RequestError};
 
 /// What one node reports about its cluster.
 #[derive(Debug, Clone)]
@@ -45,6 +46,8 @@ pub struct ClusterNode {
     pub id: String,
     /// Without brackets; empty if unknown.
     pub host: String,
+    /// Its `cluster-announce-hostname`.
+    pub hostname: Option<String>,
     /// The client port; the TLS port if the cluster announces that.
     pub port: u16,
     /// The port of the cluster bus.
@@ -136,6 +139,16 @@ impl ClusterNode {
         Address::new(&self.host, self.port)
     }
 
+    /// Its address for us, if we reach another node of its cluster with `options`. Where that node's certificate is
+    /// verified by name, this one's is unlikely to have an IP address.
+    pub fn address_like(&self, options: &ConnectOptions) -> Address {
+        let is_by_name = options.tls.is_some() && options.address.host.parse::<IpAddr>().is_err();
+        match &self.hostname {
+            Some(name) if is_by_name => Address::new(name, self.port),
+            _ => self.address(),
+        }
+    }
+
     /// False once another node has answered at its address.
     pub fn has_address(&self) -> bool {
         !self.has_flag("noaddr")
@@ -156,7 +169,9 @@ fn parse_line(line: &str) -> Option<ClusterNode> {
     let mut words = line.split_whitespace();
     let id = words.next()?.to_owned();
     // HOST:PORT@BUS[,HOSTNAME[,AUX=...]]
-    let address = words.next()?.split(',').next()?;
+    let mut fields = words.next()?.split(',');
+    let address = fields.next()?;
+    let hostname = fields.next().filter(|name| is_host(name)).map(str::to_owned);
     let (host, port) = address.split('@').next()?.rsplit_once(':')?;
     let flags: Vec<String> = words.next()?.split(',').map(str::to_owned).collect();
     let primary_id = words.next()?;
@@ -177,6 +192,7 @@ fn parse_line(line: &str) -> Option<ClusterNode> {
     Some(ClusterNode {
         id,
         host: if is_secret { String::new() } else { host.trim_matches(['[', ']']).to_owned() },
+        hostname,
         port: port.parse().ok()?,
         bus_port: address.split_once('@').and_then(|(_, port)| port.parse().ok()),
         flags,

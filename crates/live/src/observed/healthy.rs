@@ -121,6 +121,7 @@ impl<'m> Healthy<'m> {
             let (primary, shard) = self.deployment.topology.primary_and_shard(index);
             let Instance { host, port, .. } = self.instance(index);
             lines.push(ClusterNode {
+                hostname: None,
                 id: self.node(index).name(),
                 host,
                 port,

@@ -496,5 +496,6 @@ fn peer_view(node: &ClusterNode) -> PeerView {
         // A replica is listed with the epoch of its primary.
         epoch: if node.primary_id.is_none() { node.epoch } else { 0 },
         is_reachable: node.is_reachable(),
+        has_hostname: node.hostname.is_some(),
     }
 }

@@ -51,16 +51,21 @@ impl Planner<'_> {
 
     /// New servers can only copy the keys of one that leaves if we can read it. Otherwise they would start an empty
     /// deployment beside it.
-    fn refuse_unread_predecessor(&mut self) -> Result<(), Unpredictable> {
+    pub(crate) fn refuse_unread_predecessor(&mut self) -> Result<(), Unpredictable> {
         if !self.group().has_roles() || self.group().serves_all_keys() {
             return Ok(());
         }
         // The planner waits for a server that others report as their primary, or as the owner of slots. No wait helps if the
-        // server refuses our login.
+        // server refuses our login, or we refuse its certificate.
         let may_wait = self.group().running().any(|member| member.data.has_keys);
-        for member in self.members(|member| !member.is_declared && member.data.has_keys) {
+        for member in self.members(|member| !member.is_declared) {
+            let is_final = if member.refuses_us {
+                member.data.has_keys || member.has_slots()
+            } else {
+                member.data.has_keys && !may_wait
+            };
             if let Status::Unresponsive(error) = member.status
-                && (member.refuses_us || !may_wait)
+                && is_final
             {
                 return Err(self.block(&member.name, Blocker::UnreadPredecessor(error)));
             }

@@ -6,7 +6,7 @@ use ::redis::Value;
 use cachewright_apply::{Console, Job, Progress};
 use cachewright_diagnostic::pluralize;
 use cachewright_live::redis::RedisClient;
-use cachewright_live::{ClientError, ClusterNodes, ConnectOptions, SyncError, Timeouts};
+use cachewright_live::{Address, ClientError, ClusterNodes, ConnectOptions, SyncError, Timeouts};
 use cachewright_model::Slots;
 
 use super::{Fetched, Origin, Snapshot, scan};
@@ -165,7 +165,7 @@ fn slots_of_primaries(
     };
     // A reported address proves nothing, so the operator must name it before it gets the password.
     let urls: Vec<String> =
-        owners.map(|node| format!("{scheme}://{user}{}", server.at(&node.host, node.port).address)).collect();
+        owners.map(|node| format!("{scheme}://{user}{}", Address::from(node.address_like(server)))).collect();
     if urls.is_empty() { Ok(slots) } else { Err(RestoreError::MissingShards(urls)) }
 }
 
