@@ -1,5 +1,5 @@
-# Only pods with the label `cache-client: "true"`, and the servers themselves, reach the servers. Label your applications,
-# and whatever scrapes an exporter, before you apply this.
+# Only pods with the label `cache-client: "true"`, the servers and their backup jobs reach the servers. Label your
+# applications, and whatever scrapes an exporter, before you apply this.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -11,6 +11,8 @@ spec:
   ingress:
     - from:
         - podSelector: *servers
+        - podSelector:
+            matchLabels: { app.kubernetes.io/component: backup }
         - namespaceSelector: {}
           podSelector:
             matchLabels: { cache-client: "true" }
