@@ -116,6 +116,7 @@ fn a_configuration_file_needs_no_spec() {
         "Redis 8.12 accepts `io-threads-do-reads` and ignores it",
         "to keep it: `acl-pubsub-default allchannels`",
         "restarts empty",
+        "`locale-collate`",
         "restart of 1 node",
     ];
     for line in expected {

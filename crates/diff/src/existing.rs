@@ -244,6 +244,7 @@ fn replacement_reason(old: &Side<'_>, new: &Side<'_>) -> Option<String> {
 fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Option<Release>) -> Vec<Change> {
     let mut servers = ServerPair::new([&old.node, &new.node], [old.config.clone(), new.config.clone()]);
     servers.has_data_files &= !old.has_no_volume();
+    servers.inherits_locale = new.container().is_none();
     let mut changes = servers.changes();
     // An ACL file on its own says nothing about settings or versions.
     if new.server.kind == ConfigKind::Acl {

@@ -258,6 +258,8 @@ struct ServerPair<'a, 'm> {
     configs: [ServerConfig; 2],
     /// Whether the new server may find files that the old one has saved.
     has_data_files: bool,
+    /// Whether the new server gets the locale of its host. Our units set their own, and so do images.
+    inherits_locale: bool,
 }
 
 impl<'a, 'm> ServerPair<'a, 'm> {
@@ -267,7 +269,8 @@ impl<'a, 'm> ServerPair<'a, 'm> {
         // The configuration of one server does not show whether sentinels monitor it.
         configs[1].users.is_monitored = nodes[1].deployment.has_hello_channel();
         let has_data_files = configs[0].persists() != Some(false);
-        ServerPair { nodes, targets, configs, has_data_files }
+        let inherits_locale = nodes[1].platform().has_plain_files();
+        ServerPair { nodes, targets, configs, has_data_files, inherits_locale }
     }
 
     /// The changes of its version, settings, modules and users.

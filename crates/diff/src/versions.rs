@@ -6,9 +6,9 @@ use cachewright_change::risks::{
 };
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 use cachewright_diagnostic::{Help, Literal, Suggestion, Syntax};
-use cachewright_model::{ConfigValue, NodeKind, SettingKey};
+use cachewright_model::{ConfigValue, NodeKind, ReadConfig, SettingKey};
 use cachewright_servers::catalog::{Engine, MinorVersion, Target, directive, minor, supported_minors};
-use cachewright_servers::names::APPENDDIRNAME;
+use cachewright_servers::names::{APPENDDIRNAME, LOCALE_COLLATE};
 use cachewright_servers::value::{Defaults, Value};
 
 use super::ServerPair;
@@ -53,7 +53,8 @@ pub(super) fn version_change(servers: &ServerPair<'_, '_>) -> Option<Change> {
         return Some(change.risky(foreign_data(&old_name, &new_name)));
     }
     if has_data_files && compatibility.format == Some(DataFormat::Unreadable) {
-        let misses_aof = has_appendonlydir(old) && !has_appendonlydir(new);
+        // Older versions do not look for append-only files in a directory.
+        let misses_aof = has_setting(old, APPENDDIRNAME) && !has_setting(new, APPENDDIRNAME);
         return Some(change.risky(incompatible_data(&old_name, &new_name, misses_aof)));
     }
 
@@ -75,6 +76,17 @@ pub(super) fn version_change(servers: &ServerPair<'_, '_>) -> Option<Change> {
             conditions.join(", no ")
         ));
     }
+    // The check of the locale came with this setting.
+    let starts_to_check_locale = !has_setting(old, LOCALE_COLLATE) && has_setting(new, LOCALE_COLLATE);
+    if starts_to_check_locale
+        && servers.inherits_locale
+        && wanted.text(LOCALE_COLLATE).as_deref().is_none_or(str::is_empty)
+    {
+        notes.push(format!(
+            "{new_name} exits if `LANG` names a locale that is not installed: check the host with `locale -a`, or set \
+             `locale-collate` to `C`"
+        ));
+    }
     if can_restart_without_files(new_node) && old.engine != new.engine {
         notes.push(
             "`apply` first moves one replica to the new engine, and compares its keys with the primary's"
@@ -86,9 +98,8 @@ pub(super) fn version_change(servers: &ServerPair<'_, '_>) -> Option<Change> {
     Some(if notes.is_empty() { change } else { change.note(notes.join("; ")) })
 }
 
-/// Whether append-only files are in a directory, where older versions do not look for them.
-fn has_appendonlydir(target: &Target) -> bool {
-    directive(target, APPENDDIRNAME).is_some_and(|found| found.at(target.versions.first).is_some())
+fn has_setting(target: &Target, name: &str) -> bool {
+    directive(target, name).is_some_and(|found| found.at(target.versions.first).is_some())
 }
 
 /// The versions that load the data files of a minor: `redis 8.10 and later`.

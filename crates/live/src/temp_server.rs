@@ -120,7 +120,8 @@ impl TempServer {
             command.arg(file);
         }
         let log = File::create(self.log())?;
-        command.args(arguments).current_dir(self.dir.path());
+        // From 7.2 on, a server exits if the user's locale is not installed.
+        command.args(arguments).env("LC_ALL", "C").current_dir(self.dir.path());
         let server = command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
         let pid = self.server.insert(server).id();
         fs::write(self.dir.path().join("pid"), pid.to_string())

@@ -15,7 +15,7 @@ pub const PAGES: &[(&str, &str)] = pages! { "errors/":
     "NOAUTH" "NOGROUP" "NOPERM" "NOREPLICAS" "NOSCRIPT" "OOM" "READONLY" "TRYAGAIN" "WRONGPASS" "WRONGTYPE"
     "address-in-use" "allocation-failed" "auth-without-password" "bad-command-line-format" "cannot-open-file" "certificate-expired"
     "config-not-writable" "connection-refused" "crash-report" "damaged-aof" "damaged-rdb" "database-out-of-range" "delayed-fsync"
-    "empty-aof" "restore-undone-by-failover"
+    "empty-aof" "invalid-locale" "restore-undone-by-failover"
     "failover-abort-no-good-slave" "failover-abort-not-elected" "failover-abort-slave-timeout"
     "fatal-config-file-error" "kernel-warnings" "manual-failover-timed-out" "max-clients" "missing-module"
     "no-config-file" "no-such-master" "node-failing" "node-not-empty" "nodes-conf" "not-a-number" "object-too-large"
