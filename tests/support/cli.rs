@@ -12,6 +12,9 @@ pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_cachewright");
 /// The highest level of logging. Tests for leaked secrets run with it.
 pub(crate) const MOST_VERBOSE: &str = "-vv";
 
+/// A value for `LANG`. From 7.2 on, a server that inherits it exits.
+pub(crate) const MISSING_LOCALE: &str = "xx_YY.UTF-8";
+
 /// The exit code and output of a finished command.
 #[derive(Debug)]
 pub(crate) struct Run {
@@ -37,7 +40,14 @@ impl Run {
 
 /// The binary under test, unaffected by the developer's environment.
 pub(crate) fn cachewright() -> Command {
-    let mut command = Command::new(BINARY);
+    in_ordinary_shell(Path::new(BINARY))
+}
+
+/// A program with the strict umask of a hardened machine, and with a locale that is not installed, as after ssh.
+fn in_ordinary_shell(program: &Path) -> Command {
+    let mut command = Command::new("/bin/sh");
+    command.args(["-c", r#"umask 027 && exec "$0" "$@""#]).arg(program);
+    command.env("LANG", MISSING_LOCALE).env_remove("LC_ALL").env_remove("LC_COLLATE");
     command.env_remove("NO_COLOR").env_remove("REDISCLI_AUTH").stdin(Stdio::null());
     command
 }
@@ -52,8 +62,8 @@ pub(crate) fn unprivileged(dir: &Path) -> Command {
         write(&copy, &std::fs::read(BINARY).unwrap(), 0o755);
         set_mode(dir, 0o755);
     }
-    let mut command = Command::new(copy);
-    command.uid(NOBODY).gid(NOBODY).stdin(Stdio::null());
+    let mut command = in_ordinary_shell(&copy);
+    command.uid(NOBODY).gid(NOBODY);
     command
 }
 

@@ -8,7 +8,7 @@ use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::logs;
 use tempfile::TempDir;
 
-use super::cli::{BINARY, capture};
+use super::cli::{BINARY, MISSING_LOCALE, capture};
 
 /// The repository is `repo` in a temporary home directory. The example is committed on `main`.
 pub(crate) struct Team {
@@ -49,7 +49,8 @@ impl Team {
     pub(crate) fn shell(&self, script: &str) -> Command {
         let path = format!("{}:{}", self.path("bin").display(), std::env::var("PATH").unwrap());
         let mut shell = Command::new("bash");
-        shell.args(["-ec", script]).current_dir(self.path("repo")).env_clear().env("PATH", path);
+        shell.args(["-ec", &format!("umask 027; {script}")]).current_dir(self.path("repo"));
+        shell.env_clear().env("PATH", path).env("LANG", MISSING_LOCALE);
         shell.env("HOME", self.home.path()).env("CACHEWRIGHT_SERVERS", repo_path(".servers"));
         shell
     }

@@ -85,7 +85,7 @@ fn tree(dir: &Path) -> Tree {
             let name = path.strip_prefix(dir).unwrap().to_str().unwrap().to_owned();
             let metadata = std::fs::symlink_metadata(&path).unwrap();
             if metadata.is_dir() {
-                files.insert(format!("{name}/"), (0, Vec::new()));
+                files.insert(format!("{name}/"), (metadata.mode() & 0o777, Vec::new()));
                 dirs.push(path);
             } else {
                 files.insert(name, (metadata.mode() & 0o7777, std::fs::read(&path).unwrap_or_default()));

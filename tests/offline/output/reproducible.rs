@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::files::{repo_path, set_mode};
 
 use super::{Tree, Workspace, tree};
 use crate::support::cli::{BINARY, cachewright, capture};
@@ -69,6 +69,32 @@ fn modes_do_not_depend_on_the_umask() {
     for umask in ["000", "002", "022", "027", "077"] {
         assert_eq!(rendered(&workspace, &mut with_umask(umask), &spec), expected, "umask {umask}");
     }
+}
+
+#[test]
+fn closed_directories_are_opened_unless_they_may_have_secrets() {
+    let workspace = Workspace::new();
+    let deployment =
+        |(name, port)| format!("[redis.{name}]\nversion = '7.4'\nhosts = ['a']\nport = {port}\n");
+    let deployments = [("plain", 7000), ("foreign", 7001), ("secret", 7002)].map(deployment).concat();
+    let text =
+        format!("name = 't'\nhosts.a.address = '127.0.0.1'\n{deployments}config.requirepass.env = 'PW'\n");
+    let spec = workspace.write_file("spec.toml", &text);
+    let render = || {
+        let mut command = with_umask("077");
+        command.arg("render").arg(&spec).args(["--with-secrets", "-o"]).arg(workspace.out_dir());
+        let run = capture(command.env("PW", "0123456789abcdef"));
+        assert_eq!(run.code, Some(0), "{run:?}");
+    };
+    render();
+    workspace.write_file("out/foreign/a/key.pem", "");
+    for dir in ["out/plain/a", "out/foreign/a"] {
+        set_mode(&workspace.path(dir), 0o700);
+    }
+    render();
+    let tree = workspace.output_tree();
+    let modes = ["scripts/", "plain/a/", "foreign/a/", "secret/a/"].map(|dir| tree[dir].0);
+    assert_eq!(modes, [0o755, 0o755, 0o700, 0o700]);
 }
 
 #[test]

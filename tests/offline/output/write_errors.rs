@@ -182,7 +182,9 @@ fn a_dir_that_cannot_be_written_stays_as_it_is() {
     let before = workspace.output_tree();
     assert_fails(&render(), &["cannot write to", "a-6380", "Permission denied"]);
     assert_eq!(workspace.output_tree(), before);
-    set_mode(&workspace.out_dir().join("s/a-6380"), 0o755);
+    for dir in ["s/a-6379", "s/a-6380"] {
+        set_mode(&workspace.out_dir().join(dir), 0o755);
+    }
 
     // A file that cannot be read.
     set_mode(&workspace.out_dir().join(CONF), 0o200);

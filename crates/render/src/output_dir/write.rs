@@ -14,16 +14,21 @@ use std::path::Path;
 
 use cachewright_model::Model;
 use cachewright_model::parallel::map_chunks;
-use cap_std::fs::{Dir, FileType, OpenOptions, OpenOptionsExt, Permissions, PermissionsExt};
+use cap_std::fs::{
+    Dir, DirBuilder, DirBuilderExt, FileType, OpenOptions, OpenOptionsExt, Permissions, PermissionsExt,
+};
 use rustix::fs::{Access, AtFlags, accessat};
 
 use super::compare::{ChangedFile, compare_dir};
 use super::dir::{OutputDir, file_name, none_if_not_found, parent};
 use super::previous::pending_manifests;
 use super::{FileOrigin, OutputComparison, OutputError, WORK_DIR};
-use crate::artifact::FILES_PER_CHUNK;
+use crate::artifact::{FILES_PER_CHUNK, PRIVATE_MODE};
 use crate::conflicts::parents;
 use crate::{Artifact, MANIFEST};
+
+/// The user of a container must be able to enter the directories that it mounts.
+const DIR_MODE: u32 = 0o755;
 
 /// Writes the rendered files of `model`, which include the manifest, to `root`. Returns what changed.
 pub fn write<'a>(
@@ -93,7 +98,28 @@ fn update<'a>(
     let pending = manifest.map(|manifest| save_pending(dir, manifest)).transpose();
     let pending = pending.map_err(dir.io_error_context("write", MANIFEST))?;
     commit(dir, &comparison, pending).map_err(|error| OutputError::Incomplete(Box::new(error)))?;
+    open_dirs(dir, files);
     Ok(comparison)
+}
+
+/// Gives the rendered directories the permissions that a umask has taken, now or in an earlier run. A directory stays as
+/// it is if it has secrets, or files that are not ours. So does the output directory itself, which is the user's.
+fn open_dirs(dir: &OutputDir, files: &[Artifact]) {
+    let mut dirs: BTreeSet<&str> = files.iter().flat_map(|file| parents(&file.path)).collect();
+    let ours: BTreeSet<&str> = files.iter().map(|file| file.path.as_str()).chain(dirs.clone()).collect();
+    for file in files.iter().filter(|file| file.mode == PRIVATE_MODE) {
+        dirs.remove(parent(&file.path));
+    }
+    for path in dirs {
+        let Ok(metadata) = dir.handle.symlink_metadata(path) else { continue };
+        let mode = metadata.permissions().mode();
+        let is_ours =
+            || dir.list(path).is_ok_and(|entries| entries.iter().all(|entry| ours.contains(entry.as_str())));
+        if mode & DIR_MODE != DIR_MODE && is_ours() {
+            // This fails for the directory of another user, who has chosen its mode.
+            let _ = dir.handle.set_permissions(path, Permissions::from_mode(mode | DIR_MODE));
+        }
+    }
 }
 
 /// Whether a server may have saved a failover in the old file. With the first roles again, the next restart would make the
@@ -128,7 +154,7 @@ fn stage_files(dir: &OutputDir, files: &[ChangedFile<'_>]) -> Result<(), OutputE
 
 fn create_staged_parent(dir: &OutputDir, file: &str) -> io::Result<Dir> {
     let path = staged_path(file);
-    dir.handle.create_dir_all(parent(&path))?;
+    dir.handle.create_dir_with(parent(&path), DirBuilder::new().recursive(true).mode(DIR_MODE))?;
     dir.handle.open_dir(parent(&path))
 }
 
