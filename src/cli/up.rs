@@ -84,7 +84,12 @@ pub(super) fn down(args: &LocalArgs, output: &mut Output) -> Exit {
         Ok(lock) => lock,
         Err(error) => {
             let options = vec!["--local".to_owned()];
-            let invocation = Invocation { spec: &args.spec, drift_options: options.clone(), options };
+            let invocation = Invocation {
+                spec: &args.spec,
+                drift_options: options.clone(),
+                options,
+                controls_units: true,
+            };
             return apply::fail(&error, &invocation, output);
         }
     };

@@ -336,7 +336,10 @@ COUNTS
         case $count in '' | *[!0-9]*) fail 'the test of the snapshots has reported no numbers' ;; esac
     done
     [ "$option" != --accept-fewer-keys ] || return 0
-    advice="The older backups stay. If keys were lost, run cachewright restore. If not, run: ${switches_user:+sudo }sh $here/backup.sh --accept-fewer-keys"
+    accept="run: ${switches_user:+sudo }sh $here/backup.sh --accept-fewer-keys"
+    # A container may have ended by the time that someone reads this.
+    [ -n "$install_dir" ] || accept='see cachewright explain backup#when-a-backup-fails'
+    advice="The older backups stay. If keys were lost, run cachewright restore. If not, $accept"
     if { [ "$total" = 0 ] && [ "$last_keys" != 0 ]; } || has_collapsed "$total" "$last_keys"; then
         fail "the servers have $total keys, but the last backup has $last_keys. $advice"
     elif has_collapsed "$smallest" "$last_smallest"; then

@@ -84,7 +84,7 @@ pub fn error(error: &Error, invocation: &Invocation<'_>, options: HumanOptions) 
         Error::TimedOut { group, reason } => (
             format!("`{group}` is not healthy: {reason}"),
             Vec::new(),
-            timeout_help(&reason.problem).unwrap_or_default().to_owned(),
+            timeout_help(&reason.problem, invocation).unwrap_or_default().to_owned(),
         ),
         Error::Failed { step, reason } => {
             (format!("{}: could not {}", step.group, describe(step)), vec![reason.clone()], String::new())
@@ -116,7 +116,9 @@ pub fn error(error: &Error, invocation: &Invocation<'_>, options: HumanOptions) 
         Error::TimedOut { group, reason } if reason.problem == Problem::NotPromoted => {
             invocation.failover(group)
         }
-        Error::TimedOut { reason, .. } if timeout_help(&reason.problem).is_none() => invocation.drift(),
+        Error::TimedOut { reason, .. } if timeout_help(&reason.problem, invocation).is_none() => {
+            invocation.drift()
+        }
         _ => String::new(),
     };
     if !help.is_empty() {
@@ -224,6 +226,8 @@ pub struct Invocation<'a> {
     pub options: Vec<String>,
     /// Those of the options that `drift` has too. It never connects to hosts.
     pub drift_options: Vec<String>,
+    /// False if another tool starts the servers, as in containers.
+    pub controls_units: bool,
 }
 
 impl Invocation<'_> {
@@ -288,8 +292,12 @@ pub fn losses(losses: &[Loss], options: HumanOptions) -> String {
 }
 
 /// What the operator can do after a wait has timed out with this problem. `None` if there is no specific advice.
-fn timeout_help(problem: &Problem) -> Option<&'static str> {
+fn timeout_help(problem: &Problem, invocation: &Invocation<'_>) -> Option<&'static str> {
     Some(match problem {
+        Problem::Unresponsive(_) if !invocation.controls_units => {
+            "check that the server runs and can be reached from here, and read its log. If the server needs a \
+             password that is not in the spec, set REDISCLI_AUTH to that password, and name its user with `--user`"
+        }
         Problem::Unresponsive(_) => {
             "if the server has a broken configuration, stop its systemd unit: the next run starts it with the \
              spec's files. If the server hangs, only `systemctl kill -s KILL UNIT` stops it, which loses any \

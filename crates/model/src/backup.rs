@@ -27,6 +27,8 @@ pub enum StatusKey {
 
 impl StatusKey {
     pub const ALL: [StatusKey; 2] = [Self::LastBackup, Self::RestoreInProgress];
+    /// Matches all of them in an ACL rule.
+    pub const PATTERN: &'static str = "cachewright:*";
 
     pub fn name(self) -> &'static str {
         match self {

@@ -289,7 +289,7 @@ pub enum Blocker {
         "this server leaves the spec and may have the only copy of the keys, but cannot be read: {0}. If its login \
          has changed, name it with `--trust`, or apply the change of the login first, and the change of the hosts or \
          ports in a second run. If its certificate is for another name, add `--no-verify-name`. To give up its keys, \
-         stop the server"
+         stop its unit or container"
     )]
     UnreadPredecessor(String),
     #[error(
@@ -329,8 +329,8 @@ pub enum Blocker {
     TwoPrimaries(String),
     #[error(
         "cannot promote this replica, because its primary is running, or replicas are still connected to the primary. \
-         If the primary hangs, end it with `systemctl kill -s KILL UNIT` or wait for `repl-timeout`, and run this \
-         command again"
+         If the primary hangs, kill it (under systemd: `systemctl kill -s KILL UNIT`) or wait for `repl-timeout`, \
+         and run this command again"
     )]
     PrimaryMayRun,
     #[error("{} has data files, but it is unknown whether a primary or a replica wrote them. {}", files.dir, others.advice())]
@@ -365,7 +365,7 @@ pub enum Blocker {
     NoSuccessor,
     #[error(
         "this node cannot join, because it has keys, slots or peers of another cluster: give it another port and data \
-         directory in the spec. If it is a stopped node of this cluster, start its systemd unit instead"
+         directory in the spec. If it is a stopped node of this cluster, start its unit or container instead"
     )]
     ForeignCluster,
     #[error(

@@ -368,7 +368,13 @@ fn with_fleet<'a>(
     let model = &spec.model;
     // Suggested commands repeat the user's options. After `up`, they need `--local` to reach the same servers.
     let options = if is_up(spec, hosts) { vec!["--local".to_owned()] } else { hosts.given.words.clone() };
-    let invocation = Invocation { spec: spec.path(), options, drift_options: access.shell.options.clone() };
+    let controls_units = !hosts.no_ssh && selected.iter().all(|node| node.platform().has_units());
+    let invocation = Invocation {
+        spec: spec.path(),
+        options,
+        drift_options: access.shell.options.clone(),
+        controls_units,
+    };
     // Held until `work` returns. Real hosts are locked through ssh instead.
     let _local_lock = match &spec.local {
         Some(local) if takes_lock => match local.lock() {

@@ -149,7 +149,10 @@ pub fn hazard_warnings(dir: &Path, comparison: &OutputComparison<'_>) -> String 
     out
 }
 
-fn version_change(VersionChange { deployment, old, new }: &VersionChange) -> String {
+fn version_change(VersionChange { deployment, old, new, needs_install }: &VersionChange) -> String {
+    if !needs_install {
+        return format!("{deployment}: {old} becomes {new}\n");
+    }
     format!(
         "{deployment}: {old} becomes {new}: install {new} on the hosts, because the rendered files do not change the binary\n"
     )

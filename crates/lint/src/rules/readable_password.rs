@@ -72,16 +72,17 @@ fn exceeds_replication_permissions(deployment: &Deployment, user: &User) -> bool
 
 /// The finding that `reader` can read the password of `user` from `setting`.
 fn diagnostic(deployment: &Deployment, reader: &User, setting: &Setting, user: &User) -> Option<Diagnostic> {
+    // A running server does not show its platform, so this goes by the permissions.
+    let is_only_for_replicas =
+        setting.name != REQUIREPASS && !deployment.permissions(user).allows("get", None);
     let user = &user.name.value;
     let name = &reader.name.value;
     let title = format!("`{name}` can read the password of `{user}`, a user that can do more than replicate");
     let explicit = setting.name == REQUIREPASS && !matches!(setting.origin, Origin::Derived(..));
     let help = if explicit && user == DEFAULT_USER {
         "declare the user `default` with this password instead: servers then store only its hash"
-    } else if deployment.platform().has_containers()
-        && deployment.replication.as_ref().is_some_and(|login| login.user.is_some())
-    {
-        "in containers, the replication user needs its extra permissions for the switchover before a primary stops. Take `CONFIG GET` from the other user. Or protect its password like an admin's, and write `lints.readable-password = \"allow\"`"
+    } else if is_only_for_replicas {
+        "take `CONFIG GET` from the user that can read it. Or protect that user's password like an admin's, and write `lints.readable-password = \"allow\"`. In containers, the replication user needs its extra permissions for the switchover before a primary stops"
     } else {
         "give replicas their own user: `replication = { user = \"replica\", password = … }`"
     };

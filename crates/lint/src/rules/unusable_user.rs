@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Span};
 use cachewright_model::peers::LinkKind;
 use cachewright_model::users::{AclSelector, Permissions};
-use cachewright_model::{ClientNeed, Deployment, Model, ReadConfig, User};
+use cachewright_model::{ClientNeed, Deployment, Model, ReadConfig, StatusKey, User};
 use cachewright_servers::catalog::Modules;
 use cachewright_servers::names::CLUSTER_ENABLED;
 use cachewright_servers::text::acl::AclRule;
@@ -117,7 +117,7 @@ fn rules_span(deployment: &Deployment, user: &User) -> Span {
 /// Reports the user of an application if client libraries would fail with it. The fix adds all that it lacks.
 fn check_client_needs(deployment: &Deployment, user: &User, needs: &[ClientNeed]) -> Option<Diagnostic> {
     let permissions = deployment.permissions(user);
-    if !permissions.enabled || !has_keys(permissions) || !has_data_commands(permissions) {
+    if !permissions.enabled || !has_application_keys(permissions) || !has_data_commands(permissions) {
         return None;
     }
     // The fix adds to the rules outside of parentheses, which a script or `WATCH` can only use with their own keys.
@@ -201,6 +201,14 @@ fn may_run_module_commands(deployment: &Deployment, user: &User) -> bool {
 
 fn has_keys(permissions: &Permissions) -> bool {
     permissions.all_selectors().any(|selector| selector.all_keys || !selector.keys.is_empty())
+}
+
+/// The backup job and the exporter only reach the status keys, and use no client library.
+fn has_application_keys(permissions: &Permissions) -> bool {
+    permissions.all_selectors().any(|selector| {
+        selector.all_keys
+            || selector.keys.iter().any(|(.., pattern)| pattern != StatusKey::PATTERN.as_bytes())
+    })
 }
 
 fn has_data_commands(permissions: &Permissions) -> bool {

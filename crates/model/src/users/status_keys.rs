@@ -1,4 +1,4 @@
-//! Lets the backup job write its [`StatusKey`](crate::StatusKey), and lets the observer and the exporter read it.
+//! Lets the backup job write its [`StatusKey`], and lets the observer and the exporter read it.
 
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_servers::catalog::Version;
@@ -6,9 +6,8 @@ use cachewright_servers::text::acl::AclRule;
 
 use super::derived::allow_command;
 use super::{UserInputs, split_command};
-use crate::{BACKUP_USER, User};
+use crate::{BACKUP_USER, StatusKey, User};
 
-const PATTERN: &str = "cachewright:*";
 const SELECTORS_SINCE: Version = Version::new(7, 0, 0);
 /// What `redis_exporter` 1.69.0 sends for `check-single-keys`.
 const EXPORTER_COMMANDS: &str = "get memory|usage pfcount select strlen type";
@@ -36,7 +35,7 @@ pub(super) fn grant(users: &mut [User], inputs: &UserInputs<'_>) {
 
 /// The commands must not reach any other key. For a user with other keys, that takes a selector.
 fn allow(user: &mut User, commands: &[&str], version: Version, span: Span) {
-    let mut rules = vec![AclRule::KeyPattern { read: true, write: true, pattern: PATTERN.into() }];
+    let mut rules = vec![AclRule::KeyPattern { read: true, write: true, pattern: StatusKey::PATTERN.into() }];
     rules.extend(
         commands.iter().map(|command| split_command(command)).map(|(name, sub)| allow_command(name, sub)),
     );

@@ -68,6 +68,8 @@ pub struct VersionChange {
     pub deployment: String,
     pub old: String,
     pub new: String,
+    /// False if the rendered files name the version, as that of an image or a service.
+    pub needs_install: bool,
 }
 
 impl<'a> OutputComparison<'a> {
@@ -208,7 +210,16 @@ pub(super) fn compare_dir<'a>(
 
     for (deployment, new) in versions(model) {
         if let Some(old) = previous.versions.get(&deployment).filter(|old| **old != new) {
-            comparison.version_changes.push(VersionChange { deployment, old: old.clone(), new });
+            let needs_install = model
+                .deployments
+                .iter()
+                .any(|found| found.dir_name() == deployment && found.platform().has_hosts());
+            comparison.version_changes.push(VersionChange {
+                deployment,
+                old: old.clone(),
+                new,
+                needs_install,
+            });
         }
     }
     Ok(comparison)
