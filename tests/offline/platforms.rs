@@ -58,6 +58,71 @@ fn the_rendered_files_have_no_finding() {
     assert!(run_in(dir.path(), &["check", "compose/compose.yaml"]).out.contains("[memory-overcommitted]"));
 }
 
+/// The first has the name of the one budget that earlier versions rendered, because `kubectl apply` deletes nothing.
+#[test]
+fn each_shard_has_a_disruption_budget() {
+    let dir = examples();
+    let text = run_in(dir.path(), &["render", "kubernetes.toml", "catalog/kubernetes.yaml"]).out;
+    let budget =
+        regex::Regex::new(r#"Budget\n.*\n  name: "(.*)"\n(?:.*\n){4}.*component: "([^"]*)""#).unwrap();
+    let found: Vec<[&str; 2]> = budget.captures_iter(&text).map(|found| found.extract().1).collect();
+    assert_eq!(found, [["catalog", "catalog-1"], ["catalog-2", "catalog-2"], ["catalog-3", "catalog-3"]]);
+}
+
+#[test]
+fn containers_get_no_advice_for_hosts_or_applications() {
+    let dir = examples();
+    assert_eq!(run_in(dir.path(), &["render", "kubernetes.toml", "-o", "out"]).code, Some(0));
+    let layer = "[redis.sessions]\nversion = '8.6'\ncontainer.exporter = 'exporter'\n\
+        users.exporter = { password.env = 'E', library = 'redis-exporter' }\n\
+        backup = { to = 's3:example.com/b', password.env = 'B', user-password.env = 'U' }";
+    add_layer(dir.path(), "kubernetes", layer);
+    let rendered = run_in(dir.path(), &["render", "edited.toml", "-o", "out"]).err;
+    assert!(rendered.contains("sessions: redis 7.4 becomes redis 8.6\n"), "{rendered}");
+    let checked = run_in(dir.path(), &["check", "edited.toml"]).out;
+    assert!(!checked.contains("unusable-user") && !checked.contains("their own user"), "{checked}");
+}
+
+#[test]
+fn a_first_password_only_rolls_in_steps() {
+    let logins = [
+        ("open.toml", ""),
+        (
+            "sent.toml",
+            "replication = { user = 'default', password.env = 'P' }\nusers.default.rules = 'nopass ~* &* +@all'",
+        ),
+        (
+            "required.toml",
+            "replication = { user = 'default', password.env = 'P' }\nusers.default = { password.env = 'P', rules = '~* &* +@all' }",
+        ),
+        ("short.toml", "replication.password.env = 'P'"),
+        ("named.toml", "replication = { user = 'replica', password.env = 'P' }"),
+    ];
+    let dir = tempfile::tempdir().unwrap();
+    for (file, login) in logins {
+        let spec = format!(
+            "name = 'a'\nplatform = 'compose'\n[valkey.a]\nversion = '9.0'\ntopology = 'replicated'\nreplicas = 1\n\
+             config.maxmemory = '64mb'\n{login}"
+        );
+        std::fs::write(dir.path().join(file), spec).unwrap();
+    }
+    for (one, other, can_roll) in [
+        ("open.toml", "sent.toml", true),
+        ("sent.toml", "required.toml", true),
+        ("required.toml", "short.toml", true),
+        ("open.toml", "required.toml", false),
+        ("open.toml", "short.toml", false),
+        ("open.toml", "named.toml", false),
+        ("sent.toml", "short.toml", false),
+    ] {
+        for [old, new] in [[one, other], [other, one]] {
+            let text = run_in(dir.path(), &["diff", old, new]).combined_output();
+            assert_eq!(text.contains("rolling restart"), can_roll, "{old} {new}: {text}");
+            assert_eq!(text.contains("cannot roll"), !can_roll, "{old} {new}: {text}");
+        }
+    }
+}
+
 #[test]
 fn a_container_gets_only_its_own_secrets_where_its_platform_allows_it() {
     let spec = "format = 1\nname = 'a'\n[redis.main]\nversion = '7.4'\ntopology = 'standalone'\ncount = 2\n\

@@ -6,11 +6,13 @@
 use cachewright_change::managed::{self, Cache, OldSide, replacement};
 use cachewright_change::risks::{ENABLE_AOF_FIRST, Harm};
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
+use cachewright_model::access::{Authentication, authentication};
 use cachewright_model::sizing::footprint::ContainerMemory;
 use cachewright_model::spec::HostPort;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Deployment, Model, NoSecrets, ReadConfig};
 use cachewright_platforms::{backend, image};
-use cachewright_servers::names::APPENDONLY;
+use cachewright_servers::names::{APPENDONLY, MASTERAUTH, MASTERUSER};
 use cachewright_servers::value::format_size;
 
 /// The first old and first new node of each deployment and sentinel set that both specs have. Groups that run under our
@@ -90,6 +92,7 @@ pub(super) fn group_changes(
             };
         }
         changes.extend(initial_primary_change(before, after));
+        changes.extend(stalled_rollout(old, new));
         let from = before.primary_count();
         let to = after.primary_count();
         if from != to && after.in_cluster() && !after.platform().has_units() {
@@ -124,6 +127,37 @@ fn initial_primary_change(before: &Deployment, after: &Deployment) -> Option<Cha
         changed("initial-primary", old.to_string(), new.to_string())
             .risky(Hazard::new([Risk::DataLoss], warning)),
     )
+}
+
+/// A first password, or the removal of the last. In a rollout, old and new containers must replicate from each other.
+fn stalled_rollout(old: &AnyNode<'_>, new: &AnyNode<'_>) -> Option<Change> {
+    let must_roll =
+        new.platform().has_containers() && old.deployment.has_replicas() && new.deployment.has_replicas();
+    if !must_roll || !(refuses_replica(old, new) || refuses_replica(new, old)) {
+        return None;
+    }
+    let describe = |node: &AnyNode<'_>| match authentication(node.deployment, node.node) {
+        Authentication::NotRequired => "not required".to_owned(),
+        Authentication::Required(_) | Authentication::Unknown => "required".to_owned(),
+    };
+    let warning = "this change cannot roll, because old and new containers cannot replicate from each other: make it \
+                   in the steps of `cachewright explain secrets#a-first-password-in-containers`";
+    Some(changed("login", describe(old), describe(new)).risky(Hazard::new([Risk::Downtime], warning)))
+}
+
+/// Whether a primary refuses a replica because only one of them has a password.
+fn refuses_replica(primary: &AnyNode<'_>, replica: &AnyNode<'_>) -> bool {
+    let Some(config) = replica.config() else { return false };
+    let sends_password = config.setting(MASTERAUTH).is_some();
+    match authentication(primary.deployment, primary.node) {
+        Authentication::Unknown => false,
+        Authentication::Required(_) => !sends_password,
+        // An open default user accepts any password, but only together with its name.
+        Authentication::NotRequired => {
+            let is_known = |user: &str| user == DEFAULT_USER || primary.deployment.user(user).is_some();
+            sends_password && !config.text(MASTERUSER).is_some_and(is_known)
+        }
+    }
 }
 
 fn changed(name: &'static str, old: String, new: String) -> Change {

@@ -32,7 +32,7 @@ pub(super) struct DiffSummary {
     pub restarted: usize,
     /// Nodes whose new version cannot load their data.
     pub needs_migration: usize,
-    /// False if a server has no other to take its clients, or if all sentinels stop at once.
+    /// False if a server has no other to take its clients, if all sentinels stop at once, or if the edit cannot roll.
     pub is_rolling: bool,
     pub added: usize,
     pub removed: usize,
@@ -102,7 +102,9 @@ impl DiffSummary {
         }
 
         let node_has_downtime = diff.nodes.iter().any(NodeDiff::has_downtime);
-        summary.is_rolling = !node_has_downtime && !stops_sentinels(steps);
+        let group_has_downtime =
+            diff.deployments.iter().any(|(_, change)| change.risk() == Some(Risk::Downtime));
+        summary.is_rolling = !node_has_downtime && !group_has_downtime && !stops_sentinels(steps);
 
         let node_changes = diff.nodes.iter().flat_map(|node| &node.changes);
         let changes = node_changes.chain(diff.deployments.iter().map(|(_, change)| change));

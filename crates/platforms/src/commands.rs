@@ -9,6 +9,8 @@ use cachewright_render::Artifact;
 
 use crate::backend::{RenderedDir, backend, by_platform};
 
+const FIRST_PASSWORD: &str = "# A first password cannot roll, nor can its removal: see `cachewright explain secrets#a-first-password-in-containers`.";
+
 /// The text that `render` ends with.
 pub fn next_steps(output: &RenderedDir<'_>) -> String {
     let platforms = by_platform(&output.model.deployments);
@@ -26,7 +28,11 @@ pub fn commands(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact], spec: 
         command_line("render", spec, ["-o", "out"])
     );
     for (platform, selected) in platforms {
-        let lines = backend(platform).commands(model, &selected, files);
+        let mut lines = backend(platform).commands(model, &selected, files);
+        // What runs now is not known here, so only `diff` can tell whether this applies.
+        if platform.has_containers() && selected.iter().any(|node| node.deployment.has_replicas()) {
+            lines.insert(0, FIRST_PASSWORD.to_owned());
+        }
         text.push('\n');
         text.extend(lines.iter().flat_map(|line| ["  ", line, "\n"]));
     }

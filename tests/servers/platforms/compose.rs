@@ -22,7 +22,7 @@ use crate::containers::Image;
 use crate::memcached::{Feature, PASSWORD_VARIABLE, USER, expect_drift_and_analyze};
 use crate::support::cli::{cachewright, capture, stdout_and_stderr};
 use crate::support::site::{SENTINEL_ELECTED, path_with_restic};
-use crate::support::writer::{Route, Writer};
+use crate::support::writer::{Access, Route, Writer};
 
 /// A rendered spec that runs as a Compose project, in a network of its own.
 struct Project {
@@ -165,6 +165,74 @@ fn loses_no_write(topology: Topology, server: &Server) {
 #[ignore = "needs Docker: run scripts/test --faults"]
 fn a_sentinel_set_loses_no_write_as_root() {
     loses_no_write(Topology::Sentinel, Servers::get(Engine::Redis, "7.4"));
+}
+
+/// Follows the steps in docs/secrets.md from no password to one for everything, and back.
+fn first_password_loses_no_write(topology: Topology, server: &Server) {
+    const NAMED: &str = "replication = { user = 'default', password.env = 'APP_PASSWORD' }";
+    let sent = format!("{NAMED}\nusers.default.rules = 'nopass ~* &* +@all'");
+    let required =
+        format!("{NAMED}\nusers.default = {{ password.env = 'APP_PASSWORD', rules = '~* &* +@all' }}");
+    let spec = |image: &str, login: &str| {
+        let full = spec("compose", topology, server, image)
+            .replace("appendonly = true", "appendonly = true, protected-mode = false");
+        let mut text = String::new();
+        for line in full.lines() {
+            text += match line.split([' ', '.']).next() {
+                Some("replication") => login,
+                Some("auth") if !login.is_empty() => "auth.password.env = 'APP_PASSWORD'",
+                Some("auth" | "observer" | "users") => "",
+                _ => line,
+            };
+            text.push('\n');
+        }
+        text
+    };
+    let image = Image::build(server);
+    let tag = image.tag.clone();
+    let project = Project::new(image, |image| spec(image, ""));
+    let mut nodes = topology.nodes();
+    project.network.assign_all(&nodes, 10);
+    project.up(&[]);
+    // An open server accepts this login too.
+    let access = Access { user: "default".to_owned(), ..project.network.access.clone() };
+    let writer = Writer::start(topology.route(str::to_owned), access);
+    // The order of the loop that `plan` prints.
+    nodes.sort_by(|a, b| b.cmp(a));
+    let edit = |login: &str| {
+        std::fs::write(project.dir.path().join("cachewright.toml"), spec(&tag, login)).unwrap();
+        render(project.dir.path(), "cachewright.toml");
+    };
+
+    // In one step, the first replica never syncs. The next rollout replaces it.
+    edit("replication.password.env = 'APP_PASSWORD'");
+    let replica = nodes.iter().find(|node| node.starts_with("cache")).unwrap();
+    project.run(&["up", "--detach", "--no-deps", replica]);
+    until("the primary refuses the replica", || project.run(&["logs", replica]).contains("Unable to AUTH"));
+
+    for login in ["", &sent, &required, &sent, ""] {
+        edit(login);
+        for node in &nodes {
+            project.up(&[node]);
+        }
+        writer.wait_for_round();
+        let mut anonymous =
+            redis::Client::open(format!("redis://{}", project.network.addresses()[replica])).unwrap();
+        assert_eq!(redis::cmd("PING").exec(&mut anonymous).is_err(), login == required);
+    }
+    println!("{:?}", writer.finish());
+}
+
+#[test]
+#[ignore = "needs Docker: run scripts/test --faults --long"]
+fn long_run_a_sentinel_set_gets_a_first_password_in_steps_as_root() {
+    first_password_loses_no_write(Topology::Sentinel, Servers::get(Engine::Redis, "7.4"));
+}
+
+#[test]
+#[ignore = "needs Docker: run scripts/test --faults --long"]
+fn long_run_a_cluster_gets_a_first_password_in_steps_as_root() {
+    first_password_loses_no_write(Topology::Cluster, Servers::get(Engine::Valkey, "9.1.0"));
 }
 
 /// `up` waits for each sentinel to reach its quorum, as a rolling update does.
