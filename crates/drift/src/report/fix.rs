@@ -124,6 +124,11 @@ fn list_clients(
 fn restart_steps(report: &DriftReport<'_>, nodes: &[usize]) -> Vec<FixStep> {
     let first = nodes.first().and_then(|index| report.nodes.get(*index).zip(report.connections.get(*index)));
     match first {
+        // `apply` restarts no container.
+        Some((NodeReport { node, .. }, _)) if report.has_spec() && node.platform().has_containers() => vec![FixStep::Text(
+            "roll out the rendered files. If the container already has them, restart it. That loses all data that is neither saved nor replicated"
+                .to_owned(),
+        )],
         Some((NodeReport { node, .. }, connection)) if report.has_spec() && !node.platform().has_plain_files() => vec![
             FixStep::Text("the server must restart; this command shows a plan for the restart, and asks before it starts:".to_owned()),
             FixStep::Commands(vec![connection.shell.cachewright("apply", &[&node.group_dir()])]),
