@@ -21,7 +21,7 @@ use cachewright_test_servers::wait::{self, until};
 use redis::{ClientTlsConfig, Connection, FromRedisValue, TlsCertificates};
 use serde_json::Value;
 
-use super::cli::{MOST_VERBOSE, Run, capture};
+use super::cli::{BINARY, MOST_VERBOSE, Run, capture};
 use super::hosts::{TestHost, TestHosts};
 use super::local_dir::LocalDir;
 use super::writer::{Access, Load, Route, Writer};
@@ -365,7 +365,7 @@ impl Site {
         );
         let binary = self.binary();
         let mut shell = Command::new("sh");
-        shell.args(["-c", &format!("cachewright() {{ \"$0\" \"$@\"; }}; {line}")]).arg(binary.get_program());
+        shell.args(["-c", &format!("umask 027; cachewright() {{ \"$0\" \"$@\"; }}; {line}")]).arg(BINARY);
         for (name, value) in binary.get_envs() {
             match value {
                 Some(value) => shell.env(name, value),

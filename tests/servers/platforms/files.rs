@@ -67,7 +67,9 @@ impl<'a> Project<'a> {
 
     fn spawn(&mut self, command: &str) {
         let (preparation, server) = command.split_once(" && ").unwrap_or((":", command));
-        self.running.push(Background::start(&mut self.shell(&format!("{preparation}; exec {server}"))));
+        // With plain files, the server's locale is up to the user.
+        let script = format!("export LC_ALL=C; {preparation}; exec {server}");
+        self.running.push(Background::start(&mut self.shell(&script)));
     }
 
     /// Renders the spec, runs the printed commands, and waits until `drift` is clean.

@@ -42,7 +42,9 @@ impl<'t> Recovery<'t> {
     /// What the operator types. No word needs quotes.
     fn command_line(&self, args: &[impl AsRef<str>]) -> String {
         let command = self.testbed.site.command(&args.iter().map(AsRef::as_ref).collect::<Vec<_>>());
-        let words: Vec<_> = command.get_args().map(|word| word.to_string_lossy()).collect();
+        // The words before the subcommand are those of the shell that sets the umask.
+        let words = command.get_args().skip_while(|word| *word != args[0].as_ref());
+        let words: Vec<_> = words.map(|word| word.to_string_lossy()).collect();
         format!("cachewright {}", words.join(" "))
     }
 
